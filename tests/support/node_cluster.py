@@ -17,11 +17,11 @@ from prometheus_client import CollectorRegistry
 from kvorum.mvcc.format_level import FIRST_LEVEL, NEWEST_LEVEL
 from kvorum.mvcc.restore import Restore
 from kvorum.mvcc.state_machine import StateMachine
-from kvorum.node.auth.audit import Audit
+from kvorum.node.consensus.tracing import NodeTracing
+from kvorum.node.kv.audit import Audit
 from kvorum.node.member import Member, Ports, register_member_metrics
 from kvorum.node.options import INCARNATION_BITS, NodeOptions
 from kvorum.node.ports import Origin
-from kvorum.node.status.tracing import NodeTracing
 from kvorum.raft.membership import EMPTY_MEMBERSHIP, Membership
 from kvorum.raft.messages import Message
 from kvorum.raft.types import ORIGIN, Entry, EntryId, HardState, Index, NodeId

@@ -9,9 +9,10 @@ from typing import Final
 
 from kvorum.errors import Unauthenticated
 from kvorum.mvcc.types import KeyRange
-from kvorum.node.auth.audit import Audit
 from kvorum.node.auth.login import Caller
 from kvorum.node.consensus.monitoring import labels_of
+from kvorum.node.consensus.tracing import NodeTracing
+from kvorum.node.kv.audit import Audit
 from kvorum.node.kv.watches.watch import Watch
 from kvorum.node.member import Member, Ports, register_member_metrics
 from kvorum.node.options import NodeOptions
@@ -24,7 +25,6 @@ from kvorum.node.ports import (
     SnapshotStore,
     StateMark,
 )
-from kvorum.node.status.tracing import NodeTracing
 from kvorum.node.transport_view import Assignment, LocalNodeState
 from kvorum.node.types import wait_until_caught_up
 from kvorum.storage.cgroup import cgroup_memory

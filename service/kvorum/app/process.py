@@ -50,8 +50,8 @@ from kvorum.errors import CorruptLog, StartError
 from kvorum.etcd.metrics import EtcdAliasRegistry
 from kvorum.mvcc.state_machine import StateMachine
 from kvorum.net.listen import bind
-from kvorum.node.auth.audit import Audit
 from kvorum.node.consensus.snapshots import load_state
+from kvorum.node.kv.audit import Audit
 from kvorum.node.ports import HostSample, RepairStore, origin_of
 from kvorum.node.transport_view import Assignment
 from kvorum.rest.api import create_api

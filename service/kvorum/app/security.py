@@ -31,8 +31,8 @@ from kvorum.net.asgi import ASGIApp
 from kvorum.net.tls.certificates import Certificates, Files
 from kvorum.net.tls.connection import Gate, Handshakes, Rules
 from kvorum.node.auth.admin import NewUser
-from kvorum.node.auth.authenticator import Authenticator
 from kvorum.node.auth.security import PASSWORD_CHARACTERS_MIN
+from kvorum.node.authenticator import Authenticator
 from kvorum.schemas.health_issues import ANONYMOUS_ACCESS
 from kvorum.settings import Settings
 from kvorum.settings.credentials import (

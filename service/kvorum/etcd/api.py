@@ -39,8 +39,8 @@ from kvorum.net.http2.calls import (
 )
 from kvorum.net.shared_limits import PEER
 from kvorum.net.tls.peer_certificate import PeerCertificate
-from kvorum.node.auth.authenticator import Authenticator
 from kvorum.node.auth.login import Caller
+from kvorum.node.authenticator import Authenticator
 from kvorum.node.service import KvService
 from kvorum.node.status.views import MemberView
 

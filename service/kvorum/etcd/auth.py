@@ -45,8 +45,8 @@ from kvorum.mvcc.commands import (
 )
 from kvorum.mvcc.types import EVERYTHING, single_key
 from kvorum.net.http2.calls import CallFailed, Handlers, Status, host_of
-from kvorum.node.auth.authenticator import Authenticator
 from kvorum.node.auth.security import NAME_CHARACTERS_MAX
+from kvorum.node.authenticator import Authenticator
 from kvorum.node.service import KvService
 from kvorum.node.types import Action
 

@@ -20,7 +20,7 @@ from kvorum.etcd.ranges import RangeStreams
 from kvorum.etcd.txn import RequestLimits
 from kvorum.etcd.watch import Watches
 from kvorum.net.http2.calls import Handlers, StreamCall, StreamHandler, UnaryCall, UnaryHandler
-from kvorum.node.auth.authenticator import SERVICES_MAX, Authenticator
+from kvorum.node.authenticator import SERVICES_MAX, Authenticator
 from kvorum.node.service import KvService
 
 CACHED_HANDLERS_MAX: Final = SERVICES_MAX

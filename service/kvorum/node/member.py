@@ -16,16 +16,16 @@ from msgspec import Struct
 from kvorum.errors import Conflict, Rejected, Stopped
 from kvorum.mvcc.state_machine import StateMachine
 from kvorum.node.auth.admin import AdminContext, Revocations
-from kvorum.node.auth.audit import Audit
-from kvorum.node.auth.authenticator import Authenticator
 from kvorum.node.auth.login import Passwords, TokenUsage
+from kvorum.node.authenticator import Authenticator
 from kvorum.node.bootstrap.cluster_uid import ClusterUid
 from kvorum.node.bootstrap.first_revision import FirstRevision
 from kvorum.node.bootstrap.first_users import FirstUsers
 from kvorum.node.bootstrap.format_level import FormatLevel
 from kvorum.node.bootstrap.introduction import SelfIntroduction
 from kvorum.node.consensus.applier import Applier, LogMemory
-from kvorum.node.consensus.driver import BatchDelay, Driver, Scheduler
+from kvorum.node.consensus.context import NodeContext
+from kvorum.node.consensus.driver import Driver
 from kvorum.node.consensus.internal_writes import InternalWrites
 from kvorum.node.consensus.latency import LatencyMonitor, StallDetector
 from kvorum.node.consensus.leader import Eligibility, Fence, KnownLeader
@@ -40,6 +40,7 @@ from kvorum.node.consensus.monitoring import (
     replication_sample,
 )
 from kvorum.node.consensus.proposals import Proposals
+from kvorum.node.consensus.scheduler import BatchDelay, Scheduler
 from kvorum.node.consensus.snapshots import (
     Backups,
     SnapshotReceiver,
@@ -47,12 +48,13 @@ from kvorum.node.consensus.snapshots import (
     SnapshotTaker,
     StateLock,
 )
-from kvorum.node.context import NodeContext
+from kvorum.node.consensus.tracing import NodeTracing
 from kvorum.node.housekeeping import PeriodicWork
 from kvorum.node.integrity.progress import ProgressTracker
 from kvorum.node.integrity.quarantine import Quarantine, SuspectPeers
 from kvorum.node.integrity.scrub import Scrubber
 from kvorum.node.integrity.state_check import StateComparison
+from kvorum.node.kv.audit import Audit
 from kvorum.node.kv.locks import WaitQueues
 from kvorum.node.kv.reads import RecentReads
 from kvorum.node.kv.watches.hub import IsolationMonitor, UserWatchLimit, WatchHub
@@ -77,7 +79,6 @@ from kvorum.node.status.load.accounts import Accounts
 from kvorum.node.status.load.exchange import LoadExchange
 from kvorum.node.status.overview import OwnReport, Reports, RoleHistory
 from kvorum.node.status.readiness import Availability, Drain, Readiness
-from kvorum.node.status.tracing import NodeTracing
 from kvorum.raft import early_commit
 from kvorum.raft.core import Core
 from kvorum.raft.messages import Message, Snapshot

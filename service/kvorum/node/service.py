@@ -10,19 +10,19 @@ from kvorum.mvcc.auth import BACKUP, OPERATOR, ROOT
 from kvorum.mvcc.commands import Access
 from kvorum.mvcc.format_level import ALARMS_LEVEL, INCREMENT_LEVEL, INCREMENT_TTL_LEVEL, MOVES_LEVEL
 from kvorum.mvcc.types import EVERYTHING, KeyRange, Outcome
-from kvorum.node.auth.access import UNRESTRICTED, Need, Permissions, holder_of
+from kvorum.node.access import UNRESTRICTED, Need, Permissions, holder_of
 from kvorum.node.auth.admin import AdminContext, AuthAdmin
-from kvorum.node.auth.audit import Audit, Auditor
 from kvorum.node.bootstrap.cluster_uid import ClusterUid
 from kvorum.node.bootstrap.first_revision import FirstRevision
 from kvorum.node.bootstrap.first_users import FirstUsers
 from kvorum.node.bootstrap.format_wait import FormatWait
+from kvorum.node.consensus.context import NodeContext
 from kvorum.node.consensus.linearizable import LinearizableReads
 from kvorum.node.consensus.log_time import LogTime
 from kvorum.node.consensus.membership import LeadershipTransfer, MembershipChanges
 from kvorum.node.consensus.proposals import Proposals
 from kvorum.node.consensus.snapshots import Backup, Backups
-from kvorum.node.context import NodeContext
+from kvorum.node.kv.audit import Audit, Auditor
 from kvorum.node.kv.locks import LockService, WaitQueues
 from kvorum.node.kv.reads import ReadService, RecentReads
 from kvorum.node.kv.watches.hub import WatchHub

@@ -37,13 +37,13 @@ from kvorum.net.asgi import (
     UnreadResponses,
     encode_json,
 )
-from kvorum.node.auth.authenticator import Authenticator
 from kvorum.node.auth.login import Caller
+from kvorum.node.authenticator import Authenticator
+from kvorum.node.consensus.timeline import Path
 from kvorum.node.kv.txn_results import Transaction, is_cheap_branch
 from kvorum.node.options import RANGE_KEYS_MAX
 from kvorum.node.service import KvService
 from kvorum.node.status.load.types import Operation, Served
-from kvorum.node.status.timeline import Path
 from kvorum.node.status.views import Leadership
 from kvorum.node.types import ATTEMPT, KeyQuery, ReadResult, Staleness
 from kvorum.rest.errors import ErrorContext, problem_response

@@ -27,8 +27,8 @@ from kvorum.net.asgi import (
     Scope,
     Send,
 )
-from kvorum.node.auth.authenticator import Authenticator
 from kvorum.node.auth.login import Caller
+from kvorum.node.authenticator import Authenticator
 from kvorum.node.kv.watches.feed import FrameCache, ProgressNotifier
 from kvorum.node.service import KvService
 from kvorum.node.status.load.types import Operation, Served

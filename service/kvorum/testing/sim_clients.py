@@ -15,7 +15,7 @@ from msgspec import Struct
 
 from kvorum.errors import InvalidRequest, KvorumError, OutcomeUnknown, Rejected
 from kvorum.mvcc.types import Outcome
-from kvorum.node.auth.authenticator import Authenticator
+from kvorum.node.authenticator import Authenticator
 from kvorum.node.service import KvService
 from kvorum.node.types import ReadResult
 from kvorum.testing.history import ANSWERS, History, Read

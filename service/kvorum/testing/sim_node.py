@@ -14,7 +14,7 @@ from msgspec.structs import replace
 from prometheus_client import CollectorRegistry
 
 from kvorum.mvcc.state_machine import StateMachine
-from kvorum.node.auth.authenticator import Authenticator
+from kvorum.node.authenticator import Authenticator
 from kvorum.node.member import Member, Ports
 from kvorum.node.options import INCARNATION_BITS, NodeOptions
 from kvorum.node.ports import LogStore, Origin

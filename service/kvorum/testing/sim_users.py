@@ -32,10 +32,10 @@ from kvorum.mvcc.commands import (
     SetMode,
 )
 from kvorum.mvcc.types import Outcome, prefix_range
-from kvorum.node.auth.authenticator import Authenticator
 from kvorum.node.auth.login import Caller
 from kvorum.node.auth.permissions import prefix_of
 from kvorum.node.auth.security import ID_BYTES, SECRET_BYTES, digest_of, token_text
+from kvorum.node.authenticator import Authenticator
 from kvorum.node.service import KvService
 from kvorum.node.types import ReadResult
 from kvorum.testing.sim_clients import Actor, Line, Machine

@@ -18,8 +18,8 @@ from kvorum.mvcc.commands import (
     SetMode,
 )
 from kvorum.mvcc.format_level import USERS_LEVEL
-from kvorum.node.auth.audit import Audit
-from kvorum.node.auth.authenticator import Authenticator
+from kvorum.node.authenticator import Authenticator
+from kvorum.node.kv.audit import Audit
 from tests.support.etcd.fake_calls import FakeStreamCall, FakeUnaryCall
 from tests.support.etcd.node_services import authenticated_services
 from tests.support.node_cluster import cluster_of

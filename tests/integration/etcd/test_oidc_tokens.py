@@ -11,8 +11,8 @@ from kvorum.errors import Unauthenticated, WatchEnded
 from kvorum.etcd.pb import etcd_pb2 as pb
 from kvorum.mvcc.commands import AddRole, GrantRole, RevokeRole
 from kvorum.net.http2.calls import CallFailed, Status
-from kvorum.node.auth.authenticator import OIDC_CHECK_S
 from kvorum.node.auth.login import Caller
+from kvorum.node.authenticator import OIDC_CHECK_S
 from tests.integration.etcd.closed_node import LEASE, SecuredNode, closed_node
 from tests.integration.node.users_bench import JOBS
 from tests.support.virtual_time import in_virtual_time

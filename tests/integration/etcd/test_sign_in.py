@@ -23,9 +23,9 @@ from kvorum.mvcc.commands import (
 from kvorum.mvcc.types import EVERYTHING, prefix_range, single_key
 from kvorum.net.http2.calls import CallFailed, Status
 from kvorum.node.auth.admin import NewToken
-from kvorum.node.auth.audit import LOGGED_KEY_BYTES_MAX, Audit
-from kvorum.node.auth.authenticator import Authenticator
 from kvorum.node.auth.security import NAME_CHARACTERS_MAX
+from kvorum.node.authenticator import Authenticator
+from kvorum.node.kv.audit import LOGGED_KEY_BYTES_MAX, Audit
 from kvorum.node.types import ADDRESS
 from kvorum.telemetry.audit import Event
 from tests.integration.etcd.closed_node import LEASE, SecuredNode, closed_node

@@ -10,8 +10,8 @@ from kvorum.errors import InvalidRequest, OutcomeUnknown, PermissionDenied, Reje
 from kvorum.mvcc.commands import Access, AddUser, DeleteUser, Mode, Put, RevokePermission
 from kvorum.mvcc.types import prefix_range, single_key
 from kvorum.node.auth.admin import NewUser
-from kvorum.node.auth.audit import Audit
 from kvorum.node.auth.login import Caller
+from kvorum.node.kv.audit import Audit
 from kvorum.node.service import KvService
 from kvorum.node.types import ADDRESS
 from kvorum.raft.membership import AddLearner

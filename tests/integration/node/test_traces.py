@@ -8,8 +8,8 @@ import pytest
 
 from kvorum.errors import OutcomeUnknown, Rejected
 from kvorum.mvcc.types import Outcome, prefix_range
-from kvorum.node.auth.audit import Audit
-from kvorum.node.status.tracing import AGE_NS_MAX
+from kvorum.node.consensus.tracing import AGE_NS_MAX
+from kvorum.node.kv.audit import Audit
 from kvorum.raft.messages import AppendResponse, Message, ProposeResponse, ReadIndex
 from kvorum.raft.types import NodeId
 from kvorum.telemetry.audit import Event

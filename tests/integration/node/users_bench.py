@@ -16,8 +16,8 @@ from kvorum.mvcc.commands import (
 from kvorum.mvcc.format_level import USERS_LEVEL
 from kvorum.mvcc.types import Status, prefix_range
 from kvorum.net.tls.peer_certificate import PeerCertificate
-from kvorum.node.auth.audit import Audit
 from kvorum.node.auth.login import Caller
+from kvorum.node.kv.audit import Audit
 from kvorum.node.service import KvService
 from kvorum.raft.messages import Message, ProposeResponse, ReadIndexResponse
 from kvorum.raft.types import NodeId

@@ -15,7 +15,8 @@ from prometheus_client import CollectorRegistry
 from kvorum.errors import Overloaded, Unauthenticated
 from kvorum.mvcc.auth import Role, User
 from kvorum.mvcc.format_level import USERS_LEVEL
-from kvorum.node.auth import admin, authenticator
+from kvorum.node import authenticator
+from kvorum.node.auth import admin
 from kvorum.node.auth import login as failed_logins
 from kvorum.node.auth.login import Caller
 from kvorum.rest.app import create_app

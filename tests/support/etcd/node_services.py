@@ -4,7 +4,7 @@ from kvorum.etcd.leader import WaitLimits
 from kvorum.etcd.server import services
 from kvorum.etcd.txn import RequestLimits
 from kvorum.net.http2.calls import Handlers
-from kvorum.node.auth.authenticator import Authenticator
+from kvorum.node.authenticator import Authenticator
 from kvorum.node.service import KvService
 from tests.support.rest.fake_auth import auth_disabled
 

@@ -2,8 +2,8 @@
 
 from typing import cast
 
-from kvorum.node.auth.authenticator import Authenticator
 from kvorum.node.auth.login import Caller
+from kvorum.node.authenticator import Authenticator
 from kvorum.node.service import KvService
 
 

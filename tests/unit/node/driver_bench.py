@@ -8,10 +8,10 @@ from typing import Self, TypeVar
 from prometheus_client import CollectorRegistry
 
 from kvorum.mvcc.types import Outcome
+from kvorum.node.consensus.tracing import NodeTracing
 from kvorum.node.member import Member, Ports
 from kvorum.node.options import NodeOptions
 from kvorum.node.ports import Origin
-from kvorum.node.status.tracing import NodeTracing
 from kvorum.raft.membership import Membership
 from kvorum.raft.messages import (
     AppendEntries,

@@ -1,4 +1,4 @@
 """Credentials, permissions, and the administration of users, roles and tokens.
 
-:mod:`kvorum.node.auth.authenticator` combines them to give each caller its service.
+:mod:`kvorum.node.authenticator` combines them to give each caller its service.
 """

@@ -39,7 +39,7 @@ from kvorum.mvcc.commands import (
 from kvorum.mvcc.format_level import BCRYPT_LEVEL, USERS_LEVEL
 from kvorum.mvcc.state_machine import StateMachine
 from kvorum.mvcc.types import EVERYTHING, KeyRange, Status, single_key
-from kvorum.node.auth.access import Permissions
+from kvorum.node.access import Permissions
 from kvorum.node.auth.login import Passwords
 from kvorum.node.auth.security import (
     ID_BYTES,
@@ -52,9 +52,9 @@ from kvorum.node.auth.security import (
 )
 from kvorum.node.bootstrap.first_users import is_new
 from kvorum.node.bootstrap.format_wait import FormatWait
+from kvorum.node.consensus.context import NodeContext
 from kvorum.node.consensus.log_time import TOKENS_CHECKPOINT_MS
 from kvorum.node.consensus.proposals import Proposals
-from kvorum.node.context import NodeContext
 from kvorum.node.kv.watches.hub import WatchHub
 from kvorum.node.kv.writes import WriteService
 from kvorum.node.types import ADDRESS

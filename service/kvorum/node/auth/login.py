@@ -49,8 +49,8 @@ from kvorum.node.auth.security import (
     PresentedToken,
     parse_authorization,
 )
+from kvorum.node.consensus.context import NodeContext
 from kvorum.node.consensus.proposals import Proposals
-from kvorum.node.context import NodeContext
 from kvorum.node.kv.watches.hub import WatchHub
 from kvorum.node.ports import Clock
 from kvorum.node.types import Identity, OidcToken

@@ -42,7 +42,7 @@ from kvorum.mvcc.commands import (
 from kvorum.mvcc.leases import Lease
 from kvorum.mvcc.state_machine import StateMachine
 from kvorum.mvcc.types import KeyRange, Record, prefix_range, single_key
-from kvorum.node.auth.access import Need, Permissions, needs_of
+from kvorum.node.access import Need, Permissions, needs_of
 from kvorum.node.auth.security import Grants, MergedRanges, MergedRoles
 from kvorum.node.types import Action, Identity
 from kvorum.schemas.role_names import OIDC, is_applied_role

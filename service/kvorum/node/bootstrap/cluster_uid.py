@@ -18,7 +18,7 @@ from kvorum.mvcc.format_level import CLUSTER_UID_LEVEL
 from kvorum.mvcc.members import CLUSTER
 from kvorum.node.bootstrap.first_users import is_new
 from kvorum.node.bootstrap.peer_levels import levels_of_peers
-from kvorum.node.context import NodeContext
+from kvorum.node.consensus.context import NodeContext
 
 NO_TAG: Final = b"none"
 """The tag of a node without data. It may yet join a cluster with any ID."""

@@ -5,9 +5,9 @@ from typing import Final
 
 from kvorum.mvcc.commands import Begin
 from kvorum.mvcc.format_level import BEGIN_LEVEL
+from kvorum.node.consensus.context import NodeContext
 from kvorum.node.consensus.internal_writes import InternalWrites
 from kvorum.node.consensus.proposals import Proposals
-from kvorum.node.context import NodeContext
 
 LEVEL_WAIT_S: Final = 2.0
 """How long to wait, once there is a leader, for a format level that supports ``Begin``.

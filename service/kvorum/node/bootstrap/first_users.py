@@ -3,7 +3,7 @@
 from kvorum.mvcc.format_level import USERS_LEVEL
 from kvorum.mvcc.state_machine import StateMachine
 from kvorum.node.bootstrap.peer_levels import levels_of_peers
-from kvorum.node.context import NodeContext
+from kvorum.node.consensus.context import NodeContext
 from kvorum.raft.types import NodeId
 
 

@@ -3,8 +3,8 @@
 import logging
 
 from kvorum.mvcc.format_level import decode_level, encode_level
+from kvorum.node.consensus.context import NodeContext
 from kvorum.node.consensus.log_time import INTERNAL_TICKET
-from kvorum.node.context import NodeContext
 from kvorum.raft.log import RaftLog
 from kvorum.raft.types import EntryKind, Role
 

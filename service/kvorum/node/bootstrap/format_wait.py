@@ -17,7 +17,7 @@ from typing import Final
 
 from kvorum.errors import Conflict, Rejected
 from kvorum.node.bootstrap.peer_levels import levels_of_peers
-from kvorum.node.context import NodeContext
+from kvorum.node.consensus.context import NodeContext
 
 CONNECT_WAIT_S: Final = 2.0
 """How long to wait for a member that is not connected. It may be starting, or permanently down."""

@@ -2,9 +2,9 @@
 
 from kvorum.mvcc.commands import Advertise, Introduce
 from kvorum.mvcc.format_level import CLIENT_ADDRESSES_LEVEL
+from kvorum.node.consensus.context import NodeContext
 from kvorum.node.consensus.internal_writes import InternalWrites
 from kvorum.node.consensus.proposals import Proposals
-from kvorum.node.context import NodeContext
 
 
 class SelfIntroduction:

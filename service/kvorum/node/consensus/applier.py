@@ -6,9 +6,9 @@ from typing import Final, Protocol
 from kvorum.mvcc.format_level import decode_level
 from kvorum.mvcc.state_machine import StateMachine
 from kvorum.mvcc.types import Outcome
+from kvorum.node.consensus.context import NodeContext
 from kvorum.node.consensus.log_time import LogTime
 from kvorum.node.consensus.proposals import Proposals
-from kvorum.node.context import NodeContext
 from kvorum.raft.compaction import first_retained_index
 from kvorum.raft.core import COMMITTED_MAX
 from kvorum.raft.membership import decode_membership

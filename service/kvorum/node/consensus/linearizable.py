@@ -24,8 +24,8 @@ from typing import Any, Final, Protocol
 
 from kvorum.errors import NoLeader, Overloaded, Stopped
 from kvorum.net.shared_limits import Holder, SharedLimit
-from kvorum.node.auth.access import UNRESTRICTED, Permissions, holder_of
-from kvorum.node.context import NodeContext
+from kvorum.node.access import UNRESTRICTED, Permissions, holder_of
+from kvorum.node.consensus.context import NodeContext
 from kvorum.node.kv.usage import UsageScans
 from kvorum.node.types import Waiter
 from kvorum.raft.messages import ReadState
@@ -160,7 +160,7 @@ PENDING_WEIGHT_FACTOR = 8
 class Read(Protocol):
     """A read that waits until this node has applied its read index.
 
-    ``weight`` is its estimated cost; see :mod:`kvorum.node.auth.access`.
+    ``weight`` is its estimated cost; see :mod:`kvorum.node.access`.
     """
 
     weight: int

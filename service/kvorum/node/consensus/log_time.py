@@ -17,7 +17,7 @@ from typing import Final
 from kvorum.mvcc.commands import Stamp
 from kvorum.mvcc.format_level import RECENT_HISTORY_LEVEL
 from kvorum.mvcc.types import is_implicit
-from kvorum.node.context import NodeContext
+from kvorum.node.consensus.context import NodeContext
 from kvorum.node.ports import Clock
 from kvorum.raft.types import Index, Ticket
 

@@ -19,7 +19,7 @@ from msgspec import Struct
 
 from kvorum.errors import Conflict, NoLeader, OutcomeUnknown, Rejected, Stopped
 from kvorum.mvcc.format_level import MOVES_LEVEL
-from kvorum.node.context import NodeContext
+from kvorum.node.consensus.context import NodeContext
 from kvorum.node.types import complete
 from kvorum.raft.membership import (
     AddLearner,

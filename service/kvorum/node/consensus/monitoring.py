@@ -7,7 +7,7 @@ import logging
 from collections import deque
 from collections.abc import Callable, Collection, Mapping, Sequence
 
-from kvorum.node.context import NodeContext
+from kvorum.node.consensus.context import NodeContext
 from kvorum.node.ports import Clock
 from kvorum.raft.membership import address_of
 from kvorum.raft.messages import AppendEntries, AppendResponse, Event, EventKind, Message

@@ -28,10 +28,10 @@ from kvorum.errors import KvorumError, NoLeader, OutcomeUnknown, Overloaded, Rej
 from kvorum.mvcc.commands import Stamp, decode_command, encode_batch
 from kvorum.mvcc.types import Outcome, Status
 from kvorum.net.shared_limits import Holder, SharedLimit
-from kvorum.node.auth.access import UNRESTRICTED, Permissions, holder_of
-from kvorum.node.context import NodeContext
+from kvorum.node.access import UNRESTRICTED, Permissions, holder_of
+from kvorum.node.consensus.context import NodeContext
+from kvorum.node.consensus.costly_writes import CostlyWrites
 from kvorum.node.limits.admission import WriteAdmission
-from kvorum.node.limits.costly_writes import CostlyWrites
 from kvorum.node.options import NodeOptions
 from kvorum.node.types import Waiter
 from kvorum.raft.messages import Receipt
@@ -52,8 +52,8 @@ class Write:
 
     ``queued`` is true while no attempt is in flight. ``in_doubt`` is true once an attempt has ended
     without a result, so that the command may still be applied. ``weight`` is its estimated cost
-    (:func:`kvorum.node.auth.access.weight_of`). ``is_held`` is true while it waits for other costly
-    writes (:mod:`kvorum.node.limits.costly_writes`).
+    (:func:`kvorum.node.access.weight_of`). ``is_held`` is true while it waits for other costly
+    writes (:mod:`kvorum.node.consensus.costly_writes`).
     """
 
     __slots__ = (

@@ -29,7 +29,7 @@ from kvorum.mvcc.history import NOT_HELD
 from kvorum.mvcc.restore import Restore
 from kvorum.mvcc.snapshot import FrozenState
 from kvorum.mvcc.state_machine import StateMachine
-from kvorum.node.context import NodeContext
+from kvorum.node.consensus.context import NodeContext
 from kvorum.node.ports import Clock, SnapshotSink, SnapshotStore
 from kvorum.raft.core import Core
 from kvorum.raft.membership import Membership

@@ -19,7 +19,7 @@ from msgspec import Struct
 from kvorum.mvcc.commands import Command, RecordProgress, decode_batch
 from kvorum.mvcc.format_level import PROGRESS_LEVEL
 from kvorum.mvcc.member_progress import MemberProgress, Position, find_lost_progress, merge_progress
-from kvorum.node.context import NodeContext
+from kvorum.node.consensus.context import NodeContext
 from kvorum.node.integrity.quarantine import Quarantine
 from kvorum.raft.types import EntryKind, Index, NodeId, Role
 

@@ -19,8 +19,8 @@ from collections.abc import Callable
 from typing import Final
 
 from kvorum.mvcc.commands import Stamp, encode_batch
+from kvorum.node.consensus.context import NodeContext
 from kvorum.node.consensus.log_time import INTERNAL_TICKET
-from kvorum.node.context import NodeContext
 from kvorum.node.integrity.state_check import StateComparison
 from kvorum.node.ports import Clock, RepairStore
 from kvorum.raft.membership import majority

@@ -22,8 +22,8 @@ from typing import Final
 
 from kvorum.errors import CorruptLog, DirectoryLost, SnapshotDamaged, StateDamaged
 from kvorum.node.bootstrap.peer_levels import is_sole_voter
+from kvorum.node.consensus.context import NodeContext
 from kvorum.node.consensus.snapshots import SnapshotTaker, StateLock, between_entries
-from kvorum.node.context import NodeContext
 from kvorum.node.integrity.state_check import StateComparison
 from kvorum.node.ports import DataFiles
 from kvorum.raft.types import Entry, Index

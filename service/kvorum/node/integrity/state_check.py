@@ -5,7 +5,7 @@ from asyncio import Future
 
 from kvorum.errors import StateDamaged
 from kvorum.node.bootstrap.peer_levels import is_sole_voter
-from kvorum.node.context import NodeContext
+from kvorum.node.consensus.context import NodeContext
 from kvorum.node.ports import StateMark
 from kvorum.raft.membership import majority
 from kvorum.raft.messages import StateHash

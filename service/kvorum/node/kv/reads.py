@@ -21,11 +21,11 @@ from kvorum.mvcc.types import (
     prefix_range,
     single_key,
 )
-from kvorum.node.auth.access import Futures, Permissions, holder_of, weight_of_page
-from kvorum.node.auth.audit import Auditor
+from kvorum.node.access import Futures, Permissions, holder_of, weight_of_page
+from kvorum.node.consensus.context import NodeContext
 from kvorum.node.consensus.linearizable import LinearizableReads
 from kvorum.node.consensus.log_time import LogTime
-from kvorum.node.context import NodeContext
+from kvorum.node.kv.audit import Auditor
 from kvorum.node.kv.usage import UsageReport, UsageScan
 from kvorum.node.options import RANGE_KEYS_MAX
 from kvorum.node.types import (

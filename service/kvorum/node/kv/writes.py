@@ -52,10 +52,10 @@ from kvorum.mvcc.commands import (
     parts_of,
 )
 from kvorum.mvcc.types import Outcome, Record, Repeated
-from kvorum.node.auth.access import Futures, Permissions, TxnReadPermissions, weight_of
-from kvorum.node.auth.audit import Auditor
+from kvorum.node.access import Futures, Permissions, TxnReadPermissions, weight_of
+from kvorum.node.consensus.context import NodeContext
 from kvorum.node.consensus.proposals import Proposals
-from kvorum.node.context import NodeContext
+from kvorum.node.kv.audit import Auditor
 from kvorum.node.kv.txn_results import Get, Transaction, TxnOp, TxnReads, TxnResult, revision_before
 from kvorum.node.options import COMMAND_BYTES_MAX, TXN_OPS_MAX, NodeOptions
 from kvorum.node.types import ATTEMPT, Waiter

@@ -13,7 +13,7 @@ from kvorum.mvcc.format_level import LEASE_QUOTA_LEVEL
 from kvorum.mvcc.store import LEASE_BYTES
 from kvorum.mvcc.types import KeyRange
 from kvorum.net.shared_limits import Holder, SharedLimit, current_holder
-from kvorum.node.context import NodeContext
+from kvorum.node.consensus.context import NodeContext
 from kvorum.node.limits.memory import LARGE_WRITE_BYTES, MemoryGuard
 
 _Id = TypeVar("_Id")

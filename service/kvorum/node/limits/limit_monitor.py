@@ -9,8 +9,8 @@ from typing import Final
 from kvorum.mvcc.history import EVENT_BYTES
 from kvorum.mvcc.store import StoreReads
 from kvorum.net.shared_limits import SharedLimit, top_prefix
+from kvorum.node.consensus.context import NodeContext
 from kvorum.node.consensus.log_time import Stamps
-from kvorum.node.context import NodeContext
 from kvorum.node.kv.locks import QUEUE_LENGTH_MAX
 from kvorum.node.limits.admission import LockWaiters, WriteAdmission
 from kvorum.node.limits.memory import MemoryGuard

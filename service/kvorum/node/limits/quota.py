@@ -4,7 +4,7 @@ import logging
 from typing import Final
 
 from kvorum.mvcc.apply import RELIEF_PERCENT
-from kvorum.node.context import NodeContext
+from kvorum.node.consensus.context import NodeContext
 
 _log = logging.getLogger("kvorum.node")
 

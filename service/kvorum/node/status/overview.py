@@ -19,8 +19,8 @@ from msgspec.structs import replace
 
 from kvorum.mvcc.commands import Mode
 from kvorum.mvcc.types import KeyRange, prefix_range, single_key
+from kvorum.node.consensus.context import NodeContext
 from kvorum.node.consensus.latency import StallDetector
-from kvorum.node.context import NodeContext
 from kvorum.node.integrity.quarantine import Quarantine, SuspectPeers
 from kvorum.node.integrity.state_check import StateComparison
 from kvorum.node.ports import Clock, HostSample

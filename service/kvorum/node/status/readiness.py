@@ -9,8 +9,8 @@ from collections.abc import Callable
 from enum import Enum
 
 from kvorum.node.bootstrap.first_users import FirstUsers
+from kvorum.node.consensus.context import NodeContext
 from kvorum.node.consensus.latency import StallDetector
-from kvorum.node.context import NodeContext
 from kvorum.node.integrity.state_check import _DIVERGED, _IN_DOUBT
 from kvorum.node.ports import Clock
 from kvorum.raft.membership import added_at_index

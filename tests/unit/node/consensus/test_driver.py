@@ -22,7 +22,7 @@ from kvorum.mvcc.commands import (
 from kvorum.mvcc.format_level import NEWEST_LEVEL
 from kvorum.mvcc.state_machine import StateMachine
 from kvorum.node.consensus.applier import APPLY_SLICE_S
-from kvorum.node.consensus.driver import (
+from kvorum.node.consensus.scheduler import (
     QUIET_ITERATIONS,
     WAIT_S_MAX,
     BatchDelay,

@@ -9,7 +9,7 @@ import pytest
 from kvorum.errors import NoLeader, OutcomeUnknown, Overloaded, Rejected, Unauthenticated
 from kvorum.mvcc.commands import Command, decode_batch
 from kvorum.mvcc.types import Outcome
-from kvorum.node.auth.access import Permissions
+from kvorum.node.access import Permissions
 from kvorum.node.consensus import proposals
 from kvorum.node.consensus.proposals import (
     BATCH_BYTES_MAX,

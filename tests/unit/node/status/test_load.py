@@ -8,12 +8,12 @@ import pytest
 from prometheus_client import CollectorRegistry
 
 from kvorum.mvcc.types import EVERYTHING, KeyRange, prefix_range, single_key
+from kvorum.node.consensus.timeline import Path, Phases, Timeline
 from kvorum.node.status.load.accounts import SOURCES_MAX, USERS_MAX, WINDOW_S, Accounts
 from kvorum.node.status.load.ranking import Ranking, Shares, merge, rank
 from kvorum.node.status.load.sampler import SAMPLES_PER_S
 from kvorum.node.status.load.slow_log import BURST_LINES, LINE_INTERVAL_S
 from kvorum.node.status.load.types import Operation, Served, Usage, displayed, range_of, source_of
-from kvorum.node.status.timeline import Path, Phases, Timeline
 from tests.support.node.fakes import FakeClock, node_context, options
 from tests.support.virtual_time import in_virtual_time
 

@@ -32,9 +32,9 @@ from kvorum.mvcc.commands import Access, Mode
 from kvorum.mvcc.state_machine import StateMachine
 from kvorum.mvcc.types import KeyRange
 from kvorum.net.shared_limits import SharedLimit
-from kvorum.node.auth.access import UNRESTRICTED, Permissions, holder_of
+from kvorum.node.access import UNRESTRICTED, Permissions, holder_of
+from kvorum.node.consensus.context import NodeContext
 from kvorum.node.consensus.latency import StallDetector
-from kvorum.node.context import NodeContext
 from kvorum.node.kv.watches.fanout import Fanout
 from kvorum.node.kv.watches.feed import Batch, History, HistoryReader, Link, Selector
 from kvorum.node.kv.watches.watch import EndReason, Watch

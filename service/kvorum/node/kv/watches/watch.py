@@ -9,7 +9,7 @@ from typing import Literal, Protocol
 
 from kvorum.errors import WatchEnded
 from kvorum.net.shared_limits import Holder
-from kvorum.node.auth.access import Permissions
+from kvorum.node.access import Permissions
 from kvorum.node.kv.watches.feed import Batch, Change, Changes, Feed, Link, Selector
 
 EndReason = Literal["compacted", "lagging", "stopping", "forbidden", "closed"]

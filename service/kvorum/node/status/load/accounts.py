@@ -8,13 +8,13 @@ from typing import Final, TypeVar
 
 from kvorum.mvcc.types import Outcome, single_key
 from kvorum.net.shared_limits import Holder
-from kvorum.node.context import NodeContext
+from kvorum.node.consensus.context import NodeContext
+from kvorum.node.consensus.timeline import Path
 from kvorum.node.kv.watches.watch import Watch
 from kvorum.node.status.load.sampler import Sampler
 from kvorum.node.status.load.sketch import TopK
 from kvorum.node.status.load.slow_log import SlowLog
 from kvorum.node.status.load.types import Row, Served, Source, Usage, source_of, total_of
-from kvorum.node.status.timeline import Path
 from kvorum.telemetry.metrics.requests import UserSample
 
 WINDOW_S: Final = 5.0

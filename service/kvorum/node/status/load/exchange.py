@@ -15,7 +15,7 @@ import msgspec
 from msgspec import Struct
 
 from kvorum.mvcc.types import KeyRange
-from kvorum.node.context import NodeContext
+from kvorum.node.consensus.context import NodeContext
 from kvorum.node.status.load.accounts import Accounts
 from kvorum.node.status.load.ranking import Ranking, Shares, merge, rank
 from kvorum.node.status.load.types import Row, Usage, displayed, range_of

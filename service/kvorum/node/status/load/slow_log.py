@@ -6,10 +6,10 @@ from math import inf
 from typing import Final
 
 from kvorum.mvcc.types import KeyRange, prefix_range, single_key
+from kvorum.node.consensus.timeline import Timeline
 from kvorum.node.options import NodeOptions
 from kvorum.node.ports import Clock
 from kvorum.node.status.load.types import Served, displayed
-from kvorum.node.status.timeline import Timeline
 
 BURST_LINES: Final = 10
 LINE_INTERVAL_S: Final = 2.0

@@ -7,7 +7,7 @@ from typing import Final, NamedTuple
 from msgspec import Struct
 
 from kvorum.mvcc.types import KeyRange, prefix_range, single_key
-from kvorum.node.status.timeline import Path
+from kvorum.node.consensus.timeline import Path
 
 NAME_BYTES_MAX: Final = 256
 """Longer keys and prefixes are truncated to this length."""

@@ -5,10 +5,10 @@ from dataclasses import dataclass, field
 
 from kvorum.mvcc.state_machine import StateMachine
 from kvorum.node.consensus.leader import Fence, KnownLeader
+from kvorum.node.consensus.timeline import Timeline
+from kvorum.node.consensus.tracing import NodeTracing
 from kvorum.node.options import NodeOptions
 from kvorum.node.ports import Clock, LogStore, Peers, SnapshotStore
-from kvorum.node.status.timeline import Timeline
-from kvorum.node.status.tracing import NodeTracing
 from kvorum.raft.core import Core
 from kvorum.telemetry.metrics.all_metrics import MemberMetrics
 

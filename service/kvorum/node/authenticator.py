@@ -38,9 +38,8 @@ from kvorum.mvcc.commands import AddToken, Mode, RevokeTokens
 from kvorum.mvcc.state_machine import StateMachine
 from kvorum.net.shared_limits import PEER
 from kvorum.net.tls.peer_certificate import PeerCertificate
-from kvorum.node.auth.access import UNRESTRICTED, Permissions
+from kvorum.node.access import UNRESTRICTED, Permissions
 from kvorum.node.auth.admin import NewToken, new_secret
-from kvorum.node.auth.audit import AuthAuditor, on_exit
 from kvorum.node.auth.login import (
     PASSWORD_CACHE_S,
     Caller,
@@ -56,7 +55,8 @@ from kvorum.node.auth.permissions import (
     prefix_of,
 )
 from kvorum.node.auth.security import NAME_CHARACTERS_MAX, MergedRoles, parse_jwt, token_text
-from kvorum.node.context import NodeContext
+from kvorum.node.consensus.context import NodeContext
+from kvorum.node.kv.audit import AuthAuditor, on_exit
 from kvorum.node.ports import Clock
 from kvorum.node.service import Components, KvService
 from kvorum.node.types import ADDRESS, Identity

@@ -17,7 +17,7 @@ from kvorum.errors import OutcomeUnknown, PermissionDenied
 from kvorum.mvcc import commands
 from kvorum.mvcc.commands import Access, Change, Command
 from kvorum.mvcc.types import KeyRange, Outcome, Status, single_key
-from kvorum.node.auth.access import Permissions, needs_of
+from kvorum.node.access import Permissions, needs_of
 from kvorum.node.auth.security import NAME_CHARACTERS_MAX
 from kvorum.node.kv.txn_results import Get, Transaction, branch_taken
 from kvorum.node.types import ADDRESS, Action, Waiter

@@ -9,7 +9,7 @@ import pytest
 from kvorum.mvcc.state_machine import StateMachine
 from kvorum.node.consensus.applier import Applier
 from kvorum.node.consensus.log_time import LogTime
-from kvorum.node.status.tracing import (
+from kvorum.node.consensus.tracing import (
     AGE_NS_MAX,
     NOTES_MAX,
     OPEN_MAX,

@@ -22,7 +22,7 @@ from kvorum.mvcc.commands import (
     encode_command,
 )
 from kvorum.mvcc.state_machine import StateMachine
-from kvorum.node.auth.access import HEAVY, weight_of
+from kvorum.node.access import HEAVY, weight_of
 
 KEYS = 2000
 LARGE = b'"' + b"x" * (1 << 18) + b'"'
