@@ -19,7 +19,7 @@ from kvorum.mvcc.restore import Restore
 from kvorum.mvcc.state_machine import StateMachine
 from kvorum.node.consensus.tracing import NodeTracing
 from kvorum.node.kv.audit import Audit
-from kvorum.node.member import Member, Ports, register_member_metrics
+from kvorum.node.member import Member, Ports
 from kvorum.node.options import INCARNATION_BITS, NodeOptions
 from kvorum.node.ports import Origin
 from kvorum.raft.membership import EMPTY_MEMBERSHIP, Membership
@@ -310,13 +310,12 @@ class RunningNode:
                 tracing=tracing,
                 audit=audit,
             ),
-            metrics := MemberMetrics(registry := CollectorRegistry()),
+            MemberMetrics(registry := CollectorRegistry()),
         )
-        register_member_metrics(self.member, metrics, str)
         member, self._registry = self.member, registry
         self.core, self.machine, self.driver = member.core, member.machine, member.driver
         self.leadership, self.service = member.leadership, member.service
-        self.proposals, self.reads = member.proposals, member.reads
+        self.proposals, self.reads = member.driver.proposals, member.driver.reads
         self.task: Task[None] = loop.create_task(member.run(), name=f"member {self.id}")
 
     def counted(self, name: str) -> float:

@@ -14,7 +14,7 @@ from kvorum.node.consensus.monitoring import labels_of
 from kvorum.node.consensus.tracing import NodeTracing
 from kvorum.node.kv.audit import Audit
 from kvorum.node.kv.watches.watch import Watch
-from kvorum.node.member import Member, Ports, register_member_metrics
+from kvorum.node.member import Member, Ports
 from kvorum.node.options import NodeOptions
 from kvorum.node.ports import (
     DataFiles,
@@ -115,7 +115,6 @@ class Node:
         self.service = self.member.service
         self.has_been_ready = asyncio.Event()  # set by report_readiness()
         metrics.peers.name_by(lambda members: labels_of(members, self._name_of))
-        register_member_metrics(self.member, metrics.member, self._name_of)
 
     def etcd_address_of(self, member: str) -> str:
         """Return the address at which a member serves etcd's API, or "" if that is unknown.
@@ -129,7 +128,7 @@ class Node:
         """Report not ready, and cancel all watches with the revision at which to resume."""
         self.service.readiness.announce_stop()
         self.transport.set_ready(False)
-        self.member.hub.close()
+        self.member.kv.hub.close()
 
     async def report_readiness(self) -> None:
         """Keep the gRPC health status up to date until cancelled.

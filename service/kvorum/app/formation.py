@@ -26,13 +26,13 @@ async def hold_formation(node: Node, awaited: Sequence[str], agent: RestoreAgent
     already forbidden campaigning.
     """
     member, logged = node.member, ""
-    while not member.core.state.log.last_index and (why := _obstacle(node, awaited, agent)):
+    while not member.raft.log.last_index and (why := _obstacle(node, awaited, agent)):
         if not member.leadership.rejection:
             member.leadership.on_rejected(why)
         if why != logged:
             _log.info(logged := why)
         await asyncio.sleep(_POLL_S)
-    member.eligibility.set_may_form(True)
+    member.driver.eligibility.set_may_form(True)
 
 
 def _obstacle(node: Node, awaited: Sequence[str], agent: RestoreAgent) -> str:

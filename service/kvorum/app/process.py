@@ -409,9 +409,9 @@ class _Process:
             connections_max=self._connections_max,
             spans=self._tracing,
         )
-        node.member.availability.on_change = etcd.set_serving
-        etcd.set_serving(node.member.availability.state)
-        node.member.periodic.cut_off.shed_clients = partial(_shed_clients, web, etcd)
+        node.member.status.availability.on_change = etcd.set_serving
+        etcd.set_serving(node.member.status.availability.state)
+        node.member.kv.isolation.shed_clients = partial(_shed_clients, web, etcd)
         self._metrics.clients.sample_from("rest", web.sample)
         if self._sockets.etcd:
             self._metrics.clients.sample_from("etcd", etcd.sample)
@@ -424,7 +424,7 @@ class _Process:
         _tune_gc()
         timeout_ms = self._settings.max_election_timeout_ms
         watchdog = StallWatchdog(max(timeout_ms / 4, self._settings.broadcast_time_ms) / 1000)
-        node.member.stall.stack_since_tick = watchdog.tick
+        node.member.driver.stall.stack_since_tick = watchdog.tick
         watchdog.start()
         code = FAILED
         try:
@@ -495,9 +495,9 @@ class _Process:
         if settings.tls_client_ca_file is not None and not requires_certificate:
             yield "auth set-up", warn_of_anonymous_access(auth, node.has_been_ready)
         if self._damage is not None and not settings.other_nodes:
-            yield "repair", fail_if_alone(node.member.quarantine, self._damage)
+            yield "repair", fail_if_alone(node.member.integrity.quarantine, self._damage)
         if self._holds_formation(node):
-            node.member.eligibility.set_may_form(False)
+            node.member.driver.eligibility.set_may_form(False)
             awaited = set(self._identity.members) - {settings.self_address}
             awaited = awaited if settings.wait_for_all_nodes else set()
             yield "formation", hold_formation(node, sorted(awaited), self._agent)
@@ -513,7 +513,7 @@ class _Process:
         return is_founder and is_held and self._is_empty(node)
 
     def _is_empty(self, node: Node) -> bool:
-        return self._damage is None and not node.member.core.state.log.last_index
+        return self._damage is None and not node.member.raft.log.last_index
 
     async def _report_to_agent(self, node: Node) -> None:
         """Keep the restore agent's view of the node current, and stop when it has committed."""

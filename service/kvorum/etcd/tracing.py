@@ -1,7 +1,8 @@
 """Server spans for the calls of etcd's API, by OpenTelemetry's conventions for gRPC.
 
 The JSON gateway calls the same handlers, so its requests get the same spans. A span is current
-while its handler runs, which makes it the parent of the spans in :mod:`kvorum.node.consensus.tracing`.
+while its handler runs, which makes it the parent of the spans in
+:mod:`kvorum.node.consensus.tracing`.
 """
 
 import asyncio

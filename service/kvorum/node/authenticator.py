@@ -44,7 +44,6 @@ from kvorum.node.auth.login import (
     PASSWORD_CACHE_S,
     Caller,
     CredentialVerifier,
-    TokenUsage,
     VerifyOidc,
     asserted_identity,
 )
@@ -55,10 +54,13 @@ from kvorum.node.auth.permissions import (
     prefix_of,
 )
 from kvorum.node.auth.security import NAME_CHARACTERS_MAX, MergedRoles, parse_jwt, token_text
+from kvorum.node.auth.wiring import Users
+from kvorum.node.bootstrap.wiring import Bootstrap
 from kvorum.node.consensus.context import NodeContext
 from kvorum.node.kv.audit import AuthAuditor, on_exit
+from kvorum.node.kv.wiring import Kv
 from kvorum.node.ports import Clock
-from kvorum.node.service import Components, KvService
+from kvorum.node.service import KvService
 from kvorum.node.types import ADDRESS, Identity
 
 _log = logging.getLogger("kvorum.node")
@@ -239,9 +241,16 @@ def _has_expired(permissions: Permissions) -> bool:
 class Authenticator:
     """Maps the credentials of a request to a service with that caller's permissions."""
 
-    def __init__(self, context: NodeContext, components: Components, usage: TokenUsage) -> None:
+    def __init__(
+        self,
+        context: NodeContext,
+        bootstrap: Bootstrap,
+        kv: Kv,
+        users: Users,
+        new_service: Callable[[Permissions], KvService],
+    ) -> None:
         machine, clock = context.machine, context.clock
-        self._new_service = partial(KvService, context, components)
+        self._new_service = new_service
         self.internal = self._new_service(UNRESTRICTED)
         """The unrestricted service for a front end's own work, such as probes, not for callers."""
         self.anonymous = self._new_service(AnonymousPermissions(machine))
@@ -250,26 +259,26 @@ class Authenticator:
         self.bootstrap = self._new_service(Permissions(via="AUTH_SETUP_DIR"))
         """The service that creates the initial users of a new cluster."""
         self.unauthenticated = UnauthenticatedClients(clock)
-        self._usage = usage
-        self._hub = components.hub
+        self._usage = usage = users.token_usage
+        self._hub = kv.hub
         self._admin_socket = self._new_service(Permissions(prefix_of(0), ROOT, "owner"))
         self._machine = machine
         self._merged = MergedRoles()
         self._clock = clock
-        self._is_audited = components.audit is not None
-        self._auditor = AuthAuditor(components.audit)
+        self._is_audited = kv.audit is not None
+        self._auditor = AuthAuditor(kv.audit)
         self._options = context.options
         self.cluster_id = self._options.cluster_id
         self.has_open_peers = self._options.has_open_peers
         per_s = self._options.user_requests_per_s_max
         self._rates = RateLimiter(per_s, clock) if per_s else None
         self._metrics = context.metrics.users
-        self.first_users = components.first_users
+        self.first_users = bootstrap.first_users
         self._needs_setup = self._options.begins_with_users
         self._verifier = CredentialVerifier(
-            machine, components.users.passwords, clock, self.internal.catch_up, usage.propose
+            machine, users.admin.passwords, clock, self.internal.catch_up, usage.propose
         )
-        self._login_limit = LoginLimitWarning(machine, components.log_time.now_ms)
+        self._login_limit = LoginLimitWarning(machine, users.admin.now_ms)
         self._sessions: dict[_CacheKey, _Session] = {}
         self._hmac_key = secrets.token_bytes(32)
 
@@ -480,7 +489,7 @@ class Authenticator:
         try:
             return await self._verifier.check_password(user, password, address)
         except (Unauthenticated, Rejected) as error:
-            self._auditor.login(user, address, "", error)
+            self._auditor.login(user[:NAME_CHARACTERS_MAX], address, "", error)
             raise
 
     async def logout(self, caller: Caller, *, keep_api_token: bool = False) -> None:

@@ -17,6 +17,8 @@ COMMAND_BYTES_MAX: Final = 15 << 20
 """The largest command. Its log entry must fit into one message to a follower."""
 TXN_OPS_MAX: Final = 512
 """The most comparisons in a transaction, and the most operations in each branch."""
+QUEUE_LENGTH_MAX: Final = 10_000
+"""The approximate limit of waiters per lock. Finding the holder reads all of them."""
 BATCH_WEIGHT_MAX: Final = 1024
 """The weight at which a batch of writes is closed. Most commands weigh 1."""
 SNAPSHOT_CHUNK_BYTES: Final = 256 << 10

@@ -1,9 +1,9 @@
 """``KvService``, the interface of a node to its REST and gRPC front ends."""
 
 from asyncio import Future
-from collections.abc import Callable, Iterable, Iterator
+from collections.abc import Iterable, Iterator
 from contextlib import AbstractContextManager, nullcontext
-from dataclasses import dataclass
+from functools import partial
 
 from kvorum.errors import Conflict, KvorumError, NoLeader
 from kvorum.mvcc.auth import BACKUP, OPERATOR, ROOT
@@ -11,27 +11,20 @@ from kvorum.mvcc.commands import Access
 from kvorum.mvcc.format_level import ALARMS_LEVEL, INCREMENT_LEVEL, INCREMENT_TTL_LEVEL, MOVES_LEVEL
 from kvorum.mvcc.types import EVERYTHING, KeyRange, Outcome
 from kvorum.node.access import UNRESTRICTED, Need, Permissions, holder_of
-from kvorum.node.auth.admin import AdminContext, AuthAdmin
-from kvorum.node.bootstrap.cluster_uid import ClusterUid
-from kvorum.node.bootstrap.first_revision import FirstRevision
-from kvorum.node.bootstrap.first_users import FirstUsers
+from kvorum.node.auth.admin import AuthAdmin
+from kvorum.node.auth.wiring import Users
 from kvorum.node.bootstrap.format_wait import FormatWait
+from kvorum.node.bootstrap.wiring import Bootstrap
 from kvorum.node.consensus.context import NodeContext
-from kvorum.node.consensus.linearizable import LinearizableReads
-from kvorum.node.consensus.log_time import LogTime
-from kvorum.node.consensus.membership import LeadershipTransfer, MembershipChanges
-from kvorum.node.consensus.proposals import Proposals
-from kvorum.node.consensus.snapshots import Backup, Backups
-from kvorum.node.kv.audit import Audit, Auditor
+from kvorum.node.consensus.driver import Driver
+from kvorum.node.consensus.snapshots import Backup
+from kvorum.node.kv.audit import Auditor
 from kvorum.node.kv.locks import LockService, WaitQueues
-from kvorum.node.kv.reads import ReadService, RecentReads
-from kvorum.node.kv.watches.hub import WatchHub
+from kvorum.node.kv.reads import ReadService
 from kvorum.node.kv.watches.watch import Watch
+from kvorum.node.kv.wiring import Kv
 from kvorum.node.kv.writes import WriteService
-from kvorum.node.limits.limit_monitor import LimitMonitor
-from kvorum.node.status.load.accounts import Accounts
-from kvorum.node.status.overview import Overviews, Reports
-from kvorum.node.status.readiness import Drain, Readiness
+from kvorum.node.status.overview import Overviews
 from kvorum.node.status.views import (
     ClusterInfo,
     Leadership,
@@ -43,38 +36,12 @@ from kvorum.node.status.views import (
     members_view,
     store_info,
 )
+from kvorum.node.status.wiring import Status
 from kvorum.node.types import ADDRESS, Action, member_change
 from kvorum.raft.membership import Change, Move
 from kvorum.raft.types import NodeId
 from kvorum.schemas.load_report import ClusterLoad
 from kvorum.util.compiling import mypyc_attr
-
-
-@dataclass(frozen=True, kw_only=True)
-class Components:
-    """The components of a node that all of its ``KvService`` objects share."""
-
-    proposals: Proposals
-    reads: LinearizableReads
-    recent_reads: RecentReads
-    awaited_reads: RecentReads
-    log_time: LogTime
-    hub: WatchHub
-    lock_queues: WaitQueues
-    users: AdminContext
-    first_users: FirstUsers
-    first_revision: FirstRevision
-    cluster_uid: ClusterUid
-    changes: MembershipChanges
-    handover: LeadershipTransfer
-    backups: Backups
-    drain: Drain
-    readiness: Readiness
-    reports: Reports
-    limits: LimitMonitor
-    accounts: Accounts
-    new_request_id: Callable[[], str]
-    audit: Audit | None
 
 
 @mypyc_attr(allow_interpreted_subclasses=True)
@@ -88,48 +55,60 @@ class KvService:
     """
 
     def __init__(
-        self, context: NodeContext, components: Components, permissions: Permissions
+        self,
+        context: NodeContext,
+        driver: Driver,
+        bootstrap: Bootstrap,
+        permissions: Permissions,
+        *,
+        kv: Kv,
+        users: Users,
+        status: Status,
     ) -> None:
-        audit = components.audit
+        audit = kv.audit
         auditor = (
             None if audit is None or permissions is UNRESTRICTED else Auditor(audit, permissions)
         )
-        writes = WriteService(context, components.proposals, permissions, auditor)
+        writes = WriteService(context, driver.proposals, permissions, auditor)
         reads = ReadService(
             context,
-            components.reads,
+            driver.reads,
             permissions,
             auditor,
-            log_time=components.log_time,
-            recent=components.recent_reads,
-            awaited=components.awaited_reads,
+            log_time=driver.log_time,
+            recent=kv.recent_reads,
+            awaited=kv.awaited_reads,
+            usage_scans=kv.usage_scans,
         )
-        self._new_request_id = components.new_request_id
+        self._kv = kv
         self._formats = FormatWait(context, reads.catch_up)
-        self.users = AuthAdmin(components.users, permissions, writes, reads.catch_up, self._formats)
+        self.users = AuthAdmin(users.admin, permissions, writes, reads.catch_up, self._formats)
         self._writes = writes
         self._permissions = permissions
-        self._context = context
-        self._components = components
+        self._driver = driver
+        self._status = status
+        self._with_permissions = partial(
+            KvService, context, driver, bootstrap, kv=kv, users=users, status=status
+        )
         self._auditor = auditor
         self.options = context.options
-        self._core = context.core
+        self._raft = context.raft
         self._machine = context.machine
         self._leadership = context.leadership
         self._fence = context.fence
-        self._hub = components.hub
-        self._backups = components.backups
+        self._hub = kv.hub
+        self._backups = driver.backups
         self._name_of = context.name_of
         self._is_leader = Leadership(True, context.options.node_id)
         self._no_leader = Leadership(False, "")
-        self.drain = components.drain
-        self.first_revision = components.first_revision
-        self.cluster_uid = components.cluster_uid
-        self.overviews = Overviews(components.reports, self.members, permissions.may_read)
-        self.limits = components.limits
-        self.readiness = components.readiness
-        self.accounts = components.accounts
-        self._offer(writes, reads, components.lock_queues)
+        self.drain = status.drain
+        self.first_revision = bootstrap.first_revision
+        self.cluster_uid = bootstrap.cluster_uid
+        self.overviews = Overviews(status.reports, self.members, permissions.may_read)
+        self.limits = kv.limits
+        self.readiness = status.readiness
+        self.accounts = status.accounts
+        self._offer(writes, reads, kv.lock_queues)
 
     def _offer(self, writes: WriteService, reads: ReadService, queues: WaitQueues) -> None:
         """Expose the methods of ``writes`` and ``reads`` as attributes, which saves a call."""
@@ -175,7 +154,7 @@ class KvService:
 
     def new_request_id(self) -> str:
         """Return a request id that is unique across all nodes and restarts."""
-        return self._new_request_id()
+        return self._kv.new_request_id()
 
     @property
     def is_bounded(self) -> bool:
@@ -202,7 +181,7 @@ class KvService:
                 self._auditor.record_read("read", read)
         if permissions is self._permissions:
             return self
-        return KvService(self._context, self._components, permissions)
+        return self._with_permissions(permissions)
 
     async def increment(self, request_id: str, key: bytes, by: int, ttl_ms: int = 0) -> Outcome:
         """Add ``by`` to the integer in ``key``, which gets ``ttl_ms`` unless it has a lease or TTL.
@@ -287,7 +266,7 @@ class KvService:
         action = Action("changes")
         self._permissions.check_role(BACKUP, action)
         await self.catch_up()
-        frames = await self._backups.changes(after, users_index, self._components.log_time.now_ms)
+        frames = await self._backups.changes(after, users_index, self._driver.log_time.now_ms)
         self._permissions.check_role(BACKUP, action)  # Again, with the newer state.
         self._fence.check()
         if self._auditor is not None:
@@ -298,8 +277,7 @@ class KvService:
 
     def members(self) -> MembersView:
         """Return the membership that is in effect on this node."""
-        cluster_id, leader = self.options.cluster_id, self._leadership.leader
-        return members_view(self._core, cluster_id=cluster_id, leader=leader, name_of=self._name_of)
+        return members_view(self.options, self._raft, self._leadership.leader, self._name_of)
 
     async def change_members(self, change: Change) -> MembersView:
         """Change the membership, and return it when the change is complete.
@@ -311,7 +289,7 @@ class KvService:
             await self._check_operator(action)
             if isinstance(change, Move):
                 await self._formats.require(MOVES_LEVEL, "changing a member's address")
-            await self._components.changes.change(change)
+            await self._driver.membership_changes.change(change)
             return self.members()
 
     def drain_member(self, member: NodeId, seconds: float) -> None:
@@ -335,7 +313,7 @@ class KvService:
         action = Action("transfer", target or "")
         with self._audited(action):
             await self._check_operator(action)
-            await self._components.handover.start(target)
+            await self._driver.handover.start(target)
             return self.leadership()
 
     # --- Status ------------------------------------------------------------------------
@@ -353,7 +331,7 @@ class KvService:
     @property
     def term(self) -> int:
         """This node's current Raft term."""
-        return self._core.state.term
+        return self._raft.term
 
     @property
     def revision(self) -> int:
@@ -387,7 +365,7 @@ class KvService:
 
     def cluster_info(self) -> ClusterInfo:
         """Return this node's Raft status."""
-        return cluster_info(self.options, self._core, self._machine, self._name_of)
+        return cluster_info(self.options, self._raft, self._machine, self._name_of)
 
     def store_info(self) -> StoreInfo:
         """Return the size and the limits of the store."""
@@ -396,7 +374,7 @@ class KvService:
     async def cluster_load(self, limit: int) -> ClusterLoad:
         """Return the heaviest clients, prefixes and keys, naming only what the caller may read."""
         self.check_age()
-        return await self._components.reports.load.collect(limit, self._permissions.may_read)
+        return await self._status.reports.load.collect(limit, self._permissions.may_read)
 
     def cluster_log(self, first_index: int, limit: int) -> LogPage:
         """Return at most ``limit`` log entries from ``first_index`` on.
@@ -407,7 +385,7 @@ class KvService:
         self.check_age()
         if self._auditor is not None:
             self._auditor.record_read("clusterLog", (EVERYTHING,))
-        return log_page(self._core.state.log, first_index, limit, self._machine.applied_index)
+        return log_page(self._raft.log, first_index, limit, self._machine.applied_index)
 
     def _audited(self, action: Action) -> "AbstractContextManager[None]":
         return nullcontext() if self._auditor is None else self._auditor.administration(action)

@@ -2,20 +2,13 @@
 
 from collections.abc import Callable, Collection, Iterable
 from contextlib import suppress
-from typing import Protocol
 
 from msgspec import Struct
 from msgspec.structs import replace
 
 from kvorum.mvcc.commands import Command, Introduce, decode_batch
 from kvorum.mvcc.member_progress import MemberProgress, Position
-from kvorum.mvcc.state_machine import StateMachine
-from kvorum.node.consensus.leader import Eligibility, Fence, KnownLeader
-from kvorum.node.consensus.membership import MembershipChanges
-from kvorum.node.integrity.progress import ProgressTracker
-from kvorum.node.integrity.quarantine import Quarantine, SuspectPeers
-from kvorum.node.options import NodeOptions
-from kvorum.raft.core import Core
+from kvorum.node.member import Member
 from kvorum.raft.types import Entry, EntryKind, Index, NodeId
 
 
@@ -43,21 +36,6 @@ class Assignment(Struct, frozen=True):
     doubt: str = ""
 
 
-class Parts(Protocol):
-    """The components of a :class:`~kvorum.node.member.Member` that ``LocalNodeState`` uses."""
-
-    core: Core
-    machine: StateMachine
-    leadership: KnownLeader
-    fence: Fence
-    membership_changes: MembershipChanges
-    eligibility: Eligibility
-    options: NodeOptions
-    quarantine: Quarantine
-    progress: ProgressTracker
-    suspects: SuspectPeers
-
-
 class LocalNodeState:
     """The peer transport's interface to the node, used during handshakes.
 
@@ -68,7 +46,7 @@ class LocalNodeState:
     be set after construction, before the transport accepts connections.
     """
 
-    member: Parts
+    member: Member
 
     def __init__(self, assigned: Callable[[Assignment], None]) -> None:
         self._assigned = assigned  # restarts the node under another member id
@@ -80,7 +58,7 @@ class LocalNodeState:
         recognized by its data directory id, and a node that takes a new member id keeps its term
         and vote.
         """
-        return not self.member.core.state.log.last_index
+        return not self.member.raft.log.last_index
 
     def has_heard_leader(self) -> bool:
         """Return whether a leader has contacted this node since startup, which proves membership.
@@ -102,7 +80,7 @@ class LocalNodeState:
         return self.member.machine.cluster_uid
 
     def commit_index(self) -> Index:
-        return self.member.core.state.log.commit
+        return self.member.raft.log.commit
 
     def is_caught_up(self) -> bool:
         """Return whether all known commits are applied. If not, ``uid_of`` may be outdated."""
@@ -110,17 +88,17 @@ class LocalNodeState:
 
     def unapplied_uids(self, member: NodeId) -> Collection[str]:
         """Return the data directory ids that entries not yet applied register for ``member``."""
-        log = self.member.core.state.log
+        log = self.member.raft.log
         first = Index(self.member.machine.applied_index + 1)
         return uids_in(log.page(first, log.last_index), member)
 
     def is_learner(self, member: NodeId) -> bool:
         """Return whether ``member`` is a learner in the latest membership, committed or not."""
-        return member in self.member.core.membership.learners
+        return member in self.member.raft.membership.learners
 
     def peer_address(self, member: NodeId) -> str:
         """Return where the latest membership says to dial ``member``."""
-        return self.member.core.membership.peer_address(member)
+        return self.member.raft.membership.peer_address(member)
 
     def uid_of(self, member: NodeId) -> str | None:
         """Return the id of the data directory that is recorded for ``member``, if there is one."""
@@ -132,11 +110,11 @@ class LocalNodeState:
 
         A leader proposes to replace the member. The core checks that the member is not responding.
         """
-        self.member.membership_changes.replace_lost_member(member)
+        self.member.driver.membership_changes.replace_lost_member(member)
 
     def on_asked_to_join(self, address: str) -> None:
         """Handle a request to join the cluster from a new read replica at ``address``."""
-        self.member.membership_changes.add_replica(address)
+        self.member.driver.membership_changes.add_replica(address)
 
     def on_assigned(self, assignment: Assignment) -> None:
         """Restart under the member id that the cluster has assigned to this node.
@@ -144,11 +122,11 @@ class LocalNodeState:
         An assignment that implies this node's removal is ignored while it still has a leader.
         """
         if self.member.leadership.is_leaderless() or not assignment.discards_data:
-            self._assigned(replace(assignment, doubt=self.member.quarantine.doubt))
+            self._assigned(replace(assignment, doubt=self.member.integrity.quarantine.doubt))
 
     def on_excluded(self, *, is_excluded: bool) -> None:
         """Forbid campaigning while the cluster does not recognize this node, or allow it again."""
-        self.member.eligibility.set_admitted(not is_excluded)
+        self.member.driver.eligibility.set_admitted(not is_excluded)
 
     def on_refused(self, why: str) -> None:
         """Record why a peer rejected this node. The text includes advice for the operator."""
@@ -166,47 +144,47 @@ class LocalNodeState:
 
     def started_at(self) -> Position:
         """Return the term and last log index that this process recovered from its disk."""
-        return self.member.progress.started_at
+        return self.member.integrity.progress.started_at
 
     def known_progress(self, member: NodeId) -> tuple[MemberProgress, ...]:
         """Return the records about ``member``, except those in entries that are not applied."""
-        return self.member.progress.known_progress(member)
+        return self.member.integrity.progress.known_progress(member)
 
     def evidence(self, member: NodeId) -> tuple[MemberProgress, ...]:
         """Return all records about ``member``. This may have to search the log."""
-        return self.member.progress.evidence(member)
+        return self.member.integrity.progress.evidence(member)
 
     def check_progress(self, records: Iterable[MemberProgress]) -> None:
         """Quarantine this node if it cannot account for a peer's records about it."""
-        self.member.quarantine.has_peers = True
-        self.member.progress.check_self(records)
+        self.member.integrity.quarantine.has_peers = True
+        self.member.integrity.progress.check_self(records)
 
     def on_superseded(self, member: NodeId) -> None:
         """Quarantine this node, because the later ``member`` has run at its address."""
-        self.member.quarantine.enter_as_outdated(
+        self.member.integrity.quarantine.enter_as_outdated(
             f"it runs on an old or cloned copy of its data: member {member} has taken its place"
         )
 
     def quarantine(self) -> str:
         """Return why this node is quarantined and what happens next, or "" if it is not."""
-        return self.member.quarantine.describe()
+        return self.member.integrity.quarantine.describe()
 
     def wants_repair(self) -> bool:
-        return self.member.quarantine.wants_repair
+        return self.member.integrity.quarantine.wants_repair
 
     def on_connected(self, member: NodeId, uid: str, incarnation: int) -> None:
         """Record the process of ``member`` whose messages the transport is about to deliver."""
-        self.member.progress.on_connected(member, uid, incarnation)
-        self.member.suspects.on_accepted(member)
+        self.member.integrity.progress.on_connected(member, uid, incarnation)
+        self.member.integrity.suspects.on_accepted(member)
 
     def on_second_process(self, member: NodeId, *, is_quarantined: bool) -> None:
         """Handle a call from a process of ``member`` while the link reaches another one."""
-        self.member.suspects.on_second_process(member, is_quarantined=is_quarantined)
+        self.member.integrity.suspects.on_second_process(member, is_quarantined=is_quarantined)
         if not is_quarantined:
-            self.member.progress.request_entry()
+            self.member.integrity.progress.request_entry()
 
     def on_peer_quarantined(self, member: NodeId, reason: str, *, wants_repair: bool) -> None:
         """Report a quarantined member. A leader proposes to replace it, if it asks for that."""
-        self.member.suspects.on_quarantined(member, reason)
+        self.member.integrity.suspects.on_quarantined(member, reason)
         if wants_repair:
-            self.member.membership_changes.repair_member(member)
+            self.member.driver.membership_changes.repair_member(member)

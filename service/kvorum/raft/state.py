@@ -188,6 +188,11 @@ class State:
     # The membership is derived from the log (§4.1), so the rules must change the log's entries and
     # commit index through the following methods.
 
+    @property
+    def membership_index(self) -> Index:
+        """The log index of ``membership``, or 0 for the initial one."""
+        return self.memberships.latest_index
+
     def append_entry(self, kind: EntryKind, data: bytes) -> EntryId:
         """Append a new entry to the leader's log. ``replication.flush`` sends it later."""
         entry = Entry(self.term, Index(self.log.last_index + 1), kind, data)

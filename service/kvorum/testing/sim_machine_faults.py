@@ -69,7 +69,7 @@ class ProcessFaults(_MachineFaults):
 
         async def end() -> None:
             member.auth.internal.readiness.announce_stop()
-            member.hub.close()
+            member.kv.hub.close()
             await member.hand_over()
             await asyncio.sleep(requests_end_s)
             member.fail_pending_requests()

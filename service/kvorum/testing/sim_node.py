@@ -169,7 +169,7 @@ class SimulatedMachine:
 
     def _after_callback(self, node: RunningNode) -> None:
         self._invariants.look(node)
-        if node.member.quarantine.is_outdated:
+        if node.member.integrity.quarantine.is_outdated:
             require(self.is_damaged, "a sound node is never taken for a copy", node.id)
         if step_s := self.apply_step_s if node.machine.is_applying else self.step_s:
             self._loop.spend(step_s)

@@ -101,7 +101,7 @@ class Scene:
 
 
 def is_quarantined(machine):
-    return machine.node is not None and bool(machine.node.member.quarantine.reason)
+    return machine.node is not None and bool(machine.node.member.integrity.quarantine.reason)
 
 
 # --- Clones ---
@@ -112,7 +112,9 @@ async def _clone_stays_out(scene, original):
     await scene.until(lambda: is_quarantined(clone), "the clone learns that it is one", 4)
 
     def reported():
-        return {m for node in scene.cluster.running for m in node.member.suspects.duplicates()}
+        return {
+            m for node in scene.cluster.running for m in node.member.integrity.suspects.duplicates()
+        }
 
     await scene.until(lambda: reported() == {member}, "the duplicate is reported", 3)
     original.crash(power=False)
@@ -152,7 +154,7 @@ async def image_under_the_same_leader(scene):
     """Keep records out of the log, so that only the leader's observation exposes the image."""
     image, leader = take_image(scene.followers[0]), scene.leader
     scene.cluster.network.divide([image.machine.name], [scene.followers[1].name])
-    with patch.object(leader.node.member.progress, "_write"):
+    with patch.object(leader.node.member.integrity.progress, "_write"):
         await scene.write()
         await scene.rest(0.1)
         scene.roll_back(image)
@@ -184,7 +186,7 @@ async def image_under_a_new_leader(scene):
     """Stop the member within the interval between two records, and the leader soon after."""
     leader = scene.leader
     member = leader.node.member
-    member.progress._options = replace(member.options, progress_interval_s=3600)
+    member.integrity.progress._options = replace(member.options, progress_interval_s=3600)
     image = take_image(scene.followers[0])
     await scene.write()
     await scene.rest(0.1)
@@ -206,7 +208,7 @@ async def image_after_a_full_restart(scene):
     """Leave the only record in a last entry, which its holder does not know to be committed."""
     (member, other), leader = scene.followers, scene.leader
     image = take_image(member)
-    with patch.object(leader.node.member.progress, "_write"):
+    with patch.object(leader.node.member.integrity.progress, "_write"):
         await scene.write()
         await scene.rest(0.1)
     last = other.node.core.state.log.last_index
@@ -240,7 +242,7 @@ async def image_from_before_a_repair(scene):
 
 async def late_call_of_a_dead_process(scene):
     """Check that the leader does not credit it with what its successor has acknowledged."""
-    follower, tracker = scene.followers[0], scene.leader.node.member.progress
+    follower, tracker = scene.followers[0], scene.leader.node.member.integrity.progress
     dead = follower.node.member.options
     scene.restart(follower)
     await scene.until(scene.is_healthy, "the follower returns")
@@ -287,7 +289,7 @@ async def damage_with_repairs_off(scene):
     scene.cluster.start(damaged)
     await scene.rest(5)
     require(damaged.name in scene.cluster.membership.voters, "a forbidden repair is not made")
-    reason = scene.leader.node.member.suspects.quarantine_of(damaged.member)
+    reason = scene.leader.node.member.integrity.suspects.quarantine_of(damaged.member)
     require("AUTO_REPAIR is off" in reason, "peers report the obstacle", reason)
 
 
@@ -325,7 +327,9 @@ async def divergence(scene):
         await scene.await_repair(diverged, node.id)
 
     def are_equal():
-        return not any(each.member.state_check.mismatches for each in scene.cluster.running)
+        return not any(
+            each.member.integrity.state_check.mismatches for each in scene.cluster.running
+        )
 
     await scene.until(are_equal, "the mismatch is cleared without client writes")
 

@@ -49,7 +49,7 @@ async def test_thousands_of_renewals_on_one_stream_take_a_few_commits(
                 *(node.service.grant_lease(f"g{n}", lease_id(n), (60 + n) * 1000) for n in some)
             )
         await asyncio.sleep(1)
-        sent_ms = node.member.log_time.now_ms()
+        sent_ms = node.member.driver.log_time.now_ms()
         cluster.disks[node.id].sync_s = (1.0, 1.0)
         async with asyncio.timeout(7.5):  # Rounds of 256 requests would take 12 commits.
             assert await renew(SecuredNode(node.member.auth), numbers) == [60 + n for n in numbers]

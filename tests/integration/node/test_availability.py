@@ -17,7 +17,7 @@ LONG_S = 3.0
 
 
 def state(cluster: NodeCluster, node: NodeId) -> Serving:
-    return cluster[node].member.availability.state
+    return cluster[node].member.status.availability.state
 
 
 async def all_serve(cluster: NodeCluster) -> None:
@@ -27,7 +27,7 @@ async def all_serve(cluster: NodeCluster) -> None:
 def changes_of(cluster: NodeCluster, *nodes: NodeId) -> list[Serving]:
     changes: list[Serving] = []
     for node in nodes:
-        cluster[node].member.availability.on_change = changes.append
+        cluster[node].member.status.availability.on_change = changes.append
     return changes
 
 

@@ -54,7 +54,7 @@ async def test_a_replacement_is_no_voter_and_not_ready_before_its_introduction()
         await cluster.level()
         await cluster.crash(lost)
         await asyncio.sleep(1)
-        cluster[leader].member.membership_changes.replace_lost_member(lost)
+        cluster[leader].member.driver.membership_changes.replace_lost_member(lost)
         await cluster.until(lambda: lost not in cluster[leader].core.membership.members)
         heir = cluster[leader].core.membership.at_address(lost)
         assert heir is not None

@@ -62,11 +62,11 @@ async def test_users_who_wait_for_a_lock_read_its_queue_once(
             for number, service in enumerate(services)
         ]
         await asyncio.sleep(9)
-        assert member.hub.watchers == USERS, "one for each who waits, and one of the queue"
+        assert member.kv.hub.watchers == USERS, "one for each who waits, and one of the queue"
         claims = await asyncio.gather(*claiming)
         assert [claim.position for claim in claims] == list(range(USERS))
         assert sum(length for length in reads if length > 1) < 5 * USERS
-        assert member.hub.watchers == 0
+        assert member.kv.hub.watchers == 0
 
 
 @in_virtual_time

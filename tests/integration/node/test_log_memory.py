@@ -126,7 +126,7 @@ async def test_a_follower_gets_entries_if_they_are_smaller_than_a_snapshot() -> 
         before = cluster.disks[leader].snapshots.newest
         await cluster.crash(late)
         await fill(cluster, leader, KEYS - 2, tag="away")
-        cluster[leader].member._taker.request_snapshot(cluster[leader].applied)
+        cluster[leader].member.driver.taker.request_snapshot(cluster[leader].applied)
         await cluster.until(lambda: cluster.disks[leader].snapshots.newest != before)
         cluster.start(late)
         await assert_same_state(cluster)
@@ -149,7 +149,7 @@ async def test_a_snapshot_older_than_the_log_triggers_another(
         leader = await cluster.leader()
         await overwrite(cluster, leader, 1)
         monkeypatch.setattr(MemorySink, "finish", finish_later)
-        cluster[leader].member._taker.request_snapshot(Index(1))
+        cluster[leader].member.driver.taker.request_snapshot(Index(1))
         await asyncio.sleep(0)
         await overwrite(cluster, leader, 30, tag="while")
         await cluster[leader].service.change_members(AddLearner("n9"))

@@ -201,7 +201,7 @@ async def test_a_lost_disk_is_replaced_by_a_learner_that_inherits_the_vote() -> 
         await cluster.level()
         await cluster.crash(lost)
         await asyncio.sleep(1)
-        cluster[leader].member.membership_changes.replace_lost_member(lost)
+        cluster[leader].member.driver.membership_changes.replace_lost_member(lost)
         await cluster.until(lambda: lost not in cluster[leader].core.membership.members)
         heir = cluster[leader].core.membership.at_address(lost)
         assert heir is not None

@@ -27,7 +27,7 @@ async def test_a_replica_that_cannot_be_added_causes_a_warning_after_a_minute(
         leader = await cluster.leader()
         follower = cluster.others(leader)[0]
         cluster.network.cut(follower, leader)  # The forwarded request is lost.
-        changes = cluster[follower].member.membership_changes
+        changes = cluster[follower].member.driver.membership_changes
         for _ in range(12):
             changes.add_replica("n9")
             await asyncio.sleep(ASKS_EVERY_S)
@@ -44,7 +44,7 @@ async def test_concurrent_join_requests_cause_no_warning(caplog: pytest.LogCaptu
     async with cluster_of(3) as cluster:
         await cluster.leader()
         for node in cluster.ids:
-            cluster[node].member.membership_changes.add_replica("n9")
+            cluster[node].member.driver.membership_changes.add_replica("n9")
         await asyncio.sleep(ASKS_EVERY_S)
         lines = replica_messages(caplog)
         assert lines.count(("INFO", "a read replica asked to be added")) == 3

@@ -47,7 +47,7 @@ class SoleVoter:
         return self.node.member.fence.reason or ""
 
     async def until_found(self, location: str) -> None:
-        found = self.node.member._context.metrics.scrub.corruptions.values
+        found = self.node.member.context.metrics.scrub.corruptions.values
         await self.cluster.until(lambda: found[location,], TIMEOUT_S, "detection")
         await asyncio.sleep(20)
 
@@ -157,7 +157,7 @@ async def test_a_snapshot_of_damaged_memory_replaces_no_intact_one_even_without_
         await asyncio.sleep(0.1)
         intact = voter.files(SNAPSHOTS)
         flip_value(voter.node.machine, b"k7")
-        assert not await voter.node.member._taker.take()
+        assert not await voter.node.member.driver.taker.take()
         assert "damaged" in await voter.until_fenced()
         assert voter.files(SNAPSHOTS) == intact
 
@@ -168,15 +168,15 @@ async def test_a_scrub_is_paced_and_gives_way_to_a_backup_that_completes_its_pas
 ) -> None:
     async with sole_voter() as voter:
         member, loop = voter.node.member, asyncio.get_running_loop()
-        scrub, completed = member._scrubber._memory, []
-        monkeypatch.setattr(member._context.metrics.scrub, "completed", completed.append)
+        scrub, completed = member.integrity.scrubber._memory, []
+        monkeypatch.setattr(member.context.metrics.scrub, "completed", completed.append)
 
         def start_slow_step() -> None:
             scrub._step_started_s = voter.machine.clock.monotonic_s() - 0.05
 
         monkeypatch.setattr(scrub, "_start_step", start_slow_step)
         start_s = loop.time()
-        await voter.cluster.until(member._state_lock.locked, TIMEOUT_S, "a frozen state")
+        await voter.cluster.until(member.driver.state_lock.locked, TIMEOUT_S, "a frozen state")
         assert loop.time() - start_s > 2 * 0.05 * 200, "two steps, at under half a percent"
         start_s = loop.time()
         assert "memory" not in completed

@@ -256,7 +256,7 @@ async def test_an_isolated_node_cancels_its_watches() -> None:
         sent_away: list[str] = []
         for node in (cut, other):
             tell = partial(lambda node, _has_leader: sent_away.append(node), node)
-            cluster[node].member.periodic.cut_off.shed_clients = tell
+            cluster[node].member.kv.isolation.shed_clients = tell
         cluster.network.isolate([cut], [leader, other])
         with pytest.raises(WatchEnded) as ended:
             await lone.next(60.0)

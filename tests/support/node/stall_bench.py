@@ -3,8 +3,8 @@
 from prometheus_client import CollectorRegistry
 
 from kvorum.mvcc.format_level import NEWEST_LEVEL
+from kvorum.node.consensus.context import core_options
 from kvorum.node.consensus.latency import Latency, LatencyMonitor, StallDetector
-from kvorum.node.member import core_options
 from kvorum.raft.core import Core
 from kvorum.raft.membership import Membership
 from kvorum.raft.types import HardState

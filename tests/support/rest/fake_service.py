@@ -193,7 +193,7 @@ class FakeService(KvService):
         return service
 
     def __init__(self, **_: object) -> None:
-        self.machine, self.hub = self.member.machine, self.member.hub
+        self.machine, self.hub = self.member.machine, self.member.kv.hub
         self.leads = True
         self.leader_id = "Node-1"
         self.is_between_leaders = False  # there is no leader, but the grace period is not over
@@ -232,7 +232,7 @@ class FakeService(KvService):
 
     def _intercept(self) -> None:
         """Apply ``raised``, ``failure``, ``held`` and ``hidden`` to the member's entry points."""
-        proposals, reads = self.member.proposals, self.member.reads
+        proposals, reads = self.member.driver.proposals, self.member.driver.reads
         queue, submit = proposals.submit, reads.submit
         catch_up, find_command = self.catch_up, self.find_command
 
@@ -308,14 +308,14 @@ class FakeService(KvService):
 
     def append(self, *commands: Command) -> list[Outcome | None]:
         """Commit and apply one log entry, and return the outcomes that were stored."""
-        batch = encode_batch(list(map(encode_command, commands)), self.member.stamps.now())
+        batch = encode_batch(list(map(encode_command, commands)), self.member.driver.stamps.now())
         self.member.core.propose(Ticket(0), batch)
         self._step()
         return [self.machine.outcome(command.request_id) for command in commands]
 
     def skip_time(self, seconds: float) -> None:
         """Advance the time that the next log entry will carry."""
-        log_time = self.member.log_time
+        log_time = self.member.driver.log_time
         log_time.observe(log_time.now_ms() + round(seconds * 1000))
 
     def pass_time(self, seconds: float) -> None:

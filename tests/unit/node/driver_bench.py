@@ -73,12 +73,16 @@ class DriverBench:
             self.metrics,
         )
         member = self.member
-        self.core, self.machine, self.scheduler = member.core, member.machine, member.scheduler
-        self.log_time = member.log_time
+        self.core, self.machine, self.scheduler = (
+            member.core,
+            member.machine,
+            member.driver._scheduler,
+        )
+        self.log_time = member.driver.log_time
         self.leadership, self.proposals, self.reads = (
             member.leadership,
-            member.proposals,
-            member.reads,
+            member.driver.proposals,
+            member.driver.reads,
         )
         self.driver, self.service = member.driver, member.service
         self.task: Task[None]

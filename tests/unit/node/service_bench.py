@@ -42,7 +42,7 @@ class ServiceBench(Bench):
             MemberMetrics(CollectorRegistry()),
         )
         self.core, self.machine, self.fence = member.core, member.machine, member.fence
-        self.proposals, self.reads = member.proposals, member.reads
+        self.proposals, self.reads = member.driver.proposals, member.driver.reads
         self.leadership = member.leadership
         self.leadership.report(OTHER)
         for each in entries[:applied]:

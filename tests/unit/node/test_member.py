@@ -7,7 +7,7 @@ import pytest
 
 from kvorum.mvcc.commands import Delete, Put, encode_batch, encode_command
 from kvorum.mvcc.state_machine import StateMachine
-from kvorum.node.member import backup_record
+from kvorum.node.kv.wiring import backup_record
 from kvorum.telemetry.metrics.store import BackupSample
 from tests.support.node.fakes import STAMP
 from tests.support.node_cluster import cluster_of

@@ -1,4 +1,5 @@
 """Credentials, permissions, and the administration of users, roles and tokens.
 
-:mod:`kvorum.node.authenticator` combines them to give each caller its service.
+``wiring.Users`` builds the components, and :mod:`kvorum.node.authenticator` uses them to give each
+caller its service.
 """

@@ -1,1 +1,5 @@
-"""What a new or upgraded cluster records first: its UID, format level, members and users."""
+"""What a new or upgraded cluster records on its own: its members, format level and UID.
+
+Waiting for those records, and for the first revision and the initial users, also belongs here.
+``wiring.Bootstrap`` builds the components.
+"""

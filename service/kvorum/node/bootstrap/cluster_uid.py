@@ -17,7 +17,6 @@ from kvorum.mvcc.commands import Introduce
 from kvorum.mvcc.format_level import CLUSTER_UID_LEVEL
 from kvorum.mvcc.members import CLUSTER
 from kvorum.node.bootstrap.first_users import is_new
-from kvorum.node.bootstrap.peer_levels import levels_of_peers
 from kvorum.node.consensus.context import NodeContext
 
 NO_TAG: Final = b"none"
@@ -56,7 +55,7 @@ class ClusterUid:
         context = self._context
         if self._machine.cluster_uid or not is_new(self._machine):
             return False
-        levels = levels_of_peers(context.core, context.peers).values()
+        levels = context.levels_of_peers().values()
         supported = min([context.options.level_max, *levels])
         return max(self._machine.level, supported) >= CLUSTER_UID_LEVEL
 

@@ -2,9 +2,7 @@
 
 from kvorum.mvcc.format_level import USERS_LEVEL
 from kvorum.mvcc.state_machine import StateMachine
-from kvorum.node.bootstrap.peer_levels import levels_of_peers
 from kvorum.node.consensus.context import NodeContext
-from kvorum.raft.types import NodeId
 
 
 class FirstUsers:
@@ -12,9 +10,8 @@ class FirstUsers:
 
     def __init__(self, context: NodeContext) -> None:
         self._begins_with_users = context.options.begins_with_users
-        self._core = context.core
         self._machine = context.machine
-        self._peers = context.peers
+        self._levels = context.levels_of_peers
         self._name_of = context.name_of
 
     @property
@@ -41,9 +38,6 @@ class FirstUsers:
         if self._machine.level >= USERS_LEVEL or not absent:
             return text
         return f"{text} and needs all its members for that: start {', '.join(sorted(absent))}"
-
-    def _levels(self) -> dict[NodeId, int]:
-        return levels_of_peers(self._core, self._peers)
 
 
 def is_new(machine: StateMachine) -> bool:

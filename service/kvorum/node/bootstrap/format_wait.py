@@ -16,7 +16,6 @@ from collections.abc import Awaitable, Callable
 from typing import Final
 
 from kvorum.errors import Conflict, Rejected
-from kvorum.node.bootstrap.peer_levels import levels_of_peers
 from kvorum.node.consensus.context import NodeContext
 
 CONNECT_WAIT_S: Final = 2.0
@@ -63,7 +62,7 @@ class FormatWait:
     def _blocking_members(self, level: int) -> tuple[str, str]:
         """Return the names of the members that do not support ``level``, and of the absent ones."""
         context = self._context
-        levels = levels_of_peers(context.core, context.peers)
+        levels = context.levels_of_peers()
         levels[context.options.member] = context.options.level_max
         older = sorted(context.name_of(one) for one, known in levels.items() if 0 < known < level)
         absent = sorted(context.name_of(one) for one, known in levels.items() if not known)

@@ -19,7 +19,7 @@ class SelfIntroduction:
 
     def __init__(self, context: NodeContext, *, proposals: Proposals) -> None:
         self._options = context.options
-        self._core = context.core
+        self._raft = context.raft
         self._machine = context.machine
         self._writes = InternalWrites("introduce", context.options, proposals)
         self._leadership = context.leadership
@@ -47,7 +47,7 @@ class SelfIntroduction:
         if is_introduced and not self._must_advertise():
             return
         now_s = self._clock.monotonic_s()
-        is_member = self._core.state.node in self._core.membership.members
+        is_member = self._raft.node in self._raft.membership.members
         if not is_member or self._leadership.leader is None or now_s < self._next_attempt_s:
             return
         self._next_attempt_s = now_s + options.request_timeout_s

@@ -32,17 +32,11 @@ class ApplyListener(Protocol):
 class Applier:
     """Applies entries, delivers their outcomes to pending writes and notifies listeners."""
 
-    def __init__(
-        self,
-        context: NodeContext,
-        proposals: Proposals,
-        log_time: LogTime,
-        listeners: Sequence[ApplyListener] = (),
-    ) -> None:
+    def __init__(self, context: NodeContext, proposals: Proposals, log_time: LogTime) -> None:
         self._state_machine = context.machine
         self._proposals = proposals
         self._log_time = log_time
-        self._listeners = listeners
+        self.listeners: list[ApplyListener] = []
         self._log = context.core.state.log
         self._clock = context.clock
         self._long_slice_s = context.options.long_slice_s
@@ -113,7 +107,7 @@ class Applier:
 
     def _notify(self, entry: Entry, outcomes: Sequence[Outcome], start_ns: int | None) -> None:
         self._proposals.on_applied(entry, outcomes)
-        for listener in self._listeners:
+        for listener in self.listeners:
             listener.applied(entry.index, len(entry.data))
         if self._tracing is not None:
             self._tracing.after_apply(entry, start_ns)
@@ -132,7 +126,7 @@ class Applier:
         self._state_machine.adopt(machine)
         self.paused = None
         self._log_time.observe(self._state_machine.time_ms)
-        for listener in self._listeners:
+        for listener in self.listeners:
             listener.restored()
         self._proposals.on_restored(self._state_machine.outcome, self.applied)
         if self._tracing is not None:

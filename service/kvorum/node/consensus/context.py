@@ -8,8 +8,10 @@ from kvorum.node.consensus.leader import Fence, KnownLeader
 from kvorum.node.consensus.timeline import Timeline
 from kvorum.node.consensus.tracing import NodeTracing
 from kvorum.node.options import NodeOptions
-from kvorum.node.ports import Clock, LogStore, Peers, SnapshotStore
+from kvorum.node.ports import Clock, LogStore, Origin, Peers, SnapshotStore
 from kvorum.raft.core import Core
+from kvorum.raft.types import CoreOptions, NodeId, RandomTicks
+from kvorum.raft.view import RaftView
 from kvorum.telemetry.metrics.all_metrics import MemberMetrics
 
 
@@ -20,6 +22,9 @@ class NodeContext:
     ``Member`` creates it once and passes it to each component. No field is ever replaced (an
     installed snapshot is adopted by the same ``machine``), so components on the request path copy
     what they use into their own attributes.
+
+    Only this subpackage may use ``core``. The others read :attr:`raft`, and make changes through
+    the driver.
     """
 
     options: NodeOptions
@@ -38,3 +43,45 @@ class NodeContext:
     wake: Callable[[], None]
     """Schedule a step of the driver in the next iteration of the event loop."""
     timeline: Timeline = field(default_factory=Timeline)
+
+    @property
+    def raft(self) -> RaftView:
+        return self.core.state
+
+    def levels_of_peers(self) -> dict[NodeId, int]:
+        """Return the highest format level that each peer supports, or 0 if it is not connected."""
+        others = self.core.membership.peers_of(self.core.state.node)
+        return {member: self.peers.level_max_of(member) for member in others}
+
+    def is_sole_voter(self) -> bool:
+        """Return whether this node alone is a quorum, so that no other must have its data."""
+        membership = self.core.membership
+        return {*membership.voters, *membership.outgoing} == {self.core.state.node}
+
+
+def new_core(options: NodeOptions, origin: Origin, random_ticks: RandomTicks) -> Core:
+    """Create the Raft core from the state that was recovered from disk."""
+    machine = origin.machine
+    return Core(
+        core_options(options, has_run=origin.hard_state.term > 0),
+        origin.membership,
+        random_ticks,
+        origin.hard_state,
+        origin.entries,
+        origin.base,
+        is_introduced=lambda member: member in machine.members,
+    )
+
+
+def core_options(options: NodeOptions, *, has_run: bool = False) -> CoreOptions:
+    """Derive the options of the Raft core from those of the node."""
+    return CoreOptions(
+        node=options.member,
+        heartbeat_ticks=options.heartbeat_ticks,
+        election_ticks_min=options.election_ticks_min,
+        election_ticks_max=options.election_ticks_max,
+        has_run=has_run,
+        append_bytes_max=options.append_bytes_max,
+        inflight_appends_max=options.inflight_appends_max,
+        save_bytes_max=options.save_bytes_max,
+    )

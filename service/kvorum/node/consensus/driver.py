@@ -21,26 +21,43 @@ exception stops the node, which recovers from its disk on restart.
 import asyncio
 import logging
 from asyncio import Future, TimerHandle
-from collections.abc import Sequence
+from collections.abc import Callable, Sequence
 from math import inf
 
 import msgspec
 
-from kvorum.mvcc.commands import decode_batch, encode_batch, stamped
-from kvorum.mvcc.format_level import decode_level
+from kvorum.errors import StateDamaged
+from kvorum.mvcc.commands import Stamp, decode_batch, encode_batch, stamped
+from kvorum.mvcc.format_level import decode_level, encode_level
 from kvorum.mvcc.state_machine import StateMachine
-from kvorum.node.consensus.applier import Applier
+from kvorum.node.consensus.applier import Applier, LogMemory
 from kvorum.node.consensus.context import NodeContext
 from kvorum.node.consensus.latency import LatencyMonitor, StallDetector
-from kvorum.node.consensus.linearizable import LinearizableReads
-from kvorum.node.consensus.log_time import INTERNAL_TICKET, EmptyBatches, Stamps
-from kvorum.node.consensus.monitoring import NodeObserver, WaitTimes
+from kvorum.node.consensus.leader import Eligibility
+from kvorum.node.consensus.linearizable import LinearizableReads, ReadBatchDelay
+from kvorum.node.consensus.log_time import (
+    INTERNAL_TICKET,
+    EmptyBatches,
+    LeaseGrace,
+    LogTime,
+    Stamps,
+)
+from kvorum.node.consensus.membership import LeadershipTransfer, MembershipChanges
+from kvorum.node.consensus.monitoring import (
+    NodeObserver,
+    WaitTimes,
+    node_sample,
+    replication_sample,
+)
 from kvorum.node.consensus.proposals import SMALL_BATCH_BYTES, Proposals
 from kvorum.node.consensus.scheduler import BatchDelay, Scheduler, Ticker
-from kvorum.node.consensus.snapshots import SnapshotReceiver
-from kvorum.node.housekeeping import PeriodicWork
-from kvorum.node.integrity.state_check import StateComparison
-from kvorum.node.status.overview import Reports
+from kvorum.node.consensus.snapshots import (
+    Backups,
+    SnapshotReceiver,
+    SnapshotSender,
+    SnapshotTaker,
+    StateLock,
+)
 from kvorum.raft.core import quiet_ticks
 from kvorum.raft.membership import Membership
 from kvorum.raft.messages import (
@@ -75,54 +92,41 @@ A client that writes again at once thus causes no additional messages.
 _TIMER_RESOLUTION_S = 0.001
 
 
-class Driver:
-    """Connects the Raft core to the log, the network, the state machine and pending requests."""
+class Subscribers:
+    """The calls from the driver to higher subpackages, which set them before it runs."""
 
-    def __init__(
-        self,
-        context: NodeContext,
-        *,
-        applier: Applier,
-        proposals: Proposals,
-        reads: LinearizableReads,
-        receiver: SnapshotReceiver,
-        state_check: StateComparison,
-        reports: Reports,
-        periodic: PeriodicWork,
-        empty_batches: EmptyBatches,
-        monitor: LatencyMonitor,
-        stall: StallDetector,
-        observer: NodeObserver,
-        timing: WaitTimes,
-        stamps: Stamps,
-        scheduler: Scheduler,
-        batch_delay: BatchDelay,
-    ) -> None:
+    tick: Callable[[], None]
+    role_changed: Callable[[], None]  # may also be called without a change
+    members_changed: Callable[[Sequence[NodeId]], None]
+    state_hash: Callable[[StateHash], None]
+    status_note: Callable[[StatusNote], None]
+    memory_damaged: Callable[[StateDamaged], None]
+
+
+class Driver:
+    """Connects the Raft core to the log, the network, the state machine and pending requests.
+
+    It builds the components of this subpackage. Its public attributes are for the higher ones.
+    """
+
+    def __init__(self, context: NodeContext, scheduler: Scheduler) -> None:
         self._options = context.options
         self._core = context.core
         self._state = context.core.state
+        self._machine = context.machine
         self._clock = context.clock
         self._log = context.log
+        self._snapshots = context.snapshots
         self._peers = context.peers
-        self._applier = applier
-        self._proposals = proposals
-        self._reads = reads
         self._leadership = context.leadership
-        self._receiver = receiver
-        self._state_check = state_check
-        self._reports = reports
-        self._periodic = periodic
-        self._empty_batches = empty_batches
-        self._monitor = monitor
-        self._stall = stall
         self._fence = context.fence
-        self._observer = observer
         self._metrics = context.metrics.raft
-        self._timing = timing
-        self._stamps = stamps
         self._tracing = context.tracing
         self._scheduler = scheduler
-        self._batch_delay = batch_delay
+        self.subscribers = Subscribers()
+        self._build_health(context)
+        self._build_requests(context)
+        self._build_snapshots(context)
         self._ticker = Ticker(context.clock, self._options.tick_s, self._options.heartbeat_ticks)
         self._loop = asyncio.get_running_loop()
         self._inbox: list[Message] = []
@@ -139,6 +143,53 @@ class Driver:
         self._loaded: tuple[Snapshot, StateMachine, Future[None]] | None = None
         self._offered: tuple[Snapshot, Index] | None = None
         self._term_and_leader: tuple[Term, NodeId | None] = (Term(0), None)
+        if (newest := context.snapshots.newest) is not None:
+            self._offer(newest)
+
+    def _build_health(self, context: NodeContext) -> None:
+        options, clock, metrics = context.options, context.clock, context.metrics
+        self.eligibility = Eligibility(self._core, self._fence)
+        self._monitor = LatencyMonitor(
+            options, self._state, clock, self._leadership.latency, lambda: self._machine.level
+        )
+        set_healthy = self.eligibility.set_disk_healthy
+        self.stall = StallDetector(
+            options, clock, metrics.state, set_healthy, core=self._core, monitor=self._monitor
+        )
+        self._observer = NodeObserver(metrics.raft, context.name_of)
+        self._timing = WaitTimes(context)
+        metrics.replication.sample_from(lambda: replication_sample(self._state, context.name_of))
+        metrics.node.sample_from(
+            lambda: node_sample(context, self.stall, self.proposals.pending, self.reads.pending)
+        )
+
+    def _build_requests(self, context: NodeContext) -> None:
+        scheduler = self._scheduler
+        self._batch_delay = delay = BatchDelay(scheduler)
+        self.proposals = Proposals(context, delay.on_write, delay.on_responses)
+        self.reads = LinearizableReads(
+            context, ReadBatchDelay(scheduler.call_later, scheduler.wake)
+        )
+        self.membership_changes = MembershipChanges(context)
+        self.handover = LeadershipTransfer(context)
+        self.log_time = LogTime(context.clock, self._owns_log_time)
+        self.log_time.observe(context.machine.time_ms)
+        self.stamps = Stamps(context, self.log_time)
+        self._lease_grace = LeaseGrace(context, self.log_time)
+        self._empty_batches = EmptyBatches(context, stamps=self.stamps)
+        self.applier = Applier(context, self.proposals, self.log_time)
+
+    def _build_snapshots(self, context: NodeContext) -> None:
+        def damaged(damage: StateDamaged) -> None:
+            self.subscribers.memory_damaged(damage)
+
+        self.state_lock = lock = StateLock()
+        self.taker = SnapshotTaker(context, taken=self._on_taken, damaged=damaged, state_lock=lock)
+        self.backups = Backups(context, damaged=damaged, state_lock=lock)
+        self._receiver = SnapshotReceiver(context, install=self.install, state_lock=lock)
+        self._sender = SnapshotSender(context, request_snapshot=self.taker.request_snapshot)
+        self._log_memory = LogMemory(context)
+        self.applier.listeners += (self.taker, self._empty_batches)
 
     def deliver(self, messages: Sequence[Message]) -> None:
         """Queue messages for the next step. Any beyond the limit are dropped; Raft resends them."""
@@ -166,9 +217,34 @@ class Driver:
         try:
             await self._scheduler.run(self._step, self._options.tick_s)
         finally:
-            self._proposals.close()
-            self._reads.close()
-            self._periodic.close()
+            self.fail_pending_requests()
+
+    def start_tasks(self, tasks: asyncio.TaskGroup) -> None:
+        """Start the Raft loop, and the tasks that read and write snapshots."""
+        tasks.create_task(self.run(), name="driver")
+        tasks.create_task(self.taker.run(), name="snapshots")
+        tasks.create_task(self.backups.run(), name="backups")
+        tasks.create_task(self._receiver.run(), name="snapshot receiver")
+        tasks.create_task(self._sender.run(), name="snapshot sender")
+
+    def fail_pending_requests(self) -> None:
+        """Fail all pending requests, and reject writes and reads until :meth:`reopen`."""
+        self.proposals.close()
+        self.reads.close()
+        self.membership_changes.close()
+        self.handover.close()
+
+    def reopen(self) -> None:
+        self.proposals.reopen()
+        self.reads.reopen()
+
+    def propose_empty_batch(self) -> None:
+        """Propose an entry that only advances log time. Call this during a tick."""
+        self._core.propose(INTERNAL_TICKET, encode_batch((), Stamp()))
+
+    def propose_level(self, level: int) -> None:
+        """Propose to raise the cluster's format level. Call this during a tick."""
+        self._core.propose(INTERNAL_TICKET, encode_level(level), EntryKind.LEVEL)
 
     def install(self, snapshot: Snapshot, machine: StateMachine) -> "Future[None]":
         """Install a snapshot from the leader, already loaded into ``machine``, at the next step.
@@ -198,15 +274,17 @@ class Driver:
         self._process(self._core.ready(committed_max=0))
         if state.log.applied < state.log.commit:
             self._apply()
-        if self._reads.pending:
-            self._reads.serve(self._applier.applied)
-        self._periodic.settle()
+        if self.reads.pending:
+            self.reads.serve(self.applier.applied)
+        if self.membership_changes.pending or self.handover.waiting:
+            self.membership_changes.settle()
+            self.handover.settle()
         if state.membership is not self._membership or self._is_removed:
             self._note_membership()
         if self._saving is not None and self._written is None:
             self._start_save(self._saving)
         scheduler.is_batch_in_flight = self._is_batch_in_flight()
-        if self._proposals.writes.by_id or self._reads.pending:
+        if self.proposals.writes.by_id or self.reads.pending:
             scheduler.idle_ticks = 1  # Requests time out on ticks.
         elif has_ticked or (scheduler.idle_ticks > 1 and state.leader in (None, state.node)):
             # Sleeping saves CPU when idle. One heartbeat is what the ticker can catch up on, and
@@ -232,8 +310,8 @@ class Driver:
             self._note_leadership()
         leadership = self._leadership
         if leadership.leader is not None and (
-            self._proposals.queue
-            or self._reads.pending
+            self.proposals.queue
+            or self.reads.pending
             or self._empty_batches.is_due
             or leadership.freshness.needs_confirmation
         ):
@@ -251,8 +329,8 @@ class Driver:
         is_overdue = self._ticks_since_batch > self._options.heartbeat_ticks
         if self._leadership.is_leader:
             return self._saving is not None and not (is_overdue and self._state.voting_peers)
-        return bool(self._proposals.sent) and not (
-            is_overdue and self._is_slow and self._proposals.writes.size_bytes < SMALL_BATCH_BYTES
+        return bool(self.proposals.sent) and not (
+            is_overdue and self._is_slow and self.proposals.writes.size_bytes < SMALL_BATCH_BYTES
         )
 
     def _step_messages(self) -> None:
@@ -273,9 +351,9 @@ class Driver:
                 case Propose(kind=EntryKind.COMMANDS):
                     self._step_proposal(message)
                 case StateHash():
-                    self._state_check.on_state_hash(message)
+                    self.subscribers.state_hash(message)
                 case StatusNote():
-                    self._reports.on_status_note(message)
+                    self.subscribers.status_note(message)
                 case RequestVote() | VoteResponse():
                     self._monitor.received(message)
                     step(message)
@@ -301,7 +379,7 @@ class Driver:
             )
             self._peers.send((reply,))
             return
-        data = stamped(proposal.data, self._stamps.now())
+        data = stamped(proposal.data, self.stamps.now())
         self._core.step(msgspec.structs.replace(proposal, data=data))
 
     def _tick(self) -> None:
@@ -311,11 +389,22 @@ class Driver:
             self._core.tick()
         if state.role is Role.LEADER and state.heartbeat_elapsed < due:
             self._probe_freshness()  # Shares the round trip of the heartbeat that is due.
-        self._queued_ticks = self._queued_ticks + 1 if self._proposals.queue else 0
-        self._proposals.expire()
-        self._reads.expire()
-        self._periodic.tick(self._ticker.late_s)
+        self._queued_ticks = self._queued_ticks + 1 if self.proposals.queue else 0
+        self.proposals.expire()
+        self.reads.expire()
+        self._tick_components()
+        self.subscribers.tick()
         self._is_slow = self._monitor.is_slow()
+
+    def _tick_components(self) -> None:
+        monitor = self._monitor
+        self.stall.tick(self._ticker.late_s)
+        monitor.tick(self.stall.writing_s())
+        self._lease_grace.tick(latency_s=monitor.commit_s, waiting_s=monitor.commit_wait_s)
+        self._empty_batches.tick()
+        self.membership_changes.expire()
+        self._sender.tick()
+        self._log_memory.tick()
 
     def _probe_freshness(self) -> None:
         """Request a read index to measure how stale this node is (:mod:`.leader`)."""
@@ -327,18 +416,18 @@ class Driver:
         """Propose the queued writes unless they must wait, and request a read index if needed."""
         if self._leadership.freshness.needs_confirmation:
             self._probe_freshness()
-        has_work = self._proposals.queue or self._empty_batches.is_due
+        has_work = self.proposals.queue or self._empty_batches.is_due
         if has_work and not (self._batch_delay.is_active or self._is_batch_in_flight()):
             self._propose_batches()
-        if self._reads.pending and (ticket := self._reads.take_ticket()) is not None:
+        if self.reads.pending and (ticket := self.reads.take_ticket()) is not None:
             self._core.read_index(ticket)
 
     def _propose_batches(self) -> None:
-        if self._is_slow and self._queued_ticks < _SLOW_BATCH_TICKS and self._proposals.queue:
+        if self._is_slow and self._queued_ticks < _SLOW_BATCH_TICKS and self.proposals.queue:
             return
         self._ticks_since_batch = 0
-        stamp = self._stamps.now()
-        batches = self._proposals.take_batches(stamp)
+        stamp = self.stamps.now()
+        batches = self.proposals.take_batches(stamp)
         for ticket, data in batches:
             self._core.propose(ticket, data)
         if self._empty_batches.is_due:
@@ -362,13 +451,14 @@ class Driver:
         for event in ready.events:
             self._observer.event(event)
             self._is_removed = self._is_removed or event.kind is EventKind.REMOVED
+            self.subscribers.role_changed()
         for receipt in ready.receipts:
-            self._proposals.on_receipt(receipt, self._applier.applied)
-        if ready.chunks:
-            self._receiver.collect(ready.chunks[-1])
-        self._periodic.on_ready(ready)
+            self.proposals.on_receipt(receipt, self.applier.applied)
+            self.membership_changes.on_receipt(receipt)
+        if ready.chunks or ready.chunks_wanted:
+            self._pass_on_chunks(ready)
         for read in ready.read_states:
-            self._reads.on_read_state(read)
+            self.reads.on_read_state(read)
             self._leadership.freshness.on_read_state(state.log, read, state.term)
 
     def _schedule_notice(self) -> None:
@@ -390,8 +480,8 @@ class Driver:
         requests are waiting. A follower thus acknowledges an entry before it applies the previous
         one, which its watches see one sync later.
         """
-        log, applier = self._state.log, self._applier
-        is_awaited = applier.paused or self._proposals.writes.by_id or self._reads.pending
+        log, applier = self._state.log, self.applier
+        is_awaited = applier.paused or self.proposals.writes.by_id or self.reads.pending
         starts_save = self._saving is not None and self._written is None
         if starts_save and log.applied + 1 == log.commit and not is_awaited:
             return
@@ -401,12 +491,33 @@ class Driver:
 
     # --- Log and snapshots -------------------------------------------------------------
 
+    def _on_taken(self, snapshot: Snapshot) -> None:
+        """Offer a new local snapshot to the Raft core, and free the log that is no longer needed.
+
+        The disk keeps the entries after the older of the two retained snapshots.
+        """
+        self._offer(snapshot)
+        oldest = self._snapshots.oldest
+        if oldest is not None:
+            # The log remembers a failure, and the next append reports it.
+            released = self._log.release(oldest.last.index)
+            released.add_done_callback(lambda done: done.cancelled() or done.exception())
+
+    def _offer(self, snapshot: Snapshot) -> None:
+        self.offer(snapshot, self._log_memory.keep_from(snapshot))
+
+    def _pass_on_chunks(self, ready: Ready) -> None:
+        if ready.chunks:
+            self._receiver.collect(ready.chunks[-1])
+        for wanted in ready.chunks_wanted:
+            self._sender.want(wanted)
+
     def _process_snapshots(self) -> None:
         """Install a received snapshot in the core and the state machine; register a local one."""
         if self._loaded is not None:
             (snapshot, machine, done), self._loaded = self._loaded, None
             if self._core.install(snapshot):
-                self._applier.replace_state(machine)
+                self.applier.replace_state(machine)
             done.set_result(None)
         if self._offered is not None:
             (snapshot, keep_from), self._offered = self._offered, None
@@ -428,18 +539,26 @@ class Driver:
         if self._tracing is not None:
             self._tracing.saving(save.entries, self._written)
         self._ticks_since_batch = 0
-        self._stall.write_started()
+        self.stall.write_started()
         self._written.add_done_callback(self._scheduler.step_now)
 
     def _finish_save(self, written: "Future[None]") -> None:
         """Report a completed log write to the core. A failed write raises and is never retried."""
         save, self._saving, self._written = self._saving, None, None
         assert save is not None, "only a save is written"
-        self._stall.write_ended()
+        self.stall.write_ended()
         written.result()
         self._core.advance(save)  # Releases votes and acknowledgements (§3.8).
 
     # --- Leadership and membership -----------------------------------------------------
+
+    def _owns_log_time(self) -> bool:
+        """Return whether this node leads and has applied all entries of earlier terms."""
+        state = self._state
+        return (
+            state.role is Role.LEADER
+            and state.log.term_at(Index(self._machine.applied_index)) == state.term
+        )
 
     def _note_leadership(self) -> None:
         state = self._state
@@ -448,14 +567,14 @@ class Driver:
         self._term_and_leader = (state.term, state.leader)
         self._leadership.report(state.leader)
         if state.leader is not None:
-            self._proposals.on_new_leader()
+            self.proposals.on_new_leader()
 
     def _note_membership(self) -> None:
         """Pass a new membership to the transport, and stop serving once a removal is applied."""
         state = self._state
         if state.membership is not self._membership:
             self._membership = state.membership
-            self._peers.set_members(state.memberships.latest_index, state.membership.members)
-            self._periodic.on_membership(state.membership)
+            self._peers.set_members(state.membership_index, state.membership.members)
+            self.subscribers.members_changed(state.membership.members)
         if self._is_removed and not self._core.has_more():
             self._fence.raise_for("it was removed from the cluster")

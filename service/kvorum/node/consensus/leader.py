@@ -14,9 +14,9 @@ from kvorum.node.consensus.latency import Latency
 from kvorum.node.options import NodeOptions
 from kvorum.node.ports import Clock
 from kvorum.raft.core import Core
-from kvorum.raft.log import RaftLog
 from kvorum.raft.messages import ReadState
 from kvorum.raft.types import Index, NodeId, Term, Ticket
+from kvorum.raft.view import LogView
 
 _TICKET_OFFSET = 1 << 62
 """Keeps the tickets of confirmations apart from those of client reads."""
@@ -59,7 +59,7 @@ class Freshness:
         self._last_asked_s = 0.0
         self.needs_confirmation = True
 
-    def on_leader_commit(self, log: RaftLog, commit: Index, term: Term) -> None:
+    def on_leader_commit(self, log: LogView, commit: Index, term: Term) -> None:
         """Update the staleness bound from a leader's message.
 
         ``commit`` is the highest index that any node can have committed when the message was sent.
@@ -92,7 +92,7 @@ class Freshness:
         self._ticket, self._last_asked_s = Ticket(self._ticket + 1), now_s
         return self._ticket
 
-    def on_read_state(self, log: RaftLog, read: ReadState, term: Term) -> None:
+    def on_read_state(self, log: LogView, read: ReadState, term: Term) -> None:
         """Update the staleness bound from a ReadIndex result, if this object requested it."""
         asked_s = self._asked_s
         if asked_s is None or not self._first_ticket <= read.ticket <= self._ticket:
@@ -103,7 +103,7 @@ class Freshness:
             self._trusted_until_s = asked_s + self._trusted_s
             self._set_target(log, read.index, term, asked_s)
 
-    def age_s(self, log: RaftLog) -> float | None:
+    def age_s(self, log: LogView) -> float | None:
         """Return how many seconds this node's state may lag behind the cluster, or None if unknown.
 
         Every entry that was committed at least this long ago has been applied on this node.
@@ -112,7 +112,7 @@ class Freshness:
             self._check_applied(log, self._target)
         return None if self._complete_s is None else self._clock.monotonic_s() - self._complete_s
 
-    def _set_target(self, log: RaftLog, commit: Index, term: Term, since_s: float) -> None:
+    def _set_target(self, log: LogView, commit: Index, term: Term, since_s: float) -> None:
         if self._target is not None:
             self._check_applied(log, self._target)
         if self._target is None:
@@ -120,7 +120,7 @@ class Freshness:
             if log.applied >= commit:
                 self._check_applied(log, self._target)
 
-    def _check_applied(self, log: RaftLog, target: tuple[Index, Term, float]) -> None:
+    def _check_applied(self, log: LogView, target: tuple[Index, Term, float]) -> None:
         commit, term, since_s = target
         if log.applied < commit:  # It excludes an entry that is only partly applied.
             if (log.term_at(log.applied) or 0) > term:

@@ -26,7 +26,6 @@ from kvorum.errors import NoLeader, Overloaded, Stopped
 from kvorum.net.shared_limits import Holder, SharedLimit
 from kvorum.node.access import UNRESTRICTED, Permissions, holder_of
 from kvorum.node.consensus.context import NodeContext
-from kvorum.node.kv.usage import UsageScans
 from kvorum.node.types import Waiter
 from kvorum.raft.messages import ReadState
 from kvorum.raft.types import Index, Ticket
@@ -208,7 +207,6 @@ class LinearizableReads:
         self.pending = 0
         self._pending_weight = 0
         self.long_counts = LongCounts()
-        self.usage_scans = UsageScans()
         self._holders: dict[Read, Holder] = {}  # of the reads that arrived above half of a limit
         self._reads_half = context.options.pending_reads_max // 2
         self._shared_reads = SharedLimit(

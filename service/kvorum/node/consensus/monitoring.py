@@ -8,7 +8,9 @@ from collections import deque
 from collections.abc import Callable, Collection, Mapping, Sequence
 
 from kvorum.node.consensus.context import NodeContext
+from kvorum.node.consensus.latency import StallDetector
 from kvorum.node.ports import Clock
+from kvorum.raft import early_commit
 from kvorum.raft.membership import address_of
 from kvorum.raft.messages import AppendEntries, AppendResponse, Event, EventKind, Message
 from kvorum.raft.progress import ProgressState
@@ -17,6 +19,7 @@ from kvorum.raft.types import Index, NodeId, Role, Term
 from kvorum.telemetry.metrics.distribution import Distribution
 from kvorum.telemetry.metrics.raft import (
     Follower,
+    NodeSample,
     RaftMetrics,
     ReplicationMetrics,
     ReplicationSample,
@@ -310,3 +313,36 @@ def labels_of(members: Collection[str], name_of: Callable[[str], str]) -> Mappin
 def _age(member: str) -> tuple[str, int, str]:
     """Return a sort key that orders the ids of one address by creation: a:1, a:1#f, a:1#10."""
     return address_of(NodeId(member)), len(member), member
+
+
+def node_sample(context: NodeContext, stall: StallDetector, writes: int, reads: int) -> NodeSample:
+    """Return the node's gauges. ``writes`` and ``reads`` are the numbers of pending requests."""
+    state, leadership = context.core.state, context.leadership
+    membership, leader = context.core.membership, leadership.leader
+    options, latency = context.options, leadership.latency
+    return NodeSample(
+        term=state.term,
+        commit_index=state.log.commit,
+        applied_index=context.machine.applied_index,
+        first_index=state.log.first_index,
+        last_index=state.log.last_index,
+        log_memory_bytes=state.log.memory_bytes,
+        leader="" if leader is None else context.name_of(leader),
+        is_leader=leadership.is_leader,
+        is_learner=state.node in membership.learners,
+        is_read_replica=context.options.is_read_replica,
+        has_leader=leader is not None,
+        is_serving=context.fence.reason is None,
+        is_disk_stalled=stall.is_disk_stalled,
+        is_committing_early=early_commit.is_active(state),
+        election_timeout_seconds=options.election_timeout_s_max
+        + max(latency.extra_silence_s(), latency.extra_election_s()),
+        request_timeout_seconds=options.request_timeout_s + latency.extra_request_s(),
+        voters=len(membership.voters),
+        learners=len(membership.learners),
+        active_voters=active_voters(state),
+        quorum_margin=quorum_margin(state),
+        proposals_pending=writes,
+        reads_pending=reads,
+        users_mode=context.machine.users.mode,
+    )

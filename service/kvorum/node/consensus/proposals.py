@@ -21,6 +21,7 @@ reported as "not applied" either.
 
 from collections import OrderedDict, deque
 from collections.abc import Callable, Iterable, Sequence
+from typing import Protocol
 
 from msgspec.structs import replace
 
@@ -31,7 +32,6 @@ from kvorum.net.shared_limits import Holder, SharedLimit
 from kvorum.node.access import UNRESTRICTED, Permissions, holder_of
 from kvorum.node.consensus.context import NodeContext
 from kvorum.node.consensus.costly_writes import CostlyWrites
-from kvorum.node.limits.admission import WriteAdmission
 from kvorum.node.options import NodeOptions
 from kvorum.node.types import Waiter
 from kvorum.raft.messages import Receipt
@@ -135,6 +135,14 @@ class Write:
                 waiter.set_exception(error)
 
 
+class Admission(Protocol):
+    """Further limits on the writes of clients. Those up to ``unchecked_bytes`` need no check."""
+
+    unchecked_bytes: int
+
+    def check(self, encoded: bytes, holder: Holder, pending_bytes: int) -> None: ...
+
+
 class PendingWrites:
     """The unresolved writes of this node, with their limits and timeouts."""
 
@@ -154,7 +162,7 @@ class PendingWrites:
         self.is_closed = False
         self.size_bytes = 0  # of the commands in by_id
         self.rejected_s = NEVER_S  # when the current leader last rejected a batch
-        self.admission: WriteAdmission | None = None
+        self.admission: Admission | None = None
         self._writes_half = context.options.pending_writes_max // 2
         self._bytes_half = context.options.pending_bytes_max // 2
         self._shared_writes = SharedLimit(

@@ -1,1 +1,5 @@
-"""Detecting damaged, diverged or outdated data, and keeping such a node out of service."""
+"""Whether this node's data can be trusted, and what the node does if it cannot.
+
+State hashes, scrubs and records of progress find the evidence. ``wiring.Integrity`` builds the
+components.
+"""

@@ -54,7 +54,7 @@ class ProgressTracker:
         discard_messages: Callable[[NodeId], None],
     ) -> None:
         self._options = context.options
-        self._state = context.core.state
+        self._state = context.raft
         self._machine = context.machine
         self._peers = context.peers
         self._clock = context.clock

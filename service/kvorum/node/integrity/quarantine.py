@@ -18,9 +18,8 @@ from asyncio import Future
 from collections.abc import Callable
 from typing import Final
 
-from kvorum.mvcc.commands import Stamp, encode_batch
 from kvorum.node.consensus.context import NodeContext
-from kvorum.node.consensus.log_time import INTERNAL_TICKET
+from kvorum.node.consensus.driver import Driver
 from kvorum.node.integrity.state_check import StateComparison
 from kvorum.node.ports import Clock, RepairStore
 from kvorum.raft.membership import majority
@@ -33,10 +32,7 @@ _POLL_INTERVAL_S: Final = 1.0
 
 
 class Quarantine:
-    """This node's quarantine. ``reason`` is "" until it starts, and it lasts until a restart.
-
-    ``isolate`` must make the node ignore all Raft messages.
-    """
+    """This node's quarantine. ``reason`` is "" until it starts, and it lasts until a restart."""
 
     def __init__(
         self,
@@ -44,16 +40,16 @@ class Quarantine:
         *,
         state_check: StateComparison,
         store: RepairStore | None,
-        isolate: Callable[[], None],
+        driver: Driver,
     ) -> None:
         self._options = context.options
-        self._core = context.core
+        self._raft = context.raft
         self._fence = context.fence
         self._clock = context.clock
         self._leadership = context.leadership
         self._state_check = state_check
         self._store = store
-        self._isolate = isolate
+        self._driver = driver
         self._next_poll_s = 0.0
         self.has_peers = False  # whether a member of its cluster has called this node
         self.is_outdated = False  # whether this process found that it runs on a copy
@@ -78,7 +74,7 @@ class Quarantine:
 
     def _enter(self, reason: str) -> None:
         self.reason = reason
-        self._isolate()
+        self._driver.isolate()
         self._fence.raise_for(f"{reason}; see {RUNBOOK}")
         self._update_obstacle(is_first=True)
 
@@ -108,7 +104,7 @@ class Quarantine:
         if self.reason:
             self._update_obstacle(is_first=False)
         elif self._awaits_state_check():
-            self._core.propose(INTERNAL_TICKET, encode_batch((), Stamp()))
+            self._driver.propose_empty_batch()
 
     def _awaits_state_check(self) -> bool:
         """Return whether this follower needs log time to advance, even if no client writes.
@@ -126,7 +122,7 @@ class Quarantine:
         self.wants_repair = not obstacle
         # This node's membership may be as outdated as its data, so it asks even if it sees no
         # majority. The leader makes the change only if there is one.
-        voters = self._core.membership.voters
+        voters = self._raft.membership.voters
         if self._options.member in voters and len(voters) - 1 < majority(len(voters)):
             obstacle = "there is no majority of voters without it"
         if is_first or bool(obstacle) != bool(self.obstacle):

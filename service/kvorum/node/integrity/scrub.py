@@ -21,7 +21,6 @@ from contextlib import aclosing, closing, suppress
 from typing import Final
 
 from kvorum.errors import CorruptLog, DirectoryLost, SnapshotDamaged, StateDamaged
-from kvorum.node.bootstrap.peer_levels import is_sole_voter
 from kvorum.node.consensus.context import NodeContext
 from kvorum.node.consensus.snapshots import SnapshotTaker, StateLock, between_entries
 from kvorum.node.integrity.state_check import StateComparison
@@ -167,7 +166,7 @@ class DiskScrub(_Scrub):
 
         Entries in memory have no checksum, and a leader sends them to followers that lag.
         """
-        log = self._context.core.state.log
+        log = self._context.raft.log
         if stored.index < log.first_index or log.term_at(stored.index) != stored.term:
             return
         if log.page(stored.index, 1)[0] != stored:
@@ -255,7 +254,7 @@ class Scrubber:
         context = self._context
         context.metrics.scrub.corruptions.inc("directory")
         self._taker.stop()  # The path may now lead to other data.
-        if not is_sole_voter(context.core):
+        if not context.is_sole_voter():
             raise DirectoryLost(
                 f"{_LOST}. Start the node again: with an empty directory, it rejoins as a new "
                 "member"

@@ -4,7 +4,6 @@ import logging
 from asyncio import Future
 
 from kvorum.errors import StateDamaged
-from kvorum.node.bootstrap.peer_levels import is_sole_voter
 from kvorum.node.consensus.context import NodeContext
 from kvorum.node.ports import StateMark
 from kvorum.raft.membership import majority
@@ -38,7 +37,8 @@ class StateComparison:
     """
 
     def __init__(self, context: NodeContext, *, mark: StateMark | None) -> None:
-        self._core = context.core
+        self._raft = context.raft
+        self._is_sole_voter = context.is_sole_voter
         self._machine = context.machine
         self._peers = context.peers
         self._fence = context.fence
@@ -75,7 +75,7 @@ class StateComparison:
 
         A sole voter has no peer to compare with, and has just verified all the data that it loaded.
         """
-        if self._damage and is_sole_voter(self._core):
+        if self._damage and self._is_sole_voter():
             _log.warning("the data was reloaded after damage", extra={"damage": self._damage})
             self._persist_mark(None)
         self._fence_if_untrusted()
@@ -99,7 +99,7 @@ class StateComparison:
     def _fence_if_untrusted(self) -> None:
         if (doubt := self.doubt) is not None:
             # A backup is verified as it is written, and may be the last chance to save the data.
-            is_last_copy = self._found_damage and is_sole_voter(self._core)
+            is_last_copy = self._found_damage and self._is_sole_voter()
             self._fence.raise_for(doubt, allows_backup=is_last_copy)
 
     def applied(self, index: Index, _size_bytes: int) -> None:
@@ -127,12 +127,12 @@ class StateComparison:
         for earlier in self._hashes:
             if earlier < index:
                 self._compare(earlier, awaits_others=False)
-        state = self._core.state
+        state = self._raft
         value = self._machine.state_hash
         self._peers.send(
             [
                 StateHash(to=peer, sender=state.node, term=state.term, index=index, hash=value)
-                for peer in self._core.membership.peers_of(state.node)
+                for peer in self._raft.membership.peers_of(state.node)
             ]
         )
         self._record(index, state.node, value)
@@ -151,13 +151,13 @@ class StateComparison:
         be down, so the next check ends the wait.
         """
         by_node = self._hashes[index]
-        voters = self._core.membership.voters
+        voters = self._raft.membership.voters
         values = [by_node[voter] for voter in voters if voter in by_node]
         right = max(sorted(set(values)), key=values.count, default=None)
         if right is None:
             return
         has_majority = values.count(right) >= majority(len(voters))
-        own = by_node.get(self._core.state.node)
+        own = by_node.get(self._raft.node)
         if has_majority and own is not None and awaits_others:
             self._metrics.checks.inc()
             if own == right:
@@ -181,7 +181,7 @@ class StateComparison:
             "replicas differ: a node's state hash does not match the others",
             extra={"peer": self._name_of(node), "index": index, "majority": has_majority},
         )
-        if has_majority and node == self._core.state.node:
+        if has_majority and node == self._raft.node:
             self._has_differed = True
             if self._diverged_index is None:
                 self._persist_mark(index)

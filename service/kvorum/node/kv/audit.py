@@ -18,7 +18,6 @@ from kvorum.mvcc import commands
 from kvorum.mvcc.commands import Access, Change, Command
 from kvorum.mvcc.types import KeyRange, Outcome, Status, single_key
 from kvorum.node.access import Permissions, needs_of
-from kvorum.node.auth.security import NAME_CHARACTERS_MAX
 from kvorum.node.kv.txn_results import Get, Transaction, branch_taken
 from kvorum.node.types import ADDRESS, Action, Waiter
 from kvorum.telemetry.audit import Event, Kind
@@ -200,7 +199,7 @@ class AuthAuditor:
         via = f"token {token}" if may_exist else "password"
         if (audit := self._audit) is not None:
             source = _Source(address, audit.trace_id())
-            audit.record(source.event(Kind.LOGINS, "login", user[:NAME_CHARACTERS_MAX], via, error))
+            audit.record(source.event(Kind.LOGINS, "login", user, via, error))
 
     def permission_denied(self, permissions: Permissions, reason: str, action: Action) -> None:
         """Log that a user lacks the permission for ``action``."""

@@ -53,6 +53,7 @@ from kvorum.mvcc.types import (
 )
 from kvorum.node.kv.watches.watch import Watch
 from kvorum.node.kv.writes import check_lease_id
+from kvorum.node.options import QUEUE_LENGTH_MAX
 from kvorum.node.types import KeyCount, KeyRead
 
 _log = logging.getLogger("kvorum.node")
@@ -216,8 +217,6 @@ async def wait_for_delete(store: LockStore, key: bytes, revision: int, timeout_s
 # --- Reading queues ---------------------------------------------------------------------------
 
 PAGE_KEYS = 1000
-QUEUE_LENGTH_MAX = 10_000
-"""The approximate limit of entries per name. Finding the holder reads all of them."""
 _ATTEMPTS = 3
 
 

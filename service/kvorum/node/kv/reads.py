@@ -26,7 +26,7 @@ from kvorum.node.consensus.context import NodeContext
 from kvorum.node.consensus.linearizable import LinearizableReads
 from kvorum.node.consensus.log_time import LogTime
 from kvorum.node.kv.audit import Auditor
-from kvorum.node.kv.usage import UsageReport, UsageScan
+from kvorum.node.kv.usage import UsageReport, UsageScan, UsageScans
 from kvorum.node.options import RANGE_KEYS_MAX
 from kvorum.node.types import (
     CountQuery,
@@ -136,9 +136,10 @@ class ReadService:
         log_time: LogTime,
         recent: RecentReads,
         awaited: RecentReads,
+        usage_scans: UsageScans,
     ) -> None:
         self._options = context.options
-        self._core = context.core
+        self._raft = context.raft
         self._machine = context.machine
         self._leadership = context.leadership
         self._fence = context.fence
@@ -148,6 +149,7 @@ class ReadService:
         self._log_time = log_time
         self._recent = recent
         self._awaited = awaited
+        self._usage_scans = usage_scans
         self._futures = Futures()
 
     def read(self, query: Query[_Result], waiter: Waiter[_Result]) -> None:
@@ -380,7 +382,7 @@ class ReadService:
     ) -> UsageReport:
         """Measure a range by the folders below ``prefix``. See :mod:`kvorum.node.kv.usage`."""
         await self.count(request_id, keys, stale=stale)  # Authorizes, audits and catches up.
-        report = await self._reads.usage_scans.run(UsageScan(self._machine, keys, prefix, limit))
+        report = await self._usage_scans.run(UsageScan(self._machine, keys, prefix, limit))
         self._permissions.check_keys(_READ, keys)  # It may have been revoked during the scan.
         self._fence.check()
         return report
@@ -418,14 +420,14 @@ class ReadService:
 
     def staleness(self) -> Staleness:
         """Return how far this node's state may lag behind the cluster."""
-        log, leadership = self._core.state.log, self._leadership
+        log, leadership = self._raft.log, self._leadership
         contact_ms = _milliseconds(leadership.last_contact_s())
         behind_ms = _milliseconds(leadership.freshness.age_s(log))
         return Staleness(contact_ms, log.applied, log.commit, behind_ms)
 
     def check_age(self) -> None:
         """Raise ``Rejected`` if this node lags too much to trust its copy of the permissions."""
-        age_s = self._leadership.freshness.age_s(self._core.state.log)
+        age_s = self._leadership.freshness.age_s(self._raft.log)
         self._permissions.check_age(_milliseconds(age_s))
 
     def local_store(self) -> StoreReads:

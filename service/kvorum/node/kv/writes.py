@@ -271,7 +271,7 @@ class WriteService:
         permissions: Permissions,
         auditor: Auditor | None,
     ) -> None:
-        self._core = context.core
+        self._raft = context.raft
         self._machine = context.machine
         self._fence = context.fence
         self._proposals = proposals
@@ -313,7 +313,7 @@ class WriteService:
         if may_repeat:
             after_index = machine.applied_index
         else:
-            state = self._core.state
+            state = self._raft
             after_index = max(state.log.commit, state.leader_commit)
         request_id = self._prefix + request.request_id
         command = replace(command, request_id=request_id, after_index=after_index)

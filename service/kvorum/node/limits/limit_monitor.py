@@ -1,7 +1,7 @@
 """Reports shared limits that are nearly used up, and who uses them: in the status and the log."""
 
 import logging
-from collections.abc import Iterator
+from collections.abc import Callable, Iterator
 from itertools import islice
 from math import inf
 from typing import Final
@@ -10,10 +10,12 @@ from kvorum.mvcc.history import EVENT_BYTES
 from kvorum.mvcc.store import StoreReads
 from kvorum.net.shared_limits import SharedLimit, top_prefix
 from kvorum.node.consensus.context import NodeContext
-from kvorum.node.consensus.log_time import Stamps
-from kvorum.node.kv.locks import QUEUE_LENGTH_MAX
+from kvorum.node.consensus.driver import Driver
 from kvorum.node.limits.admission import LockWaiters, WriteAdmission
 from kvorum.node.limits.memory import MemoryGuard
+from kvorum.node.limits.quota import FullStore
+from kvorum.node.options import QUEUE_LENGTH_MAX
+from kvorum.node.ports import MemoryUse
 from kvorum.schemas.health_issues import Kind, LimitIssue
 from kvorum.telemetry.metrics.limits import LimitSample
 from kvorum.util.sizes import size_text
@@ -33,13 +35,18 @@ _EVENTS_PER_SAMPLE: Final = 16
 class LimitMonitor:
     """The shared limits of one node. Components register theirs with :meth:`add`."""
 
-    def __init__(self, context: NodeContext, memory: MemoryGuard, stamps: Stamps) -> None:
+    def __init__(
+        self, context: NodeContext, driver: Driver, memory_use: Callable[[], MemoryUse | None]
+    ) -> None:
         self._context = context
-        self._stamps = stamps
-        self.memory = memory
-        self.writes = WriteAdmission(context, memory)
+        self._stamps = driver.stamps
+        self._full_store = FullStore(context)
+        self.memory = MemoryGuard(context.machine, context.clock, memory_use)
+        self.writes = driver.proposals.writes.admission = WriteAdmission(context, self.memory)
         self.lock_waiters = LockWaiters(context, QUEUE_LENGTH_MAX)
         self._limits = [self.writes.leases.limit, self.lock_waiters.ledger.limit]
+        self.add(*driver.proposals.writes.limits, *driver.reads.limits)
+        context.metrics.limits.sample_from(self.sample)
         self._rejections: dict[str, tuple[int, float]] = {}  # their number, and when it last rose
         self._logged_s: dict[str, float] = {}
         self._checked_s = -inf
@@ -50,6 +57,7 @@ class LimitMonitor:
     def tick(self) -> None:
         self.memory.tick()
         self.writes.tick()
+        self._full_store.tick()
         self.lock_waiters.ledger.sweep()
         self._stamps.keeps_recent_history = not self.memory.is_short
         now_s = self._context.clock.monotonic_s()

@@ -21,7 +21,7 @@ class FullStore:
 
     def __init__(self, context: NodeContext) -> None:
         self._options = context.options
-        self._core = context.core
+        self._raft = context.raft
         self._machine = context.machine
         self._freshness = context.leadership.freshness
         self._logged_full = False
@@ -29,7 +29,7 @@ class FullStore:
     def tick(self) -> None:
         if self._machine.is_full is self._logged_full:
             return
-        age_s = self._freshness.age_s(self._core.state.log)
+        age_s = self._freshness.age_s(self._raft.log)
         if age_s is None or age_s > CURRENT_S:
             return
         self._logged_full = not self._logged_full

@@ -28,8 +28,8 @@ from kvorum.node.status.load.exchange import NOTE_START, LoadExchange
 from kvorum.node.status.views import MembersView, MemberView
 from kvorum.node.types import complete
 from kvorum.raft.messages import StatusNote
-from kvorum.raft.state import State
 from kvorum.raft.types import NodeId, Role
+from kvorum.raft.view import RaftView
 from kvorum.schemas import health_issues
 from kvorum.schemas.health_issues import (
     LAG_MAX,
@@ -50,7 +50,7 @@ CHANGES_KEPT = 32
 class RoleHistory:
     """The latest changes of this node's Raft role. Call ``update`` after each driver step."""
 
-    def __init__(self, state: State, clock: Clock) -> None:
+    def __init__(self, state: RaftView, clock: Clock) -> None:
         self._state = state
         self._clock = clock
         self._role = state.role
@@ -142,7 +142,7 @@ class OwnReport:
     def make(self) -> MemberReport:
         """Build this node's status report, querying the host for memory use and free disk space."""
         context, host = self._context, self._host()
-        state, machine, options = context.core.state, context.machine, context.options
+        state, machine, options = context.raft, context.machine, context.options
         applied, committed = machine.applied_index, state.log.commit
         is_secured = options.requires_client_certificate or machine.users.mode is Mode.ON
         usage = machine.key_count, machine.size_bytes, options.quota_bytes, machine.is_full
@@ -174,7 +174,7 @@ class OwnReport:
         )
 
     def _followers(self) -> tuple[FollowerReport, ...]:
-        state, options = self._context.core.state, self._context.options
+        state, options = self._context.raft, self._context.options
         return tuple(
             FollowerReport(
                 follower,
@@ -205,7 +205,7 @@ class Reports:
     def __init__(self, context: NodeContext, own: OwnReport, load: LoadExchange) -> None:
         self.own = own
         self.load = load
-        self._core = context.core
+        self._raft = context.raft
         self._peers = context.peers
         self._clock = context.clock
         self._latest: dict[NodeId, tuple[MemberReport, float]] = {}  # with its arrival time
@@ -218,7 +218,7 @@ class Reports:
     @property
     def node(self) -> NodeId:
         """The member id of this node."""
-        return self._core.state.node
+        return self._raft.node
 
     def latest(self) -> dict[str, tuple[MemberReport, int]]:
         """Return each peer's latest status report and its age in milliseconds."""
@@ -254,8 +254,8 @@ class Reports:
             await asyncio.wait([self._round])
 
     def _ask(self) -> None:
-        state = self._core.state
-        peers = self._core.membership.peers_of(state.node)
+        state = self._raft
+        peers = self._raft.membership.peers_of(state.node)
         self._latest = {peer: report for peer, report in self._latest.items() if peer in peers}
         known = [report.commit_index for report, _ in self._latest.values()]
         self._committed = max(state.leader_commit, state.log.commit, *known)
@@ -282,7 +282,7 @@ class Reports:
             complete(self._round)
 
     def _send(self, to: NodeId, report: bytes = b"") -> None:
-        state = self._core.state
+        state = self._raft
         self._peers.send((StatusNote(to=to, sender=state.node, term=state.term, report=report),))
 
 

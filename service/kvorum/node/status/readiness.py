@@ -8,7 +8,7 @@ import logging
 from collections.abc import Callable
 from enum import Enum
 
-from kvorum.node.bootstrap.first_users import FirstUsers
+from kvorum.node.bootstrap.wiring import Bootstrap
 from kvorum.node.consensus.context import NodeContext
 from kvorum.node.consensus.latency import StallDetector
 from kvorum.node.integrity.state_check import _DIVERGED, _IN_DOUBT
@@ -42,7 +42,7 @@ class Availability:
     """
 
     def __init__(self, context: NodeContext) -> None:
-        self._core = context.core
+        self._raft = context.raft
         self._machine = context.machine
         self._leadership = context.leadership
         self._fence = context.fence
@@ -86,12 +86,12 @@ class Availability:
 
     def _is_outside_cluster(self) -> bool:
         """Return whether this node is not a member, or peers reject it and no leader reached it."""
-        if self._core.state.node not in self._core.membership.members:
+        if self._raft.node not in self._raft.membership.members:
             return True
         return bool(self._leadership.rejection) and self._leadership.last_contact_s() is None
 
     def _as_follower(self) -> Serving:
-        log, commit = self._core.state.log, self._core.state.leader_commit
+        log, commit = self._raft.log, self._raft.leader_commit
         freshness = self._leadership.freshness
         age_s = freshness.age_s(log)
         has_applied_all = log.applied >= commit and not freshness.needs_confirmation
@@ -145,20 +145,15 @@ class Readiness:
     def __init__(
         self,
         context: NodeContext,
-        *,
-        awaits_revision: Callable[[], bool],
-        awaits_uid: Callable[[], bool],
-        first_users: FirstUsers,
+        bootstrap: Bootstrap,
         stall: StallDetector,
         drain: Drain,
         availability: Availability,
     ) -> None:
-        self._core = context.core
+        self._raft = context.raft
         self._machine = context.machine
         self._leadership = context.leadership
-        self._awaits_revision = awaits_revision
-        self._awaits_uid = awaits_uid
-        self._first_users = first_users
+        self._bootstrap = bootstrap
         self._fence = context.fence
         self._stall = stall
         self._drain = drain
@@ -182,14 +177,14 @@ class Readiness:
         if problem:
             return False, problem
         if self._leadership.leader is None:
-            why = self._leadership.rejection or self._first_users.reason()
+            why = self._leadership.rejection or self._bootstrap.first_users.reason()
             return False, f"no leader is known: {why}" if why else "no leader is known"
         if self._leadership.is_leader_unreachable() or (
             not self._has_caught_up and self._leadership.leader_unreachable_s()
         ):
             why = self._leadership.rejection or "see this node's log"
             return False, f"the leader ({self._leadership.leader}) cannot be reached: {why}"
-        state = self._core.state
+        state = self._raft
         # A new member may only have seen a snapshot that is older than its addition.
         known = max(state.leader_commit, state.log.commit, added_at_index(state.node))
         lag = known - self._machine.applied_index
@@ -216,11 +211,11 @@ class Readiness:
         """Return the setup step that a new voter or a new cluster is still waiting for, or ""."""
         if self._is_becoming_voter():
             return "this node has caught up and is becoming a voter"
-        if self._awaits_revision():
+        if self._bootstrap.first_revision.is_awaited:
             return "the store is creating its first revision"
-        if self._awaits_uid():
+        if self._bootstrap.cluster_uid.is_awaited:
             return "the new cluster is recording its UID"
-        return self._first_users.reason()
+        return self._bootstrap.first_users.reason()
 
     def _is_becoming_voter(self) -> bool:
         """Return whether this node is about to become a voter.
@@ -228,6 +223,6 @@ class Readiness:
         Until it is one, the quorum may need all other voters. Reporting "not ready" stops a rolling
         replacement from wiping the next node's disk too early.
         """
-        node, members = self._core.state.node, self._core.membership
+        node, members = self._raft.node, self._raft.membership
         is_incoming = members.is_joint and node not in members.outgoing and node in members.voters
         return is_incoming or node in members.heirs

@@ -1,4 +1,4 @@
-"""Read-only views of this node for the APIs, and its interface to the peer transport.
+"""Read-only views of this node for the APIs.
 
 The views describe the Raft state, the store, the membership and the log. They use local state only,
 so they work without a leader. The status of the whole cluster is in
@@ -12,10 +12,9 @@ from msgspec import Struct
 from kvorum.mvcc.commands import Command, decode_batch
 from kvorum.mvcc.state_machine import StateMachine
 from kvorum.node.options import NodeOptions
-from kvorum.raft.core import Core
-from kvorum.raft.log import RaftLog
 from kvorum.raft.membership import Membership, decode_membership
 from kvorum.raft.types import Entry, EntryKind, Index, NodeId
+from kvorum.raft.view import LogView, RaftView
 
 
 class Leadership(Struct, frozen=True, gc=False):
@@ -69,9 +68,9 @@ class StoreInfo(Struct, frozen=True):
 
 
 def cluster_info(
-    options: NodeOptions, core: Core, machine: StateMachine, name_of: Callable[[str], str]
+    options: NodeOptions, state: RaftView, machine: StateMachine, name_of: Callable[[str], str]
 ) -> ClusterInfo:
-    state, address_of = core.state, core.membership.peer_address
+    address_of = state.membership.peer_address
     peers = tuple(
         PeerProgress(name_of(peer), address_of(peer), progress.next, progress.match)
         for peer, progress in state.progress.items()
@@ -86,7 +85,7 @@ def cluster_info(
         last_index=state.log.last_index,
         last_term=state.log.last.term,
         revision=machine.revision,
-        members=tuple(map(address_of, core.membership.members)),
+        members=tuple(map(address_of, state.membership.members)),
         peers=peers,
     )
 
@@ -139,17 +138,17 @@ class MembersView(Struct, frozen=True):
 
 
 def members_view(
-    core: Core, *, cluster_id: str, leader: NodeId | None, name_of: Callable[[str], str]
+    options: NodeOptions, state: RaftView, leader: NodeId | None, name_of: Callable[[str], str]
 ) -> MembersView:
     """Describe the latest membership in this node's log, whether or not it is committed (§4.1)."""
-    membership, state = core.membership, core.state
+    membership = state.membership
 
     def view(member: NodeId) -> MemberView:
         active, match, lag = None, None, None  # Only the leader tracks progress.
         if member == leader == state.node:
             active, match, lag = True, state.log.last_index, 0
         elif leader == state.node and (progress := state.progress.get(member)) is not None:
-            active = progress.is_active(state.options.election_ticks_max)
+            active = progress.is_active(options.election_ticks_max)
             match, lag = progress.match, progress.lag
         return MemberView(
             member=member,
@@ -164,7 +163,7 @@ def members_view(
         )
 
     views = tuple(map(view, membership.members))
-    return MembersView(cluster_id, state.memberships.latest_index, membership.is_joint, views)
+    return MembersView(options.cluster_id, state.membership_index, membership.is_joint, views)
 
 
 def role_of(membership: Membership, member: NodeId) -> str:
@@ -201,7 +200,7 @@ PAGE_COMMANDS_MAX = 2000
 """A page ends early at either limit, but always includes its first entry."""
 
 
-def log_page(log: RaftLog, first_index: int, limit: int, last_index: int | None = None) -> LogPage:
+def log_page(log: LogView, first_index: int, limit: int, last_index: int | None = None) -> LogPage:
     """Return up to ``limit`` entries from ``first_index`` to ``last_index``, or to the log's end.
 
     Compacted entries are skipped, and the page is shorter if the entries are large.

@@ -178,7 +178,9 @@ class Copies(Workload):
 
         def switch_off() -> None:
             node = clone.node
-            self.counts["quarantined clones"] += bool(node and node.member.quarantine.reason)
+            self.counts["quarantined clones"] += bool(
+                node and node.member.integrity.quarantine.reason
+            )
             clone.crash(power=True)
 
         self.faults.later(switch_off)

@@ -154,7 +154,7 @@ class Corruption(Workload):
         else:
             FLIPS[part](node.machine, _LAST_KEY)
         if self.random.random() < 0.5:
-            taker = node.member._taker  # noqa: SLF001 - nothing else takes a snapshot on demand
+            taker = node.member.driver.taker
             node.gate.call_soon(taker.request_snapshot, Index(node.machine.applied_index + 1))
         await self._until(  # An entry that is dropped from memory can do no harm.
             machine,

@@ -17,6 +17,7 @@ from kvorum.errors import Rejected
 from kvorum.mvcc.commands import Put, Stamp, encode_batch, encode_command
 from kvorum.mvcc.format_level import NEWEST_LEVEL
 from kvorum.mvcc.state_machine import StateMachine
+from kvorum.node.consensus.context import core_options
 from kvorum.node.consensus.snapshots import (
     IDLE_S,
     RETRY_S,
@@ -28,7 +29,6 @@ from kvorum.node.consensus.snapshots import (
     load_state,
     write_paced,
 )
-from kvorum.node.member import core_options
 from kvorum.node.options import SNAPSHOT_CHUNK_BYTES
 from kvorum.raft.core import Core
 from kvorum.raft.membership import Membership
@@ -492,7 +492,7 @@ async def test_disk_time_counts_as_a_pause() -> None:
 @asynccontextmanager
 async def serving(bench: DriverBench) -> AsyncIterator[Backups]:
     """Run the node's backup task for the duration of the block."""
-    backups = bench.member._backups
+    backups = bench.member.driver.backups
     task = asyncio.create_task(backups.run())
     yield backups
     task.cancel()
@@ -547,9 +547,9 @@ async def test_a_backup_fails_only_without_both_disk_and_memory() -> None:
 async def test_backups_fail_when_the_node_stops() -> None:
     async with DriverBench() as bench:
         await bench.lead()
-        backups = bench.member._backups
+        backups = bench.member.driver.backups
         making = asyncio.create_task(backups.run())
-        async with bench.member._state_lock:
+        async with bench.member.driver.state_lock:
             one = asyncio.create_task(backups.open())
             await settle()
             making.cancel()

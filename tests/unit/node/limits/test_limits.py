@@ -78,7 +78,7 @@ class LimitsBench:
         self.service, self.limits = self.member.service, self.member.limits
 
     def apply(self, *commands: Command) -> None:
-        batch = encode_batch(list(map(encode_command, commands)), self.member.stamps.now())
+        batch = encode_batch(list(map(encode_command, commands)), self.member.driver.stamps.now())
         self.machine.apply(self.machine.applied_index + 1, batch)
 
     def submit(self, request: WriteRequest, peer: str = LEAKER) -> None:
@@ -192,7 +192,7 @@ async def test_revoked_leases_no_longer_count() -> None:
 
 async def test_one_client_cannot_fill_the_queue_of_a_lock() -> None:
     node = LimitsBench()
-    waiters = LockWaiters(node.member._context, 100)
+    waiters = LockWaiters(node.member.context, 100)
 
     def wait(node: LimitsBench, name: str) -> None:
         waiters.admit(prefix_range(b"lock/"), f"lock/{name}".encode())
@@ -223,7 +223,7 @@ async def test_an_issue_is_logged_once_a_minute(caplog: pytest.LogCaptureFixture
 async def test_the_status_names_a_prefix_only_to_callers_who_may_read_it(*, may_read: bool) -> None:
     node = LimitsBench(watchers_max=100)
     node.take_all(lambda node, _: node.service.watch(single_key(b"se\x1bcret/k")))
-    overviews = Overviews(node.member.reports, node.service.members, lambda _: may_read)
+    overviews = Overviews(node.member.status.reports, node.service.members, lambda _: may_read)
     [issue] = [one for one in (await overviews.collect()).findings if one.kind is Kind.NEAR_LIMIT]
     assert LEAKER in issue.text
     assert issue.text.endswith(r"'se\x1bcret/'" if may_read else "with at least 90")
@@ -250,9 +250,9 @@ async def test_the_key_or_prefix_that_consumes_the_history_is_named(
 
 async def test_no_minimum_age_is_stamped_before_all_members_can_read_it() -> None:
     node = LimitsBench(**RECENT)
-    assert node.member.stamps.now().history_age_s_min == 30
+    assert node.member.driver.stamps.now().history_age_s_min == 30
     node.machine.adopt(StateMachine(level=NEWEST_LEVEL - 1))
-    assert node.member.stamps.now().history_age_s_min == 0
+    assert node.member.driver.stamps.now().history_age_s_min == 0
 
 
 # --- Memory ---------------------------------------------------------------------------
@@ -309,7 +309,7 @@ async def test_the_memory_alarm_clears_with_hysteresis() -> None:
     for used_mib in (790, 890, 900, 860, 840):
         node.use(used_mib)
         kinds = [issue.kind for issue in node.limits.issues()]
-        seen.append((kinds, node.member.stamps.now().history_age_s_min))
+        seen.append((kinds, node.member.driver.stamps.now().history_age_s_min))
     near, full = ([Kind.MEMORY_NEARLY_FULL], 30), ([Kind.MEMORY_FULL], 0)
     assert seen == [([], 30), near, full, full, near]
 
@@ -327,7 +327,7 @@ async def test_a_retry_that_may_have_been_applied_is_not_reported_as_rejected() 
     node = LimitsBench()
     with sent_by(LEAKER):
         first = node.service.put("r", b"new", b"1")
-        node.member.proposals.take_batches(node.member.stamps.now())
+        node.member.driver.proposals.take_batches(node.member.driver.stamps.now())
         first.cancel()
         node.use(920)
         with pytest.raises(OutcomeUnknown):

@@ -102,7 +102,7 @@ def service_behind_snapshot(entries: Sequence[Entry]) -> KvService:
 
 def page_of(service: KvService, first_index: int, limit: int) -> LogPage:
     """Return an unfiltered page of the log, as ``root`` would see it."""
-    return log_page(service._core.state.log, first_index, limit)
+    return log_page(service._raft.log, first_index, limit)
 
 
 async def test_a_log_page_starts_at_the_first_retained_entry() -> None:

@@ -340,7 +340,7 @@ class IsolationMonitor:
     """
 
     def __init__(self, context: NodeContext, stall: StallDetector, hub: WatchHub) -> None:
-        self._core = context.core
+        self._raft = context.raft
         self._machine = context.machine
         self._leadership = context.leadership
         self._stall = stall
@@ -392,7 +392,7 @@ class IsolationMonitor:
         It is briefly stale after a process pause or a time without a leader. A large delete does
         not count, because it delays the other nodes just as much.
         """
-        age_s = self._leadership.freshness.age_s(self._core.state.log) or 0.0
+        age_s = self._leadership.freshness.age_s(self._raft.log) or 0.0
         if age_s <= ISOLATION_S or self._leadership.leader is None or self._machine.is_applying:
             self._lag_start_s = None
             return 0.0

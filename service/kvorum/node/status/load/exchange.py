@@ -65,8 +65,8 @@ class LoadExchange:
     async def collect(self, limit: int, may_read: Callable[[KeyRange], bool]) -> ClusterLoad:
         """Return the cluster's load, without the keys and prefixes that ``may_read`` rejects."""
         context = self._context
-        node = context.core.state.node
-        peers = context.core.membership.peers_of(node)
+        node = context.raft.node
+        peers = context.raft.membership.peers_of(node)
         is_idle = self._round is None or self._round.done()
         if is_idle and context.clock.monotonic_s() - self._asked_s >= REUSE_S:
             self._ask(peer for peer in peers if context.peers.level_max_of(peer) > 0)
@@ -119,7 +119,7 @@ class LoadExchange:
         return self._own
 
     def _send(self, to: NodeId, ranking: Ranking | None) -> None:
-        state, report = self._context.core.state, msgspec.json.encode(_Note(ranking))
+        state, report = self._context.raft, msgspec.json.encode(_Note(ranking))
         note = StatusNote(to=to, sender=state.node, term=state.term, report=report)
         self._context.peers.send((note,))
 

@@ -1,0 +1,83 @@
+"""Builds the components that the requests of all callers share, and samples the store."""
+
+from itertools import count
+from typing import TypeVar
+
+import msgspec
+
+from kvorum.mvcc.state_machine import StateMachine
+from kvorum.node.consensus.context import NodeContext
+from kvorum.node.consensus.driver import Driver
+from kvorum.node.kv.audit import Audit
+from kvorum.node.kv.locks import WaitQueues
+from kvorum.node.kv.reads import RecentReads
+from kvorum.node.kv.usage import UsageScans
+from kvorum.node.kv.watches.hub import IsolationMonitor, UserWatchLimit, WatchHub
+from kvorum.node.limits.limit_monitor import LimitMonitor
+from kvorum.telemetry.metrics.store import BackupSample, RestorableSample, StoreSample
+
+_Record = TypeVar("_Record")
+
+
+class Kv:
+    def __init__(
+        self, context: NodeContext, driver: Driver, limits: LimitMonitor, audit: Audit | None
+    ) -> None:
+        options, machine, metrics = context.options, context.machine, context.metrics
+        self._incarnation = options.incarnation
+        self._request_ids = count(1)
+        self.limits = limits
+        self.audit = audit
+        self.recent_reads = RecentReads()
+        self.awaited_reads = RecentReads()
+        self.usage_scans = UsageScans()
+        self.hub = WatchHub(
+            machine,
+            watchers_max=options.watchers_max,
+            buffer_events_max=options.watch_buffer_events_max,
+            slice_events=options.watch_slice_events,
+            metrics=metrics.watches,
+            user_limit=UserWatchLimit(options.user_watches_max, machine, metrics.users)
+            if options.user_watches_max
+            else None,
+        )
+        self.isolation = IsolationMonitor(context, driver.stall, self.hub)
+        self.lock_queues = WaitQueues(self.hub.open, admit=limits.lock_waiters.admit)
+        limits.add(*self.hub.limits)
+        metrics.store.sample_from(lambda: _store_sample(machine, options.quota_bytes))
+
+    def tick(self) -> None:
+        self.isolation.tick()
+
+    def new_request_id(self) -> str:
+        """Return a request id that is unique across all nodes and restarts."""
+        return f"{self._incarnation:x}-{next(self._request_ids):x}"
+
+
+def _store_sample(machine: StateMachine, quota_bytes: int) -> StoreSample:
+    return StoreSample(
+        keys=machine.key_count,
+        store_bytes=machine.size_bytes,
+        revision=machine.revision,
+        outcomes=machine.outcome_count,
+        store_is_full=machine.is_full,
+        store_quota_bytes=quota_bytes,
+        leases=machine.lease_count,
+        compacted_revision=machine.compacted_revision,
+        history_revisions=machine.history_revisions,
+        history_bytes=machine.history_bytes,
+        format_level=machine.level,
+        backup=backup_record(machine, b"_backups/last", BackupSample),
+        restorable=backup_record(machine, b"_backups/continuous", RestorableSample),
+    )
+
+
+def backup_record(machine: StateMachine, key: bytes, kind: type[_Record]) -> _Record | None:
+    """Return what the backup command recorded in a key, or None if it is missing or malformed."""
+    record = machine.get(key)
+    if record is None or record.content_type:
+        return None
+    try:
+        return msgspec.json.decode(record.value, type=kind)
+    except (msgspec.DecodeError, UnicodeDecodeError, RecursionError):  # Any client can write it.
+        return None

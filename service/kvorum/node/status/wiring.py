@@ -1,0 +1,49 @@
+"""Builds the components that report on this node and its cluster."""
+
+from collections.abc import Callable
+
+from kvorum.node.bootstrap.wiring import Bootstrap
+from kvorum.node.consensus.context import NodeContext
+from kvorum.node.consensus.driver import Driver
+from kvorum.node.integrity.wiring import Integrity
+from kvorum.node.kv.wiring import Kv
+from kvorum.node.ports import HostSample
+from kvorum.node.status.load.accounts import Accounts
+from kvorum.node.status.load.exchange import LoadExchange
+from kvorum.node.status.overview import OwnReport, Reports, RoleHistory
+from kvorum.node.status.readiness import Availability, Drain, Readiness
+
+
+class Status:
+    def __init__(
+        self,
+        context: NodeContext,
+        driver: Driver,
+        bootstrap: Bootstrap,
+        kv: Kv,
+        integrity: Integrity,
+        *,
+        host: Callable[[], HostSample],
+    ) -> None:
+        self.availability = Availability(context)
+        self.drain = Drain(context.clock)
+        self.readiness = Readiness(context, bootstrap, driver.stall, self.drain, self.availability)
+        self._roles = RoleHistory(context.raft, context.clock)
+        own_report = OwnReport(
+            context,
+            self._roles,
+            driver.stall,
+            integrity.state_check,
+            host,
+            integrity.quarantine,
+            integrity.suspects,
+            kv.limits.issues,
+        )
+        self.accounts = Accounts(context, kv.hub.watches)
+        self.reports = Reports(context, own_report, LoadExchange(context, self.accounts))
+        driver.subscribers.status_note = self.reports.on_status_note
+        driver.subscribers.role_changed = self._roles.update
+
+    def tick(self) -> None:
+        self.availability.tick()
+        self._roles.update()
