@@ -106,7 +106,7 @@ class Node:
                 name_of=self._name_of,
                 tracing=tracing,
                 host=host,
-                memory=cgroup_memory,
+                memory=cgroup_memory if options.has_memory_guard else lambda: None,
                 audit=audit,
             ),
             metrics.member,

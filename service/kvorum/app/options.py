@@ -53,6 +53,7 @@ def node_options(settings: Settings, identity: Identity, *, has_open_peers: bool
         history_age_s_min=_history_age_s_min(settings),
         history_recent_bytes_max=settings.history_recent_bytes_max,
         quota_bytes=settings.quota_bytes,
+        has_memory_guard=settings.memory_guard,
         lease_checkpoint_s=settings.lease_checkpoint_ms / 1000,
         watchers_max=settings.watchers_max,
         watch_buffer_events_max=settings.watch_buffer_events_max,

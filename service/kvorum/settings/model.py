@@ -25,7 +25,7 @@ from kvorum.util.addresses import (
 from kvorum.util.sizes import parse_duration_ms, parse_size
 
 _NODE_ID = re.compile(r"[A-Za-z0-9._-]{1,64}")
-_UNIT = re.compile(r"(?<!_per)_(bytes|ms|s)(?:_max|_min)?$")
+UNIT = re.compile(r"(?<!_per)_(bytes|ms|s)(?:_max|_min)?$")
 """The unit in the name of a size or duration setting."""
 MIB = 1 << 20
 
@@ -287,6 +287,9 @@ class Settings(BaseSettings):
     quota_bytes: int = Field(2048 * MIB, ge=0, le=1 << 44)
     """Store size in bytes at which writes are rejected until keys are deleted. 0: no limit. Use the
     same value on all nodes."""
+    memory_guard: bool = True
+    """If false, the node ignores its cgroup's memory limit: it rejects no request because of it,
+    and does not report it."""
     lease_checkpoint_ms: int = Field(1000, ge=50, le=600_000)
     """Maximum time by which a leader change can extend a lease."""
     watchers_max: int = Field(20_000, ge=1, le=1_000_000)
@@ -356,7 +359,7 @@ class Settings(BaseSettings):
     @classmethod
     def _with_unit(cls, value: object, info: ValidationInfo) -> object:
         """Convert a value such as ``2GiB`` or ``1h`` to the unit in the setting's name."""
-        unit = _UNIT.search(info.field_name or "")
+        unit = UNIT.search(info.field_name or "")
         if unit is None or not isinstance(value, str) or not any(map(str.isalpha, value)):
             return value
         if unit[1] == "bytes":

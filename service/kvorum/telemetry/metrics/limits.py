@@ -21,7 +21,7 @@ _LIMITS = (
 )
 _MEMORY_GAUGES = {
     "memory_limit_bytes": "Memory limit of this node's cgroup, such as its container; absent if it "
-    "has none.",
+    "has none, or with `MEMORY_GUARD=false`.",
     "memory_used_bytes": "Memory in use in that cgroup, without the page cache. From 90 % of the "
     "limit, large reads and growing writes are rejected.",
 }
