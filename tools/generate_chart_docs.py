@@ -15,7 +15,7 @@ from typing import NamedTuple
 
 import yaml
 
-from kvorum.settings.model import FIELDS, Settings
+from kvorum.settings.model import FIELDS, UNIT, Settings
 from tools.generated_files import ROOT, bring_up_to_date
 
 CHART = ROOT / "deploy" / "helm" / "kvorum"
@@ -100,15 +100,22 @@ def schema(former: str) -> str:
     return json.dumps(document, indent=2, ensure_ascii=False) + "\n"
 
 
+_NUMBER = r"([0-9]+\.?[0-9]*|\.[0-9]+) *"
+_SIZE = f"^{_NUMBER}([kmgtKMGT][iI]?[bB]?|[bB])$"
+_DURATION = f"^({_NUMBER}(ms|s|min|m|h|d) *)+$"
+
+
 def settings_schema() -> dict[str, object]:
     """Return the JSON Schema of each variable. Numbers may also be written as strings."""
     return {
-        name: {"description": FIELDS[name].description} | ({} if name in OWNED else _kind(field))
+        name: {"description": FIELDS[name].description} | _kind(name, field)
         for name, field in Settings.model_json_schema()["properties"].items()
     }
 
 
-def _kind(field: Mapping[str, object]) -> dict[str, object]:
+def _kind(variable: str, field: Mapping[str, object]) -> dict[str, object]:
+    if variable in OWNED:
+        return {}
     kept = ("minimum", "maximum", "minLength", "maxLength", "pattern")
     bounds = {name: field[name] for name in kept if name in field}
     match field:
@@ -117,7 +124,10 @@ def _kind(field: Mapping[str, object]) -> dict[str, object]:
         case {"type": "boolean"}:
             return {"enum": [True, False, "true", "false", None]}
         case {"type": "integer"}:
-            return {"type": ["integer", "string", "null"], **bounds, "pattern": "^[0-9]+$"}
+            pattern = "^[0-9]+$"
+            if unit := UNIT.search(variable.lower()):
+                pattern += "|" + (_SIZE if unit[1] == "bytes" else _DURATION)
+            return {"type": ["integer", "string", "null"], **bounds, "pattern": pattern}
         case {"type": "number"}:
             decimal = r"^[0-9]*\.?[0-9]+$"
             return {"type": ["number", "string", "null"], **bounds, "pattern": decimal}

@@ -65,8 +65,7 @@ existingSecret: ""
 extraEnv: []
 # -- Extra envFrom sources for the nodes.
 extraEnvFrom: []
-# -- Listen address of the nodes: 0.0.0.0, or [::] if the pods' primary address is IPv6. Each
-# accepts only its own address family.
+# -- Listen address of the nodes: 0.0.0.0 or [::]. Both accept IPv4 and IPv6.
 bindAddress: 0.0.0.0
 
 # Disk -------------------------------------------------------------------------------------------
@@ -444,14 +443,15 @@ auth:
   existingSecret: ""
   # -- Applications by user name. Each has readWrite and read (key prefixes), locks, and a
   # credential: serviceAccount (NAMESPACE/NAME), subject (of auth.oidc.issuer) or existingSecret
-  # (with the key `password`). A Job applies them as root after every install and upgrade. `{}`
-  # removes all, and null runs no Job. See docs/how-to/connect-an-application.md.
+  # (with the key `password`). A Job applies them as root after every install and upgrade. Removing
+  # the value removes them all; with Argo CD or `helm template`, set `{}` instead. See
+  # docs/how-to/connect-an-application.md.
   applications: null
     # shop: {serviceAccount: shop/web, readWrite: [shop/], read: [shared/], locks: true}
   oidc:
     # -- Audience that the applications' tokens must have.
     audience: kvorum
-    # -- URL of an OIDC issuer. Empty uses this Kubernetes cluster's, through its API server.
+    # -- URL of the OIDC issuer, which replaces this Kubernetes cluster's.
     issuer: ""
 
 # Backups ----------------------------------------------------------------------------------------

@@ -9,6 +9,7 @@ from kvorum.cli.applications import Application, parse_applications
 from tests.deploy.chart.containers import environment
 from tests.deploy.chart.helm import ROOT, Manifest, Refused, manifests, one, render
 from tests.deploy.chart.kubernetes import Kubernetes
+from tests.deploy.chart.live_releases import live
 
 SHOP = {"auth.enabled": True, "auth.applications.shop": {"serviceAccount": "shop/web"}}
 
@@ -76,15 +77,30 @@ def test_an_empty_map_removes_all_applications(value: object) -> None:
     assert (len(jobs(found)), applications(found), settings(found)) == (1, {}, {})
 
 
-def test_without_the_value_there_is_no_job() -> None:
-    assert not jobs(render({"auth.enabled": True}))
+def test_removing_the_value_removes_its_applications(found: list[Manifest]) -> None:
+    values = {"auth.enabled": True}
+    assert not jobs(live(values))
+    for _attempt in range(2):  # The Job of the first may have failed.
+        found = live(values, one(found, "ConfigMap", "prod-kvorum-applications"))
+        assert (len(jobs(found)), applications(found)) == (1, {})
+
+
+def test_a_subject_may_name_another_service_account() -> None:
+    found = render(SHOP | {"auth.applications.ci": {"subject": "system:serviceaccount:a:b"}})
+    assert settings(found) == settings(render(SHOP))
 
 
 @pytest.mark.parametrize(
     ("values", "reason"),
     [
         ({"auth.enabled": False}, "Set auth.enabled"),
-        ({"auth.applications.ci": {"subject": "a"}}, "ci.subject needs an issuer"),
+        ({"auth.applications.shop": {"subject": "a"}}, "shop.subject needs an issuer"),
+        ({"auth.applications.shop": {"subject": "a:*"}}, "not a pattern"),
+        ({"auth.applications.ci": {"subject": "a"}}, "different issuers"),
+        (
+            {"auth.applications.ci": {"subject": "a"}, "auth.oidc.issuer": "https://id.example"},
+            "different issuers",
+        ),
         ({"auth.applications.root": {}}, "root"),
         ({"auth.applications.ci": {"readwrite": ["a/"]}}, "readwrite"),
     ],

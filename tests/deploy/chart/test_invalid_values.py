@@ -185,7 +185,7 @@ REFUSED_BY_SCHEMA = [
     ({"config": {"BROADCAST_TIME_MS": 0}}, "/config/BROADCAST_TIME_MS"),
     ({"config": {"BROADCAST_TIME_MS": "fast"}}, "/config/BROADCAST_TIME_MS"),
     ({"config": {"LOG_LEVEL": "verbose"}}, "/config/LOG_LEVEL"),
-    ({"config": {"QUOTA_BYTES": "2Gi"}}, "/config/QUOTA_BYTES"),
+    ({"config": {"QUOTA_BYTES": "2h"}}, "/config/QUOTA_BYTES"),
     ({"image.digest": "latest"}, "/image/digest"),
     ({"image.pullPolicy": "Sometimes"}, "/image/pullPolicy"),
     ({"image.repository": ""}, "/image/repository"),

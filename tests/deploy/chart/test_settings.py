@@ -3,10 +3,12 @@
 import json
 from typing import Any
 
+import pytest
+
 from kvorum.settings.load import load_settings
 from kvorum.settings.model import FIELDS
 from tests.deploy.chart.containers import environment, node
-from tests.deploy.chart.helm import CHART, Manifest, one, render
+from tests.deploy.chart.helm import CHART, Manifest, Refused, notes, one, render
 from tests.deploy.chart.node_settings import settings
 
 OWNED = {
@@ -51,6 +53,22 @@ def test_the_settings_loader_accepts_the_rendered_environment(manifests: list[Ma
 
 def test_all_nodes_derive_the_same_members(default: list[Manifest]) -> None:
     assert len({load_settings(None, expanded(default, n)).members for n in range(3)}) == 1
+
+
+@pytest.mark.parametrize("quota", ["4GiB", "4Gi", "4.5 gb", "4194304kib", "4000000KB"])
+def test_the_chart_reads_sizes_as_a_node_does(quota: str) -> None:
+    quota_bytes = load_settings(None, {"QUOTA_BYTES": quota}, name_in=lambda _: "a").quota_bytes
+    assert f"for QUOTA_BYTES={quota_bytes}." in notes({"config.QUOTA_BYTES": quota})
+
+
+def test_the_chart_reads_durations_as_a_node_does() -> None:
+    config = {"MIN_ELECTION_TIMEOUT_MS": "1.5s", "MAX_ELECTION_TIMEOUT_MS": "1s 501ms"}
+    found = load_settings(None, expanded(render({"config": config | {"TOKEN_TTL_S": "1d"}})))
+    assert (found.min_election_timeout_ms, found.token_ttl_s) == (1500, 86_400)
+    with pytest.raises(Refused, match=r"\(1500\) must be less than"):
+        render({"config": config | {"MAX_ELECTION_TIMEOUT_MS": 1500}})
+    with pytest.raises(Refused, match="TOKEN_TTL_S"):
+        render({"config.TOKEN_TTL_S": "1GiB"})
 
 
 def test_numbers_arrive_as_they_were_written(full: list[Manifest]) -> None:

@@ -13,13 +13,18 @@
 {{- (.Values.auth.oidc | default dict).issuer | default "" -}}
 {{- end -}}
 
+{{/* The name of an application that logs in with a service account, or empty. */}}
+{{- define "kvorum.accountApplication" -}}
+{{- $found := "" -}}
+{{- range $name, $application := include "kvorum.applications" . | fromYaml -}}
+{{- if $application.serviceAccount -}}{{- $found = $name -}}{{- end -}}
+{{- end -}}
+{{- $found -}}
+{{- end -}}
+
 {{/* "true" if the nodes fetch the issuer's keys from the Kubernetes API server, otherwise empty. */}}
 {{- define "kvorum.usesApiServer" -}}
-{{- $accounts := false -}}
-{{- range include "kvorum.applications" . | fromYaml -}}
-{{- $accounts = or $accounts .serviceAccount -}}
-{{- end -}}
-{{- if and $accounts (not (include "kvorum.oidcIssuer" .)) }}true{{ end -}}
+{{- if and (include "kvorum.accountApplication" .) (not (include "kvorum.oidcIssuer" .)) }}true{{ end -}}
 {{- end -}}
 
 {{/*
@@ -68,8 +73,16 @@ projected:
 {{- if and $applications (not .Values.auth.enabled) -}}
 {{- $problems = append $problems "auth.applications has no effect while every client has full access. Set auth.enabled" -}}
 {{- end -}}
+{{- $account := include "kvorum.accountApplication" . -}}
 {{- range $name, $application := $applications -}}
-{{- if and $application.subject (not (include "kvorum.oidcIssuer" $)) -}}
+{{- $subject := $application.subject | default "" -}}
+{{- if contains "*" $subject -}}
+{{- $problems = append $problems (printf "auth.applications.%s.subject is not a pattern. Give the exact sub claim" $name) -}}
+{{- else if and $account (hasPrefix "system:serviceaccount:" $subject) -}}
+{{- /* It has the same issuer as the service accounts. */ -}}
+{{- else if and $account $subject -}}
+{{- $problems = append $problems (printf "auth.applications.%s.subject and auth.applications.%s.serviceAccount need different issuers, but nodes accept only one. Give one of them a password (existingSecret) or an API token instead" $name $account) -}}
+{{- else if and $subject (not (include "kvorum.oidcIssuer" $)) -}}
 {{- $problems = append $problems (printf "auth.applications.%s.subject needs an issuer. Set auth.oidc.issuer, or use serviceAccount" $name) -}}
 {{- end -}}
 {{- end -}}

@@ -38,8 +38,9 @@ only when the Job is created.
 
 {{/* The effective QUOTA_BYTES. 0 means unlimited. */}}
 {{- define "kvorum.quotaBytes" -}}
-{{- $quota := get (.Values.config | default dict) "QUOTA_BYTES" -}}
-{{- if kindIs "invalid" $quota -}}2147483648{{- else if eq (toString $quota) "" -}}2147483648{{- else -}}{{ int64 $quota }}{{- end -}}
+{{- $quota := get (include "kvorum.configData" . | fromYaml) "QUOTA_BYTES" | default "2147483648" -}}
+{{- /* Nodes accept units in any case, and with a B. */ -}}
+{{- include "kvorum.bytes" ($quota | nospace | upper | trimSuffix "B" | replace "K" "k" | replace "kI" "Ki" | replace "I" "i") -}}
 {{- end -}}
 
 {{/* Warning lines about memory and disk sizes. See `resources` and `persistence.size`. */}}

@@ -1,5 +1,6 @@
-{{- if and .Values.auth.enabled (kindIs "map" .Values.auth.applications) }}
 {{- $name := printf "%s-applications" (include "kvorum.fullname" .) }}
+{{- /* Once a release has had applications, removing the value removes them, also on a retry. */}}
+{{- if and .Values.auth.enabled (or (kindIs "map" .Values.auth.applications) (lookup "v1" "ConfigMap" .Release.Namespace $name)) }}
 {{- $directory := "/etc/kvorum/applications" }}
 {{- $applications := include "kvorum.applications" . | fromYaml }}
 {{- $sources := list (dict "configMap" (dict "name" $name)) }}

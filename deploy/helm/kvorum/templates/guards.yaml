@@ -84,9 +84,9 @@ not a rename, but another aliased dependency of a parent chart.
 {{- end }}
 {{- end }}
 {{- /* An empty entry means the node's default, as in the ConfigMap. */}}
-{{- $low := get $config "MIN_ELECTION_TIMEOUT_MS" | default 500 | int }}
-{{- $high := get $config "MAX_ELECTION_TIMEOUT_MS" | default 700 | int }}
-{{- $heartbeat := get $config "BROADCAST_TIME_MS" | default 100 | int }}
+{{- $low := get $config "MIN_ELECTION_TIMEOUT_MS" | default 500 | include "kvorum.milliseconds" | int }}
+{{- $high := get $config "MAX_ELECTION_TIMEOUT_MS" | default 700 | include "kvorum.milliseconds" | int }}
+{{- $heartbeat := get $config "BROADCAST_TIME_MS" | default 100 | include "kvorum.milliseconds" | int }}
 {{- if ge $low $high }}
 {{- $problems = append $problems (printf "config.MIN_ELECTION_TIMEOUT_MS (%d) must be less than MAX_ELECTION_TIMEOUT_MS (%d), because the timeout is chosen randomly between them" $low $high) }}
 {{- end }}
