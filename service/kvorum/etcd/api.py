@@ -39,10 +39,7 @@ from kvorum.net.http2.calls import (
 )
 from kvorum.net.shared_limits import PEER
 from kvorum.net.tls.peer_certificate import PeerCertificate
-from kvorum.node.auth.login import Caller
-from kvorum.node.authenticator import Authenticator
-from kvorum.node.service import KvService
-from kvorum.node.status.views import MemberView
+from kvorum.node.api import Authenticator, Caller, KvService, MemberView
 
 # --- Handlers -------------------------------------------------------------------------------------
 

@@ -45,10 +45,7 @@ from kvorum.mvcc.commands import (
 )
 from kvorum.mvcc.types import EVERYTHING, single_key
 from kvorum.net.http2.calls import CallFailed, Handlers, Status, host_of
-from kvorum.node.auth.security import NAME_CHARACTERS_MAX
-from kvorum.node.authenticator import Authenticator
-from kvorum.node.service import KvService
-from kvorum.node.types import Action
+from kvorum.node.api import NAME_CHARACTERS_MAX, Action, Authenticator, KvService
 
 BCRYPT_HASH: Final = re.compile(rb"\$2[aby]\$(0[4-9]|1[0-6])\$[./A-Za-z0-9]{53}")
 """A bcrypt hash with a cost of at most 16. Checking a costlier one would block all other logins."""

@@ -24,9 +24,7 @@ from kvorum.etcd.errors import EtcdError
 from kvorum.etcd.pb import etcd_pb2 as pb
 from kvorum.mvcc.auth import OPERATOR
 from kvorum.net.http2.calls import Call, CallFailed, Handlers, Status, StreamHandler, UnaryCall
-from kvorum.node.service import KvService
-from kvorum.node.status.views import MembersView, MemberView
-from kvorum.node.types import Action
+from kvorum.node.api import Action, KvService, MembersView, MemberView
 from kvorum.raft.membership import AddLearner, Move, Promote, Remove
 from kvorum.raft.types import NodeId
 from kvorum.util.addresses import peer_address

@@ -22,8 +22,9 @@ from kvorum.mvcc.commands import Access, Compare, DeleteOp, Field, PutOp, Relati
 from kvorum.mvcc.types import KeyRange, Outcome, prefix_range, single_key
 from kvorum.mvcc.types import Status as WriteStatus
 from kvorum.net.http2.calls import CallFailed, Handlers, Status, StreamCall, StreamHandler
-from kvorum.node.kv.locks import (
+from kvorum.node.api import (
     Item,
+    KvService,
     LeaderWatch,
     LeaseRenewal,
     WaitQueues,
@@ -32,7 +33,6 @@ from kvorum.node.kv.locks import (
     wait_for_delete,
     withdraw_in_background,
 )
-from kvorum.node.service import KvService
 
 _TTL_MS: Final = 60_000
 """The TTL of the lease that is granted for a request without one."""

@@ -54,7 +54,7 @@ from kvorum.net.http2.calls import CallFailed, Handlers, Status
 from kvorum.net.http2.server import format_peer
 from kvorum.net.http2.server_calls import read_timeout
 from kvorum.net.tls.peer_certificate import certificate_in
-from kvorum.node.authenticator import Authenticator
+from kvorum.node.api import Authenticator
 
 # --- HTTP requests and responses ------------------------------------------------------------------
 

@@ -25,7 +25,7 @@ from kvorum.mvcc.format_level import KEEP_ALIVES_LEVEL
 from kvorum.mvcc.results import renewed_ttls_ms
 from kvorum.mvcc.types import Status
 from kvorum.net.http2.calls import CallFailed, Handlers, StreamCall
-from kvorum.node.service import KvService
+from kvorum.node.api import KvService
 
 SLICE: Final = 256
 """The requests to read or respond to per loop iteration. Every stream may hold this many."""

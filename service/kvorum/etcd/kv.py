@@ -56,15 +56,16 @@ from kvorum.mvcc.etcd_txn import Decision
 from kvorum.mvcc.format_level import ETCD_TXN_LEVEL
 from kvorum.mvcc.types import BranchRejected, KeyRange, Outcome, Record, Status
 from kvorum.net.http2.calls import Handlers, UnaryCall, UnaryHandler
-from kvorum.node.kv.txn_results import Transaction, revision_before
-from kvorum.node.kv.writes import WriteRequest
-from kvorum.node.service import KvService
-from kvorum.node.types import (
+from kvorum.node.api import (
     Action,
     KeyQuery,
+    KvService,
     LeaseView,
     ReadResult,
+    Transaction,
+    WriteRequest,
     is_present,
+    revision_before,
     wait_until_caught_up,
 )
 

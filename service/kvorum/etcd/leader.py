@@ -35,7 +35,7 @@ from kvorum.net.http2.calls import (
     UnaryHandler,
 )
 from kvorum.net.http2.server_calls import read_timeout
-from kvorum.node.service import KvService
+from kvorum.node.api import KvService
 
 WAIT_S: Final = 7.0
 """etcd's request timeout with its default settings."""

@@ -15,9 +15,7 @@ from kvorum.etcd.pb import etcd_pb2 as pb
 from kvorum.mvcc.leases import Lease
 from kvorum.mvcc.types import Outcome
 from kvorum.net.http2.calls import Handlers, UnaryCall
-from kvorum.node.kv.writes import TTL_MS_MAX
-from kvorum.node.service import KvService
-from kvorum.node.types import LeaseView, wait_until_caught_up
+from kvorum.node.api import TTL_MS_MAX, KvService, LeaseView, wait_until_caught_up
 
 LEASES_PER_SLICE: Final = 1000
 CACHE_MAX: Final = 10_000

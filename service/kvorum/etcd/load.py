@@ -11,9 +11,7 @@ from kvorum.etcd.convert import KVS, key_range
 from kvorum.etcd.pb import etcd_pb2 as pb
 from kvorum.mvcc.types import KeyRange, prefix_range, single_key
 from kvorum.net.http2.calls import Call, Status, UnaryCall
-from kvorum.node.authenticator import Authenticator
-from kvorum.node.consensus.timeline import Path
-from kvorum.node.status.load.types import Operation, Served
+from kvorum.node.api import Authenticator, Operation, Path, Served
 
 _ENDLESS: Final = frozenset(
     METHODS[name].path for name in ("Watch", "LeaseKeepAlive", "Observe", "Snapshot")

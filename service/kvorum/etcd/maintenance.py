@@ -36,9 +36,7 @@ from kvorum.mvcc.auth import OPERATOR
 from kvorum.mvcc.types import KeyRange, Record
 from kvorum.net.asgi import TEXT_TYPE, EncodedResponse, encode_json
 from kvorum.net.http2.calls import CallFailed, Handlers, Status, UnaryCall
-from kvorum.node.consensus.snapshots import Backup
-from kvorum.node.service import KvService
-from kvorum.node.types import Action, is_present
+from kvorum.node.api import Action, Backup, KvService, is_present
 from kvorum.raft.types import NodeId
 
 # --- Hashing --------------------------------------------------------------------------------------

@@ -20,10 +20,13 @@ from kvorum.etcd.slicing import Building, Reservation, finish
 from kvorum.mvcc.commands import Access
 from kvorum.mvcc.types import KeyRange, Record
 from kvorum.net.http2.calls import CallFailed, Handlers, Status
-from kvorum.node.kv.reads import RANGE_BYTES_MAX
-from kvorum.node.options import RANGE_SLICE_KEYS
-from kvorum.node.service import KvService
-from kvorum.node.types import is_present, wait_until_caught_up
+from kvorum.node.api import (
+    RANGE_BYTES_MAX,
+    RANGE_SLICE_KEYS,
+    KvService,
+    is_present,
+    wait_until_caught_up,
+)
 
 CHUNK_BYTES: Final = 1 << 20
 """A ``RangeStream`` message ends at this size. Most clients reject messages above 4 MiB."""

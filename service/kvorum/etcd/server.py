@@ -20,8 +20,7 @@ from kvorum.etcd.ranges import RangeStreams
 from kvorum.etcd.txn import RequestLimits
 from kvorum.etcd.watch import Watches
 from kvorum.net.http2.calls import Handlers, StreamCall, StreamHandler, UnaryCall, UnaryHandler
-from kvorum.node.authenticator import SERVICES_MAX, Authenticator
-from kvorum.node.service import KvService
+from kvorum.node.api import SERVICES_MAX, Authenticator, KvService
 
 CACHED_HANDLERS_MAX: Final = SERVICES_MAX
 """The number of callers whose handlers are cached. Each uses a few kilobytes."""

@@ -53,10 +53,13 @@ from kvorum.mvcc.etcd_txn import holds
 from kvorum.mvcc.results import branches_of
 from kvorum.mvcc.types import KeyRange, Outcome, Record, single_key
 from kvorum.net.http2.calls import CallFailed
-from kvorum.node.kv.reads import RANGE_BYTES_MAX
-from kvorum.node.kv.txn_results import RESULTS_BYTES_MAX, revision_before
-from kvorum.node.options import RANGE_SLICE_KEYS
-from kvorum.node.service import KvService
+from kvorum.node.api import (
+    RANGE_BYTES_MAX,
+    RANGE_SLICE_KEYS,
+    RESULTS_BYTES_MAX,
+    KvService,
+    revision_before,
+)
 
 _log = logging.getLogger("kvorum.etcd")
 

@@ -32,10 +32,18 @@ from kvorum.etcd.slicing import TIME_SLICE_S
 from kvorum.mvcc.types import Event, KeyRange
 from kvorum.net.http2.calls import CallFailed, Handlers, Status, host_of
 from kvorum.net.shared_limits import PEER
-from kvorum.node.kv.watches.feed import Change, Changes, FrameCache, ProgressNotifier, is_cacheable
-from kvorum.node.kv.watches.watch import Watch
-from kvorum.node.service import KvService
-from kvorum.node.types import ADDRESS, is_present, wait_until_caught_up
+from kvorum.node.api import (
+    ADDRESS,
+    Change,
+    Changes,
+    FrameCache,
+    KvService,
+    ProgressNotifier,
+    Watch,
+    is_cacheable,
+    is_present,
+    wait_until_caught_up,
+)
 
 _BATCH_MAX: Final = 1000
 _BATCH_BYTES_MAX: Final = 1 << 20

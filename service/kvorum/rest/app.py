@@ -5,8 +5,7 @@ from typing import cast
 from prometheus_client import CollectorRegistry
 
 from kvorum.net.asgi import BodyReader, HTTPScope, Receive, Scope, Send
-from kvorum.node.authenticator import Authenticator
-from kvorum.node.kv.watches.feed import ProgressNotifier
+from kvorum.node.api import Authenticator, ProgressNotifier
 from kvorum.rest.api import create_api, route_finder
 from kvorum.rest.headers import combine_repeated
 from kvorum.rest.middleware import (

@@ -17,8 +17,13 @@ from kvorum.errors import InvalidRequest, KvorumError, OutcomeUnknown
 from kvorum.mvcc.apply import RELIEF_PERCENT
 from kvorum.mvcc.types import FULL_MESSAGE, Outcome, Repeated, Status
 from kvorum.net.asgi import CLOSE, PROBLEM_TYPE, EncodedResponse, Headers, encode_json
-from kvorum.node.limits.quota import ALARM_RAISED, LEADERS_IS_SMALLER, is_leader_quota_smaller
-from kvorum.node.status.views import Leadership, StoreInfo
+from kvorum.node.api import (
+    ALARM_RAISED,
+    LEADERS_IS_SMALLER,
+    Leadership,
+    StoreInfo,
+    is_leader_quota_smaller,
+)
 from kvorum.rest.schemas import Position, Problem
 
 _log = logging.getLogger("kvorum.rest")

@@ -37,15 +37,22 @@ from kvorum.net.asgi import (
     UnreadResponses,
     encode_json,
 )
-from kvorum.node.auth.login import Caller
-from kvorum.node.authenticator import Authenticator
-from kvorum.node.consensus.timeline import Path
-from kvorum.node.kv.txn_results import Transaction, is_cheap_branch
-from kvorum.node.options import RANGE_KEYS_MAX
-from kvorum.node.service import KvService
-from kvorum.node.status.load.types import Operation, Served
-from kvorum.node.status.views import Leadership
-from kvorum.node.types import ATTEMPT, KeyQuery, ReadResult, Staleness
+from kvorum.node.api import (
+    ATTEMPT,
+    RANGE_KEYS_MAX,
+    Authenticator,
+    Caller,
+    KeyQuery,
+    KvService,
+    Leadership,
+    Operation,
+    Path,
+    ReadResult,
+    Served,
+    Staleness,
+    Transaction,
+    is_cheap_branch,
+)
 from kvorum.rest.errors import ErrorContext, problem_response
 from kvorum.rest.headers import (
     AFTER_INDEX,

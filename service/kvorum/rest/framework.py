@@ -36,8 +36,7 @@ from kvorum.net.asgi import (
     cancel_on_disconnect,
     encode_json,
 )
-from kvorum.node.service import KvService
-from kvorum.node.types import ATTEMPT
+from kvorum.node.api import ATTEMPT, KvService
 from kvorum.rest.headers import (
     AFTER_INDEX,
     REVISION_MAX,

@@ -27,8 +27,7 @@ from kvorum.mvcc.types import (
     single_key,
 )
 from kvorum.net.asgi import JSON_TYPE, EncodedResponse, encode_json
-from kvorum.node.service import KvService
-from kvorum.node.types import ReadResult, Staleness
+from kvorum.node.api import KvService, ReadResult, Staleness
 from kvorum.rest.errors import (
     KEY_NOT_FOUND,
     PRECONDITION_FAILED,

@@ -7,9 +7,7 @@ from urllib.parse import unquote_to_bytes
 from kvorum.errors import InvalidRequest
 from kvorum.mvcc.commands import DeleteOp
 from kvorum.mvcc.types import KeyRange, prefix_range, single_key
-from kvorum.node.consensus.timeline import Path
-from kvorum.node.kv.txn_results import Get
-from kvorum.node.status.load.types import Operation
+from kvorum.node.api import Get, Operation, Path
 from kvorum.rest.types import TxnRequest
 from kvorum.rest.urls import Query, select
 

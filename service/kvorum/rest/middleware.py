@@ -27,12 +27,16 @@ from kvorum.net.asgi import (
     Scope,
     Send,
 )
-from kvorum.node.auth.login import Caller
-from kvorum.node.authenticator import Authenticator
-from kvorum.node.kv.watches.feed import FrameCache, ProgressNotifier
-from kvorum.node.service import KvService
-from kvorum.node.status.load.types import Operation, Served
-from kvorum.node.status.views import Leadership
+from kvorum.node.api import (
+    Authenticator,
+    Caller,
+    FrameCache,
+    KvService,
+    Leadership,
+    Operation,
+    ProgressNotifier,
+    Served,
+)
 from kvorum.rest import load
 from kvorum.rest.browser import cookie_token
 from kvorum.rest.errors import WRONG_CLUSTER, ErrorContext, RequestFailed, problem_response

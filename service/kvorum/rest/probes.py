@@ -6,8 +6,7 @@ from typing import Final
 from prometheus_client import CollectorRegistry
 
 from kvorum.net.asgi import TEXT_TYPE, EncodedResponse, metrics_response
-from kvorum.node.authenticator import Authenticator
-from kvorum.node.service import KvService
+from kvorum.node.api import Authenticator, KvService
 from kvorum.rest.errors import NOT_READY, RETRY_SOON, RequestFailed
 
 PROBE_PATHS: Final = frozenset({"/livez", "/readyz", "/metrics"})

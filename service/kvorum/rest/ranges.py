@@ -14,8 +14,7 @@ from msgspec import UNSET
 
 from kvorum.errors import InvalidRequest
 from kvorum.mvcc.types import EVERYTHING, KeyRange, Record, prefix_range
-from kvorum.node.service import KvService
-from kvorum.node.types import KeyRead, RangeQuery, Waiter
+from kvorum.node.api import KeyRead, KvService, RangeQuery, Waiter
 from kvorum.rest.keys import key_value, staleness_fields
 from kvorum.rest.schemas import PAGE_LIMIT, KeysResponse, KeyValue, common_fields
 from kvorum.rest.types import Cursor, LevelCursor, Listing, ListQuery

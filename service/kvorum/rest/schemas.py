@@ -9,8 +9,7 @@ from typing import Annotated, Any, ClassVar, TypedDict
 
 from msgspec import UNSET, Meta, Raw, Struct, UnsetType, field
 
-from kvorum.node.options import RANGE_KEYS_MAX, TXN_OPS_MAX
-from kvorum.node.service import KvService
+from kvorum.node.api import RANGE_KEYS_MAX, TXN_OPS_MAX, KvService
 
 ENVELOPE_BYTES_MAX = 4096
 """The allowance for names, braces and white space around the values in a body."""

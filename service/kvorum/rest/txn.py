@@ -14,10 +14,16 @@ from kvorum.mvcc.commands import DELETE_KEYS_MAX, Compare, DeleteOp, Field, PutO
 from kvorum.mvcc.json_compare import check_nesting
 from kvorum.mvcc.types import Outcome, Status
 from kvorum.net.asgi import EncodedResponse, encode_json
-from kvorum.node.kv.txn_results import Deleted, Get, TxnOp, TxnOpResult
-from kvorum.node.kv.writes import overlap
-from kvorum.node.options import RANGE_KEYS_MAX, TXN_OPS_MAX
-from kvorum.node.service import KvService
+from kvorum.node.api import (
+    RANGE_KEYS_MAX,
+    TXN_OPS_MAX,
+    Deleted,
+    Get,
+    KvService,
+    TxnOp,
+    TxnOpResult,
+    overlap,
+)
 from kvorum.rest import schemas
 from kvorum.rest.errors import RequestFailed, command_error, quota_detail, replay_headers
 from kvorum.rest.headers import REVISION_MAX

@@ -4,7 +4,7 @@ from msgspec import Struct
 
 from kvorum.mvcc.commands import Compare
 from kvorum.mvcc.types import KeyRange
-from kvorum.node.kv.txn_results import TxnOp
+from kvorum.node.api import TxnOp
 from kvorum.rest.browser import BrowserRules
 
 CHARACTER_BYTES_MAX = 4

@@ -15,15 +15,15 @@ from kvorum.mvcc import commands
 from kvorum.mvcc.auth import ROOT, AuthReason
 from kvorum.mvcc.commands import Access, Change, Mode, Permission
 from kvorum.mvcc.types import EVERYTHING, prefix_range, single_key
-from kvorum.node.auth.admin import (
+from kvorum.node.api import (
     ROLES_PER_BATCH,
+    KvService,
     NewToken,
     RoleView,
     TokenView,
     UserView,
     map_in_batches,
 )
-from kvorum.node.service import KvService
 from kvorum.rest import schemas
 from kvorum.rest.browser import login_cookie
 from kvorum.rest.errors import UNAUTHENTICATED, USER_CHANGE_REJECTED

@@ -12,8 +12,7 @@ from litestar.params import JSONBody
 from msgspec import UNSET, UnsetType, convert
 
 from kvorum.errors import Conflict, InvalidRequest, OutcomeUnknown
-from kvorum.node.service import KvService
-from kvorum.node.status.views import MembersView, MemberView
+from kvorum.node.api import KvService, MembersView, MemberView
 from kvorum.raft.membership import AddLearner, Promote, Remove
 from kvorum.raft.types import NodeId
 from kvorum.rest.errors import (

@@ -25,10 +25,7 @@ from kvorum.mvcc.types import (
     Status,
     single_key,
 )
-from kvorum.node.kv.reads import RANGE_BYTES_MAX
-from kvorum.node.options import RANGE_KEYS_MAX
-from kvorum.node.service import KvService
-from kvorum.node.types import KeyRead, ReadResult
+from kvorum.node.api import RANGE_BYTES_MAX, RANGE_KEYS_MAX, KeyRead, KvService, ReadResult
 from kvorum.rest import ranges, schemas
 from kvorum.rest.errors import (
     COMPACTED,

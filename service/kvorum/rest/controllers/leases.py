@@ -8,9 +8,7 @@ from msgspec import UNSET, UnsetType
 from msgspec.structs import asdict
 
 from kvorum.mvcc.types import Status
-from kvorum.node.kv.locks import lease_id_for
-from kvorum.node.service import KvService
-from kvorum.node.types import LeaseView
+from kvorum.node.api import KvService, LeaseView, lease_id_for
 from kvorum.rest import schemas
 from kvorum.rest.errors import CONFLICT, FULL, LEASE_NOT_FOUND, command_error, replay_headers
 from kvorum.rest.framework import Kv, Limit, RequestId, Response, in_path, in_query

@@ -16,8 +16,7 @@ from kvorum.errors import Conflict, Full, InvalidRequest, WatchEnded
 from kvorum.mvcc.commands import Access
 from kvorum.mvcc.types import prefix_range
 from kvorum.net.asgi import cancel_on_disconnect
-from kvorum.node.kv.locks import LeaderWatch, LockService, QueueEntry
-from kvorum.node.service import KvService
+from kvorum.node.api import KvService, LeaderWatch, LockService, QueueEntry
 from kvorum.rest import schemas
 from kvorum.rest.controllers import watch
 from kvorum.rest.controllers.leases import LeaseId, TtlSeconds

@@ -14,9 +14,7 @@ from kvorum.mvcc import commands
 from kvorum.mvcc.auth import OPERATOR, described
 from kvorum.mvcc.types import Status
 from kvorum.net.asgi import NO_STORE, Headers, encode_json
-from kvorum.node.consensus.snapshots import Backup
-from kvorum.node.status.views import LogEntry
-from kvorum.node.types import Action
+from kvorum.node.api import Action, Backup, LogEntry
 from kvorum.rest import schemas
 from kvorum.rest.errors import COMPACTED, CONFLICT, command_error, replay_headers
 from kvorum.rest.framework import Consistency, Kv, Request, RequestId, Response, Stream, in_query

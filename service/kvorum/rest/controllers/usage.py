@@ -5,7 +5,7 @@ from typing import Annotated
 from litestar import Controller, get
 
 from kvorum.mvcc.types import EVERYTHING
-from kvorum.node.kv.usage import Usage
+from kvorum.node.api import Usage
 from kvorum.rest.errors import TOO_LARGE
 from kvorum.rest.framework import (
     Consistency,

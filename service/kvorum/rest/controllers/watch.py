@@ -27,17 +27,17 @@ from kvorum.net.asgi import (
     UnreadResponses,
     encode_json,
 )
-from kvorum.node.kv.watches.feed import (
+from kvorum.node.api import (
     Change,
     Changes,
     FrameCache,
+    KvService,
     ProgressNotifier,
+    Watch,
     is_cacheable,
     joined,
+    wait_until_caught_up,
 )
-from kvorum.node.kv.watches.watch import Watch
-from kvorum.node.service import KvService
-from kvorum.node.types import wait_until_caught_up
 from kvorum.rest import schemas
 from kvorum.rest.errors import COMPACTED, TOO_LARGE
 from kvorum.rest.framework import (

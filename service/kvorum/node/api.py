@@ -1,0 +1,73 @@
+"""The public face of a node: the only module of it that the front ends may import.
+
+A front end gets a ``KvService`` for each caller from the ``Authenticator``. The other names are the
+arguments, results and limits of that service.
+"""
+
+from kvorum.node.auth.admin import (
+    ROLES_PER_BATCH,
+    NewToken,
+    RoleView,
+    TokenView,
+    UserView,
+    map_in_batches,
+)
+from kvorum.node.auth.login import Caller
+from kvorum.node.auth.security import NAME_CHARACTERS_MAX
+from kvorum.node.authenticator import SERVICES_MAX, Authenticator
+from kvorum.node.consensus.snapshots import Backup
+from kvorum.node.consensus.timeline import Path
+from kvorum.node.kv.locks import (
+    Item,
+    LeaderWatch,
+    LeaseRenewal,
+    LockService,
+    QueueEntry,
+    WaitQueues,
+    lease_id_for,
+    retry_in_background,
+    revoke,
+    wait_for_delete,
+    withdraw_in_background,
+)
+from kvorum.node.kv.reads import RANGE_BYTES_MAX
+from kvorum.node.kv.txn_results import (
+    RESULTS_BYTES_MAX,
+    Deleted,
+    Get,
+    Transaction,
+    TxnOp,
+    TxnOpResult,
+    is_cheap_branch,
+    revision_before,
+)
+from kvorum.node.kv.usage import Usage
+from kvorum.node.kv.watches.feed import (
+    Change,
+    Changes,
+    FrameCache,
+    ProgressNotifier,
+    is_cacheable,
+    joined,
+)
+from kvorum.node.kv.watches.watch import Watch
+from kvorum.node.kv.writes import TTL_MS_MAX, WriteRequest, overlap
+from kvorum.node.limits.quota import ALARM_RAISED, LEADERS_IS_SMALLER, is_leader_quota_smaller
+from kvorum.node.options import RANGE_KEYS_MAX, RANGE_SLICE_KEYS, TXN_OPS_MAX
+from kvorum.node.service import KvService
+from kvorum.node.status.load.types import Operation, Served
+from kvorum.node.status.views import Leadership, LogEntry, MembersView, MemberView, StoreInfo
+from kvorum.node.types import (
+    ADDRESS,
+    ATTEMPT,
+    Action,
+    KeyQuery,
+    KeyRead,
+    LeaseView,
+    RangeQuery,
+    ReadResult,
+    Staleness,
+    Waiter,
+    is_present,
+    wait_until_caught_up,
+)
