@@ -24,6 +24,8 @@ _SHAPE = re.compile(r"(\d{8}T\d{6})Z-r(\d+)\.snapshot(?:\.age)?")
 _UNFINISHED_SHAPE = re.compile(r"(\d{8}T\d{6})(?:Z|\.\d{3}Z-.*)\.unfinished")
 _ABANDONED = timedelta(days=1)
 """The age at which a temporary file is assumed to be left over from a killed backup."""
+_RESTORE_JUMP = 10**9
+"""By default, a restore adds at least this much to the revision."""
 
 
 class Names(Struct, frozen=True):
@@ -50,22 +52,21 @@ class Names(Struct, frozen=True):
     def surplus(self, names: Iterable[str], newest: str, keep: int) -> list[str]:
         """Return the backups to delete so that ``keep`` remain, oldest first.
 
-        This never includes ``newest``, nor any backup up to the last drop in revision
-        (:meth:`last_revision_drop`). Those may belong to another cluster, and deleting them would
-        hide the problem.
+        This never includes ``newest``, nor any backup up to the last break (:meth:`last_break`).
+        Those may belong to another cluster, or be needed to correct a restore.
         """
         made = self._in_order(names, newest)
-        ours = made[_last_drop(made) + 1 :]
+        ours = made[_last_break(made) + 1 :]
         return [name for _, _, name in ours[: max(0, len(ours) - keep)]]
 
-    def last_revision_drop(self, names: Iterable[str], newest: str) -> tuple[str, str] | None:
-        """Find the most recent backup with a lower revision than the backup before it.
+    def last_break(self, names: Iterable[str], newest: str) -> tuple[str, str] | None:
+        """Find the most recent backup whose revision does not continue that of the one before it.
 
         Return both file names, older first, or None. ``newest`` is the backup just taken, and
-        sorts last. A drop suggests two clusters, because one cluster's revision only increases.
+        sorts last. One cluster's revision never drops, and only a restore makes it jump.
         """
         made = self._in_order(names, newest)
-        last = _last_drop(made)
+        last = _last_break(made)
         return (made[last - 1][2], made[last][2]) if last >= 0 else None
 
     def count(self, names: Iterable[str]) -> int:
@@ -106,10 +107,10 @@ class Names(Struct, frozen=True):
         return shape.fullmatch(name, len(self.beginning))
 
 
-def _last_drop(made: Sequence[_Made]) -> int:
-    """Return the index of the last backup with a lower revision than its predecessor, or -1."""
-    falls = (at for at in range(len(made) - 1, 0, -1) if made[at][1] < made[at - 1][1])
-    return next(falls, -1)
+def _last_break(made: Sequence[_Made]) -> int:
+    """Return the index of the last backup at which the revision drops or jumps, or -1."""
+    steps = ((at, made[at][1] - made[at - 1][1]) for at in range(len(made) - 1, 0, -1))
+    return next((at for at, step in steps if not 0 <= step < _RESTORE_JUMP), -1)
 
 
 def _time(text: str) -> datetime | None:

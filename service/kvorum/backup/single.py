@@ -129,13 +129,12 @@ def _remove_surplus(
         report.warn(f"old backups were not removed: {failure}")
         return
     old = [name for name in found if name in earlier]
-    if fall := names.last_revision_drop(old, report.name):
-        before, lower = fall
+    if pair := names.last_break(old, report.name):
         report.warn(
-            f"{lower} has a lower revision than its predecessor {before}. They may come from "
-            "different clusters or overlapping runs, or a clock was wrong. These two and all "
-            "older backups were kept. Give each cluster its own --prefix, or delete unneeded "
-            "backups manually"
+            f"the revision of {pair[1]} does not continue that of {pair[0]}, so these two and all "
+            "older backups were kept. They may be from before a restore or from another cluster, "
+            "or a clock was wrong. Delete them when you no longer need them, and give each "
+            "cluster its own --prefix"
         )
     for name in names.surplus(old, report.name, keep):
         try:

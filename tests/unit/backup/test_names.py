@@ -52,7 +52,7 @@ def test_backups_of_a_lost_cluster_are_kept_when_an_empty_one_replaces_it() -> N
     there = [at(hour, 50 + hour) for hour in range(4)]
     for hour in range(4, 24):
         newest = at(hour, 20 * (hour - 3))
-        assert NAMES.last_revision_drop(there, newest) == (at(3, 53), at(4, 20))
+        assert NAMES.last_break(there, newest) == (at(3, 53), at(4, 20))
         gone = NAMES.surplus(there, newest, 2)
         assert gone == ([at(hour - 2, 20 * (hour - 5))] if hour > 6 else [])
         there = [name for name in there if name not in gone] + [newest]
@@ -67,13 +67,13 @@ def test_a_backup_dated_in_the_future_does_not_block_retention() -> None:
         gone = NAMES.surplus(there, newest, 2)
         there = [name for name in there if name not in gone] + [newest]
     assert there == [at(1, 1), ahead, at(22, 22), at(23, 23)]
-    assert NAMES.last_revision_drop(there[:-1], there[-1]) == (ahead, at(1, 1))
+    assert NAMES.last_break(there[:-1], there[-1]) == (ahead, at(1, 1))
 
 
 def test_backups_expire_by_revision_when_the_clock_was_behind() -> None:
     there = [at(8, 8), at(9, 9), at(1, 10), at(2, 11)]
     assert NAMES.surplus(there, at(3, 12), 4) == [at(8, 8)]
-    assert not NAMES.last_revision_drop(there, at(3, 12))
+    assert not NAMES.last_break(there, at(3, 12))
 
 
 def test_two_clusters_with_one_prefix_delete_no_backups() -> None:
@@ -82,13 +82,15 @@ def test_two_clusters_with_one_prefix_delete_no_backups() -> None:
         for newest in (at(hour, 1000 + hour), at(hour + 1, hour)):
             assert NAMES.surplus(there, newest, 2) == []
             there.append(newest)
-    assert NAMES.last_revision_drop(there, at(20, 1020)) == (at(18, 1018), at(19, 18))
+    assert NAMES.last_break(there, at(20, 1020)) == (at(18, 1018), at(19, 18))
 
 
-def test_backups_from_before_a_restore_expire_normally() -> None:
-    there = [at(1, 5), at(2, 6)]
-    assert NAMES.surplus(there, at(3, 3 * 10**12), 2) == [at(1, 5)]
-    assert not NAMES.last_revision_drop(there, at(3, 3 * 10**12))
+def test_backups_from_before_a_restore_stay_and_later_ones_expire() -> None:
+    there, restored = [at(1, 5), at(2, 6)], 3 * 10**12
+    assert NAMES.surplus(there, at(3, restored), 1) == []
+    assert NAMES.last_break(there, at(3, restored)) == (at(2, 6), at(3, restored))
+    there += [at(3, restored), at(4, restored + 1)]
+    assert NAMES.surplus(there, at(5, restored + 2), 1) == [at(4, restored + 1)]
 
 
 @pytest.mark.parametrize(

@@ -116,11 +116,7 @@ def test_backups_of_another_cluster_stay(node: FakeNode, tmp_path: Path) -> None
     result = CommandLine(node.url)("backup", str(tmp_path), "--keep", "1", "-o", "json").json
     assert (result["removed"], result["kept"]) == ([], 4)
     (warning,) = result["warnings"]
-    assert (
-        f"{result['name']} has a lower revision than its predecessor {others[-1].name}. "
-        "They may come from different clusters or overlapping runs,"
-    ) in warning
-    assert "a clock was wrong" in warning
+    assert f"{result['name']} does not continue that of {others[-1].name}" in warning
     assert all(path.exists() for path in others)
 
 
