@@ -119,14 +119,15 @@ class Follower:
         self.writer.add(file, batch)
         if file.series != self._marked_series or touches_mark(file, batch):
             self._marked_series, self._mark_due_ms = file.series, 0
+        now_ms = self._clock.monotonic_ms()
+        if self._mark_due_ms is not None and now_ms >= self._mark_due_ms:
+            is_marked = self._attempt("writing the timeline's mark", self._feed.renew_mark)
+            self._mark_due_ms = None if is_marked else now_ms + IDLE_MS
 
     def poll(self) -> bool:
         if self.writer.is_full or not self._attempt("reading changes", self.start):
             return False
         now_ms = self._clock.monotonic_ms()
-        if self._mark_due_ms is not None and now_ms >= self._mark_due_ms:
-            is_marked = self._attempt("writing the timeline's mark", self._feed.renew_mark)
-            self._mark_due_ms = None if is_marked else now_ms + IDLE_MS
         if self.is_restorable and now_ms >= self._record_due_ms and self.writer.stored:
             self._record_due_ms = now_ms + IDLE_MS
             self._attempt(f"writing {RESTORABLE_KEY}", self._record)

@@ -89,6 +89,20 @@ def test_deleting_every_key_does_not_end_the_timeline() -> None:
     assert (len(world.archive().timelines), world.read(revision=good)) == (1, "good")
 
 
+def test_a_timeline_of_format_1_gets_its_mark_before_the_second_poll() -> None:
+    world = World()
+    with pytest.MonkeyPatch.context() as patch:
+        patch.setattr(world.addresses[0], "put", lambda _key, _value: None)
+        world.start()
+        world.run()
+    world.target.contents = {
+        replace(file, series=file.timeline).name: b"" for file in world.target.files
+    }
+    world.start()
+    world.run(pause_ms=2000)
+    assert (world.log, sum(file.is_full for file in world.target.files)) == ([], 1)
+
+
 def test_a_mark_that_reached_an_emptied_cluster_is_ignored() -> None:
     world = started()
     revision = world.write("old")
