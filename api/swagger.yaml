@@ -4308,6 +4308,13 @@ paths:
                 findings:
                 - kind: unreachable
                   severity: warning
+                  member: Node-3
+                  text: text
+                  runbook: docs/runbooks/member-down.md
+                notices:
+                - kind: unreachable
+                  severity: warning
+                  member: Node-3
                   text: text
                   runbook: docs/runbooks/member-down.md
         '400':
@@ -5301,6 +5308,11 @@ components:
           type: array
           items:
             $ref: '#/components/schemas/FindingItem'
+        notices:
+          description: Recent repairs. They are not health issues.
+          type: array
+          items:
+            $ref: '#/components/schemas/FindingItem'
       required:
       - isLeader
       - leaderId
@@ -5313,6 +5325,7 @@ components:
       - store
       - members
       - findings
+      - notices
     CommandInfo:
       title: CommandInfo
       description: The outcome of a request. The key's revisions are present for a read that found it.
@@ -5726,9 +5739,14 @@ components:
           - unreachable
           type: string
         severity:
-          description: '`critical` or `warning`.'
+          description: '`critical`, `warning` or, in `notices`, `notice`.'
           examples:
           - warning
+          type: string
+        member:
+          description: The member that it concerns. Empty for the cluster.
+          examples:
+          - Node-3
           type: string
         text:
           description: Human-readable description.
@@ -5741,6 +5759,7 @@ components:
       required:
       - kind
       - severity
+      - member
       - text
       - runbook
     FolderItem:

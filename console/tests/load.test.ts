@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 
-import { HISTORY_MS, identity, type Item, type Load, path, type Sample, withSample } from "../src/load/history.ts";
+import { HISTORY_MS, identity, type Item, type Load, path, type Rates, type Sample, shareOf, withSample } from "../src/load/history.ts";
 
 const at = (...times: number[]): Sample[] => times.map((time) => ({ at: time, load: {} as Load }));
 
@@ -23,4 +23,9 @@ test("a client keeps its history when its heaviest prefix changes", () => {
   const item = { user: "app", address: "10.0.0.7", prefix: "a/", key: null } as Item;
   assert.equal(identity("clients", item), identity("clients", { ...item, prefix: "b/" }));
   assert.equal(identity("keys", item), null);
+});
+
+test("a client that holds all of a few watches has the whole share", () => {
+  const only = { watches: 120, share: 0.12, shareOf: "watches" } as Rates;
+  assert.deepEqual(shareOf(only, only), { part: 1, of: "watches" });
 });

@@ -35,7 +35,7 @@ TOPICS = {
 }
 """The commands of each section of `kvorum --help`, in order."""
 NEEDS_SERVER_PACKAGE = frozenset(
-    (*TOPICS["Backup and recovery"], *TOPICS["Running nodes"], "status", "check", "completion")
+    (*TOPICS["Backup and recovery"], *TOPICS["Running nodes"], "check", "completion")
 )
 """Commands that do not run with only kvorum-client installed."""
 

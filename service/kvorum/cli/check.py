@@ -17,16 +17,9 @@ from time import perf_counter, process_time
 
 from msgspec import Struct
 
-from kvorum.cli.cluster_view import (
-    FSYNC,
-    LOOP_LAG,
-    ClusterSample,
-    Histogram,
-    NodeSample,
-    take_sample,
-)
 from kvorum.cli.console import Console, Exit
 from kvorum.cli.errors import failed, usage_error
+from kvorum.cli.node_metrics import FSYNC, LOOP_LAG, Histogram, NodeSample, sample_metrics
 from kvorum.cli.output import columns, json_block, printable
 from kvorum.cli.session import access_of, reports_errors, timeout_of
 from kvorum.cli.signals import graceful_termination
@@ -274,11 +267,11 @@ class ClusterReport(Struct, frozen=True):
 
 
 async def check_cluster(
-    client: AsyncClient, sample: Callable[[], ClusterSample], plan: Plan, on_step: OnStep
+    client: AsyncClient, sample: Callable[[], list[NodeSample]], plan: Plan, on_step: OnStep
 ) -> ClusterReport:
     """Run the benchmark. Raise ClientError if the cluster is unavailable or not writable."""
     members = await client.cluster.members()
-    before = {node.endpoint: node for node in (await asyncio.to_thread(sample)).nodes}
+    before = {node.endpoint: node for node in await asyncio.to_thread(sample)}
     scratch = Scratch(client, plan.value_bytes)
     try:
         await scratch.begin((len(plan.writers) + 4) * plan.seconds + _MARGIN_S)
@@ -289,7 +282,7 @@ async def check_cluster(
         await scratch.end()
     measured: list[tuple[NodeSample, NodeSample]] = []
     silent: list[str] = []
-    for node in (await asyncio.to_thread(sample)).nodes:
+    for node in await asyncio.to_thread(sample):
         if problem := _sample_error(before[node.endpoint], node):
             silent.append(f"{node.endpoint}: {problem}")
         else:
@@ -537,7 +530,7 @@ async def _cluster(arguments: Namespace, plan: Plan, console: Console) -> Cluste
     endpoints, timeout_s, access = arguments.endpoint, timeout_of(arguments), access_of(arguments)
     with Client(endpoints, timeout_s=timeout_s, **access) as sampler:
         async with AsyncClient(endpoints, timeout_s=timeout_s, **access) as client:
-            sample = partial(take_sample, sampler, _SAMPLE_S, with_metrics=True)
+            sample = partial(sample_metrics, sampler, _SAMPLE_S)
             return await check_cluster(client, sample, plan, on_step)
 
 

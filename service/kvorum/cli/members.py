@@ -5,13 +5,20 @@ from collections.abc import Callable, Iterator, Sequence
 from contextlib import contextmanager, suppress
 from dataclasses import dataclass, replace
 from functools import partial
-from typing import TypeVar
+from typing import Any, TypeVar
 
 import msgspec
 from msgspec import Struct, structs
 
 from kvorum.cli.console import Console, Exit
-from kvorum.cli.errors import CACERT_HINT, CommandFailed, failed, has_unknown_ca, hint_of
+from kvorum.cli.errors import (
+    CACERT_HINT,
+    CommandFailed,
+    endpoint_failure,
+    failed,
+    has_unknown_ca,
+    hint_of,
+)
 from kvorum.cli.output import columns
 from kvorum.cli.session import Access, Run, access_of, reports_errors
 from kvorum.client import Client, calls
@@ -19,8 +26,8 @@ from kvorum.client.cluster_tag import KnownCluster
 from kvorum.client.errors import ClientError, DeadlineExceeded, OutcomeUnknown
 from kvorum.client.model import Member, Members
 from kvorum.client.request import Call, Response, decoded
-from kvorum.client.retry import single_endpoint_router
-from kvorum.schemas.health_issues import Kind
+from kvorum.client.retry import Cause, causes_of, single_endpoint_router
+from kvorum.schemas.health_issues import HealthIssue
 from kvorum.schemas.member_status import MemberStatusItem
 from kvorum.util.addresses import split_address
 from kvorum.util.text import counted_voters
@@ -38,8 +45,6 @@ _READ_S = 5.0
 _CHANGE_S = 60.0
 """The timeout of a membership change. Nodes time out first, after REQUEST_TIMEOUT_MS (5 s)."""
 
-_NOT_NOW = ("429 ", "503 ")
-"""The statuses with which a node rejects a request temporarily."""
 _HINT = (
     "Check that a node is running there and that this is its REST_ADDRESS, or set --endpoint or "
     "KVORUM_ENDPOINT to a comma-separated list of URLs."
@@ -118,22 +123,15 @@ def _failure(error: ClientError) -> CommandFailed:
             Exit.UNKNOWN, f"{error.detail}. Check the result with `kvorum member list`."
         )
     if isinstance(error, DeadlineExceeded):
-        lines = [_endpoint_error(endpoint, reason) for endpoint, reason in error.reasons.items()]
+        causes = causes_of(error)
+        lines = [endpoint_failure(url, error.reasons[url], cause) for url, cause in causes.items()]
         if has_unknown_ca(error):
             lines.append(CACERT_HINT)
-        elif not all(reason.startswith(_NOT_NOW) for reason in error.reasons.values()):
+        elif not all(cause is Cause.BUSY for cause in causes.values()):
             lines.append(_HINT)
         return CommandFailed(Exit.UNAVAILABLE, "\n  ".join(lines))
     text = error.problem.detail if error.problem else error.detail
     return failed(text, hint=hint_of(error))
-
-
-def _endpoint_error(endpoint: str, reason: str) -> str:
-    if reason.startswith(_NOT_NOW):
-        return f"{endpoint} is temporarily unavailable: {reason[4:]}"
-    if reason.startswith("cannot be reached"):
-        return f"{endpoint} {reason}"
-    return f"request to {endpoint} failed: {reason}"
 
 
 # --- Text output -----------------------------------------------------------------------------
@@ -265,33 +263,27 @@ def run_transfer(cluster: Cluster, arguments: Namespace, _console: Console) -> t
 # --- The fields of `GET /cluster/status` that the commands use -------------------------------
 
 
-class ReportedIssue(Struct):
-    kind: str
-    text: str
-
-
-class ClusterStatus(Struct, rename="camel"):
-    is_leader: bool
+class ClusterStatus(Struct, rename="camel", kw_only=True):
     leader_id: str
     node_id: str
     cluster_id: str
-    is_joint: bool
-    store: dict[str, object]
-    members: tuple[MemberStatusItem, ...]
-    findings: tuple[ReportedIssue, ...] = ()
     cluster_uid: str = ""
+    term: int
+    is_joint: bool
+    store: dict[str, Any]
+    members: tuple[MemberStatusItem, ...]
+    findings: tuple[HealthIssue, ...] = ()
+    notices: tuple[HealthIssue, ...] = ()
+    knows_others: bool = True  # False only for the followers of cli.old_nodes
 
     @property
-    def security_warnings(self) -> tuple[str, ...]:
-        """The messages of health issues about unauthenticated peers or anonymous clients.
-
-        They depend on the nodes' settings, which the CLI cannot see.
-        """
-        return self.issues_of(Kind.OPEN_PEERS, Kind.ANONYMOUS_ACCESS)
-
-    def issues_of(self, *kinds: Kind) -> tuple[str, ...]:
-        """Return the messages of the health issues of these kinds."""
-        return tuple(each.text for each in self.findings if each.kind in kinds)
+    def own(self) -> MemberStatusItem:
+        """The status of the node that responded."""
+        name, why = self.node_id, "it is not a member of the cluster"
+        outsider = MemberStatusItem(
+            id="", name=name, address="", role="", answers=True, refusal=why
+        )
+        return next((each for each in self.members if each.name == name), outsider)
 
 
 def status_call() -> Call[ClusterStatus | None]:

@@ -22,7 +22,7 @@ from kvorum.cli.signals import graceful_termination
 from kvorum.client import Client, calls
 from kvorum.client.errors import ClientError, DeadlineExceeded
 from kvorum.client.feeds import BACKUP_START_TIMEOUT_S
-from kvorum.client.retry import single_endpoint_router
+from kvorum.client.retry import Cause, causes_of, single_endpoint_router
 from kvorum.client.sync.backup import Backup as SavedBackup
 from kvorum.errors import SnapshotDamaged
 from kvorum.mvcc.snapshot import decode_head
@@ -120,7 +120,7 @@ def _avoid_unresponsive(client: Client, timeout_s: float) -> None:
         try:
             shell.run(calls.node_status(), probe_s, router=single_endpoint_router(endpoint))
         except DeadlineExceeded as error:
-            return not error.reasons.get(endpoint, "").startswith("503 ")
+            return Cause.BUSY not in causes_of(error).values()
         except ClientError:
             pass  # an error response also shows that the node is alive
         return False
@@ -134,7 +134,7 @@ def _avoid_unresponsive(client: Client, timeout_s: float) -> None:
         try:
             shell.run(replace(calls.node_status(), first_byte_s=timeout_s))
         except DeadlineExceeded as error:
-            if not any(reason.startswith("503 ") for reason in error.reasons.values()):
+            if Cause.BUSY not in causes_of(error).values():
                 raise
         return
     for endpoint in silent:

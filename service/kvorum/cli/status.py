@@ -1,195 +1,212 @@
-"""The `kvorum status` command, which shows cluster health as a table or as JSON."""
+"""The `kvorum status` command, which shows cluster health as a table or as JSON.
 
-import re
+The nodes find the health issues. This command shows those of the best-informed node, adds what
+each other endpoint reports about itself, and adds what only a client can see: endpoints that
+return no status, or that belong to another cluster.
+"""
+
 from argparse import Namespace
-from collections.abc import Iterator, Mapping, Sequence
-from typing import TYPE_CHECKING
+from collections.abc import Iterator, Sequence
+from textwrap import wrap
 
-from msgspec import Struct
+from msgspec import Struct, to_builtins
 
-from kvorum.cli.cluster_view import ClusterSample, NodeSample, take_sample
+from kvorum.cli.cluster_view import Endpoint, take_sample
 from kvorum.cli.console import Console, Exit
-from kvorum.cli.output import InterruptibleEvent, columns, counted, json_block, printable
+from kvorum.cli.errors import endpoint_failure
+from kvorum.cli.live import BOLD, PLAIN, RED, YELLOW, Line, show_live
+from kvorum.cli.members import ClusterStatus
+from kvorum.cli.output import columns, counted, json_block, printable
 from kvorum.cli.session import with_client
 from kvorum.client import Client
-from kvorum.client.http import UNKNOWN_CA
-from kvorum.client.model import Member
-from kvorum.schemas import health_issues
+from kvorum.client.retry import Cause
 from kvorum.schemas.health_issues import (
-    LAG_MAX,
+    HEALTHY,
     Health,
     HealthIssue,
     Kind,
-    MemberHealth,
-    StoreUsage,
+    check_members,
+    health_of,
+    worst_first,
 )
+from kvorum.schemas.member_status import MemberStatusItem
 from kvorum.util.sizes import duration_text, size_text
-
-if TYPE_CHECKING:
-    from rich.console import RenderableType
-
 
 # --- Matching members with endpoints ---------------------------------------------------------
 
-UNKNOWN_NAME = "?"
-"""The name shown for an endpoint whose node is unknown."""
-
 
 class Row(Struct, frozen=True):
-    """A row of the status table: a member, an endpoint, or both if they are the same node."""
+    """A row of the status table: a member, an endpoint, or both if they are the same node.
 
-    member: Member | None
-    node: NodeSample | None
-    lag: int | None
+    ``report`` is the best description of the node, which is its own if it was queried.
+    """
+
+    state: Health
+    member: MemberStatusItem | None
+    endpoint: Endpoint | None
+    report: MemberStatusItem | None
+
+    @property
+    def status(self) -> ClusterStatus | None:
+        return self.endpoint.status if self.endpoint else None
 
     @property
     def name(self) -> str:
-        if self.node is not None and self.node.name:
-            return self.node.name
-        if self.member is not None:
-            return self.member.name or self.member.id
-        return UNKNOWN_NAME
-
-    @property
-    def state(self) -> Health:
-        node, member = self.node, self.member
-        if node is not None and node.error:
-            return Health.UNREACHABLE
-        if node is not None and not node.process.is_serving:
-            return Health.NOT_SERVING
-        if member is not None and member.active is False:
-            return Health.SILENT
-        if node is not None and node.process.is_disk_stalled:
-            return Health.DISK_STALLED
-        if self.lag is not None and self.lag > LAG_MAX:
-            return Health.LAGGING
-        is_known = node is not None or (member is not None and member.active)
-        return Health.OK if is_known else Health.UNKNOWN
-
-    @property
-    def seen(self) -> MemberHealth:
-        """The row's name, health, role and lag, as input for the cluster health checks."""
-        node, name, why = self.node, self.name, ""
-        if node is not None and node.error:
-            where = node.endpoint.removeprefix("http://")
-            name = where if name == UNKNOWN_NAME else f"{name} ({where})"
-            why = node.error.removeprefix("cannot be reached: ")
-        elif node is not None:
-            why = node.process.refusal
-        is_voter = self.member is not None and self.member.role == "voter"
-        mismatches = 0 if node is None else node.process.mismatches
-        return MemberHealth(
-            name=name,
-            health=self.state,
-            is_voter=is_voter,
-            lag=self.lag,
-            why=why,
-            mismatches=mismatches,
-        )
+        if self.report is not None:
+            return self.report.name or self.report.id
+        return self.endpoint.name if self.endpoint and self.endpoint.name else "?"
 
 
-def rows_of(sample: ClusterSample) -> list[Row]:
-    """Return a row for each member, with its endpoint, followed by the unmatched endpoints."""
-    left = list(sample.nodes)
-    committed = max((node.number("commitIndex") for node in sample.reachable), default=0)
-    rows = []
-    for member in sample.members:
-        found = next((node for node in left if _is_sample_of(node, member, sample)), None)
-        if found is not None:
-            left.remove(found)
-        rows.append(Row(member, found, _lag(member, found, committed)))
-    rows = _merge_unreachable(rows, left)
-    return [*rows, *(Row(None, node, _lag(None, node, committed)) for node in left)]
+def _best_informed(endpoints: Sequence[Endpoint]) -> ClusterStatus | None:
+    """Return the status of the newest leader, or else of the node that knows the most."""
+
+    def rank(status: ClusterStatus) -> tuple[int, ...]:
+        own, has_leader = status.own, bool(status.leader_id)
+        progress = status.term, own.state == "leader", own.commit_index or 0
+        return not own.refusal, has_leader, status.knows_others, *progress
+
+    return max((each.status for each in endpoints if each.status), key=rank, default=None)
 
 
-def _merge_unreachable(rows: list[Row], left: list[NodeSample]) -> list[Row]:
-    """Merge the rows of an inactive member and an unreachable endpoint, if there is one of each.
+def rows_of(endpoints: Sequence[Endpoint], view: ClusterStatus | None) -> list[Row]:
+    """Return a row for each member of ``view``, followed by the unmatched endpoints.
 
-    They are assumed to be the same node. The endpoint is removed from ``left``.
+    They are matched by name, because a member has a peer address and an endpoint a REST address.
+    If one member is down and one unknown endpoint fails, they are assumed to be the same node.
     """
-    lost = [row for row in rows if row.node is None]
-    silent = [node for node in left if node.error]
-    if len(lost) != 1 or len(silent) != 1 or lost[0].member is None or lost[0].member.active:
-        return rows
-    left.remove(silent[0])
-    found = Row(lost[0].member, silent[0], lost[0].lag)
-    return [found if row is lost[0] else row for row in rows]
+    left, matched = list(endpoints), dict[str, Endpoint]()
+    members = view.members if view else ()
+    for each in endpoints:
+        is_ours = each.status is None or (view and view.cluster_id == each.status.cluster_id)
+        found = [one for one in members if each.name and one.name == each.name and is_ours]
+        if found and found[0].id not in matched:
+            matched[found[0].id] = left.pop(left.index(each))
+    down = [each for each in members if each.id not in matched and not each.answers]
+    failed = [each for each in left if each.status is None]
+    if len(down) == len(failed) == 1:
+        matched[down[0].id] = left.pop(left.index(failed[0]))
+    knows_others = view is not None and view.knows_others
+    rows = [_row(each, matched.get(each.id), knows_others=knows_others) for each in members]
+    return [*rows, *(_row(None, each) for each in left)]
 
 
-def _is_sample_of(node: NodeSample, member: Member, sample: ClusterSample) -> bool:
-    """Return whether a node's status sample belongs to ``member``, by node name and cluster ID.
+def _row(
+    member: MemberStatusItem | None, endpoint: Endpoint | None, *, knows_others: bool = True
+) -> Row:
+    if endpoint is None:
+        assert member is not None
+        return Row(health_of(member) if knows_others else Health.UNKNOWN, member, None, member)
+    if endpoint.status is None:
+        state = Health.NOT_SERVING if endpoint.cause is Cause.BUSY else Health.UNREACHABLE
+        return Row(state, member, endpoint, member)
+    own = endpoint.status.own
+    is_cut_off = member is not None and not member.answers and not own.refusal
+    return Row(Health.SILENT if is_cut_off else health_of(own), member, endpoint, own)
 
-    Addresses cannot be compared: a sample has a REST address, and a member has a peer address.
+
+# --- Health issues ---------------------------------------------------------------------------
+
+_SECURITY_WARNINGS = (Kind.OPEN_PEERS, Kind.ANONYMOUS_ACCESS)
+"""These are shown as notes, which do not change the exit code."""
+
+
+def _reported(rows: Sequence[Row], view: ClusterStatus) -> list[HealthIssue]:
+    """Return the issues of ``view``, corrected by what the queried nodes report about themselves.
+
+    A node that is quarantined, removed or cut off may know what the others do not.
     """
-    view = sample.view
-    if view is None or not node.name or node.name != member.name:
-        return False
-    return bool(node.error) or node.info.get("clusterId") == view.info.get("clusterId")
+    found = list(view.findings)
+    for row in rows:
+        status = row.status
+        if status is None or status is view:
+            continue
+        own = [
+            issue
+            for issue in status.findings
+            if issue.member == status.node_id or issue.kind == Kind.LOST_WRITES
+        ]
+        replaced = {(issue.kind, issue.member) for issue in own}
+        found = [issue for issue in found if (issue.kind, issue.member) not in replaced] + own
+    # Releases up to 0.6.0 do not say which member an issue concerns, which leaves it "".
+    silent = {name for row in rows if row.state is Health.SILENT for name in (row.name, "")}
+    found = [issue for issue in found if issue.kind != Kind.SILENT or issue.member in silent]
+    known = {(issue.kind, issue.member) for issue in found}
+    queried = [row.report for row in rows if row.report and row.status]
+    return found + [
+        issue
+        for issue in check_members(queried)
+        if known.isdisjoint({(issue.kind, issue.member), (issue.kind, "")})
+    ]
 
 
-def _lag(member: Member | None, node: NodeSample | None, committed: int) -> int | None:
-    """Return how many entries a node has yet to store or to apply, whichever is more.
-
-    Nodes are sampled at slightly different times, and a busy cluster commits many entries in
-    between. So indexes of different nodes are compared only if the node reports no lag itself.
-    """
-    behind = [] if member is None or member.lag is None else [member.lag]
-    if node is not None and not node.error:
-        compared = max(0, committed - node.number("lastApplied"))
-        behind.append(compared if node.lag is None else node.lag)
-    return max(behind, default=None)
-
-
-_AMOUNT = re.compile(r"(?<= )\d[\d.]*(?=[ ,]|$)")
-
-
-def alarms_of(sample: ClusterSample, rows: list[Row]) -> list[HealthIssue]:
-    """Return the cluster's health issues, most severe first."""
-    seen = [row.seen for row in rows]
-    if not sample.reachable:
-        if not all(node.error.startswith("cannot be reached") for node in sample.nodes):
-            text = "no endpoint returned a status"
-        elif any(node.error.startswith(UNKNOWN_CA) for node in sample.nodes):
+def _check_endpoints(rows: Sequence[Row]) -> Iterator[HealthIssue]:
+    """Report the endpoints that returned no status, and those of different clusters."""
+    endpoints = [row.endpoint for row in rows if row.endpoint]
+    statuses = [each.status for each in endpoints if each.status]
+    causes = {each.cause for each in endpoints}
+    if not statuses:
+        text = "no endpoint returned a status"
+        if Cause.UNKNOWN_CA in causes:
             text = "no endpoint can be reached: pass their CA certificate with --cacert"
-        else:
+        elif causes == {Cause.UNREACHABLE}:
             text = "no endpoint can be reached: is a node running there?"
-        return [HealthIssue(Kind.UNREACHABLE, text), *health_issues.check_members(seen)]
-    stores = [
-        StoreUsage(store.get("sizeBytes", 0), store.get("quotaBytes", 0), bool(store.get("isFull")))
-        for store in (node.store for node in sample.reachable)
-    ]
-    releases = [node.process.release for node in sample.reachable if node.process.release]
-    # Nodes report the same limit with slightly different numbers.
-    reported = {
-        (issue.kind, _AMOUNT.sub("", issue.text)): issue
-        for node in sample.reachable
-        for issue in node.reported
-    }
-    found = [
-        *_check_cluster_ids(sample),
-        *reported.values(),
-        *health_issues.check_leadership(has_leader=bool(sample.leader_id)),
-        *health_issues.check_releases(releases),
-        *health_issues.check_stores(stores),
-        *health_issues.check_members(seen),
-        *health_issues.check_margin(seen),
-    ]
-    return health_issues.worst_first(found)
-
-
-def _check_cluster_ids(sample: ClusterSample) -> Iterator[HealthIssue]:
-    clusters = sorted({str(node.info.get("clusterId", "")) for node in sample.reachable})
+        yield HealthIssue(Kind.UNREACHABLE, text)
+    clusters = sorted({status.cluster_id for status in statuses})
     if len(clusters) == 1:  # A cluster that was created again has the ID of its predecessor.
-        uids = {node.info.get("clusterUid") for node in sample.reachable}
+        uids = {status.cluster_uid for status in statuses}
         clusters = sorted(f"{clusters[0]}:{uid}" for uid in uids if uid)
     if len(clusters) > 1:
-        message = f"the endpoints belong to several clusters: {', '.join(clusters)}"
-        yield HealthIssue(Kind.SEVERAL_CLUSTERS, message)
+        text = f"the endpoints belong to several clusters: {', '.join(clusters)}"
+        yield HealthIssue(Kind.SEVERAL_CLUSTERS, text)
+    for row in rows:
+        if (endpoint := row.endpoint) and endpoint.status is None:
+            where = endpoint.url.removeprefix("http://")
+            where = f"{row.name} ({where})" if row.member or endpoint.name else where
+            kind = Kind.UNREACHABLE if row.state is Health.UNREACHABLE else Kind.NOT_SERVING
+            yield HealthIssue(kind, endpoint_failure(where, endpoint.error, endpoint.cause))
 
 
-def margin(rows: list[Row]) -> tuple[int, int]:
-    """Return the number of voters and the number of healthy voters."""
-    return health_issues.margin([row.seen for row in rows])
+class Overview(Struct, frozen=True):
+    """What is shown. ``view`` is None if no endpoint returned a status."""
+
+    view: ClusterStatus | None
+    rows: list[Row]
+    issues: list[HealthIssue]
+    notes: list[str]
+
+    @classmethod
+    def of(cls, endpoints: Sequence[Endpoint]) -> "Overview":
+        view = _best_informed(endpoints)
+        rows = rows_of(endpoints, view)
+        found = [*_check_endpoints(rows), *(_reported(rows, view) if view else ())]
+        issues = worst_first(each for each in found if each.kind not in _SECURITY_WARNINGS)
+        warnings = [each.text for each in found if each.kind in _SECURITY_WARNINGS]
+        return cls(view, rows, issues, [*(_notes(view) if view else ()), *warnings])
+
+    @property
+    def voters(self) -> tuple[int, int]:
+        """The number of voters, and how many of them are healthy."""
+        states = [row.state for row in self.rows if row.member and row.member.role == "voter"]
+        return len(states), sum(state in HEALTHY for state in states)
+
+
+def _notes(view: ClusterStatus) -> Iterator[str]:
+    if view.is_joint:
+        yield "a membership change is in progress"
+    if view.store.get("formatLevel", 0) < view.store.get("formatLevelMax", 0) and view.leader_id:
+        yield (
+            f"format level {view.store['formatLevelMax']} takes effect once all members are "
+            "connected and run a release that supports it; until then the upgrade can be rolled "
+            "back"
+        )
+    if view.leader_id and not view.knows_others:
+        yield (
+            f"the leader, {view.leader_id}, was not queried, and only it knows the state of all "
+            "members; list all nodes in --endpoint"
+        )
+    if sum(each.role == "voter" for each in view.members) == 1:
+        yield "with a single voter, data is not replicated and is lost if its disk fails"
+    yield from (each.text for each in view.notices)
 
 
 # --- The table -------------------------------------------------------------------------------
@@ -201,53 +218,32 @@ _HEADS = (
 _LESS = ("RELEASE", "UP", "SIZE", "KEYS", "TERM", "APPLIED", "LAG", "ROLE")
 """The columns to drop on a narrow terminal, in order."""
 _BETWEEN = 2
-_NUMBERS = frozenset({"TERM", "APPLIED", "LAG", "KEYS", "SIZE", "UP"})
 _NONE = "-"
-_STYLES: Mapping[Health, str] = {
-    Health.OK: "green",
-    Health.LAGGING: "yellow",
-    Health.SILENT: "red",
-    Health.DISK_STALLED: "red",
-    Health.UNREACHABLE: "red",
-    Health.NOT_SERVING: "bold red",
-    Health.UNKNOWN: "dim",
-}
-
-
-class Overview(Struct, frozen=True):
-    """A cluster sample with its table rows and alarms, ready to be rendered."""
-
-    sample: ClusterSample
-    rows: list[Row]
-    alarms: list[HealthIssue]
-
-    @classmethod
-    def of(cls, sample: ClusterSample) -> "Overview":
-        rows = rows_of(sample)
-        return cls(sample, rows, alarms_of(sample, rows))
+_NO_REPORT = MemberStatusItem(id="", name="", address="", role="", answers=False)
+_STYLES = {Health.OK: PLAIN, Health.UNKNOWN: PLAIN, Health.LAGGING: YELLOW}
+"""Rows in any other state are red."""
 
 
 def headline(overview: Overview) -> str:
-    sample = overview.sample
-    if sample.view is None:
-        return "no cluster"
-    cluster = sample.view.info.get("clusterId", "")
-    voters, healthy = margin(overview.rows)
-    leader = f"leader {sample.leader_id}" if sample.leader_id else "no leader"
-    term = f"term {sample.view.number('currentTerm')}"
+    view, (voters, healthy) = overview.view, overview.voters
+    if view is None:
+        is_running = any(row.state is Health.NOT_SERVING for row in overview.rows)
+        return "the cluster is not serving" if is_running else "no cluster"
+    leader = f"leader {view.leader_id}" if view.leader_id else "no leader"
+    start = f"cluster {view.cluster_id}: {leader}, term {view.term}"
     if any(row.state is Health.UNKNOWN for row in overview.rows):
-        return f"cluster {cluster}: {leader}, {term}, {counted(voters, 'voter')}"
-    if not sample.leader_id:
-        return f"cluster {cluster}: {leader}, {term}; {healthy} of {voters} voters responding"
-    spare = max(0, healthy - (voters // 2 + 1))
-    health = f"{healthy} of {voters} voters healthy, {spare} may fail"
-    if spare and any(alarm.kind is Kind.PLACEMENT for alarm in overview.alarms):
-        health += ", but several can fail together"
-    return f"cluster {cluster}: {leader}, {term}; {health}"
+        return f"{start}, {counted(voters, 'voter')}"
+    health = f"{healthy} of {voters} voters healthy"
+    if view.leader_id:
+        spare = max(0, healthy - (voters // 2 + 1))
+        health += f", {spare} may fail"
+        if spare and any(issue.kind == Kind.PLACEMENT for issue in overview.issues):
+            health += ", but several can fail together"
+    return f"{start}; {health}" if voters else start
 
 
-def store_line(sample: ClusterSample) -> str:
-    store = sample.view.store if sample.view is not None else {}
+def store_line(overview: Overview) -> str:
+    store = overview.view.store if overview.view and overview.view.members else {}
     if not store:
         return ""
     quota = store.get("quotaBytes", 0)
@@ -263,113 +259,84 @@ def store_line(sample: ClusterSample) -> str:
     )
 
 
-def notes(overview: Overview) -> list[str]:
-    """Return the notes shown with the status table, such as a membership change in progress."""
-    sample = overview.sample
-    if sample.view is None:
-        return []
-    found = []
-    if sample.view.members is not None and sample.view.members.is_joint:
-        found.append("a membership change is in progress")
-    store = sample.view.store
-    if store.get("formatLevel", 0) < store.get("formatLevelMax", 0):
-        found.append(
-            f"format level {store['formatLevelMax']} takes effect once all members are connected "
-            "and run a release that supports it; until then the upgrade can be rolled back"
-        )
-    if sample.leader is None and sample.leader_id:
-        found.append(
-            f"the leader, {sample.leader_id}, was not queried, and only it knows the state of all "
-            "members; list all nodes in --endpoint"
-        )
-    if margin(overview.rows)[0] == 1:
-        found.append("with a single voter, data is not replicated and is lost if its disk fails")
-    found += dict.fromkeys(text for node in sample.reachable for text in node.security_warnings)
-    return found
-
-
 def cells(row: Row) -> tuple[str, ...]:
-    node = row.node if row.node is not None and not row.node.error else None
-    uptime_s = None if row.node is None else row.node.process.uptime_s
-    return (
-        row.name,
-        _role(row),
-        row.state.value,
-        str(node.number("currentTerm")) if node else _NONE,
-        str(node.number("lastApplied")) if node else _NONE,
-        _NONE if row.lag is None else str(row.lag),
-        str(node.store.get("keys", _NONE)) if node else _NONE,
-        size_text(node.store["sizeBytes"]) if node and "sizeBytes" in node.store else _NONE,
-        _NONE if uptime_s is None else duration_text(uptime_s),
-        (node.process.release if node else "") or _NONE,
-        (row.node.endpoint.removeprefix("http://") if row.node else "") or _NONE,
+    report = row.report or _NO_REPORT
+    values = (
+        *(row.name, _role(row), row.state.value, report.term, report.last_applied, report.lag),
+        report.store and report.store.keys,
+        report.store and size_text(report.store.size_bytes),
+        None if report.up_ms is None else duration_text(report.up_ms / 1000),
+        report.release,
+        row.endpoint and row.endpoint.url.removeprefix("http://"),
     )
+    return tuple(_NONE if value is None else str(value) for value in values)
 
 
 def _role(row: Row) -> str:
-    role = str(row.node.info.get("role", "")) if row.node is not None else ""
-    if row.member is None:
-        return role or _NONE
-    if row.member.role != "voter":
+    if row.member and row.member.role != "voter":
         return row.member.role
-    return role or ("leader" if row.member.is_leader else "voter")
+    if row.report and row.report.state != "unknown":
+        return row.report.state
+    return "voter" if row.member else "no member" if row.report else _NONE
 
 
 # --- Output formats --------------------------------------------------------------------------
 
 
 def plain(overview: Overview) -> str:
-    table = columns([_HEADS, *(cells(row) for row in overview.rows)]) if overview.rows else []
-    parts = [headline(overview), store_line(overview.sample), "", *table, "", *_notes(overview)]
-    return "\n".join(parts).rstrip()
+    table = columns([_HEADS, *(cells(row) for row in overview.rows)])
+    remarks = [text for _, text in _remarks(overview)]
+    return "\n".join([headline(overview), store_line(overview), "", *table, "", *remarks]).rstrip()
 
 
-def _notes(overview: Overview) -> list[str]:
+def _remarks(overview: Overview) -> list[Line]:
+    """Return the lines below the table, each with its style on a terminal."""
     return [
-        *(f"ALARM {printable(alarm.text)}" for alarm in overview.alarms),
-        *(f"note: {printable(note)}" for note in notes(overview)),
+        *((RED, f"ISSUE {printable(issue.text)}") for issue in overview.issues),
+        *((YELLOW, f"note: {printable(note)}") for note in overview.notes),
     ]
 
 
 def fields(overview: Overview) -> dict[str, object]:
-    sample, (voters, healthy) = overview.sample, margin(overview.rows)
-    view = sample.view
+    view, (voters, healthy) = overview.view, overview.voters
     return {
-        "clusterId": view.info.get("clusterId", "") if view is not None else "",
-        "clusterUid": view.info.get("clusterUid", "") if view is not None else "",
-        "leaderId": sample.leader_id,
+        "clusterId": view.cluster_id if view else "",
+        "clusterUid": view.cluster_uid if view else "",
+        "leaderId": view.leader_id if view else "",
         "voters": voters,
         "votersWell": healthy,
-        "store": view.store if view is not None else {},
+        "store": view.store if view else {},
         "nodes": [_row_fields(row) for row in overview.rows],
         "alarms": [
             {"kind": one.kind, "text": one.text, "severity": one.severity, "runbook": one.runbook}
-            for one in overview.alarms
+            for one in overview.issues
         ],
-        "notes": notes(overview),
+        "notes": overview.notes,
     }
 
 
 def _row_fields(row: Row) -> dict[str, object]:
-    node, member = row.node, row.member
+    endpoint, status, report = row.endpoint, row.status, row.report or _NO_REPORT
     payload: dict[str, object] = {
         "name": row.name,
-        "member": member.id if member is not None else None,
+        "member": row.member and row.member.id,
         "role": _role(row),
         "state": row.state,
-        "lag": row.lag,
-        "endpoint": (node.endpoint or None) if node is not None else None,
+        "lag": report.lag,
+        "endpoint": endpoint and endpoint.url,
     }
-    if node is None or node.error:
-        return payload | ({"error": node.error} if node is not None else {})
+    if endpoint and not status:
+        return payload | {"error": endpoint.error}
+    if report.term is None and report.refusal is None:
+        return payload
     return payload | {
-        "term": node.number("currentTerm"),
-        "commitIndex": node.number("commitIndex"),
-        "lastApplied": node.number("lastApplied"),
-        "lastIndex": node.number("lastIndex"),
-        "store": node.store,
-        "version": node.process.release,
-        "uptimeSeconds": node.process.uptime_s,
+        "term": report.term or 0,
+        "commitIndex": report.commit_index or 0,
+        "lastApplied": report.last_applied or 0,
+        "lastIndex": report.last_index or 0,
+        "store": status.store if status else to_builtins(report.store) or {},
+        "version": report.release or "",
+        "uptimeSeconds": None if report.up_ms is None else report.up_ms / 1000,
     }
 
 
@@ -384,37 +351,22 @@ def _fitting(table: Sequence[Sequence[str]], width: int) -> list[int]:
     return shown
 
 
-def rich_overview(overview: Overview, width: int = 1 << 16) -> "RenderableType":
-    """Render the status in color for a live terminal display of the given width."""
-    from rich.console import Group  # noqa: PLC0415  # slow to import
-    from rich.table import Table  # noqa: PLC0415
-    from rich.text import Text  # noqa: PLC0415
-
-    table = Table(box=None, pad_edge=False, header_style="bold")
-    rows = [[printable(cell) for cell in cells(row)] for row in overview.rows]
-    shown = _fitting([_HEADS, *rows], width)
-    for name in (_HEADS[column] for column in shown):
-        table.add_column(name, justify="right" if name in _NUMBERS else "left", no_wrap=True)
-    for row, found in zip(overview.rows, rows, strict=True):
-        texts = [Text(cell) for cell in found]
-        texts[2].stylize(_STYLES[row.state])
-        if texts[1].plain == "leader":
-            texts[1].stylize("bold")
-        table.add_row(*(texts[column] for column in shown))
-    remarks = [
-        Text(line, "bold red" if line.startswith("ALARM") else "yellow")
-        for line in _notes(overview)
-    ]
-    head = Text(headline(overview), "bold")
-    store = Text(store_line(overview.sample))
-    return Group(head, store, Text(), table, Text(), *remarks)
+def screen(overview: Overview, width: int) -> Iterator[Line]:
+    """Render the status in color for a terminal of the given width."""
+    table = [_HEADS, *([printable(cell) for cell in cells(row)] for row in overview.rows)]
+    shown = _fitting(table, width)
+    styles = [BOLD, *(_STYLES.get(row.state, RED) for row in overview.rows)]
+    rows = zip(styles, columns([row[at] for at in shown] for row in table), strict=True)
+    head = (BOLD, printable(headline(overview))), (PLAIN, store_line(overview))
+    for style, text in (*head, (PLAIN, ""), *rows, (PLAIN, ""), *_remarks(overview)):
+        lines = wrap(text, width, subsequent_indent="  ", break_on_hyphens=False)
+        yield from ((style, line) for line in lines or [""])
 
 
 # --- The command -----------------------------------------------------------------------------
 
 _TIMEOUT_S = 2.0
 """The default timeout of each request to an endpoint."""
-_UNAVAILABLE = frozenset({Kind.NO_LEADER, Kind.UNREACHABLE})
 
 
 @with_client
@@ -422,33 +374,24 @@ def run_status(client: Client, arguments: Namespace, console: Console) -> int:
     timeout_s = arguments.timeout or _TIMEOUT_S
     if console.stdout.isatty() and not arguments.once and arguments.output in (None, "table"):
         return _follow(client, timeout_s, arguments.interval, console)
-    overview = Overview.of(take_sample(client, timeout_s))
+    overview = Overview.of(take_sample(client, timeout_s, {}))
     console.say(json_block(fields(overview)) if arguments.output == "json" else plain(overview))
     return exit_of(overview)
 
 
 def exit_of(overview: Overview) -> Exit:
-    """Return exit code 0 without alarms, 5 if the cluster is unavailable, and otherwise 4."""
-    is_served = bool(overview.sample.leader_id)
-    if not is_served and any(alarm.kind in _UNAVAILABLE for alarm in overview.alarms):
+    """Return exit code 0 without health issues, 5 without a leader, and otherwise 4."""
+    if overview.view is None or not overview.view.leader_id:
         return Exit.UNAVAILABLE
-    return Exit.CONFLICT if overview.alarms else Exit.DONE
+    return Exit.CONFLICT if overview.issues else Exit.DONE
 
 
 def _follow(client: Client, timeout_s: float, interval_s: float, console: Console) -> int:
-    """Refresh the table until Ctrl-C, and return the exit code for the last sample."""
-    from rich.console import Console as RichConsole  # noqa: PLC0415  # slow to import
-    from rich.live import Live  # noqa: PLC0415
+    """Refresh the table until the user quits, and return the exit code for the last sample."""
+    endpoints = take_sample(client, timeout_s, {})
 
-    pause = InterruptibleEvent()
-    overview = Overview.of(take_sample(client, timeout_s))
-    terminal = RichConsole(file=console.stdout)
-    first = rich_overview(overview, terminal.width)
-    try:
-        with Live(first, console=terminal, auto_refresh=False) as live:
-            while True:
-                live.update(rich_overview(overview, terminal.width), refresh=True)
-                pause.wait(interval_s)
-                overview = Overview.of(take_sample(client, timeout_s, overview.sample))
-    except KeyboardInterrupt:
-        return exit_of(overview)
+    def refresh() -> None:
+        endpoints[:] = take_sample(client, timeout_s, {each.url: each.name for each in endpoints})
+
+    show_live(console, lambda size: screen(Overview.of(endpoints), size[0]), refresh, interval_s)
+    return exit_of(Overview.of(endpoints))

@@ -1,23 +1,18 @@
 """The `kvorum top` command, which shows the clients, prefixes and keys that cause the load."""
 
 from argparse import Namespace
-from collections.abc import Callable, Mapping, Sequence
-from contextlib import suppress
+from collections.abc import Callable, Iterator, Mapping, Sequence
 from functools import partial
 from itertools import pairwise
-from shutil import get_terminal_size
+from os import terminal_size
 from typing import NoReturn
+
+from msgspec import to_builtins
 
 from kvorum.cli.console import Console, Exit
 from kvorum.cli.errors import failed
-from kvorum.cli.output import (
-    InterruptibleEvent,
-    columns,
-    json_block,
-    printable,
-    shortened,
-    width_of,
-)
+from kvorum.cli.live import BOLD, PLAIN, Line, show_live
+from kvorum.cli.output import columns, json_block, printable, shortened, width_of
 from kvorum.cli.session import with_client
 from kvorum.client import Client
 from kvorum.client.errors import ClientError
@@ -41,8 +36,6 @@ _LESS = ("WRITE/S", "TIME/S", "ERR/S", "LEASES", "IN/S", "WATCHES")
 _NAME_WIDTH_MIN = 18
 _LINES_PER_TABLE = 2
 _OTHER_LINES = 5
-_HOME, _ERASE_LINE, _ERASE_BELOW = "\x1b[H", "\x1b[2K", "\x1b[J"
-_BOLD, _PLAIN = "\x1b[1m", "\x1b[0m"
 
 
 def _fetch(client: Client, arguments: Namespace) -> ClusterLoad:
@@ -72,10 +65,12 @@ def _size(value: float) -> str:
     return size_text(value) if value >= 1 else "-"
 
 
-def _figures(row: LoadRates) -> tuple[str, ...]:
+def _figures(row: LoadRates, total: LoadRates) -> tuple[str, ...]:
     seconds = row.seconds_per_second
+    part, whole = (to_builtins(each).get(row.share_of) for each in (row, total))
+    share = min(1, part / whole) if whole else row.share  # Nodes of 0.6.0 send no share_of.
     return (
-        f"{'~' if row.is_estimate else ''}{row.share:.0%}",
+        f"{'~' if row.is_estimate else ''}{share:.0%}",
         _rate(row.requests_per_second),
         _rate(row.writes_per_second),
         _size(row.received_bytes_per_second),
@@ -98,18 +93,19 @@ def _name(name: str | None) -> str:
 
 def _tables(load: ClusterLoad, by: str | None) -> list[list[tuple[str, ...]]]:
     """Return the rows of each table, starting with its headings."""
+    figures = partial(_figures, total=load.total)
     tables = {
         "client": [
             ("CLIENT", "TOP PREFIX", *_FIGURES),
-            *((_client(row), _name(row.prefix), *_figures(row)) for row in load.clients),
+            *((_client(row), _name(row.prefix), *figures(row)) for row in load.clients),
         ],
         "prefix": [
             ("PREFIX", "TOP CLIENT", *_FIGURES),
-            *((_name(row.prefix), _client(row), *_figures(row)) for row in load.prefixes),
+            *((_name(row.prefix), _client(row), *figures(row)) for row in load.prefixes),
         ],
         "key": [
             ("KEY", "TOP CLIENT", *_FIGURES),
-            *((_name(row.key), _client(row), *_figures(row)) for row in load.keys),
+            *((_name(row.key), _client(row), *figures(row)) for row in load.keys),
         ],
     }
     return [tables[by]] if by else [table for table in tables.values() if len(table) > 1]
@@ -172,27 +168,21 @@ def run_top(client: Client, arguments: Namespace, console: Console) -> int:
 
 
 def _follow(client: Client, load: ClusterLoad, arguments: Namespace, console: Console) -> None:
-    """Refresh the tables until Ctrl-C. An overloaded cluster may miss some refreshes."""
-    pause, problem = InterruptibleEvent(), ""
-    with suppress(KeyboardInterrupt):
-        while True:
-            size = get_terminal_size()
-            lines = render(load, arguments.by, size)
-            if problem:
-                lines[0] = f"not up to date: {problem}"
-            console.say(_screen(lines, size.columns))
-            console.flush()
-            pause.wait(arguments.interval)
-            try:
-                load, problem = _fetch(client, arguments), ""
-            except ClientError as error:
-                problem = printable(error.detail)
+    """Refresh the tables until the user quits. An overloaded cluster may miss some refreshes."""
+    problem = ""
 
+    def screen(size: terminal_size) -> Iterator[Line]:
+        lines = render(load, arguments.by, size)
+        if problem:
+            lines[0] = f"not up to date: {problem}"
+        for above, line in pairwise(("", *lines)):  # The first line of each paragraph is bold.
+            yield PLAIN if above else BOLD, shortened(line, size.columns)
 
-def _screen(lines: Sequence[str], width: int) -> str:
-    """Overwrite the terminal with ``lines``. The first line of each paragraph is bold."""
-    styled = (
-        f"{_ERASE_LINE}{'' if above else _BOLD}{shortened(line, width)}{_PLAIN}"
-        for above, line in pairwise(("", *lines))
-    )
-    return _HOME + "\n".join(styled) + _ERASE_BELOW
+    def refresh() -> None:
+        nonlocal load, problem
+        try:
+            load, problem = _fetch(client, arguments), ""
+        except ClientError as error:
+            problem = printable(error.detail)
+
+    show_live(console, screen, refresh, arguments.interval)

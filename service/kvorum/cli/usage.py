@@ -11,7 +11,7 @@ from msgspec import Struct, to_builtins
 from kvorum.cli.console import Console, Exit
 from kvorum.cli.errors import failed
 from kvorum.cli.keys import end_of_prefix, own_ranges
-from kvorum.cli.output import columns
+from kvorum.cli.output import columns, printable
 from kvorum.cli.session import with_client
 from kvorum.client import Client
 from kvorum.client.calls import read_call
@@ -44,6 +44,11 @@ def run_du(client: Client, arguments: Namespace, console: Console) -> int:
         ranges = own_ranges(client, denied, arguments, console, prefix=arguments.prefix)
         rows = [_measure_range(client, arguments, start or "", end) for _, start, end in ranges]
         usage = _combine(rows, arguments.prefix, arguments.limit)
+    folder, names = f"{arguments.prefix}/", [row.name for row in usage.items]
+    if names == [folder] and not usage.more and arguments.output != "json":
+        usage = _measure(client, arguments, prefix=folder)  # As du(1) does, show its contents.
+    elif folder in names and arguments.prefix:
+        console.warn(f"kvorum: to see inside {printable(folder)}, pass it with the final slash")
     if arguments.output == "json":
         console.say(json.dumps(to_builtins(usage)))  # Unlike msgspec, it escapes C1 controls.
         return Exit.DONE

@@ -1,6 +1,6 @@
 """The rules that turn the observed state of a cluster into health issues for operators.
 
-``GET /cluster/status`` and ``kvorum status`` apply the same rules, each to what it can observe.
+A node applies them for ``GET /cluster/status``, which ``kvorum status`` and the console show.
 """
 
 from collections import defaultdict
@@ -9,7 +9,9 @@ from enum import StrEnum
 from typing import Final, Literal, Self
 
 from msgspec import Struct
+from msgspec.structs import force_setattr
 
+from kvorum.schemas.member_status import MemberStatusItem, MemberStoreItem
 from kvorum.util.sizes import size_text
 
 LAG_MAX: Final = 64
@@ -23,8 +25,11 @@ ANONYMOUS_ACCESS: Final = (
     "set TLS_CLIENT_CERT_REQUIRED=true, or run kvorum auth enable"
 )
 
-Severity = Literal["critical", "warning"]
-"""An issue is critical if clients are affected, or would be by the next failure."""
+Severity = Literal["critical", "warning", "notice"]
+"""An issue is critical if clients are affected, or would be by the next failure.
+
+A notice describes a past event, and the cluster can be healthy despite it.
+"""
 
 
 class Kind(StrEnum):
@@ -32,6 +37,8 @@ class Kind(StrEnum):
 
     UNREACHABLE = "unreachable", "warning", "member-down"
     NO_LEADER = "no-leader", "critical", "no-leader"
+    NEEDS_RECOVERY = "needs-recovery", "critical", "quarantined"
+    LOST_WRITES = "lost-writes", "critical", "quarantined"
     SEVERAL_CLUSTERS = "several-clusters", "critical", "many-leaders"
     FULL = "full", "critical", "store-quota"
     NEARLY_FULL = "nearly-full", "warning", "store-quota"
@@ -49,6 +56,7 @@ class Kind(StrEnum):
     NEAR_LIMIT = "near-limit", "warning", "shared-limit"
     MEMORY_FULL = "memory-full", "critical", "memory"
     MEMORY_NEARLY_FULL = "memory-nearly-full", "warning", "memory"
+    REPAIRED = "repaired", "notice", "quarantined"
 
     severity: Severity
     runbook: str
@@ -60,18 +68,22 @@ class Kind(StrEnum):
 
 
 class HealthIssue(Struct, frozen=True):
-    """A health issue. ``runbook`` is the path of the documentation page that says what to do."""
+    """A health issue. ``member`` names the member that it concerns, or is "" for the cluster.
 
-    kind: Kind
+    A :class:`Kind` determines the severity and the runbook's path. An issue that was decoded from
+    a response brings its own, because it may be of a kind from a newer release.
+    """
+
+    kind: str
     text: str
+    member: str = ""
+    severity: str = ""
+    runbook: str = ""
 
-    @property
-    def severity(self) -> Severity:
-        return self.kind.severity
-
-    @property
-    def runbook(self) -> str:
-        return f"docs/runbooks/{self.kind.runbook}.md"
+    def __post_init__(self) -> None:
+        if isinstance(self.kind, Kind):
+            force_setattr(self, "severity", self.kind.severity)
+            force_setattr(self, "runbook", f"docs/runbooks/{self.kind.runbook}.md")
 
 
 LIMIT_KINDS: Final = (Kind.NEAR_LIMIT, Kind.MEMORY_FULL, Kind.MEMORY_NEARLY_FULL)
@@ -109,41 +121,18 @@ class Health(StrEnum):
     UNKNOWN = "-"
 
 
-_STORES_NOTHING = (Health.SILENT, Health.DISK_STALLED, Health.UNREACHABLE)
+HEALTHY: Final = (Health.OK, Health.LAGGING)
+_STORES_NOTHING = (Health.SILENT, Health.DISK_STALLED)
 
 
-class MemberHealth(Struct, frozen=True, kw_only=True):
-    """The observed state of a member or an endpoint.
-
-    ``why`` explains why it is unreachable or not serving. ``mismatches`` counts the state checks in
-    which it found a difference, since all voters last agreed. ``machine`` and ``zone`` are "" if
-    they are unknown.
-    """
-
-    name: str
-    health: Health
-    is_voter: bool = True
-    lag: int | None = None
-    why: str = ""
-    mismatches: int = 0
-    machine: str = ""
-    zone: str = ""
-
-    @property
-    def is_healthy_voter(self) -> bool:
-        return self.is_voter and self.health in (Health.OK, Health.LAGGING)
-
-
-class StoreUsage(Struct, frozen=True):
-    """The size and quota of one member's store. ``quota_bytes`` is 0 if there is no quota."""
-
-    size_bytes: int = 0
-    quota_bytes: int = 0
-    is_full: bool = False
-
-    @property
-    def share(self) -> float:
-        return self.size_bytes / self.quota_bytes if self.quota_bytes else 0.0
+def health_of(member: MemberStatusItem) -> Health:
+    if member.refusal:
+        return Health.NOT_SERVING
+    if not member.answers:
+        return Health.SILENT
+    if member.is_disk_stalled:
+        return Health.DISK_STALLED
+    return Health.LAGGING if (member.lag or 0) > LAG_MAX else Health.OK
 
 
 def worst_first(found: Iterable[HealthIssue]) -> list[HealthIssue]:
@@ -151,10 +140,18 @@ def worst_first(found: Iterable[HealthIssue]) -> list[HealthIssue]:
     return sorted(found, key=lambda each: each.severity != "critical")
 
 
-def check_leadership(*, has_leader: bool) -> Iterator[HealthIssue]:
+def check_cluster(
+    members: Sequence[MemberStatusItem], *, has_leader: bool
+) -> Iterator[HealthIssue]:
+    """Yield the health issues that follow from the status of the members."""
     if not has_leader:
         text = "no leader is known: writes fail until a majority of the voters is running"
         yield HealthIssue(Kind.NO_LEADER, text)
+    voters = [each for each in members if each.role == "voter"]
+    yield from check_stores([each.store for each in members if each.store is not None])
+    yield from check_members(members)
+    yield from check_margin(voters)
+    yield from check_placement(voters)
 
 
 def check_releases(releases: Collection[str]) -> Iterator[HealthIssue]:
@@ -166,7 +163,7 @@ def check_releases(releases: Collection[str]) -> Iterator[HealthIssue]:
 def check_duplicates(members: Iterable[str]) -> Iterator[HealthIssue]:
     for member in members:
         text = f"two processes run as {member}, from copies of one data directory: stop the copy"
-        yield HealthIssue(Kind.DUPLICATE, text)
+        yield HealthIssue(Kind.DUPLICATE, text, member)
 
 
 def check_peers(are_open: Collection[str]) -> Iterator[HealthIssue]:
@@ -190,14 +187,20 @@ def check_limits(member: str, issues: Iterable[LimitIssue]) -> Iterator[HealthIs
     """Report a member's limits. A kind from a newer release counts as ``NEAR_LIMIT``."""
     for issue in issues:
         kind = Kind(issue.kind) if issue.kind in LIMIT_KINDS else Kind.NEAR_LIMIT
-        yield HealthIssue(kind, f"{member}: {issue.describe()}")
+        yield HealthIssue(kind, f"{member}: {issue.describe()}", member)
 
 
-def check_stores(stores: Collection[StoreUsage]) -> Iterator[HealthIssue]:
+def _fill(store: MemberStoreItem) -> float:
+    return store.size_bytes / store.quota_bytes if store.quota_bytes else 0.0
+
+
+def check_stores(stores: Collection[MemberStoreItem]) -> Iterator[HealthIssue]:
     """Yield a health issue if the fullest member's store has reached or is near its quota."""
-    store = max(stores, key=lambda each: (each.is_full, each.share), default=StoreUsage())
+    if not stores:
+        return
+    store = max(stores, key=lambda each: (each.is_full, _fill(each)))
     used = f"{size_text(store.size_bytes)} of {size_text(store.quota_bytes)}"
-    if store.is_full and store.share <= _FULL_MIN:
+    if store.is_full and _fill(store) <= _FULL_MIN:
         text = (
             f"the store is marked full ({used}): either the NOSPACE alarm was raised (clear it "
             "with `etcdctl alarm disarm`), or the leader has a smaller QUOTA_BYTES"
@@ -206,65 +209,58 @@ def check_stores(stores: Collection[StoreUsage]) -> Iterator[HealthIssue]:
     elif store.is_full:
         text = f"the store is full ({used}): delete keys, or raise QUOTA_BYTES on all nodes"
         yield HealthIssue(Kind.FULL, text)
-    elif store.share > _NEARLY_FULL:
+    elif _fill(store) > _NEARLY_FULL:
         yield HealthIssue(Kind.NEARLY_FULL, f"the store is nearly full: {used}")
 
 
-def check_members(seen: Sequence[MemberHealth]) -> Iterator[HealthIssue]:
-    for each in seen:
-        match each.health:
-            case Health.UNREACHABLE:
-                yield HealthIssue(Kind.UNREACHABLE, f"{each.name} is unreachable: {each.why}")
+def check_members(members: Iterable[MemberStatusItem]) -> Iterator[HealthIssue]:
+    for each in members:
+        name = each.name or each.id
+        match health_of(each):
             case Health.NOT_SERVING:
-                why = each.why or "see its log"
-                yield HealthIssue(Kind.NOT_SERVING, f"{each.name} stopped serving: {why}")
+                yield HealthIssue(Kind.NOT_SERVING, f"{name} stopped serving: {each.refusal}", name)
             case Health.SILENT:
-                yield HealthIssue(Kind.SILENT, f"{each.name} is not responding to its peers")
+                yield HealthIssue(Kind.SILENT, f"{name} is not responding to its peers", name)
             case Health.DISK_STALLED:
-                yield HealthIssue(Kind.DISK_STALLED, f"the disk of {each.name} is stalled")
+                yield HealthIssue(Kind.DISK_STALLED, f"the disk of {name} is stalled", name)
             case Health.LAGGING:
-                yield HealthIssue(Kind.LAGGING, f"{each.name} is {each.lag} entries behind")
+                yield HealthIssue(Kind.LAGGING, f"{name} is {each.lag} entries behind", name)
         if each.mismatches:
-            yield HealthIssue(Kind.MISMATCH, f"{each.name} found that nodes hold different data")
+            yield HealthIssue(Kind.MISMATCH, f"{name} found that nodes hold different data", name)
 
 
-def check_margin(seen: Sequence[MemberHealth]) -> Iterator[HealthIssue]:
+def check_margin(voters: Sequence[MemberStatusItem]) -> Iterator[HealthIssue]:
     """Report if one more failure would lose the quorum, or if stalled disks already have."""
-    voters, healthy = margin(seen)
-    if voters < 2 or any(each.health is Health.UNKNOWN for each in seen):
+    if len(voters) < 2:
         return
-    needed, text = voters // 2 + 1, f"{healthy} of {voters} voters are healthy"
-    idle = [each.health for each in seen if each.is_voter and each.health in _STORES_NOTHING]
-    if voters - len(idle) >= needed:
+    states = [health_of(each) for each in voters]
+    healthy, needed = sum(state in HEALTHY for state in states), len(voters) // 2 + 1
+    text = f"{healthy} of {len(voters)} voters are healthy"
+    if sum(state not in _STORES_NOTHING for state in states) >= needed:
         if healthy <= needed:
             yield HealthIssue(Kind.NO_MARGIN, f"{text}: one more failure would stop the cluster")
-    elif Health.DISK_STALLED in idle:  # It still responds, so the leader does not step down.
+    elif Health.DISK_STALLED in states:  # It still responds, so the leader does not step down.
         yield HealthIssue(Kind.NO_MARGIN, f"{text}: no write can be committed")
 
 
-def check_placement(seen: Sequence[MemberHealth]) -> Iterator[HealthIssue]:
+def check_placement(voters: Sequence[MemberStatusItem]) -> Iterator[HealthIssue]:
     """Report each machine or zone that holds more healthy voters than the cluster can lose.
 
     A lone voter is left to :func:`check_margin`, and a zone is left out if all its voters are on
     one machine.
     """
-    voters, healthy = margin(seen)
-    spare = healthy - (voters // 2 + 1)
+    healthy = [each for each in voters if health_of(each) in HEALTHY]
+    spare = len(healthy) - (len(voters) // 2 + 1)
     if spare < 0:
         return
     reported = []
     for domain in ("machine", "zone"):
         groups = defaultdict[str, list[str]](list)
-        for each in seen:
-            if each.is_healthy_voter and (place := getattr(each, domain)):
-                groups[place].append(each.name)
+        for each in healthy:
+            if place := getattr(each, domain):
+                groups[place].append(each.name or each.id)
         for place, names in groups.items():
             if len(names) > max(spare, 1) and names not in reported:
                 reported.append(names)
                 text = f"losing {domain} {place} would stop the cluster: it runs {', '.join(names)}"
                 yield HealthIssue(Kind.PLACEMENT, text)
-
-
-def margin(seen: Sequence[MemberHealth]) -> tuple[int, int]:
-    """Return the number of voters, and how many of them are healthy."""
-    return sum(each.is_voter for each in seen), sum(each.is_healthy_voter for each in seen)

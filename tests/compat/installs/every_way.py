@@ -168,7 +168,8 @@ def test_the_client_alone(
     environment.uv("install", "--resolution", resolution, one(dist, "kvorum_client-*.whl"))
     with DevCluster(newest) as endpoint:
         try_client(environment, endpoint)
-    for command in ("serve", "dev", "status", "completion bash"):
+        assert "voters healthy" in environment.kvorum("status", "--once", endpoint=endpoint)
+    for command in ("serve", "dev", "check", "completion bash"):
         assert "needs the full kvorum package" in environment.refusal(*command.split())
     environment.uv("install", "attrs", "pydantic-settings")  # for the tests of typed values
     environment.pytest(*USE_OF_THE_CLIENT, checkout=checkout, node=newest)

@@ -10,7 +10,7 @@ from typing import Any
 import pytest
 
 from kvorum.cli.check import Plan, check_cluster
-from kvorum.cli.cluster_view import ClusterSample, Metrics, NodeSample
+from kvorum.cli.node_metrics import Metrics, NodeSample
 from kvorum.client import AsyncClient
 from tests.support.cli.command_line import kvorum
 from tests.support.nodes import NodeProcess
@@ -51,7 +51,7 @@ def test_status_reports_a_running_node_and_an_unreachable_one(node: NodeProcess)
     assert node.stop() == 0
     gone = at(node, "status", "--timeout", "300ms")
     assert gone.returncode == 5
-    assert "ALARM no endpoint can be reached" in gone.stdout
+    assert "ISSUE no endpoint can be reached" in gone.stdout
 
 
 def test_check_measures_and_cleans_up(node: NodeProcess) -> None:
@@ -80,10 +80,9 @@ def test_check_measures_and_cleans_up(node: NodeProcess) -> None:
 async def test_check_compares_no_metrics_of_two_processes(
     node: NodeProcess, after: tuple[str, float], trouble: str
 ) -> None:
-    def look(name: str, started_s: float, changes: float) -> ClusterSample:
+    def look(name: str, started_s: float, changes: float) -> list[NodeSample]:
         values = {"process_start_time_seconds": started_s, "kvorum_leader_changes_total": changes}
-        told = NodeSample("http://service", info={"nodeId": name}, metrics=Metrics(values))
-        return ClusterSample((told,))
+        return [NodeSample("http://service", name, metrics=Metrics(values))]
 
     looks = iter([look("Node-1", 1.0, 1.0), look(*after, 3.0)])
     async with AsyncClient(node.environ["REST_ADDRESS"]) as client:

@@ -9,7 +9,7 @@ from typing import Any
 import pytest
 from msgspec import convert
 
-from kvorum.cli.cluster_view import ClusterSample, samples_of
+from kvorum.cli.cluster_view import Endpoint
 from kvorum.cli.members import ClusterStatus
 from kvorum.cli.status import Overview, plain
 from tests.support.nodes import LocalCluster, NodeProcess
@@ -64,16 +64,16 @@ def _well(node: NodeProcess) -> dict[str, Any] | None:
     return reported if is_well and stores == [1, 1, 1] else None
 
 
-def test_voters_on_one_machine_raise_an_alarm(tmp_path: Path) -> None:
+def test_voters_on_one_machine_are_a_health_issue(tmp_path: Path) -> None:
     with closing(LocalCluster(tmp_path, SELF_MACHINE="m1", SELF_ZONE="a")) as cluster:
         cluster.start_all()
         node = cluster.leader()
 
         def is_reported() -> bool:
-            found = samples_of(convert(status(node), ClusterStatus), node.url)
-            shown = plain(Overview.of(ClusterSample(tuple(found))))
+            endpoint = Endpoint(node.url, name(node), convert(status(node), ClusterStatus))
+            shown = plain(Overview.of([endpoint]))
             return "1 may fail, but several can fail together" in shown and (
-                "ALARM losing machine m1 would stop the cluster: it runs Node-" in shown
+                "ISSUE losing machine m1 would stop the cluster: it runs Node-" in shown
             )
 
         eventually("the placement is reported", is_reported)

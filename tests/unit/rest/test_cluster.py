@@ -346,6 +346,7 @@ async def test_findings_name_their_runbooks(app: ASGIApp, service: FakeService) 
         {
             "kind": "no-leader",
             "severity": "critical",
+            "member": "",
             "text": "no leader is known",
             "runbook": "docs/runbooks/no-leader.md",
         }

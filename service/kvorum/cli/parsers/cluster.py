@@ -406,11 +406,11 @@ def _add_options(parser: Arguments) -> None:
 # --- Health ----------------------------------------------------------------------------------
 
 STATUS = """\
-Show the health of the cluster and of each member. On a terminal, the table refreshes until Ctrl-C.
-One endpoint is enough, because it reports on all members; list all of them to also check that
+Show the health of the cluster and of each member. On a terminal, the table refreshes until you
+press q. One endpoint is enough, because it reports on all members; list all to also check that
 each is reachable from here. LAG is the number of log entries that a node is behind.
 
-exit codes: 0 no alarms, 4 alarms (listed below the table), 5 no leader or no reachable node.
+exit codes: 0 healthy, 4 health issues (listed below the table), 5 no leader or no reachable node.
 
 examples:
   kvorum status
@@ -421,9 +421,9 @@ examples:
 
 TOP = """\
 Show the clients, prefixes and keys that cause the most load, over the last 5 to 10 seconds and on
-all members. On a terminal, the tables refresh until Ctrl-C. Keys that you may not read are hidden.
+all members. On a terminal, the tables refresh until you press q. Keys you may not read are hidden.
 
-SHARE is a row's largest share of the cluster's requests, writes, bytes, time, watches or leases.
+SHARE is a row's part of its heaviest load: requests, writes, bytes, time, watches or leases.
 TIME/S is the server time of its requests per second. ~ marks a row that is estimated from a sample.
 
 examples:

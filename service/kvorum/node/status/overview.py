@@ -31,15 +31,7 @@ from kvorum.raft.messages import StatusNote
 from kvorum.raft.types import NodeId, Role
 from kvorum.raft.view import RaftView
 from kvorum.schemas import health_issues
-from kvorum.schemas.health_issues import (
-    LAG_MAX,
-    Health,
-    HealthIssue,
-    LimitIssue,
-    MemberHealth,
-    StoreUsage,
-    worst_first,
-)
+from kvorum.schemas.health_issues import HealthIssue, LimitIssue, worst_first
 from kvorum.schemas.member_status import MemberStatusItem, MemberStoreItem, RoleChangeItem
 
 # --- This node's report ---------------------------------------------------------------
@@ -300,6 +292,7 @@ class Overview(Struct, frozen=True):
     membership: MembersView
     members: tuple[MemberStatusItem, ...]
     findings: tuple[HealthIssue, ...]
+    notices: tuple[HealthIssue, ...] = ()
 
 
 class Overviews:
@@ -335,8 +328,8 @@ class Overviews:
         issues = list(self._issues(membership, members, reports))
         if own.refusal and not members:  # Its log is damaged.
             name = self._reports.own.name
-            seen = MemberHealth(name=name, health=Health.NOT_SERVING, why=own.refusal)
-            issues += health_issues.check_members([seen])
+            seen = MemberStatusItem(id="", name=name, address="", role="", answers=True)
+            issues += health_issues.check_members([with_report(seen, own, age_ms=0)])
         return Overview(membership, members, tuple(worst_first(issues)))
 
     def _status(
@@ -375,18 +368,10 @@ class Overviews:
         members: Sequence[MemberStatusItem],
         reports: Sequence[tuple[MemberStatusItem, MemberReport]],
     ) -> Iterator[HealthIssue]:
-        health = [_member_health(each) for each in members]
         has_leader = any(view.is_leader for view in membership.members) or any(
             each.state == Role.LEADER for each in members
         )
-        stores = [each.store for each in members if each.store is not None]
-        yield from health_issues.check_leadership(has_leader=has_leader)
-        yield from health_issues.check_stores(
-            [StoreUsage(each.size_bytes, each.quota_bytes, each.is_full) for each in stores]
-        )
-        yield from health_issues.check_members(health)
-        yield from health_issues.check_margin(health)
-        yield from health_issues.check_placement(health)
+        yield from health_issues.check_cluster(members, has_leader=has_leader)
         open_peers = [each.name or each.id for each, report in reports if report.has_open_peers]
         anonymous = [each.name or each.id for each, report in reports if report.allows_anonymous]
         duplicates = {member for _, report in reports for member in report.duplicates}
@@ -448,25 +433,4 @@ def _with_last_known(
         url=report.url or None,
         machine=report.machine or None,
         zone=report.zone or None,
-    )
-
-
-def _member_health(member: MemberStatusItem) -> MemberHealth:
-    if member.refusal:
-        health = Health.NOT_SERVING
-    elif not member.answers:
-        health = Health.SILENT
-    elif member.is_disk_stalled:
-        health = Health.DISK_STALLED
-    else:
-        health = Health.LAGGING if (member.lag or 0) > LAG_MAX else Health.OK
-    return MemberHealth(
-        name=member.name or member.id,
-        health=health,
-        is_voter=member.role == "voter",
-        lag=member.lag,
-        why=member.refusal or "",
-        mismatches=member.mismatches or 0,
-        machine=member.machine or "",
-        zone=member.zone or "",
     )

@@ -111,7 +111,8 @@ class FindingItem(Model, frozen=True):
     """A health issue that needs an operator's attention."""
 
     kind: Annotated[str, doc("Machine-readable type.", "unreachable")]
-    severity: Annotated[str, doc("`critical` or `warning`.", "warning")]
+    severity: Annotated[str, doc("`critical`, `warning` or, in `notices`, `notice`.", "warning")]
+    member: Annotated[str, doc("The member that it concerns. Empty for the cluster.", "Node-3")]
     text: Annotated[str, doc("Human-readable description.")]
     runbook: Annotated[str, doc("Path of the runbook.", "docs/runbooks/member-down.md")]
 
@@ -135,6 +136,7 @@ class ClusterStatusResponse(NodeResponse, frozen=True, kw_only=True):
     store: StoreItem
     members: list[member_status.MemberStatusItem]
     findings: Annotated[list[FindingItem], doc("Health issues, most severe first.")]
+    notices: Annotated[list[FindingItem], doc("Recent repairs. They are not health issues.")]
 
 
 LoadLimit = Annotated[int, in_query("Maximum number of rows in each list.", ge=1, le=ROWS_MAX)]
@@ -162,6 +164,7 @@ class ClusterController(Controller):
             store=convert(kv.store_info(), StoreItem, from_attributes=True),
             members=list(overview.members),
             findings=convert(overview.findings, list[FindingItem], from_attributes=True),
+            notices=convert(overview.notices, list[FindingItem], from_attributes=True),
         )
 
     @get("/load", operation_id="clusterLoad", responses=errors(INVALID, NO_LEADER))

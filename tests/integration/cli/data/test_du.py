@@ -24,6 +24,15 @@ def test_du_lists_the_largest_first(kvorum: CommandLine, own: str) -> None:
     }
 
 
+def test_du_opens_a_folder_that_is_named_without_a_slash(kvorum: CommandLine, own: str) -> None:
+    kvorum("put", f"{own}reports/2026/a", "1")
+    assert kvorum("du", f"{own}reports").lines == kvorum("du", f"{own}reports/").lines
+    kvorum("put", f"{own}reports-old/a", "1")
+    both = kvorum("du", f"{own}reports")
+    assert f"{own}reports-old/" in both.out
+    assert f"to see inside {own}reports/, pass it with the final slash" in both.err
+
+
 @pytest.mark.parametrize("output", ["table", "json"])
 def test_du_escapes_control_characters(kvorum: CommandLine, own: str, output: str) -> None:
     kvorum("put", f"{own}\x1b[2J\n\x9b\u202e/key", "1")

@@ -97,6 +97,16 @@ def test_keys_cannot_command_it_either(kvorum: CommandLine, own: str, option: st
         assert screen.read_all() == f"{own}red\\x1b[31m\r\n"
 
 
+@pytest.mark.parametrize("key", [b"q", b"\x03"])
+@pytest.mark.parametrize(("command", "shown"), [("top", "requests/s"), ("status", "NODE")])
+def test_a_key_ends_a_live_view(kvorum: CommandLine, command: str, shown: str, key: bytes) -> None:
+    with terminal(kvorum, command, "--interval", "1h") as screen:
+        screen.read_until(shown)
+        screen.press(key)
+        assert "Traceback" not in screen.read_all()
+        assert screen.process.wait() == 0
+
+
 def test_bytes_are_described(kvorum: CommandLine, own: str) -> None:
     kvorum("put", own, "-", "--content-type", "image/png", stdin=b"\xff\x1b")
     with terminal(kvorum, "get", own) as screen:

@@ -30,7 +30,7 @@ from kvorum.cli.check import (
     ratings_of,
     repeat,
 )
-from kvorum.cli.cluster_view import FSYNC, Histogram, parse_metrics
+from kvorum.cli.node_metrics import FSYNC, Histogram, parse_metrics
 from kvorum.cli.output import json_block
 from kvorum.client.errors import Full
 from kvorum.client.request import Response
@@ -82,7 +82,7 @@ class TestMetrics:
         found = parse_metrics(Response(200, {"date": "Tue, 14 Nov 2023 22:14:20 GMT"}, METRICS))
         assert found.values["kvorum_is_serving"] == 1.0
         assert "kvorum_peer_connected" not in found.values
-        assert (found.version, found.uptime_s) == ("1.2", 60.0)
+        assert (found.version, found.uptime_ms) == ("1.2", 60_000)
         assert found.histograms[FSYNC].quantile(0.5) == 0.001
 
     def test_a_quantile_is_the_bound_above_it(self) -> None:
@@ -100,7 +100,7 @@ class TestMetrics:
 
     def test_a_start_time_in_the_future_gives_zero_uptime(self) -> None:
         found = parse_metrics(Response(200, {}, b"process_start_time_seconds 9e+15\n"))
-        assert found.uptime_s == 0.0
+        assert found.uptime_ms == 0
 
 
 class TestVerdicts:

@@ -1,6 +1,7 @@
 """The tables of `kvorum top`."""
 
 import pytest
+from msgspec.structs import replace
 
 from kvorum.cli.output import width_of
 from kvorum.cli.top import render
@@ -32,6 +33,12 @@ def test_estimates_hidden_keys_and_missing_members_are_marked() -> None:
     lines = render(load_of(None), "client")
     assert lines[3].split()[:4] == [r"ann\x1b[2J@10.0.0.7", "(hidden)", "~93%", "12"]
     assert lines[-1].startswith("not included: Node-2")
+
+
+def test_a_client_that_holds_all_of_a_few_watches_has_the_whole_share() -> None:
+    load = load_of("a/")
+    only = replace(load.clients[0], watches=120, share=0.12, share_of="watches")
+    assert render(replace(load, total=only, clients=[only]), "client")[3].split()[2] == "~100%"
 
 
 @pytest.mark.parametrize("width", [80, 120])
