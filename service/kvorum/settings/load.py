@@ -327,7 +327,7 @@ def _faults_in(values: Mapping[str, str]) -> dict[str, str]:
 def _validate(values: dict[str, str], problems: list[Problem]) -> Settings:
     found = list(problems_in(values))
     wrong = {problem.variable for problem in found}
-    reported = {problem.variable for problem in problems if problem.what.startswith("is missing")}
+    reported = {problem.variable for problem in problems} - values.keys()  # as missing
     problems += [problem for problem in found if problem.variable not in reported]
     # To check the others, drop the invalid variables, or use an example for a required one.
     valid = {name: value for name, value in values.items() if name not in wrong}

@@ -61,18 +61,38 @@ class TestOutput:
         assert isinstance(nodes, list)
         assert isinstance(issues, list)
         assert reported == {
-            "clusterId": "c1", "clusterUid": "", "leaderId": "Node-1",
-            "voters": 3, "votersWell": 2, "store": STORE, "notes": [],
+            "clusterId": "c1",
+            "clusterUid": "",
+            "leaderId": "Node-1",
+            "voters": 3,
+            "votersWell": 2,
+            "store": STORE,
+            "notes": [],
         }
         assert nodes[0] == {
-            "name": "Node-1", "member": "h:1", "role": "leader", "state": "ok", "lag": 0,
-            "endpoint": "http://h:8081", "term": 3, "commitIndex": 40, "lastApplied": 40,
-            "lastIndex": 40, "store": STORE, "version": "1.0", "uptimeSeconds": 3600,
+            "name": "Node-1",
+            "member": "h:1",
+            "role": "leader",
+            "state": "ok",
+            "lag": 0,
+            "endpoint": "http://h:8081",
+            "term": 3,
+            "commitIndex": 40,
+            "lastApplied": 40,
+            "lastIndex": 40,
+            "store": STORE,
+            "version": "1.0",
+            "uptimeSeconds": 3600,
         }
         assert (nodes[1]["endpoint"], nodes[1]["store"]["sizeBytes"]) == (None, 3_400)
         assert nodes[2] == {
-            "name": "Node-3", "member": "h:3", "role": "voter", "state": "unreachable",
-            "lag": 5, "endpoint": "http://h:8083", "error": dead(3).error,
+            "name": "Node-3",
+            "member": "h:3",
+            "role": "voter",
+            "state": "unreachable",
+            "lag": 5,
+            "endpoint": "http://h:8083",
+            "error": dead(3).error,
         }
         assert issues[1] == {
             "kind": "unreachable",
