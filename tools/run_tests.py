@@ -6,7 +6,8 @@ Every test belongs to exactly one tier: the one named by its marker (``long``, `
 
 The selected tests are split into jobs by folder and run by four workers. Tests on the real clock
 mostly wait but have deadlines to meet, so they run at normal priority. Jobs that only compute run
-beside them at a lower priority, which keeps all cores busy.
+beside them at a lower priority, which keeps all cores busy. The unit tier alone has no such
+deadlines, so all its jobs run at normal priority, where other programs cannot starve them.
 
 The summary lists when each job started, its wall and CPU time, and its slowest tests.
 
@@ -74,8 +75,9 @@ NICENESS: dict[tuple[str, ...], int] = {
     **dict.fromkeys(COMPUTE_JOBS, 5),
     **dict.fromkeys(VIRTUAL_TIME_JOBS, 10),
 }
-NICE_TIMEOUT_S = 900
-"""Per-test timeout of low-priority jobs, which other jobs can starve for a while."""
+LONG_TIMEOUT = "--timeout=900"
+"""Per-test timeout of the unit tier and of low-priority jobs, which may get little CPU time."""
+UNIT_ONLY = ["--tier=unit"]
 
 NO_TESTS_COLLECTED = 5
 SLOWEST_SHOWN = 8
@@ -168,8 +170,10 @@ class Worker(threading.Thread):
         command += [f"--ignore={folder}" for folder in job.ignored]
         command += ["-o", f"cache_dir=.pytest_cache/{self.name}"]
         command += [f"--durations={SLOWEST_SHOWN}", "--durations-min=1"]
-        if job.niceness:
-            command = ["nice", "-n", str(job.niceness), *command, f"--timeout={NICE_TIMEOUT_S}"]
+        if self._options == UNIT_ONLY:
+            command += [LONG_TIMEOUT]
+        elif job.niceness:
+            command = ["nice", "-n", str(job.niceness), *command, LONG_TIMEOUT]
         started_s = time.monotonic()
         known_failures = len(self.failures)
         slowest = []
@@ -248,7 +252,7 @@ def main() -> None:
     known, arguments = parser.parse_known_args()
     tiers = known.tier or ["unit"]
     options = [f"--tier={tier}" for tier in tiers]
-    if tiers == ["unit"]:
+    if options == UNIT_ONLY:
         os.environ.setdefault("PYTHONHASHSEED", "0")
     if not arguments:
         sys.exit(run_jobs(plan(tiers), options))
