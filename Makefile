@@ -109,9 +109,8 @@ systemd-test: setup ## test deploy/systemd on three podman containers with syste
 	@podman build --tag localhost/kvorum:systemd tests/deploy/hosts
 	@$(BIN)/pytest --timeout=900 tests/deploy/hosts/try_systemd.py $(ARGS)
 
-dist: setup ## build kvorum and kvorum-client into dist/, as wheels and sdists
-	@$(BIN)/uv build --quiet --no-build-isolation --python $(BIN)/python --out-dir dist .
-	@$(BIN)/uv build --quiet --no-build-isolation --python $(BIN)/python --out-dir dist client
+dist: ## build kvorum and kvorum-client into dist/, as wheels and sdists
+	@$(PYTHON) -m tools.build_packages dist
 
 RELEASE = $(PYTHON) -m tools.release --registry='$(REGISTRY)' --tag='$(RELEASE_TAG)' \
   --engine='$(ENGINE)' --build='$(BUILD)' --images='$(IMAGES)'
@@ -134,7 +133,7 @@ github-release: ## create the GitHub release of the version's tag from dist/ (ne
 check-workflows: ## check the GitHub workflows with actionlint and zizmor
 	@$(RELEASE) workflows
 
-ci: ## run everything that CI runs, on Debian as root (25 minutes)
+ci: ## run everything that CI runs, on Debian as root (30 minutes)
 	@.ci/run
 
 # Tests use the compiled package from here. Next to the source, it would shadow the .py files.

@@ -34,6 +34,7 @@ STAMP = VENV / "kvorum-lock.sha256"
 """Written once all development dependencies are installed."""
 RUNTIME_STAMP = VENV / "kvorum-runtime-lock.sha256"
 PYTHON_MIN = (3, 11)
+LOCKED = ("--no-compile", "--only-binary", ":all:", "--require-hashes", "--requirement")
 ATTEMPTS = 3
 PROGRESS_INTERVAL_S = 3.0
 NEEDED = "300 MB (1.5 GB with the test dependencies)"
@@ -201,7 +202,7 @@ def has_module(name: str) -> bool:
     return importlib.util.find_spec(name) is not None
 
 
-def create_venv() -> None:
+def create_venv(venv: Path) -> None:
     """Create an empty environment. Debian and Ubuntu ship ensurepip separately in python3-venv."""
     if not has_module("ensurepip") and not has_module("pip"):
         raise SetupError(
@@ -210,16 +211,16 @@ def create_venv() -> None:
         )
     # Resolve symlinks, which may be inside the old environment or later point to another Python.
     python = os.path.realpath(sys.executable)
-    shutil.rmtree(VENV, ignore_errors=True)
+    shutil.rmtree(venv, ignore_errors=True)
     bare = () if has_module("ensurepip") else ("--without-pip",)
-    persist(python, "-m", "venv", *bare, str(VENV))
+    persist(python, "-m", "venv", *bare, str(venv))
 
 
-def pip_install(*options: str, progress: Progress | None = None) -> None:
+def pip_install(venv: Path, *options: str, progress: Progress | None = None) -> None:
     """Install into the environment without resolving dependencies, since the locks are complete."""
-    python = str(VENV / "bin" / "python")
+    python = str(venv / "bin" / "python")
     pip = [python, "-m", "pip"]
-    if not any(VENV.glob("lib/python3*/site-packages/pip")):
+    if not any(venv.glob("lib/python3*/site-packages/pip")):
         pip = [sys.executable, "-m", "pip", "--python", python]
     plain = ("--disable-pip-version-check", "--no-input", "--no-color", "--progress-bar", "off")
     persist(*pip, "install", *plain, "--no-deps", *options, progress=progress)
@@ -227,28 +228,32 @@ def pip_install(*options: str, progress: Progress | None = None) -> None:
 
 def install_lock(lock: str) -> None:
     """Install a lock file, then compile bytecode on all cores, because pip would use only one."""
-    locked = ("--no-compile", "--only-binary", ":all:", "--require-hashes", "--requirement")
-    pip_install(*locked, lock, progress=Progress(lock))
+    pip_install(VENV, *LOCKED, lock, progress=Progress(lock))
     say("compiling bytecode")
     # Ignore failures: some packages ship files with outdated syntax that are never imported.
     compiler = (str(VENV / "bin" / "python"), "-m", "compileall", "-qq", "-j", "0")
     subprocess.run([*compiler, str(VENV / "lib")], check=False, cwd=ROOT)
 
 
-def install_project() -> None:
-    """Install kvorum in editable mode, using the locked version of setuptools."""
+def install_backend(venv: Path) -> None:
+    """Install the locked version of setuptools."""
     with tempfile.TemporaryDirectory() as scratch:
         build = Path(scratch) / "build.lock"
         found = re.search(r"^setuptools==(.*\\\n)*.*\n", (ROOT / ALL).read_text(), re.MULTILINE)
         assert found is not None, f"{ALL} pins setuptools through the dev extra"
         build.write_text(found[0])
-        pip_install("--no-compile", "--only-binary", ":all:", "--require-hashes", "-r", str(build))
-    pip_install("--no-build-isolation", "--editable", ".")
+        pip_install(venv, *LOCKED, str(build))
+
+
+def install_project() -> None:
+    """Install kvorum in editable mode."""
+    install_backend(VENV)
+    pip_install(VENV, "--no-build-isolation", "--editable", ".")
 
 
 def make_runtime() -> None:
     say(f"creating {VENV.name} with {sys.executable} (once, about a minute)")
-    create_venv()
+    create_venv(VENV)
     install_lock(RUNTIME)
     install_project()
     RUNTIME_STAMP.write_text(fingerprint(RUNTIME))

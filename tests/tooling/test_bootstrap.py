@@ -45,7 +45,7 @@ def steps(bootstrap: ModuleType, monkeypatch: pytest.MonkeyPatch) -> list[str]:
     """Replace the installation steps with fakes, and return the list that records them."""
     done: list[str] = []
 
-    def create() -> None:
+    def create(_venv: Path) -> None:
         done.append("new")
         (bootstrap.VENV / "bin").mkdir(parents=True, exist_ok=True)
         (bootstrap.VENV / "bin" / "python").touch()
@@ -145,7 +145,7 @@ def test_the_venv_can_be_recreated_by_its_own_python(
     made: list[str] = []
     monkeypatch.setattr(bootstrap.sys, "executable", str(link))
     monkeypatch.setattr(bootstrap, "persist", lambda *command: made.extend(command))
-    bootstrap.create_venv()
+    bootstrap.create_venv(bootstrap.VENV)
     assert not link.exists()
     assert Path(made[0]).is_file()
     assert not Path(made[0]).is_symlink()

@@ -3,13 +3,14 @@
 import hashlib
 import json
 import shutil
+import sys
 import tempfile
 from collections.abc import Iterator
 from pathlib import Path
 from urllib.parse import quote
 
 from tools.release.chart import package_chart
-from tools.release.common import BIN, ROOT, ReleaseError, git, is_development, run, say, tool
+from tools.release.common import ROOT, ReleaseError, git, is_development, run, say, tool
 from tools.release.markdown import release_notes, relink
 from tools.release.site import build_site
 
@@ -41,9 +42,7 @@ def build_files(destination: Path, version: str, repository: str, source_url: st
         shutil.make_archive(str(destination / name), "gztar", scratch, name)
 
     say("building the wheels, the sdists, the chart and the SBOM")
-    for project in (".", "client"):
-        options = ("--quiet", "--no-build-isolation", "--no-create-gitignore")
-        run(BIN / "uv", "build", *options, "--python", BIN / "python", "-o", destination, project)
+    run(sys.executable, "-m", "tools.build_packages", destination)
     package_chart(ROOT / "deploy/helm/kvorum", destination, version, repository)
     write_sbom(destination / f"kvorum-{version}.cdx.json", version)
 
