@@ -11,7 +11,7 @@ from pathlib import Path
 
 import pytest
 
-from tests.compat.installs.environment import BIN, DevCluster, Environment, run
+from tests.compat.installs.environment import DevCluster, Environment, run
 
 ROOT = Path(__file__).resolve().parents[3]
 PYTHONS = os.environ.get("PYTHONS", "").split() or [sys.executable]
@@ -86,9 +86,8 @@ def checkout(tmp_path_factory: pytest.TempPathFactory) -> Path:
 @pytest.fixture(scope="session")
 def dist(checkout: Path) -> Path:
     """Build both distributions, each as an sdist and as a wheel built from that sdist."""
-    for project in (".", "client"):
-        how = ("--quiet", "--no-build-isolation", "--python", sys.executable)
-        run(BIN / "uv", "build", *how, "--out-dir", "dist", project, cwd=checkout)
+    run("make", "dist", cwd=checkout, environ={"PYTHON": sys.executable})
+    assert not (checkout / ".venv").exists()
     return checkout / "dist"
 
 
