@@ -14,6 +14,7 @@ from uvicorn.protocols.http.httptools_impl import HttpToolsProtocol
 
 from kvorum.net.asgi import ASGIApp, HTTPScope, Receive, Scope, Send, UnreadResponses
 from kvorum.net.shared_limits import ConnectionShares
+from kvorum.util.logs import Throttle
 
 # --- Connection limit -----------------------------------------------------------------------------
 
@@ -77,7 +78,7 @@ class ConnectionLimiter:
         self._reserved_max = min(RESERVED_MAX, connections_max // 4)
         self.shares = ConnectionShares(port, connections_max - self._reserved_max)
         self._over_limit: dict[Connection, None] = {}
-        self._warned_s = -_WARNING_INTERVAL_S
+        self._warnings = Throttle(_WARNING_INTERVAL_S, time.monotonic)
 
     def enter(self, connection: Connection, connected: int) -> bool:
         """Register a new connection, and return whether it is within the limit.
@@ -108,9 +109,7 @@ class ConnectionLimiter:
         return probes_only(app, 503, _LIMIT_PROBLEM, (b"retry-after", b"1"), rejected=count)
 
     def _warn(self) -> None:
-        now_s = time.monotonic()
-        if now_s - self._warned_s >= _WARNING_INTERVAL_S:
-            self._warned_s = now_s
+        if self._warnings.allows():
             _log.warning(
                 "rejecting new clients: the open file limit allows no more connections. Close "
                 "idle connections, spread clients over the nodes, or raise the limit (ulimit -Hn)",

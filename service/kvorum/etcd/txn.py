@@ -9,7 +9,6 @@ import logging
 import time
 from collections import deque
 from collections.abc import Generator, Iterable, Iterator, Sequence
-from math import inf
 from types import MappingProxyType
 from typing import Final
 
@@ -60,6 +59,7 @@ from kvorum.node.api import (
     KvService,
     revision_before,
 )
+from kvorum.util.logs import Throttle
 
 _log = logging.getLogger("kvorum.etcd")
 
@@ -82,7 +82,7 @@ class RequestLimits:
     def __init__(self, ops_max: int = 128, bytes_max: int = 3 << 19) -> None:
         self._ops_max = ops_max
         self._bytes_max = bytes_max
-        self._logged_s: dict[EtcdError, float] = {}
+        self._warnings = Throttle(_LOG_INTERVAL_S, time.monotonic)
 
     def check_size(self, request: pb.PutRequest | pb.TxnRequest) -> None:
         if request.ByteSize() > self._bytes_max:
@@ -122,9 +122,7 @@ class RequestLimits:
         return left
 
     def _exceeded(self, error: EtcdError, setting: str, limit: int) -> CallFailed:
-        now_s = time.monotonic()
-        if now_s - self._logged_s.get(error, -inf) >= _LOG_INTERVAL_S:
-            self._logged_s[error] = now_s
+        if self._warnings.allows(error):
             _log.warning("rejected a request that exceeds %s", setting, extra={"limit": limit})
         return error.error()
 

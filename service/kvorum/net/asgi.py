@@ -20,6 +20,7 @@ from prometheus_client.exposition import choose_encoder
 
 from kvorum.errors import InvalidRequest, Overloaded, TooLarge
 from kvorum.net.shared_limits import Holder, SharedLimit, current_holder
+from kvorum.util.logs import Throttle
 
 if TYPE_CHECKING:
     from litestar.types import ASGIApp, HTTPScope, Message, Receive, ReceiveMessage, Scope, Send
@@ -264,7 +265,7 @@ class UnreadResponses:
         self._bytes_max = bytes_max
         self._clock_s = clock_s
         self._behind: dict[Transport, tuple[int, float]] = {}  # Size and time, oldest first.
-        self._logged_s = -_LOG_INTERVAL_S
+        self._warnings = Throttle(_LOG_INTERVAL_S, clock_s)
         self._stream_lock = asyncio.Lock()  # Held by the stream that is next to send.
         self._freed = asyncio.Event()
 
@@ -341,9 +342,7 @@ class UnreadResponses:
 
     def _abort(self, transport: Transport) -> None:
         transport.abort()
-        now_s = self._clock_s()
-        if now_s - self._logged_s >= _LOG_INTERVAL_S:
-            self._logged_s = now_s
+        if self._warnings.allows():
             _log.warning(
                 "disconnecting slow clients: their unread responses use too much memory",
                 extra={"bytes_max": self._bytes_max},

@@ -62,6 +62,7 @@ from kvorum.node.kv.wiring import Kv
 from kvorum.node.ports import Clock
 from kvorum.node.service import KvService
 from kvorum.node.types import ADDRESS, Identity
+from kvorum.util.logs import Throttle
 
 _log = logging.getLogger("kvorum.node")
 
@@ -185,7 +186,7 @@ class RateLimiter:
 
 _IN_USE_MS: Final = 600_000
 """A login token counts as active for this long after its last recorded use."""
-_QUIET_MS: Final = 600_000
+_QUIET_S: Final = 600
 """The minimum interval between two warnings."""
 
 
@@ -195,17 +196,16 @@ class LoginLimitWarning:
     def __init__(self, machine: StateMachine, now_ms: Callable[[], int]) -> None:
         self._machine = machine
         self._now_ms = now_ms  # the log time
-        self._quiet_until_ms = 0
+        self._warnings = Throttle(_QUIET_S, lambda: now_ms() / 1000)
 
     def check(self, user: User) -> None:
         """Log a warning if the user's next login will evict a login token that is in use."""
-        now_ms = self._now_ms()
-        if now_ms < self._quiet_until_ms:
+        if not self._warnings.is_due():
             return
         tokens = self._machine.users.tokens.of_user(user.number)
         used_ms = [one.used_ms for one in tokens if one.is_login]
-        if len(used_ms) >= LOGINS_MAX and now_ms - min(used_ms) < _IN_USE_MS:
-            self._quiet_until_ms = now_ms + _QUIET_MS
+        if len(used_ms) >= LOGINS_MAX and self._now_ms() - min(used_ms) < _IN_USE_MS:
+            self._warnings.restart()
             _log.warning(
                 "user %r has reached the limit of %d active logins, so each new login revokes an "
                 "older one. Reuse login tokens, or spread the clients over several users",

@@ -8,19 +8,17 @@ from functools import partial
 from kvorum.errors import Conflict, KvorumError, NoLeader
 from kvorum.mvcc.auth import BACKUP, OPERATOR, ROOT
 from kvorum.mvcc.commands import Access
-from kvorum.mvcc.format_level import ALARMS_LEVEL, INCREMENT_LEVEL, INCREMENT_TTL_LEVEL, MOVES_LEVEL
+from kvorum.mvcc.format_level import MOVES_LEVEL
 from kvorum.mvcc.types import EVERYTHING, KeyRange, Outcome
 from kvorum.node.access import UNRESTRICTED, Need, Permissions, holder_of
 from kvorum.node.auth.admin import AuthAdmin
 from kvorum.node.auth.wiring import Users
-from kvorum.node.bootstrap.format_wait import FormatWait
 from kvorum.node.bootstrap.wiring import Bootstrap
 from kvorum.node.consensus.context import NodeContext
 from kvorum.node.consensus.driver import Driver
 from kvorum.node.consensus.snapshots import Backup
 from kvorum.node.kv.audit import Auditor
-from kvorum.node.kv.locks import LockService, WaitQueues
-from kvorum.node.kv.reads import ReadService
+from kvorum.node.kv.locks import LockService
 from kvorum.node.kv.watches.watch import Watch
 from kvorum.node.kv.wiring import Kv
 from kvorum.node.kv.writes import WriteService
@@ -45,12 +43,12 @@ from kvorum.util.compiling import mypyc_attr
 
 
 @mypyc_attr(allow_interpreted_subclasses=True)
-class KvService:
+class KvService(WriteService):
     """All operations of a node, on behalf of one caller.
 
     Front ends get a service for each caller from the authenticator. An operation raises
     ``PermissionDenied`` if the caller may not perform it, and ``Unauthenticated`` once the
-    credential has expired or been revoked. The write and read methods are those of
+    credential has expired or been revoked. The operations on keys and leases are inherited from
     :class:`~kvorum.node.kv.writes.WriteService` and :class:`~kvorum.node.kv.reads.ReadService`.
     """
 
@@ -69,88 +67,30 @@ class KvService:
         auditor = (
             None if audit is None or permissions is UNRESTRICTED else Auditor(audit, permissions)
         )
-        writes = WriteService(context, driver.proposals, permissions, auditor)
-        reads = ReadService(
-            context,
-            driver.reads,
-            permissions,
-            auditor,
-            log_time=driver.log_time,
-            recent=kv.recent_reads,
-            awaited=kv.awaited_reads,
-            usage_scans=kv.usage_scans,
-        )
-        self._kv = kv
-        self._formats = FormatWait(context, reads.catch_up)
-        self.users = AuthAdmin(users.admin, permissions, writes, reads.catch_up, self._formats)
-        self._writes = writes
-        self._permissions = permissions
+        super().__init__(context, driver, kv.reads, permissions, auditor)
         self._driver = driver
+        self._kv = kv
         self._status = status
         self._with_permissions = partial(
             KvService, context, driver, bootstrap, kv=kv, users=users, status=status
         )
-        self._auditor = auditor
-        self.options = context.options
-        self._raft = context.raft
-        self._machine = context.machine
-        self._leadership = context.leadership
-        self._fence = context.fence
-        self._hub = kv.hub
-        self._backups = driver.backups
         self._name_of = context.name_of
         self._is_leader = Leadership(True, context.options.node_id)
         self._no_leader = Leadership(False, "")
-        self.drain = status.drain
+        self.users = AuthAdmin(users.admin, permissions, self)
+        self.locks = LockService(b"_locks/", self, kv.lock_queues)
+        self.elections = LockService(b"_elections/", self, kv.lock_queues)
+        self.overviews = Overviews(status.reports, self.members, permissions.may_read)
         self.first_revision = bootstrap.first_revision
         self.cluster_uid = bootstrap.cluster_uid
-        self.overviews = Overviews(status.reports, self.members, permissions.may_read)
         self.limits = kv.limits
+        self.drain = status.drain
         self.readiness = status.readiness
         self.accounts = status.accounts
-        self._offer(writes, reads, kv.lock_queues)
 
-    def _offer(self, writes: WriteService, reads: ReadService, queues: WaitQueues) -> None:
-        """Expose the methods of ``writes`` and ``reads`` as attributes, which saves a call."""
-        self.submit = writes.submit
-        self.put = writes.put
-        self.compare_and_set = writes.compare_and_set
-        self.delete = writes.delete
-        self.previous = writes.previous
-        self.write = writes.write
-        self.txn = writes.txn
-        self.txn_result = writes.txn_result
-        self.keep_alive = writes.keep_alive
-        self.keep_all_alive = writes.keep_all_alive
-        self.check_renewal = writes.check_renewal
-        self.revoke_lease = writes.revoke_lease
-        self.compact = writes.compact
-        self.change_users = writes.change_users
-
-        self.read = reads.read
-        self.get = reads.get
-        self.get_stale = reads.get_stale
-        self.read_at = reads.read_at
-        self.range = reads.range
-        self.count = reads.count
-        self.level = reads.level
-        self.usage = reads.usage
-        self.history = reads.history
-        self.lease = reads.lease
-        self.leases = reads.leases
-        self.newest_leases = reads.newest_leases
-        self.catch_up = reads.catch_up
-        self.local_store = reads.local_store
-        self.compaction_horizon = reads.compaction_horizon
-        self.find_command = reads.find_command
-        self.staleness = reads.staleness
-        self.check_age = reads.check_age
-
-        self.check_role = self._permissions.check_role
+    def check_role(self, role: str, action: Action) -> None:
         """Require a role for an operation that the front end implements itself."""
-
-        self.locks = LockService(b"_locks/", self, queues)
-        self.elections = LockService(b"_elections/", self, queues)
+        self._permissions.check_role(role, action)
 
     def new_request_id(self) -> str:
         """Return a request id that is unique across all nodes and restarts."""
@@ -162,9 +102,7 @@ class KvService:
 
         If not, a front end can skip collecting a request's key accesses.
         """
-        return (
-            self._auditor is not None and self._auditor.has_reads
-        ) or self._permissions.is_bounded
+        return self._read_auditor is not None or self._permissions.is_bounded
 
     def checked(self, *needs: Need, leases: Iterable[str] = ()) -> "KvService":
         """Authorize all key accesses of one request at once, and return a service to run it with.
@@ -183,27 +121,11 @@ class KvService:
             return self
         return self._with_permissions(permissions)
 
-    async def increment(self, request_id: str, key: bytes, by: int, ttl_ms: int = 0) -> Outcome:
-        """Add ``by`` to the integer in ``key``, which gets ``ttl_ms`` unless it has a lease or TTL.
-
-        Raises ``Conflict`` during a rolling upgrade.
-        """
-        if ttl_ms:
-            await self._formats.require(INCREMENT_TTL_LEVEL, "increment with a TTL")
-        else:
-            await self._formats.require(INCREMENT_LEVEL, "increment")
-        return await self._writes.increment(request_id, key, by, ttl_ms)
-
     def grant_lease(self, request_id: str, lease: str, ttl_ms: int) -> "Future[Outcome]":
         """Grant a lease, and account it to the caller. The outcome is CONFLICT if it exists."""
-        granting = self._writes.grant_lease(request_id, lease, ttl_ms)
+        granting = super().grant_lease(request_id, lease, ttl_ms)
         self.accounts.track_lease(lease, holder_of(self._permissions), granting)
         return granting
-
-    async def set_alarm(self, request_id: str, member: int, *, is_on: bool) -> Outcome:
-        """Raise or clear a member's NOSPACE alarm. Raises ``Conflict`` during a rolling upgrade."""
-        await self._formats.require(ALARMS_LEVEL, "setting an alarm")
-        return await self._writes.set_alarm(request_id, member, is_on=is_on)
 
     def watch(
         self,
@@ -222,7 +144,7 @@ class KvService:
         self._fence.check()
         self.check_age()
         permissions = self._permissions
-        watch = self._hub.open(
+        watch = self._kv.hub.open(
             keys, from_revision=from_revision, puts=puts, deletes=deletes, permissions=permissions
         )
         watch.needs_leader = needs_leader
@@ -241,14 +163,14 @@ class KvService:
         with self._audited(action):
             self._permissions.check_role(BACKUP, action)
             if self._fence.allows_backup:
-                return await self._backups.open()
+                return await self._driver.backups.open()
             if stale:
                 self.check_age()
                 if not self._machine.applied_index:
                     raise NoLeader("this node has no data yet; use another node")
             else:
                 await self.catch_up()
-            backup = await self._backups.open()
+            backup = await self._driver.backups.open()
             try:
                 self._permissions.check_role(BACKUP, action)  # Again, with the newer state.
                 self._fence.check()
@@ -266,7 +188,7 @@ class KvService:
         action = Action("changes")
         self._permissions.check_role(BACKUP, action)
         await self.catch_up()
-        frames = await self._backups.changes(after, users_index, self._driver.log_time.now_ms)
+        frames = await self._driver.backups.changes(after, users_index, self._log_time.now_ms)
         self._permissions.check_role(BACKUP, action)  # Again, with the newer state.
         self._fence.check()
         if self._auditor is not None:
@@ -288,7 +210,7 @@ class KvService:
         with self._audited(action):
             await self._check_operator(action)
             if isinstance(change, Move):
-                await self._formats.require(MOVES_LEVEL, "changing a member's address")
+                await self.formats.require(MOVES_LEVEL, "changing a member's address")
             await self._driver.membership_changes.change(change)
             return self.members()
 
@@ -369,7 +291,7 @@ class KvService:
 
     def store_info(self) -> StoreInfo:
         """Return the size and the limits of the store."""
-        return store_info(self.options, self._machine, watchers=self._hub.watchers)
+        return store_info(self.options, self._machine, watchers=self._kv.hub.watchers)
 
     async def cluster_load(self, limit: int) -> ClusterLoad:
         """Return the heaviest clients, prefixes and keys, naming only what the caller may read."""

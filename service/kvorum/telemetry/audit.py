@@ -23,6 +23,7 @@ from msgspec import Struct
 from msgspec.structs import replace
 
 from kvorum.telemetry.metrics.process import AuditMetrics
+from kvorum.util.logs import Throttle
 
 # --- Events ----------------------------------------------------------------------------------
 
@@ -157,7 +158,7 @@ class AuditLog:
         self._bytes_max = waiting_bytes_max
         self._frequent, self._others = _Buffer(), _Buffer()
         self._lost = 0
-        self._next_loss_log_s = 0.0
+        self._loss_warnings = Throttle(_LOSS_LOG_INTERVAL_S, now_s)
         if self._path is None and _is_also_stderr(self._fd):
             _log.warning(_SHARED)
         self._rest = b""  # Dequeued lines that are not yet completely written.
@@ -181,8 +182,7 @@ class AuditLog:
         if buffer.waiting_bytes + len(line) > self._bytes_max // share:
             self._lost += 1
             self._metrics.lost.inc()
-            if now_s >= self._next_loss_log_s:
-                self._next_loss_log_s = now_s + _LOSS_LOG_INTERVAL_S
+            if self._loss_warnings.allows():
                 _log.error("the audit log cannot be written; dropping lines")
             return
         self._lost = 0

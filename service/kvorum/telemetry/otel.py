@@ -27,6 +27,7 @@ from opentelemetry.sdk.trace.export import SpanExportResult
 from opentelemetry.sdk.util.instrumentation import InstrumentationScope
 
 from kvorum.telemetry.spans import LINKS_MAX, Attributes, Kind, Span, SpanContext, TracingOptions
+from kvorum.util.logs import Throttle
 
 # --- Spans ---------------------------------------------------------------------------------
 
@@ -225,7 +226,8 @@ class SpanQueue:
         self._queue: deque[SpanRecord] = deque()
         self._awake = threading.Event()
         self._stopping = threading.Event()
-        self._failure_logged_s: float | None = None
+        self._warnings = Throttle(WARNING_INTERVAL_S, clock_s)
+        self._is_failing = False
         self._thread = threading.Thread(target=self._run, name="traces", daemon=True)
         self._thread.start()
 
@@ -241,7 +243,7 @@ class SpanQueue:
         """Export queued spans for up to ``timeout_s``, unless exports fail. Drop the rest."""
         self._stopping.set()
         self._awake.set()
-        self._thread.join(timeout_s if self._failure_logged_s is None else 0)
+        self._thread.join(0 if self._is_failing else timeout_s)
         self._exporter.shutdown()  # Aborts an export in progress.
         self.counts["dropped"] += len(self._queue)
         self._queue.clear()
@@ -279,27 +281,16 @@ class SpanQueue:
             why = "the collector did not accept them"
         except Exception as error:  # noqa: BLE001 - the thread must survive any error
             succeeded, why = False, str(error) or type(error).__name__
-        if succeeded:
-            self.counts["exported"] += len(batch)
-            if self._failure_logged_s is not None:
-                _log.info("spans are exported again")
-                self._failure_logged_s = None
-        else:
-            self.counts["failed"] += len(batch)
-            self._log_failure(why)
-        return succeeded
-
-    def _log_failure(self, why: str) -> None:
-        """Log an export failure, at most once every few minutes."""
-        now_s = self._clock_s()
-        if self._stopping.is_set():
-            return
-        if self._failure_logged_s is None or now_s - self._failure_logged_s >= WARNING_INTERVAL_S:
-            self._failure_logged_s = now_s
+        self._is_failing = not succeeded
+        self.counts["exported" if succeeded else "failed"] += len(batch)
+        if succeeded and self._warnings.reset():
+            _log.info("spans are exported again")
+        elif not succeeded and not self._stopping.is_set() and self._warnings.allows():
             _log.warning(
                 "cannot export spans (OTEL_EXPORTER_OTLP_ENDPOINT); dropping them",
                 extra={"why": why, "failed": self.counts["failed"]},
             )
+        return succeeded
 
 
 # --- Sampling --------------------------------------------------------------------------------

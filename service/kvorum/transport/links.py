@@ -49,6 +49,7 @@ from kvorum.transport.hello import (
     encode_hello,
 )
 from kvorum.transport.options import DropReason, TransportObserver, keepalive_config, stream_limits
+from kvorum.util.logs import Throttle
 
 
 class Backoff:
@@ -85,9 +86,8 @@ class RepeatedWarnings:
         self, logger: logging.Logger, clock: Callable[[], float], quiet_s: float = QUIET_S
     ) -> None:
         self._logger = logger
-        self._clock = clock
-        self._quiet_s = quiet_s
-        self._logged: dict[Hashable, tuple[str, float]] = {}
+        self._throttle = Throttle(quiet_s, clock)
+        self._texts: dict[Hashable, str] = {}
         self.lasting = RecurrenceTracker(clock)
         """Tracks problems that deserve a warning only if they persist."""
 
@@ -96,16 +96,14 @@ class RepeatedWarnings:
 
         Pass ``repeat_if_changed=False`` if a remote caller can vary the text.
         """
-        now = self._clock()
-        last_text, last_s = self._logged.get(key, ("", now - self._quiet_s))
-        if now - last_s < self._quiet_s and not (repeat_if_changed and text != last_text):
-            return
-        self._logged[key] = (text, now)
-        self._logger.warning("%s", text)
+        if self._throttle.is_due(key) or (repeat_if_changed and text != self._texts[key]):
+            self._throttle.restart(key)
+            self._texts[key] = text
+            self._logger.warning("%s", text)
 
     def clear(self, key: Hashable) -> None:
         """Mark a problem as resolved, so that its next occurrence is logged at once."""
-        self._logged.pop(key, None)
+        self._throttle.reset(key)
 
 
 Flush = Callable[[], None]

@@ -23,10 +23,12 @@ class Throttle:
 
     def allows(self, key: Hashable = None) -> bool:
         """Return whether the caller should log now. If so, the next interval starts."""
-        if not self.is_due(key):
-            return False
+        if is_due := self.is_due(key):
+            self.restart(key)
+        return is_due
+
+    def restart(self, key: Hashable = None) -> None:
         self._logged_s[key] = self._clock_s()
-        return True
 
     def reset(self, key: Hashable = None) -> bool:
         """Allow the next line at once. Return whether one was logged since the last reset."""

@@ -51,7 +51,6 @@ from kvorum.node.auth.security import (
     token_text,
 )
 from kvorum.node.bootstrap.first_users import is_new
-from kvorum.node.bootstrap.format_wait import FormatWait
 from kvorum.node.consensus.context import NodeContext
 from kvorum.node.consensus.log_time import TOKENS_CHECKPOINT_MS
 from kvorum.node.consensus.proposals import Proposals
@@ -230,9 +229,7 @@ class AuthAdmin:
 
     _context: AdminContext
     _permissions: Permissions
-    _writes: WriteService
-    _catch_up: Callable[[], Awaitable[None]]
-    _formats: FormatWait
+    _service: WriteService
 
     # --- Changes --------------------------------------------------------------------------
 
@@ -251,7 +248,7 @@ class AuthAdmin:
 
     async def set_bcrypt_hash(self, user: str, password_hash: str) -> None:
         """Set a user's password from a bcrypt hash, as etcd clients can."""
-        await self._formats.require(BCRYPT_LEVEL, "a bcrypt password hash")
+        await self._service.formats.require(BCRYPT_LEVEL, "a bcrypt password hash")
         await self.change(SetPassword(user, password_hash))
 
     async def _expand(self, change: Change) -> Sequence[Change]:
@@ -263,22 +260,22 @@ class AuthAdmin:
         match change:
             case RotateToken(token) | RevokeTokens((token,)):
                 if token not in self._context.machine.users.tokens.by_id:
-                    await self._catch_up()  # the permission check needs the token's owner
+                    await self._service.catch_up()  # the permission check needs the token's owner
             case GrantPermission(_, Permission(_, keys)) | RevokePermission(_, keys):
                 if keys in _ALL_KEYS:
-                    await self._catch_up()
+                    await self._service.catch_up()
                     return _expand_all_keys(change, self._context.machine.users.roles)
         return (change,)
 
     async def _propose(self, change: Change, request_id: str) -> None:
         context, end_ms = self._context, self._permissions.end_ms
         if isinstance(change, AddToken | RotateToken) and end_ms(context.now_ms()):
-            await self._catch_up()  # after a restart, the log's clock lags until then
+            await self._service.catch_up()  # after a restart, the log's clock lags until then
         if isinstance(change, _REVOKING):
             await context.pause()
         now_ms = context.now_ms()
         change = _limit_lifetime(change, context, now_ms=now_ms, end_ms=end_ms(now_ms))
-        outcome = await self._writes.change_users(request_id, change)
+        outcome = await self._service.change_users(request_id, change)
         if outcome.status is Status.USERS_REFUSED:
             raise UserChangeRefused(outcome.message)
         if not outcome.success or outcome.changed:
@@ -328,7 +325,7 @@ class AuthAdmin:
         """
         ttl_ms = self._context.wait_ms + _MARKER_TTL_MS
         request_id = self._context.new_request_id()
-        outcome = await self._writes.put(request_id, _MARKER_KEY, b"null", ttl_ms=ttl_ms)
+        outcome = await self._service.put(request_id, _MARKER_KEY, b"null", ttl_ms=ttl_ms)
         if not outcome.success and not len(self._context.machine.store):
             raise Conflict(
                 f"creating users now would lock out the store's clients: {outcome.message}"
@@ -375,7 +372,7 @@ class AuthAdmin:
 
     async def status(self) -> UsersStatus:
         """Return the authentication mode and counters. This needs no permission."""
-        await self._catch_up()
+        await self._service.catch_up()
         table = self._context.machine.users
         counters = table.counters
         has_changed = not table.is_untouched
@@ -383,7 +380,7 @@ class AuthAdmin:
 
     async def current_user(self) -> UserView | None:
         """Return the caller's user, or None if the caller is anonymous."""
-        await self._catch_up()
+        await self._service.catch_up()
         name = self._permissions.user
         if not name:
             return None
@@ -434,7 +431,7 @@ class AuthAdmin:
 
     async def count_revoked(self, change: RevokeTokens | RevokeAllTokens) -> int:
         """Return how many tokens the change would revoke. Raise if the caller may not make it."""
-        await self._catch_up()
+        await self._service.catch_up()
         self._permissions.check_change(change)
         table = self._context.machine.users
         if isinstance(change, RevokeTokens):
@@ -445,10 +442,10 @@ class AuthAdmin:
 
     async def _check_format_version(self) -> None:
         """Wait for a format level that supports users, or raise ``Conflict`` or ``Rejected``."""
-        await self._formats.require(USERS_LEVEL, "managing users")
+        await self._service.formats.require(USERS_LEVEL, "managing users")
 
     async def _check_view(self, user: str | None, role: str | None) -> None:
-        await self._catch_up()
+        await self._service.catch_up()
         self._permissions.check_view(user, role)
 
     async def _hash(self, password: str, characters_min: int) -> str:

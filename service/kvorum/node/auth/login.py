@@ -55,6 +55,7 @@ from kvorum.node.kv.watches.hub import WatchHub
 from kvorum.node.ports import Clock
 from kvorum.node.types import Identity, OidcToken
 from kvorum.schemas.role_names import OIDC
+from kvorum.util.logs import log_failure
 
 _log = logging.getLogger("kvorum.node")
 
@@ -566,9 +567,6 @@ class TokenUsage:
         except Rejected as error:  # the next use proposes it again
             _log.debug("cannot record the use of credentials: %s", error)
         else:
-            future.add_done_callback(_log_failure)
-
-
-def _log_failure(future: "Future[Outcome]") -> None:
-    if not future.cancelled() and (error := future.exception()) is not None:
-        _log.debug("cannot record the use of credentials: %s", error)
+            future.add_done_callback(
+                log_failure(_log, logging.DEBUG, "cannot record the use of credentials")
+            )

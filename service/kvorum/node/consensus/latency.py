@@ -21,6 +21,7 @@ from kvorum.raft.messages import Message, RequestVote, VoteResponse
 from kvorum.raft.state import State
 from kvorum.raft.types import Delays, NodeId, Role, Term
 from kvorum.telemetry.metrics.store import StateMetrics
+from kvorum.util.logs import Throttle
 
 # --- Adaptive timeouts ----------------------------------------------------------------
 
@@ -346,7 +347,8 @@ class StallDetector:
         self._core = core
         self._monitor = monitor
         self._writing_since_s: float | None = None
-        self._next_transfer_s = self._next_log_s = -inf
+        self._next_transfer_s = -inf
+        self._warnings = Throttle(LOG_INTERVAL_S, clock.monotonic_s)
         self._is_logged = False  # the current stall
         self.is_disk_stalled = False  # the current write has stalled
         self._stack = ""  # sampled before the last tick, and not logged yet
@@ -400,8 +402,9 @@ class StallDetector:
         if not self.is_disk_stalled:
             self.is_disk_stalled = True
             self._metrics.stalls.inc("disk")
-        if not self._is_logged and (now_s >= self._next_log_s or self.hung_s()):
-            self._is_logged, self._next_log_s = True, now_s + LOG_INTERVAL_S
+        if not self._is_logged and (self._warnings.is_due() or self.hung_s()):
+            self._is_logged = True
+            self._warnings.restart()
             _log.error(
                 "a write to the log has taken longer than an election timeout",
                 extra={"seconds": round(waited_s, 3)},

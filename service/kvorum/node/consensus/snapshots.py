@@ -35,6 +35,7 @@ from kvorum.raft.core import Core
 from kvorum.raft.membership import Membership
 from kvorum.raft.messages import ChunkWanted, InstallSnapshot, InstallSnapshotResponse, Snapshot
 from kvorum.raft.types import EntryId, Index, NodeId
+from kvorum.util.logs import Throttle
 
 _log = logging.getLogger("kvorum.node")
 
@@ -426,7 +427,7 @@ class SnapshotReceiver(_Component):
         self._state_lock = state_lock
         self._unreadable: Snapshot | None = None  # intact, but this release cannot load it
         self._retry_s = 0.0  # chunks are ignored until this time
-        self._logged_s = -RETRY_S  # when a disk error was last logged
+        self._disk_errors = Throttle(RETRY_S, context.clock.monotonic_s)
         self._chunk: InstallSnapshot | None = None  # the queued chunk
 
     def collect(self, chunk: InstallSnapshot) -> None:
@@ -464,8 +465,7 @@ class SnapshotReceiver(_Component):
             self._failed(message, why=str(error))
         except OSError as error:
             self._metrics.snapshot_failures.inc()
-            if (now_s := self._clock.monotonic_s()) >= self._logged_s + RETRY_S:
-                self._logged_s = now_s
+            if self._disk_errors.allows():
                 message = "cannot store a snapshot from the leader; the leader will retry"
                 _log.error(message, extra={"why": str(error)})
             return

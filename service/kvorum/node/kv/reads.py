@@ -23,8 +23,7 @@ from kvorum.mvcc.types import (
 )
 from kvorum.node.access import Futures, Permissions, holder_of, weight_of_page
 from kvorum.node.consensus.context import NodeContext
-from kvorum.node.consensus.linearizable import LinearizableReads
-from kvorum.node.consensus.log_time import LogTime
+from kvorum.node.consensus.driver import Driver
 from kvorum.node.kv.audit import Auditor
 from kvorum.node.kv.usage import UsageReport, UsageScan, UsageScans
 from kvorum.node.options import RANGE_KEYS_MAX
@@ -44,6 +43,7 @@ from kvorum.node.types import (
     Staleness,
     Waiter,
 )
+from kvorum.util.compiling import mypyc_attr
 
 RANGE_BYTES_MAX = 4 << 20
 """A page ends early at this size, but always contains at least one key."""
@@ -84,6 +84,15 @@ class RecentReads:
         return self._results.get(request_id)
 
 
+class SharedReads:
+    """What the reads of all callers share."""
+
+    def __init__(self) -> None:
+        self.recent = RecentReads()
+        self.awaited = RecentReads()  # separate, so that ordinary reads cannot evict these
+        self.usage_scans = UsageScans()
+
+
 class _PendingQuery:
     """A query that waits for its read index, and the function that will execute it."""
 
@@ -119,6 +128,7 @@ class _Barrier:
         self.waiter.set_result(None)
 
 
+@mypyc_attr(allow_interpreted_subclasses=True)
 class ReadService:
     """The reads of one caller, checked against that caller's permissions.
 
@@ -129,27 +139,21 @@ class ReadService:
     def __init__(
         self,
         context: NodeContext,
-        reads: LinearizableReads,
+        driver: Driver,
+        shared: SharedReads,
         permissions: Permissions,
         auditor: Auditor | None,
-        *,
-        log_time: LogTime,
-        recent: RecentReads,
-        awaited: RecentReads,
-        usage_scans: UsageScans,
     ) -> None:
-        self._options = context.options
+        self.options = context.options
         self._raft = context.raft
         self._machine = context.machine
         self._leadership = context.leadership
         self._fence = context.fence
-        self._reads = reads
+        self._reads = driver.reads
+        self._log_time = driver.log_time
+        self._shared = shared
         self._permissions = permissions
-        self._auditor = auditor if auditor is not None and auditor.has_reads else None
-        self._log_time = log_time
-        self._recent = recent
-        self._awaited = awaited
-        self._usage_scans = usage_scans
+        self._read_auditor = auditor if auditor is not None and auditor.has_reads else None
         self._futures = Futures()
 
     def read(self, query: Query[_Result], waiter: Waiter[_Result]) -> None:
@@ -169,9 +173,9 @@ class ReadService:
         else:
             execute, weight = self._plan(query)
         self._fence.check()
-        if self._auditor is not None:
+        if self._read_auditor is not None:
             operation, keys = _describe(query)
-            waiter = self._auditor.follow_read(operation, keys, waiter)
+            waiter = self._read_auditor.follow_read(operation, keys, waiter)
 
         if not query.stale:
             self._reads.submit(_PendingQuery(execute, query, weight, waiter), self._permissions)
@@ -183,7 +187,7 @@ class ReadService:
             self._permissions.check_age(staleness.behind_ms)
             _PendingQuery(execute, query, weight, waiter).serve(staleness)
 
-    def _future(self, query: Query[_Result]) -> "Future[_Result]":
+    def _query(self, query: Query[_Result]) -> "Future[_Result]":
         future = self._futures.new()
         self.read(query, future)
         return future
@@ -207,10 +211,10 @@ class ReadService:
         return self._start_count, self._weight(0, query.revision)
 
     def _check_key(self, key: bytes) -> None:
-        if key == self._options.internal_key:
+        if key == self.options.internal_key:
             raise Forbidden(INTERNAL_KEY_MESSAGE)
         self._permissions.check_key(key)
-        if len(key) > self._options.key_bytes_max:
+        if len(key) > self.options.key_bytes_max:
             raise TooLarge(f"the key has {len(key)} bytes, which exceeds KEY_BYTES_MAX")
 
     def _weight(self, limit: int, revision: int) -> int:
@@ -229,7 +233,7 @@ class ReadService:
             return ReadResult(request_id, record, query.revision, staleness)
         result = ReadResult(request_id, store.get(key), store.revision, staleness)
         if request_id:  # Without an id, the result cannot be looked up later.
-            cache = self._awaited if query.is_awaited else self._recent
+            cache = self._shared.awaited if query.is_awaited else self._shared.recent
             cache.add(result, self._permissions.prefix)
         return result
 
@@ -297,15 +301,15 @@ class ReadService:
         staleness = self.staleness()
         self._permissions.check_age(staleness.behind_ms)
         result = self._get(KeyQuery(request_id, key), staleness)
-        if self._auditor is not None:
-            self._auditor.record_read("get", (single_key(key),))
+        if self._read_auditor is not None:
+            self._read_auditor.record_read("get", (single_key(key),))
         return result
 
     def read_at(
         self, request_id: str, key: bytes, revision: int, *, stale: bool = False
     ) -> "Future[ReadResult]":
         """Read a key as it was at ``revision``."""
-        return self._future(KeyQuery(request_id, key, revision=revision, stale=stale))
+        return self._query(KeyQuery(request_id, key, revision=revision, stale=stale))
 
     def range(
         self,
@@ -319,7 +323,7 @@ class ReadService:
     ) -> "Future[KeyRead]":
         """Read one page of a range. For more options, pass a ``RangeQuery`` to :meth:`read`."""
         query = RangeQuery(request_id, keys, limit, reverse, revision=revision, stale=stale)
-        return self._future(query)
+        return self._query(query)
 
     def history(
         self, request_id: str, key: bytes, *, before: int = 0, limit: int, stale: bool = False
@@ -332,14 +336,14 @@ class ReadService:
         query = HistoryQuery(request_id, key, before, limit, stale=stale)
         if stale and before - 1 > self._machine.revision:
             return self._history_after_catch_up(query)
-        return self._future(query)
+        return self._query(query)
 
     async def _history_after_catch_up(self, query: HistoryQuery) -> KeyHistory:
         try:
-            return await self._future(replace(query, revision=query.before - 1))
+            return await self._query(replace(query, revision=query.before - 1))
         except NoLeader:
             before = min(query.before, self._machine.revision + 1)
-        return await self._future(replace(query, before=before))
+        return await self._query(replace(query, before=before))
 
     def level(
         self,
@@ -359,14 +363,14 @@ class ReadService:
         query = DirectoryQuery(
             request_id, prefix, delimiter, start, limit, value_bytes_max, stale=stale
         )
-        return self._future(query)
+        return self._query(query)
 
     def count(
         self, request_id: str, keys: KeyRange, *, revision: int = 0, stale: bool = False
     ) -> Coroutine[Any, Any, KeyCount]:
         """Count the keys of a range at ``revision`` (0: the current one)."""
         query = CountQuery(request_id, keys, revision=revision, stale=stale)
-        return self._finish_count(self._future(query))
+        return self._finish_count(self._query(query))
 
     async def _finish_count(
         self, started: "Future[tuple[Iterator[int | None], KeyCount]]"
@@ -382,7 +386,7 @@ class ReadService:
     ) -> UsageReport:
         """Measure a range by the folders below ``prefix``. See :mod:`kvorum.node.kv.usage`."""
         await self.count(request_id, keys, stale=stale)  # Authorizes, audits and catches up.
-        report = await self._usage_scans.run(UsageScan(self._machine, keys, prefix, limit))
+        report = await self._shared.usage_scans.run(UsageScan(self._machine, keys, prefix, limit))
         self._permissions.check_keys(_READ, keys)  # It may have been revoked during the scan.
         self._fence.check()
         return report
@@ -406,8 +410,8 @@ class ReadService:
     def leases(self, after: str = "", *, limit: int) -> tuple[LeaseView, ...]:
         """Return the leases whose ids are greater than ``after``, in order, from local state."""
         self._permissions.check_keys(_READ, EVERYTHING)
-        if self._auditor is not None:
-            self._auditor.record_read("leases", (EVERYTHING,))
+        if self._read_auditor is not None:
+            self._read_auditor.record_read("leases", (EVERYTHING,))
         now_ms = self._log_time.now_ms()
         return tuple(_lease_view(lease, now_ms) for lease in self._machine.leases(after, limit))
 
@@ -445,7 +449,7 @@ class ReadService:
 
         It is where compaction would stop if all retention limits were halved.
         """
-        options = self._options
+        options = self.options
         half_age_ms = options.history_age_s_max * 500
         return self._machine.store.surplus(
             options.history_revisions_max // 2,
@@ -466,7 +470,7 @@ class ReadService:
         outcome = self._machine.outcome(prefix + request_id)
         if outcome is None:
             request_id = prefix + request_id
-            return self._awaited.find(request_id) or self._recent.find(request_id)
+            return self._shared.awaited.find(request_id) or self._shared.recent.find(request_id)
         return replace(outcome, request_id=request_id) if prefix else outcome
 
 

@@ -10,8 +10,7 @@ from kvorum.node.consensus.context import NodeContext
 from kvorum.node.consensus.driver import Driver
 from kvorum.node.kv.audit import Audit
 from kvorum.node.kv.locks import WaitQueues
-from kvorum.node.kv.reads import RecentReads
-from kvorum.node.kv.usage import UsageScans
+from kvorum.node.kv.reads import SharedReads
 from kvorum.node.kv.watches.hub import IsolationMonitor, UserWatchLimit, WatchHub
 from kvorum.node.limits.limit_monitor import LimitMonitor
 from kvorum.telemetry.metrics.store import BackupSample, RestorableSample, StoreSample
@@ -28,9 +27,7 @@ class Kv:
         self._request_ids = count(1)
         self.limits = limits
         self.audit = audit
-        self.recent_reads = RecentReads()
-        self.awaited_reads = RecentReads()
-        self.usage_scans = UsageScans()
+        self.reads = SharedReads()
         self.hub = WatchHub(
             machine,
             watchers_max=options.watchers_max,

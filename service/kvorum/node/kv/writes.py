@@ -51,14 +51,18 @@ from kvorum.mvcc.commands import (
     encode_command,
     parts_of,
 )
+from kvorum.mvcc.format_level import ALARMS_LEVEL, INCREMENT_LEVEL, INCREMENT_TTL_LEVEL
 from kvorum.mvcc.types import Outcome, Record, Repeated
-from kvorum.node.access import Futures, Permissions, TxnReadPermissions, weight_of
+from kvorum.node.access import Permissions, TxnReadPermissions, weight_of
+from kvorum.node.bootstrap.format_wait import FormatWait
 from kvorum.node.consensus.context import NodeContext
-from kvorum.node.consensus.proposals import Proposals
+from kvorum.node.consensus.driver import Driver
 from kvorum.node.kv.audit import Auditor
+from kvorum.node.kv.reads import ReadService, SharedReads
 from kvorum.node.kv.txn_results import Get, Transaction, TxnOp, TxnReads, TxnResult, revision_before
 from kvorum.node.options import COMMAND_BYTES_MAX, TXN_OPS_MAX, NodeOptions
 from kvorum.node.types import ATTEMPT, Waiter
+from kvorum.util.compiling import mypyc_attr
 
 WriteRequest = (
     Put
@@ -257,8 +261,9 @@ _UNIT_WEIGHT: Final = frozenset(
 """Commands whose cost does not depend on the contents of the store."""
 
 
-class WriteService:
-    """The writes of one caller, checked against that caller's permissions.
+@mypyc_attr(allow_interpreted_subclasses=True)
+class WriteService(ReadService):
+    """Adds the writes of one caller to its reads, checked against the same permissions.
 
     Every write goes through :meth:`submit`. The other methods build a request, submit it and
     return a future of its outcome.
@@ -267,19 +272,17 @@ class WriteService:
     def __init__(
         self,
         context: NodeContext,
-        proposals: Proposals,
+        driver: Driver,
+        shared: SharedReads,
         permissions: Permissions,
         auditor: Auditor | None,
     ) -> None:
-        self._raft = context.raft
-        self._machine = context.machine
-        self._fence = context.fence
-        self._proposals = proposals
-        self._permissions = permissions
+        super().__init__(context, driver, shared, permissions, auditor)
+        self._proposals = driver.proposals
+        self.formats = FormatWait(context, self.catch_up)
         self._prefix = permissions.prefix
         self._auditor = auditor
         self._checks = WriteChecks(context.options)
-        self._futures = Futures()
         self._txn_reads = TxnReads(context.machine)
         self.txn_result = self._txn_reads.light
 
@@ -313,8 +316,7 @@ class WriteService:
         if may_repeat:
             after_index = machine.applied_index
         else:
-            state = self._raft
-            after_index = max(state.log.commit, state.leader_commit)
+            after_index = max(self._raft.log.commit, self._raft.leader_commit)
         request_id = self._prefix + request.request_id
         command = replace(command, request_id=request_id, after_index=after_index)
 
@@ -351,7 +353,7 @@ class WriteService:
                 index=machine.applied_index,
             )
 
-    def _future(self, request: WriteRequest) -> "Future[Outcome]":
+    def _write(self, request: WriteRequest) -> "Future[Outcome]":
         future = self._futures.new()
         self.submit(request, future, may_repeat=True)
         return future
@@ -372,7 +374,7 @@ class WriteService:
 
         ``lease`` attaches the key to an existing lease; ``ttl_ms`` gives it an implicit one.
         """
-        return self._future(
+        return self._write(
             Put(request_id, key, value, lease=lease, ttl_ms=ttl_ms, content_type=content_type)
         )
 
@@ -380,16 +382,21 @@ class WriteService:
         self, request_id: str, key: bytes, expected: bytes, value: bytes
     ) -> "Future[Outcome]":
         """Set ``key`` to ``value`` if its current value equals ``expected`` as JSON."""
-        return self._future(CompareAndSet(request_id, key, expected, value))
+        return self._write(CompareAndSet(request_id, key, expected, value))
 
     def delete(self, request_id: str, key: bytes) -> "Future[Outcome]":
-        return self._future(Delete(request_id, key))
+        return self._write(Delete(request_id, key))
 
-    def increment(self, request_id: str, key: bytes, by: int, ttl_ms: int) -> "Future[Outcome]":
-        """Add ``by`` to an integer. The caller must have checked the format level."""
+    async def increment(self, request_id: str, key: bytes, by: int, ttl_ms: int = 0) -> Outcome:
+        """Add ``by`` to the integer in ``key``, which gets ``ttl_ms`` unless it has a lease or TTL.
+
+        Raises ``Conflict`` during a rolling upgrade.
+        """
         if ttl_ms:
-            return self._future(IncrementWithTtl(request_id, key, by, ttl_ms=ttl_ms))
-        return self._future(Increment(request_id, key, by))
+            await self.formats.require(INCREMENT_TTL_LEVEL, "increment with a TTL")
+            return await self._write(IncrementWithTtl(request_id, key, by, ttl_ms=ttl_ms))
+        await self.formats.require(INCREMENT_LEVEL, "increment")
+        return await self._write(Increment(request_id, key, by))
 
     def write(
         self,
@@ -399,7 +406,7 @@ class WriteService:
         orelse: Sequence[WriteOp] = (),
     ) -> "Future[Outcome]":
         """Apply ``then`` atomically if all comparisons hold, and ``orelse`` otherwise."""
-        return self._future(Transaction(request_id, compares, then, orelse))
+        return self._write(Transaction(request_id, compares, then, orelse))
 
     async def txn(
         self,
@@ -409,7 +416,7 @@ class WriteService:
         orelse: Sequence[TxnOp],
     ) -> TxnResult:
         """Run a transaction and return the result of each operation, including its reads."""
-        outcome = await self._future(Transaction(request_id, compares, then, orelse))
+        outcome = await self._write(Transaction(request_id, compares, then, orelse))
         return await self._txn_reads.any(outcome, then, orelse)
 
     def previous(self, outcome: Outcome, key: bytes) -> Record | None:
@@ -424,15 +431,15 @@ class WriteService:
 
     def grant_lease(self, request_id: str, lease: str, ttl_ms: int) -> "Future[Outcome]":
         """Grant a lease. The outcome is CONFLICT if its id is taken."""
-        return self._future(LeaseGrant(request_id, lease, ttl_ms))
+        return self._write(LeaseGrant(request_id, lease, ttl_ms))
 
     def keep_alive(self, request_id: str, lease: str) -> "Future[Outcome]":
         """Restart the TTL of a lease."""
-        return self._future(LeaseKeepAlive(request_id, lease))
+        return self._write(LeaseKeepAlive(request_id, lease))
 
     def keep_all_alive(self, request_id: str, leases: Sequence[str]) -> "Future[Outcome]":
         """Restart the TTLs of leases. The caller must have checked for ``KEEP_ALIVES_LEVEL``."""
-        return self._future(LeaseKeepAlives(request_id, tuple(leases)))
+        return self._write(LeaseKeepAlives(request_id, tuple(leases)))
 
     def check_renewal(self, lease: str) -> None:
         """Raise ``PermissionDenied`` unless the caller may renew a lease."""
@@ -440,18 +447,19 @@ class WriteService:
 
     def revoke_lease(self, request_id: str, lease: str) -> "Future[Outcome]":
         """Revoke a lease and delete its keys."""
-        return self._future(LeaseRevoke(request_id, lease))
+        return self._write(LeaseRevoke(request_id, lease))
 
     # --- Administration ----------------------------------------------------------------
 
     def compact(self, request_id: str, revision: int) -> "Future[Outcome]":
         """Discard the history before ``revision``."""
-        return self._future(Compact(request_id, revision))
+        return self._write(Compact(request_id, revision))
 
-    def set_alarm(self, request_id: str, member: int, *, is_on: bool) -> "Future[Outcome]":
-        """Raise or clear a member's NOSPACE alarm. The caller must have checked for the format."""
-        return self._future(SetAlarm(request_id, member, is_on))
+    async def set_alarm(self, request_id: str, member: int, *, is_on: bool) -> Outcome:
+        """Raise or clear a member's NOSPACE alarm. Raises ``Conflict`` during a rolling upgrade."""
+        await self.formats.require(ALARMS_LEVEL, "setting an alarm")
+        return await self._write(SetAlarm(request_id, member, is_on))
 
     def change_users(self, request_id: str, change: Change) -> "Future[Outcome]":
         """Change users, roles or tokens. The outcome is USERS_REFUSED if the change is invalid."""
-        return self._future(ChangeUsers(request_id, change))
+        return self._write(ChangeUsers(request_id, change))

@@ -18,6 +18,7 @@ from kvorum.node.options import QUEUE_LENGTH_MAX
 from kvorum.node.ports import MemoryUse
 from kvorum.schemas.health_issues import Kind, LimitIssue
 from kvorum.telemetry.metrics.limits import LimitSample
+from kvorum.util.logs import Throttle
 from kvorum.util.sizes import size_text
 
 _log = logging.getLogger("kvorum.node")
@@ -48,7 +49,7 @@ class LimitMonitor:
         self.add(*driver.proposals.writes.limits, *driver.reads.limits)
         context.metrics.limits.sample_from(self.sample)
         self._rejections: dict[str, tuple[int, float]] = {}  # their number, and when it last rose
-        self._logged_s: dict[str, float] = {}
+        self._warnings = Throttle(QUIET_S, context.clock.monotonic_s)
         self._checked_s = -inf
 
     def add(self, *limits: SharedLimit) -> None:
@@ -64,14 +65,13 @@ class LimitMonitor:
         if now_s - self._checked_s < CHECK_S:
             return
         self._checked_s = now_s
-        quiet = {name for name, at_s in self._logged_s.items() if now_s - at_s < QUIET_S}
-        for name, issue in self._issues(quiet):
-            self._logged_s[name] = now_s
+        for name, issue in self._issues(self._warnings.is_due):
+            self._warnings.restart(name)
             text = issue.describe() if self._context.options.slow_request_keys else issue.text
             _log.warning("near a limit: %s", text, extra={"limit": name})
 
     def issues(self) -> tuple[LimitIssue, ...]:
-        return tuple(issue for _, issue in self._issues(set()))
+        return tuple(issue for _, issue in self._issues(lambda _: True))
 
     def sample(self) -> LimitSample:
         usage = {limit.name: limit.usage() for limit in self._limits}
@@ -85,16 +85,16 @@ class LimitMonitor:
             memory_limit_bytes=None if use is None else use.limit_bytes,
         )
 
-    def _issues(self, skipped: set[str]) -> Iterator[tuple[str, LimitIssue]]:
+    def _issues(self, is_wanted: Callable[[str], bool]) -> Iterator[tuple[str, LimitIssue]]:
         for limit in self._limits:
             has_rejected = self._has_rejected(limit.name, limit.rejections)
-            if limit.name not in skipped and (issue := _issue_of(limit, has_rejected=has_rejected)):
+            if is_wanted(limit.name) and (issue := _issue_of(limit, has_rejected=has_rejected)):
                 yield limit.name, issue
-        if "history" not in skipped and (issue := self._history_issue()):
+        if is_wanted("history") and (issue := self._history_issue()):
             yield "history", issue
         memory = self.memory
         is_rejecting = self._has_rejected("memory", memory.rejections) or memory.is_short
-        if "memory" in skipped or memory.use is None:
+        if not is_wanted("memory") or memory.use is None:
             return
         if is_rejecting:
             text = f"{memory.describe()}; large reads and growing writes are rejected"

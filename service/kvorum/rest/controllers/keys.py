@@ -103,6 +103,7 @@ from kvorum.rest.types import (
     TxnRequest,
 )
 from kvorum.rest.urls import SELECTORS, check_length
+from kvorum.util.logs import log_failure
 
 _log = logging.getLogger("kvorum.rest")
 
@@ -373,18 +374,15 @@ def _accepted(kv: KvService, request_id: str, future: "Future[Any]") -> Response
     if future.done():
         future.result()
     else:
-        future.add_done_callback(_log_failure)
+        future.add_done_callback(
+            log_failure(_log, logging.DEBUG, "a request failed after its 202 response")
+        )
     headers = (
         (b"location", command_location(request_id).encode("ascii")),
         (b"preference-applied", b"respond-async"),
     )
     body = schemas.AcceptedResponse(**common_fields(kv, request_id))
     return Response(body, headers, status_code=202)
-
-
-def _log_failure(future: "Future[Any]") -> None:
-    if not future.cancelled() and (error := future.exception()) is not None:
-        _log.debug("a request failed after its 202 response: %s", error)
 
 
 # --- /increment/{key} ------------------------------------------------------------------
