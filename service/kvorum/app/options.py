@@ -15,7 +15,7 @@ from kvorum.storage.layout import Identity
 from kvorum.telemetry.metrics.process import SpanMetrics
 from kvorum.telemetry.spans import TracingOptions
 from kvorum.transport.options import TransportOptions
-from kvorum.util.addresses import is_loopback, is_wildcard, split_address
+from kvorum.util.addresses import is_loopback, is_wildcard, join_address, split_address
 
 if TYPE_CHECKING:
     from kvorum.telemetry.otel import Tracing
@@ -106,7 +106,7 @@ def _advertised_address(settings: Settings) -> str:
     host, port = split_address(settings.etcd_advertise_address or settings.etcd_address)
     if is_wildcard(host):
         host = split_address(settings.self_address)[0]
-    return f"[{host}]:{port}" if ":" in host else f"{host}:{port}"
+    return join_address(host, port)
 
 
 def transport_options(

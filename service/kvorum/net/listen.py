@@ -6,7 +6,7 @@ import socket
 from typing import Any, Final
 
 from kvorum.errors import StartError
-from kvorum.util.addresses import is_loopback
+from kvorum.util.addresses import is_loopback, join_address
 
 _log = logging.getLogger("kvorum.node")
 
@@ -26,7 +26,7 @@ def bind(host: str, port: int, variable: str = "REST_ADDRESS") -> list[socket.so
     Raises StartError, which names the setting ``variable``, if no address can be bound or if any
     is in use: a second process must not start on the free IPv6 half of a port.
     """
-    address = f"{variable} [{host}]:{port}" if ":" in host else f"{variable} {host}:{port}"
+    address = f"{variable} {join_address(host, port)}"
     # SELF_ADDRESS is part of the member id and cannot change, but LISTEN_ADDRESS overrides it.
     setting = "LISTEN_ADDRESS" if variable == "SELF_ADDRESS" else variable
     try:

@@ -7,7 +7,6 @@ there. Browsers identify such requests with ``Origin`` and ``Sec-Fetch-Site``, a
 
 import re
 from collections.abc import Iterable
-from ipaddress import ip_address
 from typing import Final
 
 from msgspec import Struct
@@ -15,7 +14,7 @@ from msgspec import Struct
 from kvorum.errors import InvalidRequest
 from kvorum.net.asgi import HTTPScope
 from kvorum.rest.errors import ForeignPage, UnknownHost
-from kvorum.util.addresses import is_loopback
+from kvorum.util.addresses import is_ip_address, is_loopback
 
 ANY: Final = "*"
 
@@ -50,7 +49,7 @@ class BrowserRules(Struct, frozen=True):
         name = (match[1] or match[2]).decode("ascii").lower().removesuffix(".")
         if name == "localhost" or name.endswith(".localhost"):
             return True
-        return bool(self.names & {name, ANY}) or _is_ip_address(name)
+        return bool(self.names & {name, ANY}) or is_ip_address(name)
 
     def allows(self, origin: bytes) -> bool:
         """Return whether ``origin`` is listed in ALLOWED_ORIGINS."""
@@ -109,14 +108,6 @@ def build_rules(
         origins=frozenset(origins),
         only_known=is_loopback(listens_on) or bool(hosts),
     )
-
-
-def _is_ip_address(name: str) -> bool:
-    try:
-        ip_address(name)
-    except ValueError:
-        return False
-    return True
 
 
 def _excerpt(value: bytes) -> str:

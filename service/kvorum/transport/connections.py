@@ -32,14 +32,13 @@ from asyncio import BaseProtocol, Future
 from collections.abc import Callable, Sequence
 from contextlib import suppress
 from functools import partial
-from ipaddress import ip_address
 from threading import Thread
 from typing import Final, NamedTuple, TypeVar, cast
 
 from kvorum.net.tls.certificates import Certificates
 from kvorum.net.tls.connection import Gate, dial
 from kvorum.transport.hello import Hello
-from kvorum.util.addresses import is_wildcard, split_address
+from kvorum.util.addresses import is_ip_address, is_wildcard, join_address, split_address
 
 SCHEME: Final = "http"
 _BACKLOG: Final = 2048
@@ -124,7 +123,7 @@ class Dialler:
         self._host, self._port = split_address(address)
         self._name = self._host  # which the peer's certificate must have, even after a move
         label = self._host.partition(".")[0]
-        self._alias = "" if _is_ip_address(self._host) else alias.replace("{}", label)
+        self._alias = "" if is_ip_address(self._host) else alias.replace("{}", label)
         self._uses_alias = bool(self._alias)
         self._alias_fails_since_s: float | None = None
         self._connector = connector
@@ -158,7 +157,7 @@ class Dialler:
 
         An attempt at another address is aborted: a stale address usually takes the whole timeout.
         """
-        self._hint, self._hint_expires_s = host if _is_ip_address(host) else "", None
+        self._hint, self._hint_expires_s = host if is_ip_address(host) else "", None
         attempt = self._attempt
         if attempt is not None and not attempt.expired() and self._hint not in ("", self._dialled):
             attempt.reschedule(0)
@@ -251,15 +250,14 @@ def direct_host(local_host: str, self_address: str, listen_address: str) -> str:
     name, port = split_address(self_address)
     listen_host, listen_port = split_address(listen_address)
     listens = listen_port == port and (is_wildcard(listen_host) or listen_host == local_host)
-    return local_host if listens and not _is_ip_address(name) else ""
+    return local_host if listens and not is_ip_address(name) else ""
 
 
 def listens_at(local_host: str, listen_address: str) -> str:
     """Return where this node accepts peers on the IP address ``local_host``, or "" if nowhere."""
     host, port = split_address(listen_address)
-    if not local_host or not (is_wildcard(host) or host == local_host):
-        return ""
-    return f"[{local_host}]:{port}" if ":" in local_host else f"{local_host}:{port}"
+    listens = local_host and (is_wildcard(host) or host == local_host)
+    return join_address(local_host, port) if listens else ""
 
 
 def fallback_address(hello: Hello, source_host: str) -> str:
@@ -271,14 +269,6 @@ def fallback_address(hello: Hello, source_host: str) -> str:
         if split_address(hello.listens_at)[0] == source_host:
             return hello.listens_at
     return hello.sender_address
-
-
-def _is_ip_address(host: str) -> bool:
-    try:
-        ip_address(host)
-    except ValueError:
-        return False
-    return True
 
 
 def _is_unreachable(error: OSError) -> bool:

@@ -43,6 +43,10 @@ def split_address(address: str) -> tuple[str, int]:
     return _host(host, address), int(port)
 
 
+def join_address(host: str, port: int) -> str:
+    return f"[{host}]:{port}" if ":" in host else f"{host}:{port}"
+
+
 def _host(host: str, address: str) -> str:
     bracketed = host.startswith("[") and host.endswith("]")
     bare = host[1:-1] if bracketed else host.lower()
@@ -85,8 +89,7 @@ def base_url(text: str) -> str:
 
 def canonical_address(address: str) -> str:
     """Return the normalised form of ``host:port``."""
-    host, port = split_address(address)
-    return f"[{host}]:{port}" if ":" in host else f"{host}:{port}"
+    return join_address(*split_address(address))
 
 
 def peer_address(address: str) -> str:
@@ -101,6 +104,14 @@ def peer_address(address: str) -> str:
 
 def is_wildcard(host: str) -> bool:
     return host in ("0.0.0.0", "::")  # noqa: S104 - compared with, not bound to
+
+
+def is_ip_address(host: str) -> bool:
+    try:
+        ip_address(host)
+    except ValueError:
+        return False
+    return True
 
 
 def is_loopback(host: str) -> bool:
