@@ -268,27 +268,29 @@ def requests_in(request_type: type[Message], body: bytes) -> Iterator[bytes]:
 def _encoded(request_type: type[Message], fields: object) -> bytes:
     if not isinstance(fields, dict):
         raise json_format.ParseError("expected a JSON object")
-    _check_bytes(fields, request_type.DESCRIPTOR)
+    _normalize_bytes(fields, request_type.DESCRIPTOR)
     request = json_format.ParseDict(fields, request_type(), ignore_unknown_fields=True)
     return request.SerializeToString()
 
 
-def _check_bytes(fields: Mapping[str, Any], kind: Any) -> None:
-    """Reject invalid Base64, which protobuf's parser would silently decode to another key.
+def _normalize_bytes(fields: dict[str, Any], kind: Any) -> None:
+    """Convert Base64 in place to the URL-safe alphabet, which protobuf's parser expects.
 
-    ``kind`` is a message descriptor, whose class depends on the protobuf implementation.
+    Reject invalid Base64, which that parser would silently decode to another key. ``kind`` is a
+    message descriptor, whose class depends on the protobuf implementation.
     """
     for name, value in fields.items():
         field = kind.fields_by_name.get(name) or kind.fields_by_camelcase_name.get(name)
         if field is None:
             continue
+        if field.type == FieldDescriptor.TYPE_BYTES and isinstance(value, str):
+            if not _is_base64(value):
+                shown = json.dumps(value[:_SHOWN_MAX])
+                raise json_format.ParseError(f"invalid value for bytes field {name}: {shown}")
+            fields[name] = value.replace("+", "-").replace("/", "_")
         for one in value if isinstance(value, list) else (value,):
-            if field.type == FieldDescriptor.TYPE_BYTES and isinstance(one, str):
-                if not _is_base64(one):
-                    shown = json.dumps(one[:_SHOWN_MAX])
-                    raise json_format.ParseError(f"invalid value for bytes field {name}: {shown}")
-            elif field.message_type is not None and isinstance(one, dict):
-                _check_bytes(one, field.message_type)
+            if field.message_type is not None and isinstance(one, dict):
+                _normalize_bytes(one, field.message_type)
 
 
 def _is_base64(text: str) -> bool:

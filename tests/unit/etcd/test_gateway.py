@@ -138,6 +138,13 @@ async def test_all_forms_of_base64_are_read(key: str) -> None:
     assert node.value(b"a/?") == b"a"
 
 
+async def test_the_standard_alphabet_is_read_in_nested_requests() -> None:
+    node = FakeService()
+    body = b'{"success": [{"requestPut": {"key": "YS8/", "value": "fn5+"}}]}'
+    assert (await ask(node, "POST", "/v3/kv/txn", body=body)).status == 200
+    assert node.value(b"a/?") == b"~~~"
+
+
 async def test_a_client_that_disconnects_does_not_get_the_lock() -> None:
     ended = asyncio.Event()
 

@@ -1,7 +1,6 @@
 """The records of load accounting, and the prefixes and display form of keys."""
 
 from collections.abc import Callable, Iterable
-from os.path import commonprefix
 from typing import Final, NamedTuple
 
 from msgspec import Struct
@@ -78,8 +77,10 @@ def source_of(user: str, address: str, keys: KeyRange | None) -> Source:
     if end[-1] and start.startswith(prefix := end[:-1] + bytes((end[-1] - 1,))):
         prefix = prefix[:NAME_BYTES_MAX]  # The range is a prefix, or a later page of one.
         return Source(user, address, folder_of(prefix, 2) or prefix)
-    common = commonprefix((start[:NAME_BYTES_MAX], end[:NAME_BYTES_MAX]))  # noqa: RUF071 - keys
-    return Source(user, address, folder_of(common or b"", 2))
+    folder = folder_of(start[:NAME_BYTES_MAX], 2)
+    while not end.startswith(folder):
+        folder = folder_of(folder[:-1], 2)
+    return Source(user, address, folder)
 
 
 def folder_of(key: bytes, depth: int) -> bytes:
