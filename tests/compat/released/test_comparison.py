@@ -118,6 +118,12 @@ def test_a_wider_body_schema_is_compatible() -> None:
         assert not Comparison(BODY, now).no_longer_taken(BODY, now, "body")
 
 
+def test_a_pattern_may_gain_an_alternative_but_not_lose_one() -> None:
+    one, both = {"pattern": "^a$"}, {"pattern": "^a$|^b$"}
+    assert not list(Comparison(one, both).no_longer_taken(one, both, "value"))
+    assert list(Comparison(both, one).no_longer_taken(both, one, "value"))
+
+
 def test_a_narrower_exclusion_pattern_is_compatible() -> None:
     both, one = ({"not": {"pattern": f"^({texts})$"}} for texts in ("a|b", "b"))
     assert not Comparison(both, one).no_longer_taken(both, one, "body")

@@ -129,6 +129,8 @@ def _types(schema: Mapping[str, Any]) -> frozenset[str]:
 
 def _is_as_open(then: Any, now: Any) -> bool:
     """Return whether the constraint ``now`` is unchanged or excludes no more than ``then``."""
+    if isinstance(then, str) and now.startswith(f"{then}|"):
+        return True  # The pattern has gained an alternative.
     return then == now or (isinstance(then, Mapping) and _refused(now) <= _refused(then))
 
 
