@@ -99,6 +99,7 @@ def test_a_timeline_of_format_1_gets_its_mark_before_the_second_poll() -> None:
         replace(file, series=file.timeline).name: b"" for file in world.target.files
     }
     world.start()
+    world.processes[0].store()
     world.run(pause_ms=2000)
     assert (world.log, sum(file.is_full for file in world.target.files)) == ([], 1)
 
