@@ -274,7 +274,14 @@ class ClusterStatus(Struct, rename="camel", kw_only=True):
     members: tuple[MemberStatusItem, ...]
     findings: tuple[HealthIssue, ...] = ()
     notices: tuple[HealthIssue, ...] = ()
-    knows_others: bool = True  # False only for the followers of cli.old_nodes
+    is_old: bool = False  # built by cli.old_nodes
+
+    @property
+    def knows_others(self) -> bool:
+        """Whether the node can see other members. A quarantined one, or an old follower, cannot."""
+        if self.is_old:
+            return self.node_id == self.leader_id
+        return bool(self.leader_id or not self.own.refusal)
 
     @property
     def own(self) -> MemberStatusItem:

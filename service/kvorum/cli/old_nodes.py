@@ -53,5 +53,5 @@ def status_of_old_node(run: Callable[[Call[Any]], Any]) -> ClusterStatus:
         store=node.store,
         members=tuple(members),
         findings=tuple(check_cluster(members, has_leader=bool(node.leader_id))),
-        knows_others=node.is_leader,
+        is_old=True,
     )

@@ -63,7 +63,7 @@ def _best_informed(endpoints: Sequence[Endpoint]) -> ClusterStatus | None:
     def rank(status: ClusterStatus) -> tuple[int, ...]:
         own, has_leader = status.own, bool(status.leader_id)
         progress = status.term, own.state == "leader", own.commit_index or 0
-        return not own.refusal, has_leader, status.knows_others, *progress
+        return not own.refusal, has_leader, not status.is_old, *progress
 
     return max((each.status for each in endpoints if each.status), key=rank, default=None)
 
@@ -95,7 +95,8 @@ def _row(
 ) -> Row:
     if endpoint is None:
         assert member is not None
-        return Row(health_of(member) if knows_others else Health.UNKNOWN, member, None, member)
+        state = health_of(member) if knows_others or member.refusal else Health.UNKNOWN
+        return Row(state, member, None, member)
     if endpoint.status is None:
         state = Health.NOT_SERVING if endpoint.cause is Cause.BUSY else Health.UNREACHABLE
         return Row(state, member, endpoint, member)
@@ -181,7 +182,7 @@ class Overview(Struct, frozen=True):
         found = [*_check_endpoints(rows), *(_reported(rows, view) if view else ())]
         issues = worst_first(each for each in found if each.kind not in _SECURITY_WARNINGS)
         warnings = [each.text for each in found if each.kind in _SECURITY_WARNINGS]
-        return cls(view, rows, issues, [*(_notes(view) if view else ()), *warnings])
+        return cls(view, rows, issues, [*(_notes(view, rows) if view else ()), *warnings])
 
     @property
     def voters(self) -> tuple[int, int]:
@@ -190,7 +191,9 @@ class Overview(Struct, frozen=True):
         return len(states), sum(state in HEALTHY for state in states)
 
 
-def _notes(view: ClusterStatus) -> Iterator[str]:
+def _notes(view: ClusterStatus, rows: Sequence[Row]) -> Iterator[str]:
+    if not view.members or any(row.state is Health.UNKNOWN for row in rows):
+        yield f"{view.node_id} does not know the state of all members; list them in --endpoint"
     if view.is_joint:
         yield "a membership change is in progress"
     if view.store.get("formatLevel", 0) < view.store.get("formatLevelMax", 0) and view.leader_id:
@@ -198,11 +201,6 @@ def _notes(view: ClusterStatus) -> Iterator[str]:
             f"format level {view.store['formatLevelMax']} takes effect once all members are "
             "connected and run a release that supports it; until then the upgrade can be rolled "
             "back"
-        )
-    if view.leader_id and not view.knows_others:
-        yield (
-            f"the leader, {view.leader_id}, was not queried, and only it knows the state of all "
-            "members; list all nodes in --endpoint"
         )
     if sum(each.role == "voter" for each in view.members) == 1:
         yield "with a single voter, data is not replicated and is lost if its disk fails"

@@ -72,7 +72,6 @@ LOGIN_SLACK_MS: Final = 120_000
 """Extra idle time for login tokens, because their uses reach the log with a delay."""
 OIDC_CHECK_S: Final = 2.0
 """The interval at which watches are checked for expired OIDC tokens."""
-_SETUP_PENDING: Final = "the cluster is still creating its initial users (AUTH_SETUP_DIR); retry"
 _OFF: Final = Mode.OFF  # a global is faster than an enum lookup
 
 
@@ -350,7 +349,7 @@ class Authenticator:
         if service is not None:
             return service
         if self.awaits_users:
-            raise Rejected(_SETUP_PENDING)
+            raise Rejected(self.first_users.reason())
         found = self._cached_session(caller)  # if cached, the user is over the rate limit
         try:
             found = found or await self._authenticate(caller)
@@ -485,7 +484,7 @@ class Authenticator:
     async def _verify_login(self, user: str, password: str, address: str) -> User:
         """Return the user with this password. A failure is written to the audit log."""
         if self.awaits_users:
-            raise Rejected(_SETUP_PENDING)
+            raise Rejected(self.first_users.reason())
         try:
             return await self._verifier.check_password(user, password, address)
         except (Unauthenticated, Rejected) as error:

@@ -120,7 +120,7 @@ async def test_a_new_cluster_logs_which_members_it_waits_for(
         await cluster.leader()
         async with setting_up(cluster):
             await cluster.until(lambda: "start n3" in cluster[one].service.is_ready()[1])
-            with pytest.raises(Rejected, match="initial users"):
+            with pytest.raises(Rejected, match="start n3"):
                 await cluster[one].member.auth.service_for(Caller())
             await asyncio.sleep(5)
             assert not caplog.records
