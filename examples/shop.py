@@ -61,6 +61,7 @@ def create_app(report_interval_s: float = 60) -> FastAPI:
             scheduler.shutdown()
 
     app = FastAPI(lifespan=lifespan)
+    app.state.settings = settings
 
     @app.get("/")
     async def visit() -> dict[str, str | int]:

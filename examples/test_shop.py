@@ -19,7 +19,8 @@ def test_settings_change_without_a_restart(kvorum_client):
     with TestClient(create_app()) as shop:
         assert shop.get("/").json()["message"] == "Hello"
         kvorum_client.put("shop/settings/is_open", False)
-        assert any(shop.get("/").status_code == 503 for _ in range(10_000))
+        shop.portal.call(shop.app.state.settings.catch_up)  # In the application's event loop.
+        assert shop.get("/").status_code == 503
 
 
 def test_workers_find_each_other(kvorum_client):

@@ -211,7 +211,7 @@ def _stream(
         query=query,
         headers=(("accept", "text/event-stream"), ("cache-control", "no-store"), *headers),
         is_stream=True,
-        read_timeout_s=_read_timeout_s(heartbeat_s),
+        read_timeout_s=silence_limit_s(heartbeat_s),
         prefers_leader=False,
     )
 
@@ -225,7 +225,7 @@ def _head(response: Response) -> Response:
     return response
 
 
-def _read_timeout_s(heartbeat_s: float) -> float:
+def silence_limit_s(heartbeat_s: float) -> float:
     """Return the time after which an idle stream counts as dead: two missed heartbeats."""
     return 2 * heartbeat_s + 3
 

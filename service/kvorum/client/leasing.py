@@ -45,13 +45,16 @@ _WAIT_S = 10.0
 """The longest single long poll. It bounds the time lost if the node dies during the poll."""
 
 _CALL_S_MIN = 1.0
-"""The minimum timeout of an acquire request, in addition to its long poll."""
+"""The minimum time for an acquisition, and for one of its polls in addition to the wait."""
 
-_OVERTIME_S = 5.0
-"""How far an acquisition, including its withdrawal, may overrun the caller's ``wait_s``."""
+RESPONSE_S = 0.5
+"""The time for a request that is due at the caller's deadline, by which it can overrun that."""
 
-_SPARE_S = 1.0
-"""The overtime reserved for each later step. The first step still outlasts a leader election."""
+_TRY_S = 3.0
+"""The time for an acquisition that does not wait for the holder. It outlasts a leader election."""
+
+_BRIEF_S = 0.1
+"""The timeout for a cleanup call if the cluster has just failed to respond."""
 
 _WITHDRAW_S = 5.0
 """The timeout for leaving the queue. If that fails, the entry goes when its lease expires."""
@@ -63,13 +66,12 @@ _TOO_SOON_S = 0.2
 class CallStep(Struct, frozen=True):
     """A step of a flow: make ``call`` and reply with its result.
 
-    ``timeout_s`` defaults to the client's timeout. ``timeout_cap_s`` is an upper bound on either.
+    ``timeout_s`` applies if it is shorter than the client's.
     With ``feed``, the call opens a watch, and the reply is whether it delivered a change.
     """
 
     call: Call[Any]
-    timeout_s: float | None = None
-    timeout_cap_s: float = math.inf
+    timeout_s: float = math.inf
     feed: WatchFeed | None = None
 
 
@@ -126,14 +128,13 @@ class RecentOutage:
     An application does both for several recipes in a row, and only the first should wait in full.
     """
 
-    _BRIEF_S = 0.1
     _REMEMBERED_S = 5.0
 
     def __init__(self) -> None:
         self._until_s = -math.inf
 
     def timeout_s(self, full_s: float) -> float:
-        return min(full_s, self._BRIEF_S) if lease_clock() < self._until_s else full_s
+        return min(full_s, _BRIEF_S) if lease_clock() < self._until_s else full_s
 
     def timed_out(self) -> None:
         if (now_s := lease_clock()) >= self._until_s:
@@ -186,6 +187,9 @@ class ClaimPlan:
         """Whether the cluster has accepted an acquire request."""
         return self._failing_s > -math.inf
 
+    def __str__(self) -> str:
+        return f"the {self.kind.noun} {self.name!r}"
+
     def acquire(self, value: Json, wait_s: float | None) -> Flow[Claim]:
         """Yield the calls that acquire the lock or leadership, and return the held queue entry.
 
@@ -197,7 +201,8 @@ class ClaimPlan:
         too, for up to one TTL.
         """
         give_up_s = None if wait_s is None else self._clock() + wait_s
-        self._over_s = math.inf if give_up_s is None else give_up_s + _OVERTIME_S
+        if wait_s is not None:
+            self._over_s = self._clock() + (max(wait_s, _CALL_S_MIN) if wait_s else _TRY_S)
         while True:
             try:
                 self._check_wanted()
@@ -218,18 +223,18 @@ class ClaimPlan:
 
     def _check_wanted(self) -> None:
         if self.is_abandoned():
-            raise errors.ClientClosed(f"stopped waiting for the {self.kind.noun} {self.name!r}")
+            raise errors.ClientClosed(f"stopped waiting for {self}")
 
-    def withdrawal(self) -> Flow[None]:
+    def withdrawal(self, *, is_brief: bool = False) -> Flow[None]:
         """Yield the calls that undo an acquisition by removing its queue entry or its own lease.
 
         If the cluster rejects one, nothing is left to remove.
         """
         if self.is_abandoned() or self._pid != os.getpid():  # A greenlet survives a fork.
             return
-        over_s = min(self._left_s(), _WITHDRAW_S) + self._clock()
         for call in self.undo_calls():
-            yield CallStep(call, max(over_s - self._clock(), _SPARE_S))
+            timeout_s = min(max(self._timeout_s(), _CALL_S_MIN), _WITHDRAW_S)
+            yield CallStep(call, _BRIEF_S if is_brief else timeout_s)
 
     def undo_calls(self) -> Iterator[Call[Any]]:
         """Yield the calls that remove the queue entry, in order. They are safe to repeat."""
@@ -256,14 +261,14 @@ class ClaimPlan:
         if not is_outage:
             yield Pause(min(self.ttl_s / 20, left_s))
 
-    def _left_s(self) -> float:
-        """Return the seconds left to acquire the lock, including a grace period."""
-        return self._over_s - self._clock()
+    def _timeout_s(self, poll_s: float = 0.0) -> float:
+        """Return the time that is left for a request, in addition to its long poll."""
+        return max(self._over_s - self._clock() - poll_s, RESPONSE_S + 2 * self._write_s)
 
     def _ready_lease(self) -> Flow[None]:
         if not self.owns_lease:
             return
-        sent_s, timeout_cap_s = self._clock(), self._left_s() - 2 * _SPARE_S
+        sent_s = self._clock()
         if self.keeper is None:
             self.lease = new_lease_id()  # A grant with a lost response may have used the last ID.
             call = calls.grant_lease(self.ttl_s, self.lease)
@@ -271,12 +276,12 @@ class ClaimPlan:
             call = calls.keep_alive(self.lease)
         else:
             return
-        info: LeaseInfo = yield CallStep(call, timeout_cap_s=timeout_cap_s)
+        info: LeaseInfo = yield CallStep(call, self._timeout_s())
         self.keeper = Keeper(self.lease, info.ttl_s, sent_s)
         self._write_s = self._clock() - sent_s
 
     def _claim(self, value: Json, give_up_s: float | None, *, queue: bool) -> Flow[Claim]:
-        wait_s, timeout_s = _WAIT_S, None
+        wait_s, timeout_s = _WAIT_S, math.inf
         if self.keeper is not None:  # Leave time for the next keep-alive even if this call fails.
             wait_s = min(wait_s, self.keeper.pause_s(self._clock()))
             timeout_s = max(self.ttl_s / 3, _CALL_S_MIN, min(2 * self._write_s, self.ttl_s / 2))
@@ -288,17 +293,15 @@ class ClaimPlan:
             if queue and self.owns_lease:
                 # Either the lease expired, and the keep-alive raises, or the entry was released.
                 # The local clock cannot decide this: it stops while a virtual machine is paused.
-                yield CallStep(calls.keep_alive(self.lease), None, self._left_s() - _SPARE_S)
+                yield CallStep(calls.keep_alive(self.lease), self._timeout_s())
             raise
         self._failing_s = math.inf
         if claim.held and self._is_late():
-            yield CallStep(calls.revoke_lease(self.lease), timeout_cap_s=self._left_s() - _SPARE_S)
+            yield CallStep(calls.revoke_lease(self.lease), self._timeout_s())
             raise LeaseNotFound(f"the lease {self.lease} has expired")
         return claim
 
-    def _poll(
-        self, value: Json, wait_s: float, timeout_s: float | None, queue: bool, /
-    ) -> Flow[Claim]:
+    def _poll(self, value: Json, wait_s: float, timeout_s: float, queue: bool, /) -> Flow[Claim]:
         """Join the queue, wait up to ``wait_s`` to be the holder, and return the entry."""
         call = calls.acquire(
             self.kind, self.name, self.lease, value=value, wait_s=wait_s, queue=queue
@@ -306,7 +309,7 @@ class ClaimPlan:
         self._unsettled.append(call.request_id)
         asked_s = self._clock()
         try:
-            claim: Claim = yield CallStep(call, timeout_s, self._left_s() - wait_s - _SPARE_S)
+            claim: Claim = yield CallStep(call, min(timeout_s, self._timeout_s(wait_s)))
         except (Refused, Unavailable):
             self._unsettled.pop()
             raise
@@ -321,7 +324,7 @@ class ClaimPlan:
 
     def _taken(self, claim: Claim) -> ClientError:
         return Taken(
-            f"the {self.kind.noun} {self.name!r} is still held by another lease; "
+            f"{self} is still held by another lease; "
             f"this client was at position {claim.position} in the queue"
         )
 
@@ -340,14 +343,12 @@ class SemaphorePlan(ClaimPlan):
         self._limit = limit
         self._queued_lease = ""
 
-    def _poll(
-        self, value: Json, wait_s: float, timeout_s: float | None, _queue: bool, /
-    ) -> Flow[Claim]:
+    def _poll(self, value: Json, wait_s: float, timeout_s: float, _queue: bool, /) -> Flow[Claim]:
         until_s, prefix = self._clock() + wait_s, self.key.removesuffix(self.lease)
         entry = put(self.key, {"holder": value, "limit": self._limit}, lease=self.lease)
 
         def step(call: Call[Any], feed: WatchFeed | None = None) -> CallStep:
-            return CallStep(call, timeout_s, self._left_s() - _SPARE_S, feed)
+            return CallStep(call, min(timeout_s, self._timeout_s()), feed)
 
         if self._queued_lease != self.lease:
             yield step(calls.txn(key(self.key).is_missing, entry, ()))

@@ -6,6 +6,7 @@ import tempfile
 from collections.abc import Iterable
 from contextlib import suppress
 from pathlib import Path
+from typing import Protocol
 
 import msgspec
 from msgspec import Struct
@@ -16,46 +17,80 @@ from kvorum.client.request import encode, from_json
 _log = logging.getLogger("kvorum.client")
 
 
+class Origin(Struct):
+    """The cluster that keys come from. During an outage, a client may know only its endpoints."""
+
+    endpoints: tuple[str, ...]
+    uid: str
+
+    def matches(self, other: "Origin") -> bool:
+        if self.uid and other.uid:
+            return self.uid == other.uid
+        return not set(self.endpoints).isdisjoint(other.endpoints)
+
+
+class Reader(Protocol):
+    """The client that reads the keys."""
+
+    is_for_tests: bool
+
+    def origin(self) -> Origin: ...
+
+
 class Saved(Struct):
-    """The keys below ``prefix`` at one revision."""
+    """The keys below ``prefix`` at one revision. Release 0.6.0 wrote no ``origin``."""
 
     prefix: str
     revision: int
     items: list[KeyValue]
+    origin: Origin | None = None
 
 
 class CacheFile:
     """A file that several processes may share. Its errors are logged, and never stop the mirror."""
 
-    def __init__(self, path: str | Path, prefix: str) -> None:
+    def __init__(self, path: str | Path, prefix: str, reader: Reader) -> None:
         self.path = Path(path).absolute()  # A daemon changes its directory.
         self._prefix = prefix
+        self._reader = reader
         self._is_failing = False
 
     def load(self) -> Saved | None:
-        """Return the saved keys, or None if the file is missing or unusable."""
+        """Return the saved keys, or None if the file is missing, unusable or another cluster's."""
         try:
             saved = from_json(self.path.read_bytes(), Saved)
         except FileNotFoundError:
             return None
         except (OSError, ValueError, msgspec.DecodeError) as error:
-            _log.warning("ignoring the cache file %s: %s", self.path, error)
-            return None
-        if saved.prefix != self._prefix:
-            _log.warning("ignoring the cache file %s: it is for %r", self.path, saved.prefix)
-            return None
-        return saved
+            reason = str(error)
+        else:
+            if saved.prefix != self._prefix:
+                reason = f"it is for {saved.prefix!r}"
+            elif saved.origin and not saved.origin.matches(self._reader.origin()):
+                reason = f"it is from another cluster, at {','.join(saved.origin.endpoints)}"
+            else:
+                return saved
+        _log.warning("ignoring the cache file %s: %s", self.path, reason)
+        return None
 
     def save(self, items: Iterable[KeyValue], revision: int) -> None:
         """Replace the file atomically. Only its owner can read it, since keys may hold secrets."""
+        origin = self._reader.origin()
         try:
-            self._replace(encode(Saved(self._prefix, revision, list(items))))
+            if not (self._reader.is_for_tests and self._may_be_another_clusters(origin)):
+                self._replace(encode(Saved(self._prefix, revision, list(items), origin)))
         except OSError as error:
             if not self._is_failing:
                 _log.warning("cannot write the cache file %s: %s", self.path, error)
             self._is_failing = True
         else:
             self._is_failing = False
+
+    def _may_be_another_clusters(self, own: Origin) -> bool:
+        with suppress(FileNotFoundError, ValueError, msgspec.DecodeError):
+            origin = from_json(self.path.read_bytes(), Saved).origin
+            return origin is None or not origin.matches(own)
+        return False
 
     def _replace(self, data: bytes) -> None:
         descriptor, name = tempfile.mkstemp(prefix=f".{self.path.name}.", dir=self.path.parent)

@@ -39,12 +39,12 @@ from kvorum.client.errors import (
     TypeMismatch,
     UnexpectedAnswer,
 )
-from kvorum.client.feeds import WatchFeed, WatchOptions
+from kvorum.client.feeds import WatchFeed, WatchOptions, silence_limit_s
 from kvorum.client.fields import Fields
-from kvorum.client.leasing import lease_clock
-from kvorum.client.mirror_cache import CacheFile
+from kvorum.client.leasing import RESPONSE_S, lease_clock
+from kvorum.client.mirror_cache import CacheFile, Reader
 from kvorum.client.model import MISSING, Change, Duration, KeyValue
-from kvorum.client.request import Call, to_seconds, whole_seconds
+from kvorum.client.request import Call, Response, to_seconds, whole_seconds
 from kvorum.client.unknown_fields import with_unknown_fields
 from kvorum.client.values import decode, difference
 
@@ -114,10 +114,16 @@ class Update:
         self._kind = type(default) if kind is None and type(default) not in _PLAIN else kind
         self._is_mapping = self._kind is type(default) and isinstance(default, dict)
         self._deadline_s = lease_clock() + to_seconds(timeout_s)
+        self._least_s = min(to_seconds(timeout_s), RESPONSE_S)
         self._found: KeyValue | None = None
         self._argument: Any = None  # What the function was called with.
         self._conflicts = 0
         self._read_s = 0.0
+
+    @property
+    def timeout_s(self) -> float:
+        """The timeout of the next request. One that starts at the last moment can still succeed."""
+        return max(self._deadline_s - lease_clock(), self._least_s)
 
     def read(self) -> Call[Any]:
         """Build the read of the current value, whose result is the default if there is none."""
@@ -180,12 +186,12 @@ class Update:
         It grows from the duration of an attempt, which is how long writers can collide.
         """
         self._conflicts += 1
-        if lease_clock() >= self._deadline_s:
+        if (left_s := self._deadline_s - lease_clock()) <= 0:
             raise Conflict(
                 f"{self._key!r} was not updated, because other writers changed it first "
                 f"{self._conflicts} times: raise timeout_s, or use increment() for a counter"
             )
-        return _jitter_s(self._conflicts, lease_clock() - self._read_s, 1.0)
+        return _jitter_s(self._conflicts, lease_clock() - self._read_s, min(left_s, 1.0))
 
 
 def _none_if_outdated(error: ClientError) -> Any:
@@ -297,6 +303,37 @@ def _order(tick: float | str) -> tuple[object, ...]:
 Callback = Callable[[], object]
 
 
+class Pulse:
+    """Whether a watch delivers. A clock decides, so a paused or blocked reader is cut off too."""
+
+    def __init__(self) -> None:
+        self._until_s = -math.inf
+
+    @property
+    def is_alive(self) -> bool:
+        return lease_clock() < self._until_s
+
+    def beat(self, lasts_s: float) -> None:
+        self._until_s = lease_clock() + lasts_s
+
+    def end(self) -> None:
+        self._until_s = -math.inf
+
+
+class _MirrorFeed(WatchFeed):
+    def __init__(self, options: WatchOptions, pulse: Pulse) -> None:
+        super().__init__(options)
+        self._beat = partial(pulse.beat, silence_limit_s(options.heartbeat_s))
+
+    def opened(self, head: Response) -> None:
+        self._beat()
+        super().opened(head)
+
+    def accept(self, event: str, data: str) -> Change | None:
+        self._beat()
+        return super().accept(event, data)
+
+
 class MirrorState(Generic[T]):
     """The value of a mirror and its callbacks. Only the mirror's background loop changes it.
 
@@ -304,7 +341,12 @@ class MirrorState(Generic[T]):
     """
 
     def __init__(
-        self, prefix: str, kind: Any, heartbeat_s: int | timedelta, cache_file: str | Path | None
+        self,
+        prefix: str,
+        kind: Any,
+        heartbeat_s: int | timedelta,
+        cache_file: str | Path | None,
+        reader: Reader,
     ) -> None:
         self._fields = Fields(prefix)
         self.prefix = self._fields.prefix
@@ -315,15 +357,15 @@ class MirrorState(Generic[T]):
         self.on_error: list[Callable[[TypeMismatch], object]] = []
         self._kind = kind
         self._heartbeat_s = whole_seconds(heartbeat_s)
-        self._cache = None if cache_file is None else CacheFile(cache_file, self.prefix)
+        self._cache = None if cache_file is None else CacheFile(cache_file, self.prefix, reader)
         self._items: dict[str, KeyValue] = {}  # Kept only for the cache.
         self._read_revision = 0
 
-    def feed(self) -> WatchFeed:
+    def feed(self, pulse: Pulse) -> WatchFeed:
         """Return the feed of the changes after the last ones that were applied."""
         first, heartbeat_s = self._read_revision + 1, self._heartbeat_s
-        return WatchFeed(
-            WatchOptions(prefix=self.prefix, from_revision=first, heartbeat_s=heartbeat_s)
+        return _MirrorFeed(
+            WatchOptions(prefix=self.prefix, from_revision=first, heartbeat_s=heartbeat_s), pulse
         )
 
     def fall_back(self) -> None:

@@ -5,10 +5,11 @@ import time
 from random import SystemRandom
 from typing import TYPE_CHECKING, Any, NamedTuple, TypeVar
 
-from kvorum.client.cluster_tag import KnownCluster
+from kvorum.client.cluster_tag import KnownCluster, uid_of
 from kvorum.client.errors import ClientClosed
 from kvorum.client.http import FileContext, FileName, Identity, span_maker
 from kvorum.client.leasing import lease_clock
+from kvorum.client.mirror_cache import Origin
 from kvorum.client.model import Duration
 from kvorum.client.request import Call, to_seconds
 from kvorum.client.retry import (
@@ -46,6 +47,9 @@ class Config(NamedTuple):
 class ClientState:
     """The base class of both shells."""
 
+    is_for_tests = False
+    """Whether the pytest plugin controls it. It then leaves other clusters' cache files alone."""
+
     def __init__(self, config: Config) -> None:
         self._config = config
         self.limits = config.limits
@@ -70,6 +74,11 @@ class ClientState:
         """Return a router for asking one endpoint about itself: of any cluster, unless pinned."""
         return single_endpoint_router(endpoint, KnownCluster(self._config.cluster_uid))
 
+    def origin(self) -> Origin:
+        """Return what the client knows about the identity of its cluster."""
+        cluster = self.router.cluster
+        return Origin(self.router.endpoints, cluster.pinned_uid or uid_of(cluster.tag))
+
     def _attempts(self, call: Call[T], timeout_s: Duration | None, router: Router) -> Steps[T]:
         limit_s = to_seconds(timeout_s)
         return attempts(call, router, self.limits, self.clock, lease_clock, timeout_s=limit_s)
@@ -83,5 +92,6 @@ class ClientState:
         if not (step.call.is_stream and isinstance(reply, NoResponse) and reply.is_permanent):
             return last_warning
         if reply.reason != last_warning and self.router.was_reached:
-            _log.warning("%s: %s. Retrying", step.endpoint, reply.reason)
+            operation = step.call.operation
+            _log.warning("%s at %s: %s. Retrying", operation, step.endpoint, reply.reason)
         return reply.reason

@@ -46,6 +46,7 @@ class _Nodes:
         is_real = not real.isdisjoint(client.router.endpoints)
         if is_real or is_from_env:
             self._clients.add(client)
+            client.is_for_tests = True
         if is_real and self._active:
             redirect(client, self._active[-1].endpoints)
         elif is_real and self.is_collecting and self._mentions_fixtures:

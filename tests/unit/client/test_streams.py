@@ -161,7 +161,7 @@ async def test_a_rejected_certificate_is_logged_once(
     assert await revisions(kind, log, 2, key="k") == [5, 6]
     reported = [message for message in caplog.messages if "rejected the client" in message]
     assert reported == [
-        "http://b:2: the node rejected the client certificate: it has expired. Retrying"
+        "watch at http://b:2: the node rejected the client certificate: it has expired. Retrying"
     ]
 
 
@@ -374,8 +374,8 @@ async def test_closing_from_another_task_ends_a_waiting_watch(
 async def test_two_missed_heartbeats_cause_a_reconnect(
     kind: str, quiet: QuietNode, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    assert feeds._read_timeout_s(15) > 2 * 15
-    monkeypatch.setattr(feeds, "_read_timeout_s", lambda heartbeat_s: heartbeat_s / 4)
+    assert feeds.silence_limit_s(15) > 2 * 15
+    monkeypatch.setattr(feeds, "silence_limit_s", lambda heartbeat_s: heartbeat_s / 4)
     client = client_of(kind, quiet.url)
     async with entered(client):
         watch = client.watch("k", heartbeat_s=1)

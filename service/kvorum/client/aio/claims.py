@@ -7,7 +7,7 @@ from typing import Any, Self
 
 from kvorum.client import calls
 from kvorum.client.aio.connections import Lost, Work
-from kvorum.client.aio.lease import Lease, OnLost
+from kvorum.client.aio.lease import LateRevocation, Lease, OnLost
 from kvorum.client.aio.shell import Namespace, Shell
 from kvorum.client.aio.streams import Items, Stream
 from kvorum.client.calls import Kind
@@ -118,7 +118,7 @@ class _Held(Holding):
             if never_reached or plan.created_nothing(error):
                 self._shell.places.leave(place, self)
             else:
-                await self._leave(place, partial(self._withdraw, plan))
+                await self._leave(place, partial(self._withdraw, plan, error))
             raise
         if self._shared_lease is not None and self._on_lost is not None:
             self._shared_lease._add_listener(self._on_lost)
@@ -133,7 +133,7 @@ class _Held(Holding):
         self._shell.adopt(waiting)
         try:
             value = process_name() if self.value is None else self.value
-            claim = await self._shell.follow(plan.acquire(value, wait_s))
+            claim = await self._shell.follow(plan.acquire(value, wait_s), f"acquiring {plan}")
         finally:
             self._shell.disown(waiting)
         self._shell.check_open()  # A concurrent close has withdrawn the entry.
@@ -150,11 +150,16 @@ class _Held(Holding):
         finally:
             self._shell.places.leave(place, self)
 
-    async def _withdraw(self, plan: ClaimPlan) -> None:
+    async def _withdraw(self, plan: ClaimPlan, cause: BaseException) -> None:
+        """Leave the queue. If the caller's time is used up, do so in the background if possible."""
+        can_retry = plan.owns_lease or self._shared_lease is not None
+        is_brief = can_retry and isinstance(cause, DeadlineExceeded)
         try:
-            await self._shell.follow(plan.withdrawal())
+            await self._shell.follow(plan.withdrawal(is_brief=is_brief))
         except BaseException as error:  # A signal handler can raise anything.
             self._retry_later(plan, error)
+            if plan.owns_lease and isinstance(error, DeadlineExceeded):
+                LateRevocation(self._shell, calls.revoke_lease(plan.lease), plan.ttl_s)
             if not isinstance(error, ClientError):  # The entry is gone, or expires later.
                 raise
 

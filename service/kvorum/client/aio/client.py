@@ -406,7 +406,7 @@ class AsyncClient(KeepsOldNames):
             function: Returns the new value. If it raises, nothing is written.
             default: A copy of this is passed to ``function`` if the key does not exist.
             type: As in :meth:`value`. If ``default`` is not plain JSON, it defaults to its class.
-            timeout_s: Overrides the client's timeout, for each request and for starting again.
+            timeout_s: Overrides the client's timeout, which covers all attempts.
 
         Raises:
             NotFound: The key does not exist, and there is no ``default``.
@@ -417,8 +417,8 @@ class AsyncClient(KeepsOldNames):
         timeout_s = self._shell.limits.timeout_s if timeout_s is None else timeout_s
         update = Update(key, default, type, timeout_s)
         while True:
-            value = await resolve(function(await self._shell.run(update.read(), timeout_s)))
-            if await self._shell.run(update.write(value), timeout_s):
+            value = await resolve(function(await self._shell.run(update.read(), update.timeout_s)))
+            if await self._shell.run(update.write(value), update.timeout_s):
                 return value
             await self._shell._pause(update.backoff_s())
 
@@ -622,6 +622,7 @@ class AsyncClient(KeepsOldNames):
             value: A JSON value that other clients can see in the lock's queue. The default is the
                 string ``HOST:PID``.
             wait_s: How long to wait for the lock. None waits indefinitely, and 0 does not wait.
+                It also limits the wait for an unreachable cluster.
             on_lost: Called once, without arguments, if the lease is lost while the lock is held.
 
         Raises:
@@ -686,8 +687,8 @@ class AsyncClient(KeepsOldNames):
 
         If the job returns or raises while it leads, this resigns and does the same. But if a client
         call in the job fails because of an outage or a replaced token, this resigns and campaigns
-        again. If the client is closed, the job is stopped and the result is None. ``value`` and
-        ``ttl_s`` are those of :meth:`campaign`.
+        again. If the client is closed, the job is stopped, this resigns once it has returned,
+        and the result is None. ``value`` and ``ttl_s`` are those of :meth:`campaign`.
         """
         return await Campaign[T](self._shell, name, leader_job(job), value=value, ttl_s=ttl_s).run()
 
@@ -786,12 +787,14 @@ class AsyncClient(KeepsOldNames):
             on_error: Called with the ``TypeMismatch`` if the keys become invalid. It is also logged
                 and stored in ``error``, and ``current`` keeps the last valid value.
             heartbeat_s: As in :meth:`watch`.
-            cache_file: A file in which to keep the last valid keys, for the next ``start``.
+            cache_file: A file in which to keep the last valid keys, for the next ``start``. It
+                is ignored by a client of another cluster.
 
         Raises:
             TypeMismatch: If the keys are invalid on entry, or on a start without cached keys.
         """
-        mirror = Mirror(self._shell, MirrorState[Any](prefix, type, heartbeat_s, cache_file))
+        state = MirrorState[Any](prefix, type, heartbeat_s, cache_file, self._shell)
+        mirror = Mirror(self._shell, state)
         if on_change is not None:
             mirror.on_change(on_change)
         if on_error is not None:

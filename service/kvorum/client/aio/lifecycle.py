@@ -15,7 +15,7 @@ from abc import ABC, abstractmethod
 from typing import Generic, Self, TypeVar
 
 from kvorum.client.aio.connections import Background
-from kvorum.client.aio.runtime import owner, started, wait_for
+from kvorum.client.aio.runtime import defer_until_fork, owner, started, wait_for
 from kvorum.client.aio.shell import Shell
 from kvorum.client.leasing import lease_clock
 from kvorum.client.model import Duration
@@ -88,6 +88,9 @@ class Recipe(ABC, Generic[W]):
     def _new_worker(self, parent: W | None) -> W:
         """Create a worker. ``parent`` is the one that this process inherited through a fork."""
 
+    async def _prepare(self, _wait_s: float) -> None:
+        """Do what the application needs at once, in a process that runs no background work."""
+
     async def start(self, *, wait_s: Duration = START_WAIT_S) -> Self:
         """Start in the background, and return this object. Does nothing if it is already running.
 
@@ -99,6 +102,14 @@ class Recipe(ABC, Generic[W]):
         ends. With ``Client``, it also runs in every process that is forked from this one.
         """
         self._shell.check_open()
+        if defer_until_fork():
+            started[self] = None
+            try:
+                await self._prepare(to_seconds(wait_s))
+            except BaseException:
+                await self.stop()
+                raise
+            return self
         with _replacing:
             started[self] = None
             if self._own_worker() is not None:
@@ -166,7 +177,7 @@ class Recipe(ABC, Generic[W]):
         """Start a worker in this process, if the recipe was running when it was forked."""
         with _replacing:
             parent = self._worker
-            is_inherited = parent is not None and parent.pid != os.getpid()
+            is_inherited = self in started if parent is None else parent.pid != os.getpid()
             if is_inherited and owner() is not None and not self._shell.is_closed:
                 self._launch(self._new_worker(parent))
 

@@ -3,8 +3,9 @@
 import asyncio
 import logging
 import os
-from collections.abc import Callable
+from collections.abc import Callable, Iterable
 from contextlib import suppress
+from contextvars import ContextVar
 from functools import partial
 from typing import Any, Generic, Self, TypeVar
 
@@ -13,12 +14,13 @@ from kvorum.client.aio.claims import Leadership
 from kvorum.client.aio.connections import Background, resolve, run_until_lost
 from kvorum.client.aio.lease import Lease, revoke_on_exit
 from kvorum.client.aio.lifecycle import START_WAIT_S, Recipe, Worker
-from kvorum.client.aio.runtime import catch_up, started, wait_for
+from kvorum.client.aio.runtime import owner, started, wait_for, wait_in_property
 from kvorum.client.aio.shell import Shell
 from kvorum.client.aio.streams import RangeItems, Watch
 from kvorum.client.errors import (
     ClientClosed,
     ClientError,
+    DeadlineExceeded,
     LeaseNotFound,
     NotFound,
     PreconditionFailed,
@@ -29,7 +31,7 @@ from kvorum.client.errors import (
 from kvorum.client.feeds import Pager
 from kvorum.client.leasing import ClaimPlan, lease_clock
 from kvorum.client.model import MISSING, Duration, Json
-from kvorum.client.recipes import Callback, MirrorState, Retries, current_worker, is_outage
+from kvorum.client.recipes import Callback, MirrorState, Pulse, Retries, current_worker, is_outage
 from kvorum.client.request import frozen_value, to_seconds
 
 T = TypeVar("T")
@@ -44,63 +46,94 @@ _log = logging.getLogger("kvorum.client")
 
 
 class _Follower(Worker):
-    """Reads a mirror's keys and applies their changes."""
+    """Reads a mirror's keys, and applies their changes until the watch ends. Then it repeats."""
 
     def __init__(self, shell: Shell, state: MirrorState[Any]) -> None:
         super().__init__(shell, f"the mirror of {state.prefix!r}")
-        self.is_connected = False
+        self.pulse = Pulse()
+        self.is_loaded = False
+        """Whether the keys were read before the work began."""
         self._state = state
         self._watch: Watch | None = None
+        self._waiting: list[asyncio.Event] = []  # One for each call of catch_up().
 
-    async def read(self) -> list[Callback]:
-        pages = RangeItems(self._shell, Pager(calls.Range(prefix=self._state.prefix).page), None)
+    async def read(self, timeout_s: float | None = None) -> list[Callback]:
+        pager = Pager(calls.Range(prefix=self._state.prefix).page)
+        pages = RangeItems(self._shell, pager, timeout_s)
         items = [item async for item in pages]  # noqa: C416, RUF100  # for sync
-        if self.is_stopped:
-            return []
-        callbacks = self._state.load(items, pages.revision)
-        self.is_connected = True
-        return callbacks
+        return [] if self.is_stopped else self._state.load(items, pages.revision)
 
     async def work(self) -> None:
         retries = Retries(f"{self.name} is disconnected")
         while not self.is_stopped:
             try:
-                if not self.is_connected:
-                    await self._reload()
                 await self._follow(retries)
-            except ClientClosed:
-                return
             except Exception as error:  # noqa: BLE001 - the mirror must keep running
-                self.is_connected = False
+                self.pulse.end()
+                if isinstance(error, ClientClosed):
+                    return
                 if not is_outage(error):
                     self._fail_start(error)
                 if not self.background.stopped.is_set():
                     await self.background.pause(retries.delay_s(error))
-            else:
-                return
 
-    async def _reload(self) -> None:
+    async def _load(self) -> list[Callback]:
+        if self.is_loaded:
+            self.is_loaded = False
+            return []
         callbacks = await self.read()
         error = self._state.error
         if error is not None and not self._state.revision:  # Defaults must not hide invalid keys.
             self._fail_start(error)
         is_first = self.is_awaited and not self.settled.is_set() and error is None
-        self.settled.set()
-        if not is_first and self.failure is None:
-            await self._notify(callbacks)
+        return [] if is_first or self.failure is not None else callbacks
 
     async def _follow(self, retries: Retries) -> None:
+        served = () if self.is_loaded else tuple(self._waiting)
+        callbacks = await self._load()
         # The watch does not resume, because a recovered cluster may have reused its revisions.
-        self._watch = Watch(self._shell, self._state.feed(), timeout_s=None, outage_s=0)
-        if not self.is_stopped:
-            async with self._watch as changes:
-                retries.succeeded()
-                try:
-                    async for change in changes:
-                        if not self.is_stopped:
-                            await self._notify(self._state.apply(change))
-                except Unavailable:
-                    raise Unavailable("its watch was interrupted") from None
+        feed = self._state.feed(self.pulse)
+        self._watch = Watch(self._shell, feed, timeout_s=None, outage_s=0)
+        if self.is_stopped:
+            return
+        try:
+            await self._watch.open()
+        except ClientError:
+            self.pulse.end()
+            await self._announce(callbacks, served)
+            raise
+        async with self._watch:
+            retries.succeeded()
+            await self._announce(callbacks, served)
+            if all(one.is_set() for one in tuple(self._waiting)):
+                await self._apply(self._watch)
+
+    async def _announce(self, callbacks: list[Callback], served: Iterable[asyncio.Event]) -> None:
+        self.settled.set()
+        await self._notify(callbacks)
+        for caught_up in served:
+            caught_up.set()
+
+    async def _apply(self, changes: Watch) -> None:
+        try:
+            async for change in changes:
+                if not self.is_stopped:
+                    await self._notify(self._state.apply(change))
+        except Unavailable:
+            raise Unavailable("its watch was interrupted") from None
+
+    async def catch_up(self, timeout_s: float) -> bool:
+        """Have the keys read again, and return whether that has happened in time.
+
+        The watch cannot show that nothing is pending, except with its next heartbeat.
+        """
+        self._waiting.append(caught_up := asyncio.Event())
+        try:
+            if self._watch is not None:
+                await self._watch.close()
+            return await wait_for(caught_up, timeout_s)
+        finally:
+            self._waiting.remove(caught_up)
 
     async def _notify(self, callbacks: list[Callback]) -> None:
         for callback in callbacks:
@@ -129,7 +162,7 @@ class Mirror(Recipe[_Follower], Generic[T]):
         self._resume_if_forked()
         if self._state.value is not MISSING:
             return self._state.value
-        if self._worker is None:
+        if self._worker is None and self not in started:
             raise RuntimeError("the mirror is not loaded: call start(), or use it in a with block")
         if (error := self._state.error) is not None:
             raise TypeMismatch(error.detail, key=error.key, field=error.field)
@@ -152,15 +185,31 @@ class Mirror(Recipe[_Follower], Generic[T]):
 
     @property
     def is_connected(self) -> bool:
-        """Whether changes are being received."""
+        """Whether the watch is open, and has recently delivered a change or a heartbeat."""
         self._resume_if_forked()
         worker = self._own_worker()
-        return worker is not None and worker.is_connected
+        return worker is not None and worker.pulse.is_alive
 
     @property
     def is_stale(self) -> bool:
         """Whether ``current`` may be outdated: the mirror is disconnected, or a key is invalid."""
         return not self.is_connected or self._state.error is not None
+
+    async def catch_up(self, *, timeout_s: Duration | None = None) -> None:
+        """Wait until the mirror has seen all writes that were acknowledged before this call.
+
+        It reads all keys again, so it can skip revisions, and it runs the callbacks. If the keys
+        are invalid, ``error`` is set. Raises ``DeadlineExceeded`` after the timeout.
+        """
+        self._resume_if_forked()
+        worker = self._own_worker()
+        if worker is None or worker.owner != owner():
+            raise RuntimeError("the mirror is not running in this event loop: call start() first")
+        if current_worker.get() is worker:
+            raise RuntimeError("a callback cannot wait for its own mirror")
+        limit_s = self._shell.limits.timeout_s if timeout_s is None else to_seconds(timeout_s)
+        if not await worker.catch_up(limit_s):
+            raise DeadlineExceeded(f"{worker.name} has not caught up after {limit_s:g} s")
 
     def on_change(self, callback: Callable[[T], object]) -> Callable[[T], object]:
         """Call ``callback`` with each new value of ``current``. This can be used as a decorator."""
@@ -183,8 +232,23 @@ class Mirror(Recipe[_Follower], Generic[T]):
         await worker.read()
         if self._state.error is not None:
             raise self._state.error
+        worker.is_loaded = True
         self._launch(worker)
+        try:
+            await wait_for(worker.settled, min(START_WAIT_S, self._shell.limits.timeout_s))
+        except BaseException:
+            await self.stop()
+            raise
         return self
+
+    async def _prepare(self, wait_s: float) -> None:
+        try:
+            await self._new_worker(None).read(wait_s)
+        except ClientError as error:
+            if not is_outage(error):
+                raise
+        if self._state.error is not None and not self._state.revision:
+            raise self._state.error
 
     def _new_worker(self, parent: _Follower | None) -> _Follower:
         if self in started and parent is None:
@@ -197,7 +261,7 @@ class Mirror(Recipe[_Follower], Generic[T]):
         if self._worker is not None and self._worker.pid != os.getpid():
             self._resume()
             if self not in started and (worker := self._own_worker()) is not None:
-                catch_up(worker.settled, START_WAIT_S)
+                wait_in_property(worker.settled, START_WAIT_S)
 
 
 # --- register --------------------------------------------------------------------------------
@@ -220,10 +284,11 @@ class _Registrant(Worker):
         self._lease = Lease(shell, ttl_s)
         self._is_granted = False
         self._is_written = False  # Whether the key has existed since this lease was granted.
+        self._is_missing = False  # Whether it was deleted since, and has not been written again.
 
     @property
     def is_registered(self) -> bool:
-        return self._is_written and not self._lease.lost.is_set()
+        return self._is_written and not (self._is_missing or self._lease.lost.is_set())
 
     async def register(self) -> None:
         """Replace the lease if it is lost, and write the key if it is new or was deleted."""
@@ -236,6 +301,7 @@ class _Registrant(Worker):
                 return
         if_absent = self._is_written or not self._takes_over
         if not (if_absent and await self._exists()):
+            self._is_missing = True
             put = calls.put(self.key, self._value, lease=self._lease, if_absent=if_absent)
             try:
                 with suppress(PreconditionFailed):  # Another client has just written it.
@@ -243,7 +309,7 @@ class _Registrant(Worker):
             except LeaseNotFound:
                 self._lease.lost.set()
                 raise
-        self._is_written = True
+        self._is_written, self._is_missing = True, False
         self.settled.set()
 
     async def _exists(self) -> bool:
@@ -309,7 +375,7 @@ class Registration(Recipe[_Registrant]):
 
     @property
     def is_registered(self) -> bool:
-        """Whether the key has been written with a lease that is still valid."""
+        """Whether the key existed at the last check, and the lease is still valid."""
         worker = self._own_worker()
         return worker is not None and worker.is_registered
 
@@ -338,6 +404,10 @@ class Registration(Recipe[_Registrant]):
 # --- run_as_leader and leader_job ------------------------------------------------------------
 
 
+_running: ContextVar[object] = ContextVar("running_campaign", default=None)
+"""The ``run_as_leader`` call from which the running code was called, if any."""
+
+
 class _Candidacy(Leadership):
     """One term of a leader job, which can be ended from outside even while it waits."""
 
@@ -359,8 +429,16 @@ class _Candidacy(Leadership):
         own, self._own, self._claim = self._own, None, None
         if own is not None:
             await own.close()
-        if not has_left and self.plan.keeper is not None and not self._shell.is_closed:
+        if has_left or self.plan.keeper is None:
+            return
+        if not self._shell.is_closed:
             await _revoke_or_warn(self._shell, self.plan.lease, self._ttl_s)
+        elif own is not None:  # A job can outlast close(), as when a signal handler calls that.
+            shell = self._shell.reopened()
+            try:
+                await _revoke_or_warn(shell, self.plan.lease, 0)
+            finally:
+                await shell.close()
 
 
 class Campaign(Worker, Generic[T]):
@@ -383,6 +461,8 @@ class Campaign(Worker, Generic[T]):
         self._has_queued = False
         self._is_idle = asyncio.Event()  # Set while the job is not running.
         self._is_idle.set()
+        self._has_resigned = asyncio.Event()  # Set unless run() is in progress.
+        self._has_resigned.set()
         self.settled.set()
 
     async def work(self) -> None:
@@ -391,7 +471,17 @@ class Campaign(Worker, Generic[T]):
     async def run(self) -> T | None:
         """Return the job's result once it ends as the leader, or None if the client is closed."""
         self._shell.adopt(self)
-        return await self._run(retries_all=False)
+        self._has_resigned.clear()
+        outer = _running.set(self)
+        try:
+            return await self._run(retries_all=False)
+        finally:
+            _running.reset(outer)
+            try:
+                if self.background.stopped.is_set() and self.pid == os.getpid():
+                    await self.candidacy.leave()
+            finally:
+                self._has_resigned.set()
 
     async def _run(self, *, retries_all: bool) -> T | None:
         retries = Retries(f"{self.name} failed", limit_s=self._ttl_s)
@@ -432,7 +522,7 @@ class Campaign(Worker, Generic[T]):
                 await checks.stop()
             finally:
                 self._is_idle.set()
-                if not self.is_stopped:  # Otherwise finish() does it.
+                if not self.is_stopped:  # Otherwise finish() or run() does it.
                     await candidacy.leave()
 
     async def _lead(self, leadership: Leadership) -> Any:
@@ -464,9 +554,14 @@ class Campaign(Worker, Generic[T]):
         self.candidacy.lost.set()
 
     async def close(self) -> None:
-        """Stop the job, because the client is closing and no longer renews the lease."""
+        """Stop the job, because the client is closing and no longer renews the lease.
+
+        The leadership ends only when the job has returned, so wait for that if possible.
+        """
         if self.candidacy.is_held:
             self.interrupt()
+            if _running.get() is not self:
+                await wait_for(self._has_resigned, JOB_GRACE_S)
 
     async def finish(self, since_s: float) -> None:
         self._shell.disown(self)

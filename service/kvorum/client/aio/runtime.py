@@ -21,6 +21,11 @@ def owner() -> object:
         return None
 
 
+def defer_until_fork() -> bool:
+    """Return False, because a server starts its event loops after it has forked."""
+    return False
+
+
 async def wait_for(event: asyncio.Event, within_s: float) -> bool:
     """Wait until ``event`` is set, and return False on timeout."""
     with suppress(TimeoutError):
@@ -29,5 +34,5 @@ async def wait_for(event: asyncio.Event, within_s: float) -> bool:
     return event.is_set()
 
 
-def catch_up(_event: asyncio.Event, _within_s: float) -> None:
+def wait_in_property(_event: asyncio.Event, _within_s: float) -> None:
     """Do nothing, because a property cannot wait for a task."""

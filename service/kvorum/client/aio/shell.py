@@ -48,6 +48,12 @@ class Shell(Connections):
         self.outage = RecentOutage()
         client_hooks.created(self, is_from_env=False)
 
+    def reopened(self) -> "Shell":
+        """Return a new shell for the same cluster, for a last call after this one was closed."""
+        shell = Shell(self._config)
+        shell.router, shell.outage = self.router, self.outage
+        return shell
+
     @property
     def places(self) -> Places:
         """The table of which holder in this client owns each lock or election queue entry."""
@@ -99,7 +105,7 @@ class Shell(Connections):
 
         return OpenStream(head, streams[-1])
 
-    async def follow(self, flow: Flow[T]) -> T:
+    async def follow(self, flow: Flow[T], purpose: str = "a call") -> T:
         """Perform the calls and pauses that the generator ``flow`` yields; return its result."""
         try:
             step = next(flow)
@@ -109,7 +115,7 @@ class Shell(Connections):
                 except ClientError as error:
                     step = flow.throw(error)
                     if not isinstance(error, LeaseNotFound | Taken):  # These replace the lease.
-                        _log.warning("%s. Retrying", error)
+                        _log.warning("%s failed: %s. Retrying", purpose, error)
                 else:
                     step = flow.send(result)
         except StopIteration as end:
@@ -120,8 +126,7 @@ class Shell(Connections):
         if isinstance(step, Pause):
             await self._pause(step.seconds)  # If the client closes, the next call raises.
             return None
-        timeout_s = self.limits.timeout_s if step.timeout_s is None else step.timeout_s
-        timeout_s = min(timeout_s, step.timeout_cap_s)
+        timeout_s = min(self.limits.timeout_s, step.timeout_s)
         try:
             if step.feed is None:
                 return await self.run(step.call, timeout_s)

@@ -14,7 +14,7 @@ from kvorum.client.leasing import ClaimPlan, Holding, is_transient, lease_clock,
 from kvorum.client.model import Claim, ClaimQueue, Duration, Json, Observation
 from kvorum.client.retry import WRITE_RETRY_WINDOW_S
 from kvorum.client.sync.connections import Lost, Work
-from kvorum.client.sync.lease import Lease, OnLost
+from kvorum.client.sync.lease import LateRevocation, Lease, OnLost
 from kvorum.client.sync.shell import Namespace, Shell
 from kvorum.client.sync.streams import Items, Stream
 
@@ -119,7 +119,7 @@ class _Held(Holding):
             if never_reached or plan.created_nothing(error):
                 self._shell.places.leave(place, self)
             else:
-                self._leave(place, partial(self._withdraw, plan))
+                self._leave(place, partial(self._withdraw, plan, error))
             raise
         if self._shared_lease is not None and self._on_lost is not None:
             self._shared_lease._add_listener(self._on_lost)
@@ -134,7 +134,7 @@ class _Held(Holding):
         self._shell.adopt(waiting)
         try:
             value = process_name() if self.value is None else self.value
-            claim = self._shell.follow(plan.acquire(value, wait_s))
+            claim = self._shell.follow(plan.acquire(value, wait_s), f"acquiring {plan}")
         finally:
             self._shell.disown(waiting)
         self._shell.check_open()  # A concurrent close has withdrawn the entry.
@@ -151,11 +151,16 @@ class _Held(Holding):
         finally:
             self._shell.places.leave(place, self)
 
-    def _withdraw(self, plan: ClaimPlan) -> None:
+    def _withdraw(self, plan: ClaimPlan, cause: BaseException) -> None:
+        """Leave the queue. If the caller's time is used up, do so in the background if possible."""
+        can_retry = plan.owns_lease or self._shared_lease is not None
+        is_brief = can_retry and isinstance(cause, DeadlineExceeded)
         try:
-            self._shell.follow(plan.withdrawal())
+            self._shell.follow(plan.withdrawal(is_brief=is_brief))
         except BaseException as error:  # A signal handler can raise anything.
             self._retry_later(plan, error)
+            if plan.owns_lease and isinstance(error, DeadlineExceeded):
+                LateRevocation(self._shell, calls.revoke_lease(plan.lease), plan.ttl_s)
             if not isinstance(error, ClientError):  # The entry is gone, or expires later.
                 raise
 

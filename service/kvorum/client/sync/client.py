@@ -407,7 +407,7 @@ class Client(KeepsOldNames):
             function: Returns the new value. If it raises, nothing is written.
             default: A copy of this is passed to ``function`` if the key does not exist.
             type: As in :meth:`value`. If ``default`` is not plain JSON, it defaults to its class.
-            timeout_s: Overrides the client's timeout, for each request and for starting again.
+            timeout_s: Overrides the client's timeout, which covers all attempts.
 
         Raises:
             NotFound: The key does not exist, and there is no ``default``.
@@ -418,8 +418,8 @@ class Client(KeepsOldNames):
         timeout_s = self._shell.limits.timeout_s if timeout_s is None else timeout_s
         update = Update(key, default, type, timeout_s)
         while True:
-            value = resolve(function(self._shell.run(update.read(), timeout_s)))
-            if self._shell.run(update.write(value), timeout_s):
+            value = resolve(function(self._shell.run(update.read(), update.timeout_s)))
+            if self._shell.run(update.write(value), update.timeout_s):
                 return value
             self._shell._pause(update.backoff_s())
 
@@ -623,6 +623,7 @@ class Client(KeepsOldNames):
             value: A JSON value that other clients can see in the lock's queue. The default is the
                 string ``HOST:PID``.
             wait_s: How long to wait for the lock. None waits indefinitely, and 0 does not wait.
+                It also limits the wait for an unreachable cluster.
             on_lost: Called once, without arguments, if the lease is lost while the lock is held.
 
         Raises:
@@ -687,8 +688,8 @@ class Client(KeepsOldNames):
 
         If the job returns or raises while it leads, this resigns and does the same. But if a client
         call in the job fails because of an outage or a replaced token, this resigns and campaigns
-        again. If the client is closed, the job is stopped and the result is None. ``value`` and
-        ``ttl_s`` are those of :meth:`campaign`.
+        again. If the client is closed, the job is stopped, this resigns once it has returned,
+        and the result is None. ``value`` and ``ttl_s`` are those of :meth:`campaign`.
         """
         return Campaign[T](self._shell, name, leader_job(job), value=value, ttl_s=ttl_s).run()
 
@@ -787,12 +788,14 @@ class Client(KeepsOldNames):
             on_error: Called with the ``TypeMismatch`` if the keys become invalid. It is also logged
                 and stored in ``error``, and ``current`` keeps the last valid value.
             heartbeat_s: As in :meth:`watch`.
-            cache_file: A file in which to keep the last valid keys, for the next ``start``.
+            cache_file: A file in which to keep the last valid keys, for the next ``start``. It
+                is ignored by a client of another cluster.
 
         Raises:
             TypeMismatch: If the keys are invalid on entry, or on a start without cached keys.
         """
-        mirror = Mirror(self._shell, MirrorState[Any](prefix, type, heartbeat_s, cache_file))
+        state = MirrorState[Any](prefix, type, heartbeat_s, cache_file, self._shell)
+        mirror = Mirror(self._shell, state)
         if on_change is not None:
             mirror.on_change(on_change)
         if on_error is not None:

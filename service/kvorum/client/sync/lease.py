@@ -28,12 +28,13 @@ class Debt(Protocol):
         """Retry the lock release until the time ``due_s``, and return whether it is complete."""
 
 
-class _LateRevocation:
+class LateRevocation:
     """A revocation that continues in the background, until it succeeds or the client is closed."""
 
     def __init__(self, shell: Shell, call: Call[int], timeout_s: float) -> None:
         self._shell = shell
         self._background = Background()
+        timeout_s = min(timeout_s, shell.limits.timeout_s)
         shell.adopt(self)
         with suppress(RuntimeError):  # No thread can start while the interpreter exits.
             self._background.start(partial(self._run, call, timeout_s), "kvorum-revoke")
@@ -54,7 +55,7 @@ def revoke_on_exit(shell: Shell, lease_id: str, *, retry_s: float) -> None:
             shell.run_on_exit(call)
     except DeadlineExceeded:
         if retry_s:
-            _LateRevocation(shell, call, min(retry_s, shell.limits.timeout_s))
+            LateRevocation(shell, call, retry_s)
         raise
 
 

@@ -4,8 +4,9 @@
 import logging
 import os
 import threading
-from collections.abc import Callable
+from collections.abc import Callable, Iterable
 from contextlib import suppress
+from contextvars import ContextVar
 from functools import partial
 from typing import Any, Generic, Self, TypeVar
 
@@ -13,6 +14,7 @@ from kvorum.client import calls
 from kvorum.client.errors import (
     ClientClosed,
     ClientError,
+    DeadlineExceeded,
     LeaseNotFound,
     NotFound,
     PreconditionFailed,
@@ -23,13 +25,13 @@ from kvorum.client.errors import (
 from kvorum.client.feeds import Pager
 from kvorum.client.leasing import ClaimPlan, lease_clock
 from kvorum.client.model import MISSING, Duration, Json
-from kvorum.client.recipes import Callback, MirrorState, Retries, current_worker, is_outage
+from kvorum.client.recipes import Callback, MirrorState, Pulse, Retries, current_worker, is_outage
 from kvorum.client.request import frozen_value, to_seconds
 from kvorum.client.sync.claims import Leadership
 from kvorum.client.sync.connections import Background, resolve, run_until_lost
 from kvorum.client.sync.lease import Lease, revoke_on_exit
 from kvorum.client.sync.lifecycle import START_WAIT_S, Recipe, Worker
-from kvorum.client.sync.runtime import catch_up, started, wait_for
+from kvorum.client.sync.runtime import owner, started, wait_for, wait_in_property
 from kvorum.client.sync.shell import Shell
 from kvorum.client.sync.streams import RangeItems, Watch
 
@@ -45,63 +47,94 @@ _log = logging.getLogger("kvorum.client")
 
 
 class _Follower(Worker):
-    """Reads a mirror's keys and applies their changes."""
+    """Reads a mirror's keys, and applies their changes until the watch ends. Then it repeats."""
 
     def __init__(self, shell: Shell, state: MirrorState[Any]) -> None:
         super().__init__(shell, f"the mirror of {state.prefix!r}")
-        self.is_connected = False
+        self.pulse = Pulse()
+        self.is_loaded = False
+        """Whether the keys were read before the work began."""
         self._state = state
         self._watch: Watch | None = None
+        self._waiting: list[threading.Event] = []  # One for each call of catch_up().
 
-    def read(self) -> list[Callback]:
-        pages = RangeItems(self._shell, Pager(calls.Range(prefix=self._state.prefix).page), None)
+    def read(self, timeout_s: float | None = None) -> list[Callback]:
+        pager = Pager(calls.Range(prefix=self._state.prefix).page)
+        pages = RangeItems(self._shell, pager, timeout_s)
         items = [item for item in pages]  # noqa: C416, RUF100  # for sync
-        if self.is_stopped:
-            return []
-        callbacks = self._state.load(items, pages.revision)
-        self.is_connected = True
-        return callbacks
+        return [] if self.is_stopped else self._state.load(items, pages.revision)
 
     def work(self) -> None:
         retries = Retries(f"{self.name} is disconnected")
         while not self.is_stopped:
             try:
-                if not self.is_connected:
-                    self._reload()
                 self._follow(retries)
-            except ClientClosed:
-                return
             except Exception as error:  # noqa: BLE001 - the mirror must keep running
-                self.is_connected = False
+                self.pulse.end()
+                if isinstance(error, ClientClosed):
+                    return
                 if not is_outage(error):
                     self._fail_start(error)
                 if not self.background.stopped.is_set():
                     self.background.pause(retries.delay_s(error))
-            else:
-                return
 
-    def _reload(self) -> None:
+    def _load(self) -> list[Callback]:
+        if self.is_loaded:
+            self.is_loaded = False
+            return []
         callbacks = self.read()
         error = self._state.error
         if error is not None and not self._state.revision:  # Defaults must not hide invalid keys.
             self._fail_start(error)
         is_first = self.is_awaited and not self.settled.is_set() and error is None
-        self.settled.set()
-        if not is_first and self.failure is None:
-            self._notify(callbacks)
+        return [] if is_first or self.failure is not None else callbacks
 
     def _follow(self, retries: Retries) -> None:
+        served = () if self.is_loaded else tuple(self._waiting)
+        callbacks = self._load()
         # The watch does not resume, because a recovered cluster may have reused its revisions.
-        self._watch = Watch(self._shell, self._state.feed(), timeout_s=None, outage_s=0)
-        if not self.is_stopped:
-            with self._watch as changes:
-                retries.succeeded()
-                try:
-                    for change in changes:
-                        if not self.is_stopped:
-                            self._notify(self._state.apply(change))
-                except Unavailable:
-                    raise Unavailable("its watch was interrupted") from None
+        feed = self._state.feed(self.pulse)
+        self._watch = Watch(self._shell, feed, timeout_s=None, outage_s=0)
+        if self.is_stopped:
+            return
+        try:
+            self._watch.open()
+        except ClientError:
+            self.pulse.end()
+            self._announce(callbacks, served)
+            raise
+        with self._watch:
+            retries.succeeded()
+            self._announce(callbacks, served)
+            if all(one.is_set() for one in tuple(self._waiting)):
+                self._apply(self._watch)
+
+    def _announce(self, callbacks: list[Callback], served: Iterable[threading.Event]) -> None:
+        self.settled.set()
+        self._notify(callbacks)
+        for caught_up in served:
+            caught_up.set()
+
+    def _apply(self, changes: Watch) -> None:
+        try:
+            for change in changes:
+                if not self.is_stopped:
+                    self._notify(self._state.apply(change))
+        except Unavailable:
+            raise Unavailable("its watch was interrupted") from None
+
+    def catch_up(self, timeout_s: float) -> bool:
+        """Have the keys read again, and return whether that has happened in time.
+
+        The watch cannot show that nothing is pending, except with its next heartbeat.
+        """
+        self._waiting.append(caught_up := threading.Event())
+        try:
+            if self._watch is not None:
+                self._watch.close()
+            return wait_for(caught_up, timeout_s)
+        finally:
+            self._waiting.remove(caught_up)
 
     def _notify(self, callbacks: list[Callback]) -> None:
         for callback in callbacks:
@@ -130,7 +163,7 @@ class Mirror(Recipe[_Follower], Generic[T]):
         self._resume_if_forked()
         if self._state.value is not MISSING:
             return self._state.value
-        if self._worker is None:
+        if self._worker is None and self not in started:
             raise RuntimeError("the mirror is not loaded: call start(), or use it in a with block")
         if (error := self._state.error) is not None:
             raise TypeMismatch(error.detail, key=error.key, field=error.field)
@@ -153,15 +186,31 @@ class Mirror(Recipe[_Follower], Generic[T]):
 
     @property
     def is_connected(self) -> bool:
-        """Whether changes are being received."""
+        """Whether the watch is open, and has recently delivered a change or a heartbeat."""
         self._resume_if_forked()
         worker = self._own_worker()
-        return worker is not None and worker.is_connected
+        return worker is not None and worker.pulse.is_alive
 
     @property
     def is_stale(self) -> bool:
         """Whether ``current`` may be outdated: the mirror is disconnected, or a key is invalid."""
         return not self.is_connected or self._state.error is not None
+
+    def catch_up(self, *, timeout_s: Duration | None = None) -> None:
+        """Wait until the mirror has seen all writes that were acknowledged before this call.
+
+        It reads all keys again, so it can skip revisions, and it runs the callbacks. If the keys
+        are invalid, ``error`` is set. Raises ``DeadlineExceeded`` after the timeout.
+        """
+        self._resume_if_forked()
+        worker = self._own_worker()
+        if worker is None or worker.owner != owner():
+            raise RuntimeError("the mirror is not running in this process: call start() first")
+        if current_worker.get() is worker:
+            raise RuntimeError("a callback cannot wait for its own mirror")
+        limit_s = self._shell.limits.timeout_s if timeout_s is None else to_seconds(timeout_s)
+        if not worker.catch_up(limit_s):
+            raise DeadlineExceeded(f"{worker.name} has not caught up after {limit_s:g} s")
 
     def on_change(self, callback: Callable[[T], object]) -> Callable[[T], object]:
         """Call ``callback`` with each new value of ``current``. This can be used as a decorator."""
@@ -184,8 +233,23 @@ class Mirror(Recipe[_Follower], Generic[T]):
         worker.read()
         if self._state.error is not None:
             raise self._state.error
+        worker.is_loaded = True
         self._launch(worker)
+        try:
+            wait_for(worker.settled, min(START_WAIT_S, self._shell.limits.timeout_s))
+        except BaseException:
+            self.stop()
+            raise
         return self
+
+    def _prepare(self, wait_s: float) -> None:
+        try:
+            self._new_worker(None).read(wait_s)
+        except ClientError as error:
+            if not is_outage(error):
+                raise
+        if self._state.error is not None and not self._state.revision:
+            raise self._state.error
 
     def _new_worker(self, parent: _Follower | None) -> _Follower:
         if self in started and parent is None:
@@ -198,7 +262,7 @@ class Mirror(Recipe[_Follower], Generic[T]):
         if self._worker is not None and self._worker.pid != os.getpid():
             self._resume()
             if self not in started and (worker := self._own_worker()) is not None:
-                catch_up(worker.settled, START_WAIT_S)
+                wait_in_property(worker.settled, START_WAIT_S)
 
 
 # --- register --------------------------------------------------------------------------------
@@ -221,10 +285,11 @@ class _Registrant(Worker):
         self._lease = Lease(shell, ttl_s)
         self._is_granted = False
         self._is_written = False  # Whether the key has existed since this lease was granted.
+        self._is_missing = False  # Whether it was deleted since, and has not been written again.
 
     @property
     def is_registered(self) -> bool:
-        return self._is_written and not self._lease.lost.is_set()
+        return self._is_written and not (self._is_missing or self._lease.lost.is_set())
 
     def register(self) -> None:
         """Replace the lease if it is lost, and write the key if it is new or was deleted."""
@@ -237,6 +302,7 @@ class _Registrant(Worker):
                 return
         if_absent = self._is_written or not self._takes_over
         if not (if_absent and self._exists()):
+            self._is_missing = True
             put = calls.put(self.key, self._value, lease=self._lease, if_absent=if_absent)
             try:
                 with suppress(PreconditionFailed):  # Another client has just written it.
@@ -244,7 +310,7 @@ class _Registrant(Worker):
             except LeaseNotFound:
                 self._lease.lost.set()
                 raise
-        self._is_written = True
+        self._is_written, self._is_missing = True, False
         self.settled.set()
 
     def _exists(self) -> bool:
@@ -310,7 +376,7 @@ class Registration(Recipe[_Registrant]):
 
     @property
     def is_registered(self) -> bool:
-        """Whether the key has been written with a lease that is still valid."""
+        """Whether the key existed at the last check, and the lease is still valid."""
         worker = self._own_worker()
         return worker is not None and worker.is_registered
 
@@ -339,6 +405,10 @@ class Registration(Recipe[_Registrant]):
 # --- run_as_leader and leader_job ------------------------------------------------------------
 
 
+_running: ContextVar[object] = ContextVar("running_campaign", default=None)
+"""The ``run_as_leader`` call from which the running code was called, if any."""
+
+
 class _Candidacy(Leadership):
     """One term of a leader job, which can be ended from outside even while it waits."""
 
@@ -360,8 +430,16 @@ class _Candidacy(Leadership):
         own, self._own, self._claim = self._own, None, None
         if own is not None:
             own.close()
-        if not has_left and self.plan.keeper is not None and not self._shell.is_closed:
+        if has_left or self.plan.keeper is None:
+            return
+        if not self._shell.is_closed:
             _revoke_or_warn(self._shell, self.plan.lease, self._ttl_s)
+        elif own is not None:  # A job can outlast close(), as when a signal handler calls that.
+            shell = self._shell.reopened()
+            try:
+                _revoke_or_warn(shell, self.plan.lease, 0)
+            finally:
+                shell.close()
 
 
 class Campaign(Worker, Generic[T]):
@@ -384,6 +462,8 @@ class Campaign(Worker, Generic[T]):
         self._has_queued = False
         self._is_idle = threading.Event()  # Set while the job is not running.
         self._is_idle.set()
+        self._has_resigned = threading.Event()  # Set unless run() is in progress.
+        self._has_resigned.set()
         self.settled.set()
 
     def work(self) -> None:
@@ -392,7 +472,17 @@ class Campaign(Worker, Generic[T]):
     def run(self) -> T | None:
         """Return the job's result once it ends as the leader, or None if the client is closed."""
         self._shell.adopt(self)
-        return self._run(retries_all=False)
+        self._has_resigned.clear()
+        outer = _running.set(self)
+        try:
+            return self._run(retries_all=False)
+        finally:
+            _running.reset(outer)
+            try:
+                if self.background.stopped.is_set() and self.pid == os.getpid():
+                    self.candidacy.leave()
+            finally:
+                self._has_resigned.set()
 
     def _run(self, *, retries_all: bool) -> T | None:
         retries = Retries(f"{self.name} failed", limit_s=self._ttl_s)
@@ -433,7 +523,7 @@ class Campaign(Worker, Generic[T]):
                 checks.stop()
             finally:
                 self._is_idle.set()
-                if not self.is_stopped:  # Otherwise finish() does it.
+                if not self.is_stopped:  # Otherwise finish() or run() does it.
                     candidacy.leave()
 
     def _lead(self, leadership: Leadership) -> Any:
@@ -465,9 +555,14 @@ class Campaign(Worker, Generic[T]):
         self.candidacy.lost.set()
 
     def close(self) -> None:
-        """Stop the job, because the client is closing and no longer renews the lease."""
+        """Stop the job, because the client is closing and no longer renews the lease.
+
+        The leadership ends only when the job has returned, so wait for that if possible.
+        """
         if self.candidacy.is_held:
             self.interrupt()
+            if _running.get() is not self:
+                wait_for(self._has_resigned, JOB_GRACE_S)
 
     def finish(self, since_s: float) -> None:
         self._shell.disown(self)

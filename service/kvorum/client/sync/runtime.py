@@ -8,16 +8,21 @@ patch and then uses greenlets.
 Greenlets, unlike threads, survive a fork, and would read from the parent's connections. The child
 therefore kills the ones that it inherited from this module.
 
+uWSGI forks without Python's hooks, and a worker can hang if the master had a thread. Its master
+therefore starts none, and the recipes start in uWSGI's own hook.
+
 The interface mirrors ``aio.runtime``, because the generated modules use both.
 """
 
 import _thread
 import atexit
+import logging
 import os
 import sys
 import threading
 from collections.abc import Callable
 from contextlib import suppress
+from functools import cache
 from importlib import import_module
 from typing import Any, Protocol
 
@@ -42,6 +47,8 @@ started: dict[Any, None] = {}
 
 _greenlets: set[Any] = set()
 
+_log = logging.getLogger("kvorum.client")
+
 
 def owner() -> object:
     """Return the identity of what background work belongs to, which is the process."""
@@ -53,7 +60,7 @@ def wait_for(event: threading.Event, within_s: float) -> bool:
     return event.wait(max(0.0, within_s))
 
 
-def catch_up(event: threading.Event, within_s: float) -> None:
+def wait_in_property(event: threading.Event, within_s: float) -> None:
     """Wait for ``event`` within a property, which only a thread can do."""
     event.wait(within_s)
 
@@ -75,6 +82,36 @@ def spawn(work: Callable[[], None], name: str) -> None:
     greenlet = sys.modules["gevent"].spawn(work)
     _greenlets.add(greenlet)
     greenlet.rawlink(_greenlets.discard)
+
+
+# --- uWSGI -----------------------------------------------------------------------------------
+
+
+def defer_until_fork() -> bool:
+    """Return whether this is uWSGI's master. If so, its children resume the started recipes."""
+    uwsgi: Any = sys.modules.get("uwsgi")
+    if not hasattr(uwsgi, "worker_id"):
+        return False
+    if not (uwsgi.has_threads or is_cooperative()):
+        _log.warning("uWSGI runs no background threads, so recipes stall: use --enable-threads")
+    if uwsgi.worker_id() or uwsgi.mule_id() or getattr(uwsgi, "i_am_the_spooler", bool)():
+        return False
+    _hook_into(uwsgi)
+    return True
+
+
+@cache
+def _hook_into(uwsgi: Any) -> None:
+    if uwsgi.masterpid() and not {"post_fork_hook", "spooler", "mule_msg_hook"} & {*vars(uwsgi)}:
+        with suppress(ImportError):  # It sets these, so a later import would replace our hook.
+            import_module("uwsgidecorators")
+    earlier = getattr(uwsgi, "post_fork_hook", lambda: None)
+
+    def after_fork() -> None:
+        earlier()
+        _resume_all()
+
+    uwsgi.post_fork_hook = after_fork
 
 
 # --- Forks and exit --------------------------------------------------------------------------

@@ -313,7 +313,7 @@ def asked_by(step: CallStep | Pause) -> Call[Any]:
 @pytest.mark.parametrize("wait_s", [0.0, 1.0, 20.0])
 @pytest.mark.parametrize("responses", [0, 1])
 @pytest.mark.parametrize("lease", ["", "mine"])
-def test_an_outage_extends_the_wait_by_at_most_five_seconds(
+def test_an_outage_extends_the_wait_by_less_than_a_second(
     wait_s: float, responses: int, lease: str
 ) -> None:
     """After ``responses`` responses, the nodes hang for the whole timeout of each call."""
@@ -325,10 +325,8 @@ def test_an_outage_extends_the_wait_by_at_most_five_seconds(
         step = flow.send(LeaseInfo("new", 60.0, 60.0))
     with pytest.raises(Unavailable):
         hang(cluster, flow, step)
-    for last in wanted.withdrawal():
-        assert time_of(last) >= 1.0
-        cluster.now_s += time_of(last)
-    assert wait_s < cluster.now_s <= wait_s + 5.0
+    cluster.now_s += time_of(next(wanted.withdrawal(is_brief=True)))
+    assert wait_s <= cluster.now_s <= (wait_s or 3.0) + 0.61
 
 
 def hang(cluster: ScriptedCluster, flow: Flow[Claim], step: CallStep | Pause) -> None:
@@ -340,8 +338,7 @@ def hang(cluster: ScriptedCluster, flow: Flow[Claim], step: CallStep | Pause) ->
 def time_of(step: CallStep | Pause) -> float:
     """Return the longest time that the client allows for the step."""
     assert isinstance(step, CallStep)
-    timeout_s = 15.0 if step.timeout_s is None else step.timeout_s
-    return min(timeout_s, step.timeout_cap_s) + step.call.long_poll_s
+    return min(15.0, step.timeout_s) + step.call.long_poll_s
 
 
 def test_a_node_that_does_not_long_poll_is_polled_with_pauses() -> None:
