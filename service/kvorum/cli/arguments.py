@@ -28,14 +28,15 @@ TOPICS = {
     "Leases and locks": ("lease", "lock", "elect"),
     "Import and export": ("import", "export"),
     "Authentication": ("login", "logout", "whoami", "auth", "user", "role", "token"),
-    "Cluster": ("status", "top", "check", "selftest", "member", "transfer", "rollout"),
-    "Backup and recovery": ("snapshot", "backup", "recover", "wal-dump"),
+    "Cluster": ("status", "top", "check", "selftest", "member", "transfer"),
+    "Backup and recovery": ("snapshot", "backup", "recover"),
     "Running nodes": ("serve", "dev", "variables", "certs"),
     "Other": ("completion", "help", "version"),
+    "For charts and diagnosis": ("rollout", "wal-dump"),
 }
 """The commands of each section of `kvorum --help`, in order."""
 NEEDS_SERVER_PACKAGE = frozenset(
-    (*TOPICS["Backup and recovery"], *TOPICS["Running nodes"], "check", "completion")
+    (*TOPICS["Backup and recovery"], *TOPICS["Running nodes"], "check", "completion", "wal-dump")
 )
 """Commands that do not run with only kvorum-client installed."""
 

@@ -43,6 +43,7 @@ def test_help_lists_every_command_once_under_a_topic() -> None:
     rows = [line.split() for line in listing.splitlines() if line.startswith("    ")]
     assert sorted(row[0] for row in rows) == sorted({name.split()[1] for name in COMMANDS})
     assert {row[0] for row in rows if row[1] == "*"} == NEEDS_SERVER_PACKAGE
+    assert [row[0] for row in rows[-2:]] == ["rollout", "wal-dump"]
 
 
 def test_all_exit_codes_are_listed() -> None:
