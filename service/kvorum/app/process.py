@@ -48,8 +48,11 @@ from kvorum.app.trimming import keep_trimmed, resident_bytes
 from kvorum.app.web import WebServer, allow_descriptors
 from kvorum.errors import CorruptLog, StartError
 from kvorum.etcd.metrics import EtcdAliasRegistry
+from kvorum.mvcc.commands import Introduce
+from kvorum.mvcc.members import RECORD
 from kvorum.mvcc.state_machine import StateMachine
 from kvorum.net.listen import bind
+from kvorum.node.consensus.internal_writes import InternalWrites
 from kvorum.node.consensus.snapshots import load_state
 from kvorum.node.kv.audit import Audit
 from kvorum.node.ports import HostSample, RepairStore, origin_of
@@ -57,7 +60,8 @@ from kvorum.node.transport_view import Assignment
 from kvorum.rest.api import create_api
 from kvorum.rest.app import create_app
 from kvorum.rest.fastpath import FastPath
-from kvorum.restore.agent import NodeState, RestoreAgent
+from kvorum.restore.agent import RestoreAgent
+from kvorum.restore.request import NodeState
 from kvorum.settings import Settings, split_address
 from kvorum.settings.credentials import read_users
 from kvorum.storage.datadir import DataDirectory, Storage, open_storage
@@ -137,6 +141,7 @@ _REQUESTS_END_S = 0.5
 """How long requests may keep running after a stop signal."""
 _GRACE_S = 1.0
 """The total time that a server waits for requests during shutdown."""
+_STOP_SIGNALS = signal.SIGTERM, signal.SIGINT
 _UID_BYTES = 8
 _RESTORE_POLL_S = 0.25
 _MIDDLE_COLLECTIONS_PER_FULL = 1000
@@ -171,6 +176,7 @@ def run(settings: Settings) -> int:
                     raise
             gc.unfreeze()  # otherwise the previous store would stay in memory
             gc.collect()
+            gc.collect()  # The first pass only runs the finalizers that refer to it.
 
 
 def _run_once(settings: Settings, agent: RestoreAgent) -> int | None:
@@ -184,7 +190,9 @@ def _run_once(settings: Settings, agent: RestoreAgent) -> int | None:
         directory = stack.enter_context(closing(_open_directory(settings)))
         process = _Process(settings, directory, _Sockets(rest, etcd), agent)
         code = uvloop.run(process.run())
-        if process.assignment is not None:
+        if process.assignment is not None and process.assignment.replaces_cluster:
+            agent.rejoin(process.assignment.cluster_id)
+        elif process.assignment is not None:
             _apply_assignment(directory, process.assignment, settings)
     if process.is_signalled:
         return code
@@ -303,6 +311,10 @@ class _Process:
                 await asyncio.to_thread(self._audit.close)
             if self._tracing is not None:
                 await asyncio.to_thread(self._tracing.close)
+            if not self.is_signalled:
+                # gRPC keeps the closed loop, whose handlers would keep this run's store in memory.
+                for number in _STOP_SIGNALS:
+                    asyncio.get_running_loop().remove_signal_handler(number)
 
     async def _open_storage(
         self, log_worker: ThreadWorker, snapshot_worker: ThreadWorker, directory: DataDirectory
@@ -394,7 +406,7 @@ class _Process:
     async def _serve(self, node: Node) -> int:
         """Serve until a stop signal arrives or a task fails. Return the exit code."""
         loop = asyncio.get_running_loop()
-        for number in (signal.SIGTERM, signal.SIGINT):
+        for number in _STOP_SIGNALS:
             loop.add_signal_handler(number, self._on_signal)
         if self._oidc is not None:
             node.member.auth.accept_oidc(self._oidc.verify)
@@ -516,14 +528,23 @@ class _Process:
         return self._damage is None and not node.member.raft.log.last_index
 
     async def _report_to_agent(self, node: Node) -> None:
-        """Keep the restore agent's view of the node current, and stop when it has committed."""
+        """Keep the restore agent's view of the node current, and replicate its records.
+
+        Stop the node when the agent has committed a switch.
+        """
+        member = node.member
+        writes = InternalWrites("restore", member.options, member.driver.proposals)
         while not self._agent.committed.is_set():
-            self._agent.state = NodeState(
+            state = NodeState(
                 cluster_id=self._identity.cluster_id,
+                history=member.machine.restore_history,
                 is_empty=self._is_empty(node),
-                has_leader=node.member.leadership.leader is not None,
-                revision=node.member.machine.revision,
+                has_leader=member.leadership.leader is not None,
+                revision=member.machine.revision,
             )
+            missing = self._agent.update(state)
+            for record in missing if state.has_leader else ():
+                writes.write(Introduce, RECORD + record, "", "")
             await asyncio.sleep(_RESTORE_POLL_S)
         self._stop.set()
 

@@ -13,11 +13,11 @@ from kvorum.cli.point_in_time import load
 from kvorum.cli.rollout import ProgressLines, rollout_options
 from kvorum.cli.session import reports_errors
 from kvorum.errors import ConfigurationError
-from kvorum.restore.agent import RestoreRequest
 from kvorum.restore.checks import limit_warnings
 from kvorum.restore.errors import RestoreError
 from kvorum.restore.job import RestoreJob, RestoreOptions
 from kvorum.restore.load import Backup
+from kvorum.restore.request import RestoreRequest
 from kvorum.rollout.plan import short_name
 from kvorum.settings import Settings
 
@@ -30,8 +30,9 @@ _VALUES = {
     "--chain": "restore.chain",
     "--latest-users": "restore.users=latest",
     "--without-users": "restore.users=none",
+    "use --skip-hash-check": "start etcd with it, and run `etcdctl snapshot save`",
 }
-"""The chart's values for the options that errors mention."""
+"""The chart's values for the options that errors and warnings mention."""
 
 
 @reports_errors
@@ -60,7 +61,6 @@ def _options(arguments: Namespace) -> RestoreOptions:
         raise usage_error(f"--from-node {arguments.from_node} is none of {', '.join(by_name)}")
     return RestoreOptions(
         request=RestoreRequest(arguments.request),
-        attempt=arguments.attempt,
         voters=voters,
         read_replicas=replicas,
         survivor=by_name.get(arguments.from_node, ""),
@@ -75,12 +75,21 @@ def _load(arguments: Namespace, settings: Settings, console: Console) -> tuple[B
         keys = [file for file in sorted(directory.iterdir()) if not file.name.startswith(".")]
         arguments.identity = [*arguments.identity, *keys]
     try:
-        loaded = load(arguments, console, _USERS[arguments.users], scratch=settings.data_dir)
+        loaded = load(
+            arguments, _ChartConsole(*console), _USERS[arguments.users], scratch=settings.data_dir
+        )
     except CommandFailed as error:
         raise RestoreError(_in_values(str(error)), hint=_in_values(error.hint)) from error
     for warning in limit_warnings(loaded.backup, settings):
         console.warn(f"kvorum: {warning}")
     return loaded.backup, loaded.revisions[1] if loaded.revisions else 0
+
+
+class _ChartConsole(Console):
+    """A console whose warnings name the chart's values instead of options."""
+
+    def warn(self, text: str) -> None:
+        super().warn(_in_values(text))
 
 
 def _in_values(text: str) -> str:

@@ -15,6 +15,13 @@ CLUSTER: Final = ""
 Earlier releases accept such an entry in a backup and drop it, so they can still restore the backup.
 """
 
+RECORD: Final = "#"
+"""The prefix of IDs that are no members, but records of :mod:`kvorum.restore.request`.
+
+Every release stores them like members, so they need no format level. A membership change drops
+them, and the nodes introduce them again.
+"""
+
 _encode = msgspec.msgpack.Encoder().encode
 
 

@@ -32,7 +32,7 @@ from kvorum.mvcc.format_level import (
 from kvorum.mvcc.hashing import combine
 from kvorum.mvcc.leases import Lease, LeaseRow, Leases
 from kvorum.mvcc.member_progress import MemberProgress
-from kvorum.mvcc.members import Introduction, Introductions
+from kvorum.mvcc.members import RECORD, Introduction, Introductions
 from kvorum.mvcc.outcome_table import OutcomeTable
 from kvorum.mvcc.results import with_result_in_message
 from kvorum.mvcc.snapshot import FrozenState, Head
@@ -163,6 +163,11 @@ class StateReads:
     def cluster_uid(self) -> str:
         """The cluster's permanent random UID, or "" until one is recorded at format level 9."""
         return self._members.cluster_uid
+
+    @property
+    def restore_history(self) -> frozenset[str]:
+        """The clusters that this one has replaced, and the restore requests that it has closed."""
+        return frozenset(one[1:] for one in self.members if one.startswith(RECORD))
 
     def etcd_address_of(self, member: str) -> str:
         """Return the address that a member last advertised for etcd's API, or ""."""
@@ -429,17 +434,20 @@ class StateMachine(StateReads):
         """Keep the events after ``revision`` in memory. This does not change the state."""
         self._store.hold(revision)
 
-    def rebase(self, bump: int, *, with_users: bool = True) -> None:
+    def rebase(
+        self, bump: int, *, with_users: bool = True, members: Introductions | None = None
+    ) -> None:
         """Turn a restored backup into the first state of a new cluster, ``bump`` revisions later.
 
         Keys and leases are kept, and so are users if ``with_users`` is set. History, outcomes,
         member metadata, alarms and login tokens belong to the old cluster and are dropped.
+        ``members`` is the metadata to start with.
         """
         self._store.rebase(bump)
         drop_logins(self.users)
         if not with_users:
             self.users = UsersTable()
-        self._outcomes, self._members = self._empty_outcomes(), Introductions()
+        self._outcomes, self._members = self._empty_outcomes(), members or Introductions()
         self._quota = Quota(self._store, self._leases, is_full=self._quota.is_full)
         self._connect()
 

@@ -28,12 +28,14 @@ class Assignment(Struct, frozen=True):
 
     ``discards_data`` means that the node's data belongs to a removed member and must not be reused.
     ``doubt`` says what is wrong with that data, if the assignment repairs this node.
+    ``replaces_cluster`` means that a restore has replaced the node's cluster with that one.
     """
 
     member_id: NodeId
     cluster_id: str
     discards_data: bool = False
     doubt: str = ""
+    replaces_cluster: bool = False
 
 
 class LocalNodeState:
@@ -78,6 +80,11 @@ class LocalNodeState:
     def cluster_uid(self) -> str:
         """Return the cluster's UID, or "" if no entry that records it has been applied."""
         return self.member.machine.cluster_uid
+
+    def has_replaced(self, cluster_id: str) -> bool:
+        """Return whether this cluster has a leader, and was restored in place of that one."""
+        is_working = not self.member.leadership.is_leaderless()
+        return is_working and cluster_id in self.member.machine.restore_history
 
     def commit_index(self) -> Index:
         return self.member.raft.log.commit

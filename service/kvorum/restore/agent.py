@@ -9,35 +9,36 @@ thread does not depend on the node, so a node that cannot start can be restored 
 ``GET /backup``    a backup of everything in this node's log, committed or not
 ``PUT /staged``    write the snapshot in the body next to the current data
 ``POST /switch``   restart with the staged data of the given cluster, or empty if none is given
-``POST /failure``  record why an attempt failed, for the log and for those that wait for it
+``POST /failure``  close the request, and keep the reason for those that wait for it
 =================  =============================================================================
 """
 
-import hashlib
+import json
 import logging
 import secrets
 import shutil
 import socket
 import ssl
 from collections.abc import Callable, Iterator
-from contextlib import ExitStack, closing, contextmanager
+from contextlib import ExitStack, closing, contextmanager, nullcontext, suppress
 from functools import partial
 from http import HTTPStatus
 from http.server import BaseHTTPRequestHandler
 from pathlib import Path
 from select import select
-from threading import Event, Thread
+from threading import Event, Lock, Thread
 from typing import Any, cast
 from urllib.parse import parse_qsl, urlsplit
 
 import msgspec
-from msgspec import Struct
 from msgspec.structs import replace
 
 from kvorum.errors import DataDirectoryError, KvorumError, StartError
 from kvorum.net.listen import bind
 from kvorum.net.tls.peer_certificate import verified
+from kvorum.restore.checks import survivor_warnings
 from kvorum.restore.load import Download, load_survivor, write_snapshot
+from kvorum.restore.request import NodeState, RestoreRequest, records_on_seeing, shared
 from kvorum.settings import Settings
 from kvorum.settings.credentials import peer_access
 from kvorum.storage import staging
@@ -53,48 +54,8 @@ _log = logging.getLogger("kvorum.node")
 _POLL_S = 0.5
 _CALLER_TIMEOUT_S = 30.0
 _CHUNK_BYTES = 1 << 20
-
-
-class RestoreRequest(Struct, frozen=True):
-    """A request for one restore: ``ID/DIGEST``, where the digest covers what is to be restored.
-
-    The ID of the restored cluster starts with hashes of both. Every member therefore knows that the
-    request was carried out, even one that joins later with an empty disk.
-    """
-
-    text: str
-
-    @property
-    def id(self) -> str:
-        return self.text.partition("/")[0]
-
-    def new_cluster_id(self) -> str:
-        return self._prefix + secrets.token_hex(3)
-
-    def created(self, cluster_id: str) -> bool:
-        return cluster_id.startswith(self._prefix)
-
-    def has_id_of(self, cluster_id: str) -> bool:
-        """Return whether a request with the same ID, and any digest, created the cluster."""
-        return cluster_id.startswith(self._prefix[:6])
-
-    @property
-    def _prefix(self) -> str:
-        of_id, of_all = (hashlib.sha256(one.encode()).hexdigest() for one in (self.id, self.text))
-        return of_id[:6] + of_all[:4]
-
-
-class NodeState(Struct, frozen=True, kw_only=True):
-    """What a node reports about itself. ``history`` has all clusters that it has belonged to."""
-
-    cluster_id: str = ""
-    history: tuple[str, ...] = ()
-    staged: str = ""  # the cluster ID of the staged data
-    is_empty: bool = False
-    has_leader: bool = False
-    revision: int = 0
-    failed_attempt: str = ""
-    failure: str = ""
+WARNINGS_HEADER = "kvorum-warnings"
+"""What is wrong with the data in the response to ``GET /backup``, as a JSON list."""
 
 
 class _Unavailable(Exception):
@@ -104,44 +65,63 @@ class _Unavailable(Exception):
 class RestoreAgent:
     """Watches for a restore request, and serves it.
 
-    The process sets ``state`` once its node has started or has failed to. When ``committed`` is
-    set, it must stop the node and call :meth:`prepare_directory`.
+    The process calls :meth:`update` once its node has started or has failed to. When ``committed``
+    is set, it must stop the node and call :meth:`prepare_directory`.
     """
 
     def __init__(self, settings: Settings) -> None:
         self._settings = settings
         self._fs, self._path = OsFileSystem(), settings.data_dir
-        self._history: tuple[str, ...] = ()
-        self._failure = "", ""
+        self._history: set[str] = set()  # Both threads add to it, so iterate over copies.
+        self._saved: frozenset[str] = frozenset()
+        self._failure = ""
+        self._state: NodeState | None = None
+        self._directory_lock = Lock()
         self.request: RestoreRequest | None = None
-        self.state: NodeState | None = None
         self.committed = Event()
 
     @property
     def is_pending(self) -> bool:
         """Whether a restore is requested that this node has not been part of."""
         request = self.request
-        return request is not None and not any(map(request.has_id_of, self._history))
+        return request is not None and not any(map(request.has_id_of, self._history.copy()))
 
     def prepare_directory(self) -> None:
         """Finish a committed switch before the node starts. Raises DataDirectoryError."""
-        self.state = None
+        self._state = None
         try:
-            if aside := staging.finish_switch(self._fs, self._path):
+            with self._directory_lock:
+                aside = staging.finish_switch(self._fs, self._path)
+            if aside:
                 extra = {"aside": str(aside)}
                 _log.warning("the cluster was restored; the old data was set aside", extra=extra)
             self.committed.clear()
             if self._settings.restore_request_file is not None:
-                self._history = staging.record_cluster(self._fs, self._path)
+                self._saved = frozenset(staging.read_history(self._fs, self._path))
+                self._history |= {*self._saved, staging.cluster_of(self._fs, self._path)} - {""}
         except OSError as error:
             self.committed.clear()
             raise DataDirectoryError(
                 f"{error.filename or self._path}: {error.strerror}. Fix that, and start again."
             ) from error
 
+    def update(self, state: NodeState) -> set[str]:
+        """Take the node's state with its replicated history. Return the records that it lacks."""
+        if state.cluster_id and not state.is_empty:
+            self._history |= {*state.history, state.cluster_id}
+        self._state = state
+        return shared(self._history.copy()) - state.history - {state.cluster_id}
+
     def note_stopped(self) -> None:
         """Keep responding although the node has failed."""
-        self.state = NodeState(cluster_id=staging.cluster_of(self._fs, self._path))
+        self.update(NodeState(cluster_id=staging.cluster_of(self._fs, self._path)))
+
+    def rejoin(self, cluster_id: str) -> None:
+        """Set the stopped node's data aside for the cluster that has replaced its own."""
+        with self._directory_lock:
+            if not self.committed.is_set():
+                is_staged = staging.staged_cluster(self._fs, self._path) == cluster_id
+                self._switch(cluster_id if is_staged else "")
 
     @contextmanager
     def running(self) -> Iterator[None]:
@@ -170,15 +150,32 @@ class RestoreAgent:
         logged = ""
         while not stop.wait(_POLL_S):
             try:
-                self.request = request = self._read_request()
-                if request is None:
-                    staging.discard_staged(self._fs, self._path)
-                else:
+                if (request := self._poll()) is not None:
                     self._serve(request, stop)
             except (OSError, KvorumError) as error:
                 if str(error) != logged:
                     _log.error("this node cannot take part in a restore: %s", error)
                     logged = str(error)
+
+    def _poll(self) -> RestoreRequest | None:
+        """Read the request and record it. ``PUT /staged`` reports a failure to record it."""
+        request = self._read_request()
+        if request != self.request:
+            self.request, self._failure = request, ""
+        with self._directory_lock, suppress(OSError) if request else nullcontext():
+            self._record()
+        return request
+
+    def _record(self) -> None:
+        """Bring the history up to date, and discard staged data that must not be used any more."""
+        self._history |= records_on_seeing(self.request, self._history.copy())
+        if self._state is None or self.committed.is_set():
+            return  # The process is creating or replacing the directory.
+        if self.request is None or self.request.closed in self._history:
+            staging.discard_staged(self._fs, self._path)
+        if (history := frozenset(self._history)) != self._saved:
+            staging.write_history(self._fs, self._path, history)
+            self._saved = history
 
     def _serve(self, request: RestoreRequest, stop: Event) -> None:
         """Accept calls until the request changes."""
@@ -188,7 +185,7 @@ class RestoreAgent:
             listeners = [stack.enter_context(one) for one in bound]
             for listener in listeners:
                 listener.listen()
-            while not stop.is_set() and self._read_request() == request:
+            while not stop.is_set() and self._poll() == request:
                 for listener in select(listeners, [], [], _POLL_S)[0]:
                     self._accept(listener)
 
@@ -212,7 +209,8 @@ class RestoreAgent:
             call.respond(HTTPStatus.FORBIDDEN, rejection.text.encode())
             return
         try:
-            self._dispatch(call)
+            with self._directory_lock:
+                self._dispatch(call)
         except _Unavailable as error:
             call.respond(HTTPStatus.SERVICE_UNAVAILABLE, str(error).encode())
         except (ConnectionError, TimeoutError):
@@ -221,41 +219,45 @@ class RestoreAgent:
             call.respond(HTTPStatus.INTERNAL_SERVER_ERROR, str(error).encode())
 
     def _dispatch(self, call: "_Call") -> None:
-        request, state, url = self.request, self.state, urlsplit(call.path)
+        request, state, url = self.request, self._state, urlsplit(call.path)
         query = dict(parse_qsl(url.query))
         if request is None or query.get("request") != request.text:
             raise _Unavailable("it has another restore request")
         if state is None or self.committed.is_set():
             raise _Unavailable("it is starting")
+        is_open = self.is_pending and request.closed not in self._history
         match call.command, url.path:
             case "GET", "/state":
-                attempt, failure = self._failure
-                staged = staging.staged_cluster(self._fs, self._path)
-                state = replace(state, history=self._history, staged=staged)
-                state = replace(state, failed_attempt=attempt, failure=failure)
-                call.respond(HTTPStatus.OK, msgspec.json.encode(state))
+                staged, history = staging.staged_cluster(self._fs, self._path), self._history
+                state = replace(state, history=frozenset(history), staged=staged)
+                call.respond(
+                    HTTPStatus.OK, msgspec.json.encode(replace(state, failure=self._failure))
+                )
                 return
-            case "GET", "/backup" if self.is_pending:
+            case "GET", "/backup" if is_open:
                 self._send_backup(call)
                 return
-            case "PUT", "/staged" if self.is_pending:
+            case "PUT", "/staged" if is_open:
+                self._record()
                 self._stage(call, int(query.get("level", "")), query.get("uid", ""))
-            case "POST", "/switch" if self.is_pending:
+            case "POST", "/switch" if is_open or (self.is_pending and not query.get("cluster")):
                 self._switch(query.get("cluster", ""))
             case "POST", "/failure":
-                self._failure = query.get("attempt", ""), query.get("why", "")
-                _log.error("restore %s failed: %s", request.id, self._failure[1])
+                if not self._failure:
+                    self._failure = query.get("why", "")
+                    _log.error("restore %s failed: %s", request.id, self._failure)
+                self._history.add(request.closed)
+                self._record()
             case _:
-                raise _Unavailable("it was already restored, or does not know this call")
+                raise _Unavailable("it has finished with this request, or does not know this call")
         call.respond(HTTPStatus.OK, b"")
 
     def _send_backup(self, call: "_Call") -> None:
-        head, machine, warnings = load_survivor(self._fs, self._path, self._settings.members)
-        for warning in warnings:
-            _log.warning(warning)
+        head, machine, damage = load_survivor(self._fs, self._path, self._settings.members)
+        warnings = [*survivor_warnings(self._fs, self._path), *damage]
         with staging.scratch_in(self._fs, self._path) as scratch:
             write_snapshot(self._fs, scratch / "backup", head, machine, with_past=False)
-            call.send_file(scratch / "backup")
+            call.send_file(scratch / "backup", warnings)
 
     def _stage(self, call: "_Call", level: int, inherited_uid: str) -> None:
         settings, fs = self._settings, self._fs
@@ -310,17 +312,18 @@ class _Call(BaseHTTPRequestHandler):
         if status is not HTTPStatus.FORBIDDEN:
             for _ in self.body:
                 pass  # Otherwise the caller would get a reset, and not this response.
-        self._start(status, len(content))
+        self._start(status, len(content), {})
         self.wfile.write(content)
 
-    def send_file(self, path: Path) -> None:
+    def send_file(self, path: Path, warnings: list[str]) -> None:
         with path.open("rb") as file:
-            self._start(HTTPStatus.OK, path.stat().st_size)
+            self._start(HTTPStatus.OK, path.stat().st_size, {WARNINGS_HEADER: json.dumps(warnings)})
             shutil.copyfileobj(file, self.wfile)
 
-    def _start(self, status: HTTPStatus, size_bytes: int) -> None:
+    def _start(self, status: HTTPStatus, size_bytes: int, headers: dict[str, str]) -> None:
         self.send_response(status)
-        self.send_header("content-length", str(size_bytes))
+        for name, value in {"content-length": str(size_bytes), **headers}.items():
+            self.send_header(name, value)
         self.end_headers()
 
     def log_message(self, *_: object, **__: object) -> None:

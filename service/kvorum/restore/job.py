@@ -1,9 +1,10 @@
 """The coordinator of a restore of a whole cluster, which carries out :mod:`.plan`."""
 
 import asyncio
+import json
 import time
 from collections.abc import Callable, Iterator
-from contextlib import contextmanager, suppress
+from contextlib import contextmanager
 from http import HTTPStatus
 from pathlib import Path
 from tempfile import TemporaryDirectory
@@ -17,9 +18,10 @@ from msgspec import Struct
 from kvorum.errors import KvorumError
 from kvorum.mvcc.auth import AuthChangeRejected
 from kvorum.mvcc.commands import Mode
+from kvorum.mvcc.members import CLUSTER, RECORD, Introduction, Introductions
 from kvorum.raft.membership import Membership
 from kvorum.raft.types import EntryId, Index, NodeId
-from kvorum.restore.agent import NodeState, RestoreRequest
+from kvorum.restore.agent import WARNINGS_HEADER
 from kvorum.restore.errors import RestoreError
 from kvorum.restore.load import (
     Backup,
@@ -37,9 +39,10 @@ from kvorum.restore.plan import (
     Survey,
     Switch,
     Wait,
-    is_committed,
+    consequences,
     next_step,
 )
+from kvorum.restore.request import NodeState, RestoreRequest, shared
 from kvorum.restore.users import reset_initial_users
 from kvorum.settings import Settings
 from kvorum.settings.credentials import peer_access, read_users
@@ -55,10 +58,9 @@ _FAILURE_CHARACTERS_MAX = 4000
 
 
 class RestoreOptions(Struct, frozen=True, kw_only=True):
-    """Nodes are given by their peer addresses. ``attempt`` names one run of the coordinator."""
+    """What to restore. Nodes are given by their peer addresses."""
 
     request: RestoreRequest
-    attempt: str
     voters: tuple[str, ...]
     read_replicas: tuple[str, ...] = ()
     survivor: str = ""
@@ -86,9 +88,10 @@ class RestoreJob:
     ) -> None:
         self._options, self._settings, self._report = options, settings, report
         self._end_s = time.monotonic() + options.timeout_s
+        self._nodes = (*options.voters, *options.read_replicas)
         self._survey = Survey(options.voters, {})
         self._snapshot: _Snapshot | None = None
-        self._has_switched = False
+        self._switched: set[str] = set()
         self._reported = ""
 
     def run(self, load: Callable[[], tuple[Backup, int]]) -> None:
@@ -97,54 +100,76 @@ class RestoreJob:
         ``load`` returns the backup and the highest revision in its target. It is called only if the
         restore is still to be done, and there is no survivor.
         """
-        try:
-            with _explained(), TemporaryDirectory(dir=self._settings.data_dir) as scratch:
-                for step in self._steps():
-                    try:
-                        self._take(step, load, Path(scratch))
-                    except _Unreachable as error:
-                        self._wait(str(error))
-        except RestoreError as error:
-            if not (self._has_switched or is_committed(self._options.request, self._survey)):
-                error.hint = f"{error.hint} No data was changed.".strip()
-            self._announce(error)
-            raise
-
-    def wait(self) -> None:
-        """Return when the restore is complete. Raises RestoreError if the attempt has failed."""
-        with _explained():
-            for step in self._steps():
-                for state in self._survey.states.values():
-                    if state.failed_attempt == self._options.attempt:
-                        raise RestoreError(state.failure)
-                self._wait(step.why if isinstance(step, Wait) else "the restore is in progress")
-
-    def _steps(self) -> Iterator[Load | Stage | Switch | Wait]:
-        while not isinstance(step := self._next_step(), Finished):
-            if isinstance(step, Abort):
-                raise RestoreError(step.why)
-            yield step
+        with self._closing_on_failure(), TemporaryDirectory(dir=self._settings.data_dir) as scratch:
+            while not isinstance(step := self._next_step(), Finished):
+                try:
+                    self._take(step, load, Path(scratch))
+                except _Unreachable as error:
+                    self._wait(str(error))
         self._report(step.message)
 
-    def _next_step(self) -> Step:
-        options, states, absent = self._options, {}, {}
-        for node in (*options.voters, *options.read_replicas):
+    def wait(self) -> None:
+        """Return when the restore is complete. Raises RestoreError if it fails, or takes too long.
+
+        A timeout does not close the request, because the coordinator may still be working on it.
+        """
+        while not isinstance(step := self._next_step(), Finished):
+            if isinstance(step, Abort):
+                raise self._close(step.why)
+            self._wait(step.why if isinstance(step, Wait) else "the restore is in progress")
+        self._report(step.message)
+
+    @contextmanager
+    def _closing_on_failure(self) -> Iterator[None]:
+        try:
+            yield
+        except RestoreError as error:
+            raise self._close(f"{error}\n  {error.hint}".strip()) from error
+        except (OSError, KvorumError, AuthChangeRejected) as error:
+            raise self._close(str(error)) from error
+
+    def _close(self, why: str) -> RestoreError:
+        """Close the request on all nodes that respond, and return the error to report."""
+        query, silent = {"why": why[:_FAILURE_CHARACTERS_MAX]}, {}
+        for node in self._nodes:
+            try:
+                with self._call(node, "POST", "/failure", query):
+                    pass
+            except _Unreachable as error:
+                silent[node] = str(error)
+            except (RestoreError, KvorumError) as error:
+                self._report(f"could not record the failure: {error}")
+        try:
+            survey = self._take_survey(silent)
+        except (RestoreError, KvorumError) as error:
+            survey = Survey(self._options.voters, {}, dict.fromkeys(self._nodes, str(error)))
+        return RestoreError(why, hint=consequences(self._options.request, survey, self._switched))
+
+    def _take_survey(self, absent: dict[str, str]) -> Survey:
+        """Ask all nodes for their state, except those that are known to be ``absent``."""
+        states = {}
+        for node in (node for node in self._nodes if node not in absent):
             try:
                 with self._call(node, "GET", "/state") as response:
                     states[node] = msgspec.json.decode(response.read(), type=NodeState)
             except _Unreachable as error:
                 absent[node] = str(error)
-        self._survey = Survey(options.voters, states, absent)
-        loaded = self._snapshot.cluster_id if self._snapshot else ""
+        return Survey(self._options.voters, states, absent)
+
+    def _next_step(self) -> Step:
+        options, loaded = self._options, self._snapshot.cluster_id if self._snapshot else ""
+        self._survey = self._take_survey({})
         return next_step(options.request, self._survey, loaded=loaded, survivor=options.survivor)
 
     def _take(
         self,
-        step: Load | Stage | Switch | Wait,
+        step: Load | Stage | Switch | Wait | Abort,
         load: Callable[[], tuple[Backup, int]],
         scratch: Path,
     ) -> None:
         match step:
+            case Abort(why):
+                raise RestoreError(why)
             case Wait(why):
                 self._wait(why)
             case Load():
@@ -161,25 +186,18 @@ class RestoreJob:
                 ):
                     self._report(f"staged the data on {node}")
             case Switch(node, cluster_id):
-                self._has_switched = True  # even if the response is lost
                 with self._call(node, "POST", "/switch", {"cluster": cluster_id}):
+                    self._switched.add(node)
                     what = "the restored data" if cluster_id else "no data, to rejoin"
                     self._report(f"{node} sets its old data aside, and restarts with {what}")
 
     def _wait(self, why: str) -> None:
         if time.monotonic() >= self._end_s:
-            raise RestoreError(f"the restore did not finish in time; waiting for {why}")
+            raise RestoreError(f"the restore did not finish in time; it was waiting: {why}")
         if why != self._reported:
             self._reported = why
             self._report(f"waiting: {why}")
         Event().wait(_PAUSE_S)
-
-    def _announce(self, error: RestoreError) -> None:
-        why = f"{error}\n  {error.hint}".strip()[:_FAILURE_CHARACTERS_MAX]
-        query = {"attempt": self._options.attempt, "why": why}
-        for node in self._survey.states:
-            with suppress(_Unreachable, RestoreError), self._call(node, "POST", "/failure", query):
-                pass  # The caller reports the error in any case.
 
     # --- The new cluster's first snapshot -----------------------------------------------------
 
@@ -189,6 +207,8 @@ class RestoreJob:
             self._call(self._options.survivor, "GET", "/backup") as response,
             path.open("wb") as file,
         ):
+            for warning in json.loads(response.headers.get(WARNINGS_HEADER, "[]")):
+                self._report(f"warning: {self._options.survivor}: {warning.strip()}")
             file.writelines(response.iter_bytes())
         return load_backup(OsFileSystem(), path, lambda _done, _total: None), 0
 
@@ -198,7 +218,10 @@ class RestoreJob:
         seen = (state.revision for state in self._survey.states.values())
         highest = max(former, highest_revision, *seen)
         revision = first_revision(highest, options.bump_revision, time.time_ns() // 1000)
-        machine.rebase(revision - former, with_users=options.with_users)
+        history = shared({*self._survey.history, *backup.history}) - {options.request.closed}
+        records = {RECORD + record: Introduction("", "") for record in history}
+        members = Introductions({CLUSTER: Introduction(uid, ""), **records})
+        machine.rebase(revision - former, with_users=options.with_users, members=members)
         if (directory := self._settings.auth_setup_dir) is not None:
             asyncio.run(reset_initial_users(machine, read_users(directory)))
         elif machine.users.mode is Mode.ON:
@@ -248,11 +271,3 @@ class RestoreJob:
         if response.status_code == HTTPStatus.SERVICE_UNAVAILABLE:
             raise _Unreachable(why)
         raise RestoreError(f"{node}: {why}")
-
-
-@contextmanager
-def _explained() -> Iterator[None]:
-    try:
-        yield
-    except (OSError, KvorumError, AuthChangeRejected) as error:
-        raise RestoreError(str(error)) from error

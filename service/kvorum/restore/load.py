@@ -114,13 +114,19 @@ def parse_restore_id(text: str) -> RestoreId:
 
 
 class Backup(Struct, frozen=True):
-    """A backup that has been fully read, verified and loaded."""
+    """A backup that has been fully read, verified and loaded.
+
+    ``cluster_uid`` and ``history`` are apart from the machine, because replaying a continuous
+    backup replaces that with one that has only keys, leases and users.
+    """
 
     head: Head
     machine: StateMachine
     size_bytes: int
     digest: str  # hexadecimal SHA-256 of the contents
     warnings: tuple[str, ...] = ()  # what could not be carried over from etcd
+    cluster_uid: str = ""
+    history: frozenset[str] = frozenset()  # see kvorum.restore.request
 
     @property
     def is_from_etcd(self) -> bool:
@@ -219,7 +225,9 @@ class BackupLoader:
                 f"{self._path}: it ends with entry {head.last.index}, but holds the state of entry "
                 f"{machine.applied_index}"
             )
-        return Backup(head, machine, self._scan.size_bytes, self._digest.hexdigest())
+        backup = Backup(head, machine, self._scan.size_bytes, self._digest.hexdigest())
+        history = machine.restore_history | {head.cluster_id}
+        return replace(backup, cluster_uid=machine.cluster_uid, history=history)
 
     def close(self) -> None:
         self._scan.close()
@@ -314,7 +322,7 @@ def _unpacked(file: BinaryIO, path: Path) -> Generator[bytes]:
     is_gzip = file.read(len(_GZIP)) == _GZIP
     file.seek(0)
     try:
-        with gzip.GzipFile(fileobj=file) if is_gzip else _only_member(file) as content:
+        with gzip.GzipFile(fileobj=file, mode="rb") if is_gzip else _only_member(file) as content:
             yield from iter(partial(content.read, _CHUNK_BYTES), b"")
     except (
         *(gzip.BadGzipFile, zipfile.BadZipFile, zlib.error, EOFError),
@@ -498,7 +506,7 @@ def inherited_uid(backup: Backup, members: Sequence[str]) -> str:
     A cluster that shares no peer address with the original may be a copy that runs beside it, so it
     gets a suffix. A backup without a UID passes on its cluster ID, which clients also know.
     """
-    uid = backup.machine.cluster_uid or backup.head.cluster_id
+    uid = backup.cluster_uid or backup.head.cluster_id
     if any(backup.head.membership.at_address(address) for address in members):
         return uid
     return f"{uid.partition('.')[0]}.{bootstrap_cluster_id(members)[:8]}"

@@ -4,21 +4,25 @@ One coordinator reads the backup, so only it needs the key and the backups, and 
 same point. Each node has an agent (:mod:`kvorum.restore.agent`) that follows its calls:
 
 1. Wait until every voter has the request. If any node has carried it out, continue at step 5.
+   Reject it if it is closed, or was made for another cluster (:mod:`kvorum.restore.request`).
 2. Load the backup, and turn it into the first snapshot of a new cluster.
 3. Stage that snapshot on every voter. The old cluster still serves, and nothing is changed yet.
 4. Switch the first voter. This is the commit point: from now on, nodes reject new staged data.
 5. Switch the other voters. The old cluster loses its majority when the new one gains it.
 6. Empty the nodes that have other data, such as read replicas, so that they join the new cluster.
+   A node that is down does that by itself, when the handshake says that its cluster was replaced.
 
 The coordinator keeps no state but the snapshot, so it can be restarted at any time. A restore needs
-all voters: one that is absent could be the only one that knows that it was done before.
+all voters: one that is absent could be the only one that knows that it was done before. If it
+fails, the coordinator closes the request. Nodes then discard their staged data, so what
+:func:`consequences` says about them stays true.
 """
 
-from collections.abc import Mapping
+from collections.abc import Collection, Mapping
 
 from msgspec import Struct
 
-from kvorum.restore.agent import NodeState, RestoreRequest
+from kvorum.restore.request import NodeState, RestoreRequest
 
 
 class Survey(Struct, frozen=True):
@@ -27,6 +31,16 @@ class Survey(Struct, frozen=True):
     voters: tuple[str, ...]
     states: Mapping[str, NodeState]
     absent: Mapping[str, str] = {}
+
+    @property
+    def history(self) -> set[str]:
+        return {record for state in self.states.values() for record in state.history}
+
+    @property
+    def clusters(self) -> set[str]:
+        """The IDs of the clusters that have a leader or, if none has, of all that have data."""
+        holders = [one for one in self.states.values() if one.cluster_id and not one.is_empty]
+        return {one.cluster_id for one in [one for one in holders if one.has_leader] or holders}
 
 
 class Load(Struct, frozen=True):
@@ -59,33 +73,50 @@ class Finished(Struct, frozen=True):
 Step = Load | Stage | Switch | Wait | Abort | Finished
 
 
-def is_committed(request: RestoreRequest, survey: Survey) -> bool:
-    """Return whether any node that responded has switched to a cluster of this request."""
-    return any(request.created(one) for state in survey.states.values() for one in state.history)
-
-
 def next_step(request: RestoreRequest, survey: Survey, *, loaded: str, survivor: str) -> Step:
     """Return the next step. ``loaded`` is the cluster ID of the coordinator's snapshot, or "".
 
     ``survivor`` is the node whose data is restored in place of a backup, or "".
     """
     states = survey.states
-    if is_committed(request, survey):
-        return _after_commit(request, survey)
-    if any(request.has_id_of(one) for state in states.values() for one in state.history):
-        return Abort(
-            f"restore {request.id} was already done, from another source or point. To restore "
-            "again, set a new restore.id; otherwise remove the restore values"
-        )
+    if restored := _restored(request, survey):
+        return _after_commit(request, survey, restored.values())
+    if failure := _failure(survey):
+        return Abort(failure)
     for node in (*survey.voters, survivor):
         if node in survey.absent:
             return Wait(f"{node}: {survey.absent[node]}")
-    if survivor and (problem := _survivor_problem(survivor, states)):
-        return Abort(problem)
+    if why := _objection(request, survey) or (survivor and _survivor_problem(survivor, states)):
+        return Abort(why)
     if not loaded:
         return Load()
     missing = [voter for voter in survey.voters if states[voter].staged != loaded]
     return Stage(missing[0]) if missing else Switch(survey.voters[0], loaded)
+
+
+def _restored(request: RestoreRequest, survey: Survey) -> dict[str, NodeState]:
+    """Return the nodes whose data comes from this request, or from a restore after it."""
+    return {
+        node: state
+        for node, state in survey.states.items()
+        if not state.is_empty and any(map(request.created, state.history))
+    }
+
+
+def _failure(survey: Survey) -> str:
+    return max((state.failure for state in survey.states.values()), default="")
+
+
+def _objection(request: RestoreRequest, survey: Survey) -> str:
+    """Say why the request does not apply to this cluster, or return ""."""
+    if any(map(request.has_id_of, survey.history)):
+        return f"a restore with the ID {request.id} was already done"
+    if request.closed in survey.history:
+        return f"restore {request.id} failed or was cancelled earlier, and does not run again"
+    if request.replaces and (others := survey.clusters - {request.replaces}):
+        found = " and ".join(sorted(others))
+        return f"restore.replaces is {request.replaces}, but this is cluster {found}"
+    return ""
 
 
 def _survivor_problem(survivor: str, states: Mapping[str, NodeState]) -> str:
@@ -100,21 +131,52 @@ def _survivor_problem(survivor: str, states: Mapping[str, NodeState]) -> str:
     return ""
 
 
-def _after_commit(request: RestoreRequest, survey: Survey) -> Step:
-    states = survey.states
-    restored = [state for state in states.values() if any(map(request.created, state.history))]
-    cluster_id = restored[0].cluster_id
-    if not request.created(cluster_id) or any(one.cluster_id != cluster_id for one in restored):
-        return Finished(f"restore {request.id} was done earlier, and a later one has replaced it")
-    others = {node: state for node, state in states.items() if state.cluster_id != cluster_id}
+def _after_commit(request: RestoreRequest, survey: Survey, restored: Collection[NodeState]) -> Step:
+    if not all(request.created(state.cluster_id) for state in restored):
+        return Finished(f"restore {request.id} ran earlier, and a later one has replaced it")
+    newest = max(restored, key=lambda state: state.has_leader)
+    cluster_id = newest.cluster_id
+    others = {node: one for node, one in survey.states.items() if one.cluster_id != cluster_id}
     for node, state in others.items():
         if state.staged == cluster_id:
             return Switch(node, cluster_id)
-    if not any(state.has_leader for state in restored):
+    if not newest.has_leader:
+        is_old_serving = any(others[node].has_leader for node in others.keys() & survey.voters)
+        if is_old_serving and request.closed in survey.history:
+            return Abort(_failure(survey) or f"restore {request.id} was stopped midway")
         return Wait(f"the restored cluster {cluster_id} has no leader")
     for node, state in others.items():
         if not state.is_empty:
             return Switch(node, "")
-    for node, why in survey.absent.items():
-        return Wait(f"{node}: {why}")
-    return Finished(f"restore {request.id} is complete: the cluster is {cluster_id}")
+    message = f"restore {request.id} is complete: the cluster is {cluster_id}"
+    if survey.absent:
+        message += f". Not responding, and joining it when they do: {', '.join(survey.absent)}"
+    return Finished(message)
+
+
+def consequences(request: RestoreRequest, survey: Survey, switched: Collection[str]) -> str:
+    """Say what a failed request has done to the data, and what to do next.
+
+    ``survey`` is from after the request was closed. ``switched`` are the nodes that have confirmed
+    their switch, and may not respond because they are restarting.
+    """
+    changed = {*switched, *_restored(request, survey)}
+    unknown = [node for node in survey.voters if node in survey.absent and node not in changed]
+    if 2 * len(changed & {*survey.voters}) > len(survey.voters):
+        return (
+            "The data was replaced, and is served whenever a majority of the voters runs. Another "
+            "restore would discard the writes since then."
+        )
+    if changed:
+        done = f"The data was replaced on {', '.join(sorted(changed))}, which is no majority."
+    elif unknown:
+        done = "The nodes that responded have kept their data."
+    else:
+        done = "No data was changed."
+    if unknown:
+        done += f" Unknown, for lack of a response: {', '.join(unknown)}."
+    clusters = survey.clusters
+    replaces = f' and restore.replaces="{min(clusters)}"' if len(clusters) == 1 else ""
+    return (
+        f"{done} To restore, set a new restore.id{replaces}; otherwise remove the restore values."
+    )

@@ -10,12 +10,12 @@ records the progress, so :func:`finish_switch` can continue after a crash at any
 ``restore.installing``  the old data is gone; the new data moves up
 ======================  ======================================================================
 
-``clusters`` lists every cluster that the directory has belonged to, and survives a switch.
+``clusters`` has the node's history (:mod:`kvorum.restore.request`), and survives a switch.
 Functions raise OSError or DataDirectoryError.
 """
 
 import shutil
-from collections.abc import Iterator
+from collections.abc import Iterable, Iterator
 from contextlib import closing, contextmanager
 from itertools import count
 from pathlib import Path
@@ -41,14 +41,13 @@ def cluster_of(fs: FileSystem, path: Path) -> str:
         return ""
 
 
-def record_cluster(fs: FileSystem, path: Path) -> tuple[str, ...]:
-    """Add the directory's current cluster to its history, and return that history."""
-    file, current = path / _HISTORY, cluster_of(fs, path)
-    history = fs.read(file).decode(errors="replace").split() if fs.exists(file) else []
-    if current and current not in history:
-        history.append(current)
-        write_file(fs, file, "".join(f"{one}\n" for one in history).encode())
-    return tuple(history)
+def read_history(fs: FileSystem, path: Path) -> set[str]:
+    file = path / _HISTORY
+    return set(fs.read(file).decode(errors="replace").split() if fs.exists(file) else ())
+
+
+def write_history(fs: FileSystem, path: Path, history: Iterable[str]) -> None:
+    write_file(fs, path / _HISTORY, "".join(f"{one}\n" for one in sorted(history)).encode())
 
 
 @contextmanager

@@ -28,6 +28,7 @@ Rejections also drive membership changes, through ``ReplyEffects``:
   the leader replaces the member. The empty node gets LOST_DISK and stays silent until it is
   assigned the replacement's id.
 - A node that gets REMOVED stops serving, or starts over if its address was added again.
+- A node that missed a restore gets OTHER_CLUSTER with an assigned id, and starts over.
 - An empty node that finds an existing cluster among its initial members excludes itself, so that
   several empty nodes cannot form a second cluster.
 
@@ -113,8 +114,8 @@ class ReplyEffects:
                 self._accept_assignment(reply)
             case RejectionKind.LOST_DISK if has_empty_log:
                 self._known.exclude(shown(reply.reason, REASON_CHARACTERS_MAX))
-            case RejectionKind.OTHER_CLUSTER if has_empty_log and not reply.has_empty_log:
-                self._prevent_second_cluster(peer, reply)
+            case RejectionKind.OTHER_CLUSTER if not reply.has_empty_log:
+                self._handle_other_cluster(peer, reply)
             case RejectionKind.REMOVED if is_ours and not has_empty_log:
                 self._handle_removal(reply)
             case RejectionKind.NOT_A_MEMBER | RejectionKind.REMOVED if is_ours and has_empty_log:
@@ -168,6 +169,13 @@ class ReplyEffects:
                 "OTHER_NODES on both"
             )
         return _rejected_text(peer, reply)
+
+    def _handle_other_cluster(self, peer: NodeId, reply: HelloReply) -> None:
+        if self._own_node.has_empty_log():
+            self._prevent_second_cluster(peer, reply)
+        elif reply.assigned:
+            own = Assignment(self._options.member_id, reply.cluster_id, discards_data=True)
+            self._own_node.on_assigned(replace(own, replaces_cluster=True))
 
     def _prevent_second_cluster(self, peer: NodeId, reply: HelloReply) -> None:
         """Stop this node from voting, because one of its initial members is in another cluster.
@@ -526,6 +534,9 @@ class Handshake:
             return None
         if hello.has_empty_log and not self.known.members:
             return self._rules.not_ready()  # this node is joining and knows no members yet
+        if not hello.has_empty_log and self.own_node.has_replaced(hello.cluster_id):
+            text = f"{name(hello)} has data from before a restore, and must set it aside to rejoin"
+            return Rejection(RejectionKind.OTHER_CLUSTER, text, assigned=hello.member)
         theirs = shown(", ".join(hello.members))
         if not hello.has_empty_log:
             advice = _LEFT_OVER

@@ -129,8 +129,8 @@ class Rejection(Struct, frozen=True):
     """The reason why a handshake failed.
 
     ``is_joining`` marks a normal step of joining a cluster, which resolves by itself. ``assigned``
-    is the member id to take. It is set for ASSIGNED and RENAMED, and for REMOVED if the address was
-    added again.
+    is the member id to take. It is set for ASSIGNED and RENAMED, for REMOVED if the address was
+    added again, and for OTHER_CLUSTER if a restore has replaced the caller's cluster.
     """
 
     kind: RejectionKind

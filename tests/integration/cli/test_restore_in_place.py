@@ -46,11 +46,11 @@ class Release:
         self.pods[number].stop(signal.SIGKILL)
         rmtree(self.pods.data(number))
 
-    def restore(self, request: str, *options: str, attempt: str = "a") -> tuple[int, str]:
+    def restore(self, request: str, *options: str) -> tuple[int, str]:
         """Place the request, run the Job, and return its exit code and output."""
         self.request_file.with_suffix(".new").write_text(request)
         self.request_file.with_suffix(".new").replace(self.request_file)
-        words = ["--request", request, "--attempt", attempt, "--timeout", "60s"]
+        words = ["--request", request, "--attempt", "a", "--timeout", "60s"]
         words += ["--replicas", str(self.size), "--members", self.pods.pattern]
         with patch.dict(os.environ, self.settings, DATA_DIR=str(self.directory)):
             output, code = CommandLine("").shown("rollout", "restore", *words, *options)
@@ -81,6 +81,10 @@ def save_backup(node: NodeProcess, file: Path) -> str:
     return str(file)
 
 
+def cluster_uid(node: NodeProcess) -> str:
+    return node.request("GET", "/keys").headers["kvorum-cluster"].partition(":")[2]
+
+
 @pytest.mark.timeout(300)
 def test_a_cluster_is_restored_once_and_recovered_from_one_volume(
     three: Release, tmp_path: Path
@@ -102,6 +106,16 @@ def test_a_cluster_is_restored_once_and_recovered_from_one_volume(
     for number in range(3):
         assert (pods.data(number) / "before-restore-1" / "wal").is_dir()
 
+    # A node that returns with its data from before the restore rejoins without a Job.
+    pods[2].stop(signal.SIGKILL)
+    (pods.data(2) / "before-restore-1").rename(tmp_path / "old volume")
+    rmtree(pods.data(2))
+    (tmp_path / "old volume").rename(pods.data(2))
+    three.start(2)
+    eventually("it has rejoined", (pods.data(2) / "before-restore-1").is_dir, within_s=60)
+    with three.client(2) as client:
+        assert client.value("colour") == "blue"
+
     # A later sync, with a new volume and without the backup, changes nothing.
     Path(backup).unlink()
     three.replace_volume(2)
@@ -120,6 +134,30 @@ def test_a_cluster_is_restored_once_and_recovered_from_one_volume(
     assert code == 0, output
     with three.client(0) as client:
         assert (client.value("colour"), client.value("after")) == ("blue", "the backup")
+
+
+def test_old_requests_never_replace_the_data_even_after_all_volumes_were_lost(
+    single: Release, tmp_path: Path
+) -> None:
+    node, old = single.pods[0], str(tmp_path / "old")
+    single.start(0)
+    node.await_ready()
+    assert single.restore("failed/a", "--from", old)[0] == 1
+    save_backup(node, tmp_path / "old")
+    assert single.restore("failed/a", "--from", old)[0] == 1, "a retry needs a new ID"
+    assert single.restore("done/a", "--from", old)[0] == 0
+    with single.client(0) as client:
+        client.put("colour", "green")
+    new = save_backup(node, tmp_path / "new")
+    single.replace_volume(0)
+    single.request_file.write_text("latest/b")
+    single.start(0)
+    assert single.restore("latest/b", "--from", new)[0] == 0
+
+    for request, code in (("failed/a", 1), ("done/a", 0), ("unseen@0123456789abcdef/a", 1)):
+        assert single.restore(request, "--from", old)[0] == code, request
+    with single.client(0) as client:
+        assert client.value("colour") == "green"
 
 
 def test_a_new_release_waits_for_its_backup_and_gets_the_initial_users(
@@ -147,7 +185,7 @@ def test_a_new_release_waits_for_its_backup_and_gets_the_initial_users(
     agent = f"http://{single.pods.host(0)}:{single.settings['RESTORE_PORT']}"
     assert httpx.get(f"{agent}/backup?request=1/a").status_code == 403, "no cluster secret"
 
-    code, output = single.restore("1/a", "--from", backup, attempt="b")
+    code, output = single.restore("2/a", "--from", backup)
     assert code == 0, output
     with single.client(0, user="root", password=PASSWORDS["root"]) as client:
         assert client.value("colour") == "green"
@@ -192,6 +230,7 @@ def test_a_delete_is_undone_from_an_encrypted_backup_that_keeps_running(
 
     with single.client(0) as client, kvorum.started(*follow, "--encrypt-to", str(key.to_public())):
         restorable(client, 1)
+        uid = cluster_uid(single.pods[0])
         revision = client.put("colour", "green").revision
         client.delete("colour")
         restorable(client, revision + 1)
@@ -209,6 +248,7 @@ def test_a_delete_is_undone_from_an_encrypted_backup_that_keeps_running(
 
         assert (code, "can be deleted" in output) == (0, True), output
         assert client.value("colour") == "green"
+        assert cluster_uid(single.pods[0]) == uid
         restorable(client, client.put("after", "the restore").revision)
         kvorum("snapshot", "status", str(target), "--identity", str(keys / "key.txt"))
 

@@ -30,6 +30,7 @@ class FakeOwnFacts(LocalNodeState):
         self.removed: list[str] = []
         self.refused: list[str] = []
         self.is_excluded = False
+        self.replaced: set[str] = set()
         self.process = 0  # Its incarnation. 0 is a release before format level 9.
         self.start = Position(0, 0)
         self.progress: dict[NodeId, tuple[MemberProgress, ...]] = {}
@@ -53,6 +54,9 @@ class FakeOwnFacts(LocalNodeState):
 
     def cluster_uid(self) -> str:
         return self.uid_of_cluster
+
+    def has_replaced(self, cluster_id: str) -> bool:
+        return cluster_id in self.replaced
 
     def commit_index(self) -> Index:
         return Index(self.commit)

@@ -3,7 +3,6 @@
 import pytest
 from msgspec.structs import replace
 
-from kvorum.restore.agent import NodeState, RestoreRequest
 from kvorum.restore.plan import (
     Abort,
     Finished,
@@ -13,18 +12,20 @@ from kvorum.restore.plan import (
     Survey,
     Switch,
     Wait,
+    consequences,
     next_step,
 )
+from kvorum.restore.request import NodeState, RestoreRequest
 
 REQUEST = RestoreRequest("1/point")
 NEW, LATER = REQUEST.new_cluster_id(), RestoreRequest("2/point").new_cluster_id()
-OLD = NodeState(cluster_id="old", history=("old",), has_leader=True)
+OLD = NodeState(cluster_id="old", history=frozenset({"old"}), has_leader=True)
 LEADERLESS = replace(OLD, has_leader=False)
 STAGED = replace(OLD, staged=NEW)
 EMPTY = NodeState(cluster_id="initial", is_empty=True)
-RESTORED = NodeState(cluster_id=NEW, history=("old", NEW), has_leader=True)
+RESTORED = NodeState(cluster_id=NEW, history=frozenset({"old", NEW}), has_leader=True)
 ALONE = replace(RESTORED, has_leader=False)
-SUPERSEDED = NodeState(cluster_id=LATER, history=(NEW, LATER), has_leader=True)
+SUPERSEDED = NodeState(cluster_id=LATER, history=frozenset({NEW, LATER}), has_leader=True)
 
 
 def step(
@@ -56,7 +57,10 @@ def test_empty_voters_are_not_restored_while_one_is_down() -> None:
 
 def test_a_committed_restore_is_finished_without_the_backup() -> None:
     assert step(ALONE, None, STAGED) == Switch("c", NEW)
-    assert step(RESTORED, None, RESTORED) == Wait("b: down")
+
+
+def test_a_node_that_is_down_does_not_fail_a_completed_restore() -> None:
+    assert isinstance(step(RESTORED, None, RESTORED, None), Finished)
 
 
 def test_other_data_is_set_aside_only_when_the_new_cluster_works() -> None:
@@ -70,18 +74,30 @@ def test_replaced_volumes_never_cause_a_second_restore() -> None:
 
 
 def test_a_rollback_to_an_earlier_request_changes_nothing() -> None:
-    joined_later = replace(SUPERSEDED, history=(LATER,))
+    joined_later = replace(SUPERSEDED, history=frozenset({LATER}))
 
     assert isinstance(step(SUPERSEDED, joined_later, joined_later), Finished)
     assert isinstance(step(RESTORED, joined_later, SUPERSEDED), Finished), "an old volume"
 
 
 def test_a_second_restore_needs_a_new_id() -> None:
-    rejected = step(RESTORED, RESTORED, RESTORED, request="1/another point")
-
-    assert isinstance(rejected, Abort)
-    assert "set a new restore.id" in rejected.why
+    assert isinstance(step(RESTORED, RESTORED, RESTORED, request="1/another point"), Abort)
     assert step(RESTORED, RESTORED, RESTORED, request="2/point") == Load()
+
+
+def test_a_request_applies_only_to_the_cluster_that_it_names() -> None:
+    stale = NodeState(cluster_id="older")
+
+    assert step(OLD, OLD, stale, request="1@old/point") == Load()
+    assert step(EMPTY, EMPTY, EMPTY, request="1@old/point") == Load()
+    assert isinstance(step(OLD, OLD, stale, request="1@older/point"), Abort)
+    assert isinstance(step(EMPTY, EMPTY, EMPTY, stale, request="1@old/point"), Abort)
+
+
+def test_a_failure_prints_the_value_that_names_the_cluster() -> None:
+    survey = Survey(("a",), {"a": OLD})
+
+    assert 'restore.replaces="old"' in consequences(REQUEST, survey, ())
 
 
 @pytest.mark.parametrize(

@@ -71,13 +71,13 @@ def test_a_switch_survives_a_crash_at_any_step(tmp_path: Path) -> None:
 def test_each_switch_keeps_the_earlier_data_and_the_history(tmp_path: Path) -> None:
     fill(tmp_path, "first")
     for cluster in ("second", "third"):
-        staging.record_cluster(FS, tmp_path)
+        staging.write_history(FS, tmp_path, {*staging.read_history(FS, tmp_path), cluster})
         switch_to(tmp_path, cluster)
         aside = staging.finish_switch(FS, tmp_path)
 
     assert aside == tmp_path / "before-restore-2"
     assert contents(tmp_path / "before-restore-1") == ("first", ["first"])
-    assert staging.record_cluster(FS, tmp_path) == ("first", "second", "third")
+    assert staging.read_history(FS, tmp_path) == {"second", "third"}
 
 
 def test_incomplete_or_uncommitted_data_is_never_used(tmp_path: Path) -> None:

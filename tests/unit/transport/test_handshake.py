@@ -373,6 +373,16 @@ def test_a_replica_with_another_clusters_data_cannot_join() -> None:
     assert one.own_node.asked_to_join == []
 
 
+@pytest.mark.parametrize("replaced", ["cluster-b", "cluster-c"])
+def test_only_a_node_whose_cluster_was_replaced_starts_over(replaced: str) -> None:
+    one, two = member(), Party(TWO, cluster_id="cluster-b")
+    one.own_node.replaced.add(replaced)
+
+    assert kind_of(dial(two, one)) == RejectionKind.OTHER_CLUSTER
+    expected = Assignment(TWO, "cluster-a", discards_data=True, replaces_cluster=True)
+    assert two.own_node.assigned == [expected] * (replaced == "cluster-b")
+
+
 def with_replica() -> Party:
     return Party(ONE, (*FIRST, ADDED), index=9, commit=9, uids={ONE: "uid-1", ADDED: "uid-4"})
 
