@@ -163,7 +163,7 @@ tests:
       - alertname: KvorumNotFormed
         eval_time: 15m
         exp_alerts:
-          - exp_labels: {job: kv, severity: critical}
+          - exp_labels: {job: kv, severity: warning}
             exp_annotations:
               summary: "kv: the new cluster has not elected a leader"
               description: "The nodes of kv have never formed a cluster. A majority of the nodes listed in OTHER_NODES must be running and able to reach each other."

@@ -30,39 +30,6 @@ tests:
               description: "Syncing the write-ahead log takes 192ms (p99) on n1. Normal latency is below 10 ms. Each write waits for one or two fsyncs."
               runbook_url: "docs/runbooks/slow-disk.md"
 
-  - name: "KvorumFsyncSlow: 2% of syncs take longer than 512 ms"
-    interval: 1m
-    input_series:
-      - series: 'kvorum_wal_fsync_duration_seconds_bucket{job="kv", instance="n1", le="0.064"}'
-        values: 0+80x90
-      - series: 'kvorum_wal_fsync_duration_seconds_bucket{job="kv", instance="n1", le="0.128"}'
-        values: 0+85x90
-      - series: 'kvorum_wal_fsync_duration_seconds_bucket{job="kv", instance="n1", le="0.256"}'
-        values: 0+90x90
-      - series: 'kvorum_wal_fsync_duration_seconds_bucket{job="kv", instance="n1", le="0.512"}'
-        values: 0+98x90
-      - series: 'kvorum_wal_fsync_duration_seconds_bucket{job="kv", instance="n1", le="1.0"}'
-        values: 0+100x90
-      - series: 'kvorum_wal_fsync_duration_seconds_bucket{job="kv", instance="n1", le="+Inf"}'
-        values: 0+100x90
-    alert_rule_test:
-      - alertname: KvorumFsyncSlow
-        eval_time: 10m30s
-        exp_alerts: []
-      - alertname: KvorumFsyncSlow
-        eval_time: 11m
-        exp_alerts:
-          - exp_labels: {instance: n1, job: kv, severity: critical}
-            exp_annotations:
-              summary: "n1 of kv: p99 WAL fsync latency is 756ms"
-              description: "Syncing the write-ahead log takes 756ms (p99) on n1. Normal latency is below 10 ms. Each write waits for one or two fsyncs."
-              runbook_url: "docs/runbooks/slow-disk.md"
-          - exp_labels: {instance: n1, job: kv, severity: warning}
-            exp_annotations:
-              summary: "n1 of kv: p99 WAL fsync latency is 756ms"
-              description: "Syncing the write-ahead log takes 756ms (p99) on n1. Normal latency is below 10 ms. Each write waits for one or two fsyncs."
-              runbook_url: "docs/runbooks/slow-disk.md"
-
   - name: "KvorumDiskStalled: a voter's disk hangs, another's for three minutes, and a learner's"
     interval: 1m
     input_series:

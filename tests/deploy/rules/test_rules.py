@@ -143,8 +143,13 @@ def test_every_runbook_is_of_an_alert_or_a_finding_and_in_the_index() -> None:
     findings = {Path(HealthIssue(kind, "").runbook).name for kind in Kind}
     assert pages == alerts | findings
     assert all(f"]({page})" in index for page in pages)
-    for rule in rules():
-        row = rf"^\| \[{rule.alert}\]\({rule.runbook}\) \|.*\b{rule.severity}\b"
-        assert re.search(row, index, re.MULTILINE), f"no row for {rule.alert}, {rule.severity}"
-    named = set(re.findall(r"^\| \[(Kvorum\w+)\]", index, re.MULTILINE))
-    assert named == {rule.alert for rule in rules()}
+
+
+@pytest.mark.parametrize(
+    ("severity", "heading"), [("critical", "Alerts that wake a person"), ("warning", "Warnings")]
+)
+def test_the_index_lists_each_alert_under_its_severity(severity: str, heading: str) -> None:
+    index = (RUNBOOKS / "README.md").read_text(encoding="utf-8")
+    section = index.partition(f"\n## {heading}\n")[2].partition("\n## ")[0]
+    listed = set(re.findall(r"\[(Kvorum\w+)\]\(([^)]+)\)", section))
+    assert listed == {(rule.alert, rule.runbook) for rule in rules() if rule.severity == severity}

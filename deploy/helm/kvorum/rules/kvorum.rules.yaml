@@ -4,7 +4,7 @@
 # The labels `namespace` and `job` identify a cluster (`job` alone if there is no `namespace`).
 # `instance` identifies a node.
 #
-# severity: critical  clients are affected, or would be after one more failure: page an operator
+# severity: critical  clients or data are affected, or would be after one more failure: page an operator
 #           warning   needs attention during working hours
 #
 # Each `for` is longer than the expected disruption: an election takes about 0.5 s, a restart about
@@ -55,7 +55,7 @@ groups:
             and on (namespace, job) max by (namespace, job) (kvorum_term) == 0
         for: 15m
         labels:
-          severity: critical
+          severity: warning
         annotations:
           summary: "{{ $labels.job }}: the new cluster has not elected a leader"
           description: >-
@@ -568,21 +568,6 @@ groups:
         for: 10m
         labels:
           severity: warning
-        annotations:
-          summary: "{{ $labels.instance }} of {{ $labels.job }}: p99 WAL fsync latency is {{ $value | humanizeDuration }}"
-          description: >-
-            Syncing the write-ahead log takes {{ $value | humanizeDuration }} (p99) on
-            {{ $labels.instance }}. Normal latency is below 10 ms. Each write waits for one or two fsyncs.
-          runbook_url: docs/runbooks/slow-disk.md
-
-      - alert: KvorumFsyncSlow
-        expr: |
-          histogram_quantile(0.99,
-            sum by (namespace, job, instance, le) (rate(kvorum_wal_fsync_duration_seconds_bucket[5m]))
-          ) > 0.512
-        for: 10m
-        labels:
-          severity: critical
         annotations:
           summary: "{{ $labels.instance }} of {{ $labels.job }}: p99 WAL fsync latency is {{ $value | humanizeDuration }}"
           description: >-
