@@ -94,6 +94,7 @@ async def _impatient(
     await serving
 
 
+@pytest.mark.system
 @pytest.mark.parametrize(
     "beginning",
     [
@@ -142,6 +143,7 @@ class _Endless:
             raise
 
 
+@pytest.mark.system
 async def test_a_client_that_does_not_read_is_cut_off() -> None:
     endless = _Endless()
     async with _impatient(30, unread_s=0.5, app=endless) as port, asyncio.timeout(60):
@@ -210,6 +212,7 @@ async def test_open_connections_and_probes_are_served_above_the_connection_limit
         await first.close()
 
 
+@pytest.mark.system
 async def test_a_client_that_sends_no_request_is_disconnected() -> None:
     async with _impatient(30, idle_s=1) as port, asyncio.timeout(20):
         client = _Client(port)
@@ -217,6 +220,7 @@ async def test_a_client_that_sends_no_request_is_disconnected() -> None:
         await client.close()
 
 
+@pytest.mark.system
 async def test_a_client_that_does_not_read_does_not_block_shutdown() -> None:
     is_full = asyncio.Event()
 

@@ -277,6 +277,7 @@ def test_each_notification_ends_one_wait() -> None:
     assert not notice.wait(0.001)
 
 
+@pytest.mark.system
 def test_an_interrupt_right_before_it_blocks() -> None:
     """The interrupt is noticed promptly. Some of the iterations hit the critical moment."""
     for number in range(100):

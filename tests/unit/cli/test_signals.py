@@ -48,6 +48,7 @@ os.kill = kill
 """
 
 
+@pytest.mark.system
 @pytest.mark.parametrize(
     ("setting", "command"),
     [("", _WORKS_ON), (_NOT_OURS, _ENDS_BY_ITSELF)],

@@ -115,6 +115,7 @@ class TestSaveCommand:
         assert run.code == 5
         assert not list(tmp_path.iterdir())
 
+    @pytest.mark.system
     def test_a_silent_node_is_skipped(self, backup: Path, tmp_path: Path) -> None:
         target = tmp_path / "copy"
         with (
@@ -126,6 +127,7 @@ class TestSaveCommand:
         assert (run.code, run.err) == (0, ""), "it is the newest state, so nothing is warned of"
         assert target.read_bytes() == backup.read_bytes()
 
+    @pytest.mark.system
     def test_a_node_that_is_slower_than_the_probe_is_used(
         self, backup: Path, tmp_path: Path, monkeypatch: pytest.MonkeyPatch
     ) -> None:
@@ -141,6 +143,7 @@ class TestSaveCommand:
             run = kvorum(f"snapshot save {tmp_path}/copy --endpoint {node.url}")
         assert (run.code, run.err) == (0, "")
 
+    @pytest.mark.system
     def test_all_silent(self, tmp_path: Path) -> None:
         with socket.create_server(("127.0.0.1", 0)) as silent:
             endpoint = f"http://127.0.0.1:{silent.getsockname()[1]}"

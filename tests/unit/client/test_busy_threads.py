@@ -14,6 +14,8 @@ from kvorum.client.aio import pool
 from kvorum.client.http import CONNECTING_MAX
 from tests.support.client.http_node import EchoServer
 
+pytestmark = pytest.mark.system  # Real sockets and timeouts.
+
 
 @pytest.fixture(autouse=True)
 async def _busy_threads(monkeypatch: pytest.MonkeyPatch) -> AsyncIterator[None]:

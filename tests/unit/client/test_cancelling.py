@@ -181,6 +181,7 @@ async def test_a_cancelled_client_releases_everything(
     assert cluster.leases == {}
 
 
+@pytest.mark.system
 async def test_a_client_closes_even_if_cleanup_hangs(
     network: Network, monkeypatch: pytest.MonkeyPatch, caplog: pytest.LogCaptureFixture
 ) -> None:

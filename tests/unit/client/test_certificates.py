@@ -18,6 +18,8 @@ from tests.support.certificates import Authority, PairFiles, check_strictly
 from tests.support.client.http_node import EchoServer
 from tests.support.client.scripted import client_of, entered, first_of, settled
 
+pytestmark = pytest.mark.system  # Real sockets and timeouts.
+
 
 @pytest.fixture
 def authority(tmp_path: Path) -> Authority:

@@ -22,6 +22,7 @@ from tests.support.client.scripted import (
 )
 
 
+@pytest.mark.system
 async def test_status_queries_each_endpoint_and_marks_unreachable_ones(kind: str) -> None:
     def node(request: httpx.Request) -> httpx.Response:
         if request.url.host == "b":

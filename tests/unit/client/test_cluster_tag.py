@@ -18,6 +18,8 @@ from tests.support.client.scripted import (
     written,
 )
 
+pytestmark = [pytest.mark.system, pytest.mark.usefixtures("steady_clock")]
+
 A, B = "http://a:1", "http://b:2"
 
 

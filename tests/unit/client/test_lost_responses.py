@@ -26,6 +26,8 @@ from tests.support.client.scripted import (
     written,
 )
 
+pytestmark = [pytest.mark.system, pytest.mark.usefixtures("steady_clock")]
+
 
 async def test_a_write_that_broke_is_repeated_under_its_id_and_applied_once(kind: str) -> None:
     applied: dict[str, int] = {}

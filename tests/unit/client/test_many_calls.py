@@ -17,6 +17,8 @@ from tests.support.client.http_node import EchoServer
 from tests.support.client.scripted import client_of, settled
 from tests.support.wait import soon
 
+pytestmark = pytest.mark.system  # Real sockets and timeouts.
+
 CALLS = 30
 
 

@@ -16,6 +16,8 @@ from kvorum.client.errors import ClientClosed
 from kvorum.client.sync import connections
 from tests.support.client.http_node import EchoServer
 
+pytestmark = pytest.mark.system  # Real sockets and timeouts.
+
 SOURCE = str(Path(connections.__file__).parent)
 
 

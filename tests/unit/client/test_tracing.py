@@ -61,6 +61,7 @@ async def test_a_call_is_one_span_whatever_it_took(kind: str, traced: Traced) ->
     assert span.status.status_code is StatusCode.UNSET
 
 
+@pytest.mark.system
 @pytest.mark.parametrize(
     ("problem", "error", "error_type"),
     [

@@ -2,10 +2,13 @@
 
 from typing import Any
 
+import pytest
 import uvloop
 
 from kvorum.client import AsyncClient
 from tests.unit.client.byte_node import WHOLE
+
+pytestmark = pytest.mark.system  # Real sockets and timeouts.
 
 
 def test_uvloop_runs_it_too(start: Any) -> None:

@@ -405,6 +405,7 @@ def test_closing_sends_what_waits() -> None:
         assert bench.counts["dropped"] == 1, "it is never sent"
 
 
+@pytest.mark.system
 def test_closing_does_not_wait_for_a_collector_that_hangs() -> None:
     with queue_bench() as bench:
         bench.collector.hangs = True
@@ -417,6 +418,7 @@ def test_closing_does_not_wait_for_a_collector_that_hangs() -> None:
         assert bench.counts["dropped"] == 4
 
 
+@pytest.mark.system
 def test_closing_does_not_wait_at_all_for_a_collector_that_is_away() -> None:
     with queue_bench() as bench:
         bench.collector.works = False

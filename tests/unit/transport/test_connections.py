@@ -38,6 +38,7 @@ def names(monkeypatch: pytest.MonkeyPatch) -> Names:
     return names
 
 
+@pytest.mark.system
 async def test_only_one_lookup_is_in_flight(names: Names) -> None:
     dialler = Dialler("peer:8001", PeerConnector())
     for _ in range(3):

@@ -27,6 +27,8 @@ from tests.support.client.scripted import (
 )
 from tests.unit.client.byte_node import ByteNode
 
+pytestmark = [pytest.mark.system, pytest.mark.usefixtures("steady_clock")]
+
 
 async def test_a_lease_lives_within_its_block(kind: str, cluster: FakeCluster) -> None:
     async with entered(make_client(kind, cluster)) as client:

@@ -31,6 +31,8 @@ from tests.support.client.scripted import (
     settled,
 )
 
+pytestmark = [pytest.mark.system, pytest.mark.usefixtures("steady_clock")]
+
 
 async def test_a_lock_gives_a_token_and_is_released(kind: str, cluster: FakeCluster) -> None:
     async with entered(make_client(kind, cluster)) as client:

@@ -453,6 +453,7 @@ async def talk(port: int) -> None:
     await client.close()
 
 
+@pytest.mark.system
 async def test_an_ended_connection_takes_no_memory() -> None:
     gc.collect()
     gc.disable()

@@ -627,6 +627,7 @@ async def test_a_wake_up_during_a_step_causes_another() -> None:
         assert taken == [0, 1, 2]
 
 
+@in_virtual_time
 async def test_the_timer_causes_steps() -> None:
     scheduler, third = Scheduler(), asyncio.Event()
     taken: list[int] = []
