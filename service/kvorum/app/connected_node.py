@@ -26,7 +26,6 @@ from kvorum.node.ports import (
     StateMark,
 )
 from kvorum.node.transport_view import Assignment, LocalNodeState
-from kvorum.node.types import wait_until_caught_up
 from kvorum.storage.cgroup import cgroup_memory
 from kvorum.telemetry.metrics.all_metrics import ServiceMetrics
 from kvorum.telemetry.spans import Spans
@@ -156,7 +155,7 @@ class Node:
             raise Unauthenticated("a client certificate is required; watch at ETCD_ADDRESS")
         service = await self.member.auth.service_for(caller)
         if from_revision is None:
-            await wait_until_caught_up(service)
+            await service.try_catch_up()
         return service.watch(keys, from_revision=from_revision, puts=puts, deletes=deletes)
 
     def _name_of(self, member: str) -> str:

@@ -64,9 +64,7 @@ from kvorum.node.api import (
     ReadResult,
     Transaction,
     WriteRequest,
-    is_present,
     revision_before,
-    wait_until_caught_up,
 )
 
 # --- Local evaluation -----------------------------------------------------------------------------
@@ -424,10 +422,10 @@ class KeyValues:
         """Start ``read``, after this node has applied all acknowledged writes if necessary."""
         if not is_serializable:
             self._after(self._node.catch_up(), call, read)
-        elif is_present(self._node):
+        elif self._node.has_caught_up():
             self._scheduler.start_later(call, read())
         else:
-            self._after(asyncio.ensure_future(wait_until_caught_up(self._node)), call, read)
+            self._after(asyncio.ensure_future(self._node.try_catch_up()), call, read)
 
     def _get_response(self, key: bytes, result: ReadResult) -> bytes:
         if (record := result.record) is None:

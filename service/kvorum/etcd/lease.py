@@ -15,7 +15,7 @@ from kvorum.etcd.pb import etcd_pb2 as pb
 from kvorum.mvcc.leases import Lease
 from kvorum.mvcc.types import Outcome
 from kvorum.net.http2.calls import Handlers, UnaryCall
-from kvorum.node.api import TTL_MS_MAX, KvService, LeaseView, wait_until_caught_up
+from kvorum.node.api import TTL_MS_MAX, KvService, LeaseView
 
 LEASES_PER_SLICE: Final = 1000
 CACHE_MAX: Final = 10_000
@@ -231,7 +231,7 @@ class Leases:
 
     async def _list(self, _request: pb.EmptyRequest) -> pb.LeaseLeasesResponse:
         """List all leases, those closest to expiry first. As in etcd, this needs no leader."""
-        await wait_until_caught_up(self._node)
+        await self._node.try_catch_up()
         response, after = pb.LeaseLeasesResponse(header=self._headers.now()), ""
         pages: list[list[tuple[int, str]]] = []
         while leases := self._node.leases(after, limit=LEASES_PER_SLICE):

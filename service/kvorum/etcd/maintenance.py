@@ -36,7 +36,7 @@ from kvorum.mvcc.auth import OPERATOR
 from kvorum.mvcc.types import KeyRange, Record
 from kvorum.net.asgi import TEXT_TYPE, EncodedResponse, encode_json
 from kvorum.net.http2.calls import CallFailed, Handlers, Status, UnaryCall
-from kvorum.node.api import Action, Backup, KvService, is_present
+from kvorum.node.api import Action, Backup, KvService
 from kvorum.raft.types import NodeId
 
 # --- Hashing --------------------------------------------------------------------------------------
@@ -263,7 +263,7 @@ class Maintenance:
         try:
             return await self._node.open_backup()
         except NoLeader:
-            if not is_present(self._node):
+            if not self._node.has_caught_up():
                 raise
             return await self._node.open_backup(stale=True)
 

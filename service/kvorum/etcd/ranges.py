@@ -24,8 +24,6 @@ from kvorum.node.api import (
     RANGE_BYTES_MAX,
     RANGE_SLICE_KEYS,
     KvService,
-    is_present,
-    wait_until_caught_up,
 )
 
 CHUNK_BYTES: Final = 1 << 20
@@ -333,8 +331,8 @@ class RangeStreams:
         state = LocalState(self._node.checked((Access.READ, keys)), self._leases)
         if not request.serializable:
             await self._node.catch_up()
-        elif not is_present(self._node):
-            await wait_until_caught_up(self._node)
+        elif not self._node.has_caught_up():
+            await self._node.try_catch_up()
         header = self._headers.now()
         revision = request.revision if request.revision > 0 else header.revision
         state.check(revision)

@@ -41,8 +41,6 @@ from kvorum.node.api import (
     ProgressNotifier,
     Watch,
     is_cacheable,
-    is_present,
-    wait_until_caught_up,
 )
 
 _BATCH_MAX: Final = 1000
@@ -341,8 +339,8 @@ class WatchStream:
 
         async def authenticate() -> KvService:
             service = await owner.callers.service_for(call, may_wait=True)
-            if not (request.create_request.start_revision or is_present(service)):
-                await wait_until_caught_up(service)
+            if not (request.create_request.start_revision or service.has_caught_up()):
+                await service.try_catch_up()
             return service
 
         try:

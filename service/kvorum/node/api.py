@@ -67,7 +67,5 @@ from kvorum.node.types import (
     RangeQuery,
     ReadResult,
     Staleness,
-    Waiter,
-    is_present,
-    wait_until_caught_up,
 )
+from kvorum.node.waiters import Waiter

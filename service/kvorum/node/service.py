@@ -9,7 +9,7 @@ from kvorum.errors import Conflict, KvorumError, NoLeader
 from kvorum.mvcc.auth import BACKUP, OPERATOR, ROOT
 from kvorum.mvcc.commands import Access
 from kvorum.mvcc.format_level import MOVES_LEVEL
-from kvorum.mvcc.types import EVERYTHING, KeyRange, Outcome
+from kvorum.mvcc.types import EVERYTHING, Outcome
 from kvorum.node.access import UNRESTRICTED, Need, Permissions, holder_of
 from kvorum.node.auth.admin import AuthAdmin
 from kvorum.node.auth.wiring import Users
@@ -19,7 +19,6 @@ from kvorum.node.consensus.driver import Driver
 from kvorum.node.consensus.snapshots import Backup
 from kvorum.node.kv.audit import Auditor
 from kvorum.node.kv.locks import LockService
-from kvorum.node.kv.watches.watch import Watch
 from kvorum.node.kv.wiring import Kv
 from kvorum.node.kv.writes import WriteService
 from kvorum.node.status.overview import Overviews
@@ -35,7 +34,7 @@ from kvorum.node.status.views import (
     store_info,
 )
 from kvorum.node.status.wiring import Status
-from kvorum.node.types import ADDRESS, Action, member_change
+from kvorum.node.types import Action, member_change
 from kvorum.raft.membership import Change, Move
 from kvorum.raft.types import NodeId
 from kvorum.schemas.load_report import ClusterLoad
@@ -67,9 +66,8 @@ class KvService(WriteService):
         auditor = (
             None if audit is None or permissions is UNRESTRICTED else Auditor(audit, permissions)
         )
-        super().__init__(context, driver, kv.reads, permissions, auditor)
+        super().__init__(context, driver, kv.shared, permissions, auditor)
         self._driver = driver
-        self._kv = kv
         self._status = status
         self._with_permissions = partial(
             KvService, context, driver, bootstrap, kv=kv, users=users, status=status
@@ -91,10 +89,6 @@ class KvService(WriteService):
     def check_role(self, role: str, action: Action) -> None:
         """Require a role for an operation that the front end implements itself."""
         self._permissions.check_role(role, action)
-
-    def new_request_id(self) -> str:
-        """Return a request id that is unique across all nodes and restarts."""
-        return self._kv.new_request_id()
 
     @property
     def is_bounded(self) -> bool:
@@ -126,32 +120,6 @@ class KvService(WriteService):
         granting = super().grant_lease(request_id, lease, ttl_ms)
         self.accounts.track_lease(lease, holder_of(self._permissions), granting)
         return granting
-
-    def watch(
-        self,
-        keys: KeyRange,
-        *,
-        from_revision: int | None = None,
-        puts: bool = True,
-        deletes: bool = True,
-        needs_leader: bool = True,
-    ) -> Watch:
-        """Watch a range from ``from_revision`` on, or from the next revision if that is None.
-
-        With ``needs_leader``, it ends when this node has had no leader for some seconds. Raises
-        ``Compacted`` or ``Overloaded``.
-        """
-        self._fence.check()
-        self.check_age()
-        permissions = self._permissions
-        watch = self._kv.hub.open(
-            keys, from_revision=from_revision, puts=puts, deletes=deletes, permissions=permissions
-        )
-        watch.needs_leader = needs_leader
-        if self._auditor is not None:
-            watch.address = ADDRESS.get() or ""
-            self._auditor.record_read("watch", (keys,))
-        return watch
 
     async def open_backup(self, *, stale: bool = False) -> Backup:
         """Create a backup that contains every acknowledged write.
@@ -256,11 +224,6 @@ class KvService(WriteService):
         return self._raft.term
 
     @property
-    def revision(self) -> int:
-        """The revision of this node's store."""
-        return self._machine.revision
-
-    @property
     def format_level(self) -> int:
         """The cluster's format level, as far as this node has applied the log."""
         return self._machine.level
@@ -281,6 +244,25 @@ class KvService(WriteService):
         """Return whether no leader has been known for so long that requests fail at once."""
         return self._leadership.is_leaderless()
 
+    def has_caught_up(self) -> bool:
+        """Return whether this node has caught up with a leader at least once since it started.
+
+        Until then, the state that it recovered from disk can be arbitrarily old.
+        """
+        return self.staleness().behind_ms is not None
+
+    async def try_catch_up(self) -> None:
+        """Catch up, so that a watch opened next delivers no write acknowledged before this call.
+
+        If there is no leader, the watch starts from this node's state instead, provided that it
+        :meth:`has_caught_up`. Otherwise this raises ``NoLeader`` or another ``Rejected``.
+        """
+        try:
+            await self.catch_up()
+        except NoLeader:
+            if self.leadership().leader_id or not self.has_caught_up():
+                raise
+
     def is_ready(self) -> tuple[bool, str]:
         """Return whether clients should be routed to this node, and the reason if not."""
         return self.readiness.check()
@@ -291,7 +273,7 @@ class KvService(WriteService):
 
     def store_info(self) -> StoreInfo:
         """Return the size and the limits of the store."""
-        return store_info(self.options, self._machine, watchers=self._kv.hub.watchers)
+        return store_info(self.options, self._machine, watchers=self._shared.hub.watchers)
 
     async def cluster_load(self, limit: int) -> ClusterLoad:
         """Return the heaviest clients, prefixes and keys, naming only what the caller may read."""

@@ -1,16 +1,14 @@
-"""The types that front ends exchange with a node: callers, queries, results and waiters.
+"""The types that front ends exchange with a node: callers, queries and results.
 
 They are separate from the modules that use them because mypyc cannot compile msgspec Structs.
 """
 
-from asyncio import Future
 from collections.abc import Iterator, Sequence
 from contextvars import ContextVar
 from typing import Final, Generic, Protocol, TypeVar
 
 from msgspec import Struct
 
-from kvorum.errors import NoLeader
 from kvorum.mvcc.commands import Change as UserChange
 from kvorum.mvcc.types import Change, KeyRange, Level, RangePage, Record
 from kvorum.net.tls.peer_certificate import PeerCertificate
@@ -155,34 +153,6 @@ class LeaseView(Struct, frozen=True, gc=False):
     keys: tuple[bytes, ...] = ()
 
 
-T_contra = TypeVar("T_contra", contravariant=True)
-
-
-class Waiter(Protocol[T_contra]):
-    """Receives the result or the error of one request. An ``asyncio.Future`` is a waiter.
-
-    The fast paths implement it directly, which saves a scheduled callback per request. The methods
-    are called in the middle of a driver step, so they must be quick and must not raise.
-    """
-
-    def done(self) -> bool:
-        """Return whether the request has a result, or its client has gone away."""
-
-    def set_result(self, result: T_contra, /) -> None: ...
-
-    def set_exception(self, error: Exception, /) -> None: ...
-
-
-def complete(future: "Future[None]", error: Exception | None = None) -> None:
-    """Complete ``future``, or fail it with ``error``, unless it is already done."""
-    if future.done():
-        return
-    if error is None:
-        future.set_result(None)
-    else:
-        future.set_exception(error)
-
-
 # --- Queries --------------------------------------------------------------------------
 
 _Result = TypeVar("_Result")
@@ -253,45 +223,3 @@ class CountQuery(Query[tuple[Iterator[int | None], KeyCount]], frozen=True):
 
     request_id: str
     keys: KeyRange
-
-
-# --- Starting a watch -----------------------------------------------------------------
-
-
-class Leadership(Protocol):
-    """A node's view of the leader."""
-
-    @property
-    def leader_id(self) -> str:
-        """The leader's name, or "" if none is known."""
-
-
-class Store(Protocol):
-    """The part of a service that is needed to decide where a watch may start."""
-
-    def catch_up(self) -> "Future[None]": ...
-
-    def staleness(self) -> Staleness: ...
-
-    def leadership(self) -> Leadership: ...
-
-
-def is_present(store: Store) -> bool:
-    """Return whether the node has caught up with a leader at least once since it started.
-
-    Until then, the state that it recovered from disk can be arbitrarily old.
-    """
-    return store.staleness().behind_ms is not None
-
-
-async def wait_until_caught_up(store: Store) -> None:
-    """Catch up, so that a watch opened next delivers no write acknowledged before this call.
-
-    If there is no leader, the watch starts from this node's state instead, provided that
-    :func:`is_present` holds. Otherwise this raises ``NoLeader`` or another ``Rejected``.
-    """
-    try:
-        await store.catch_up()
-    except NoLeader:
-        if store.leadership().leader_id or not is_present(store):
-            raise

@@ -24,7 +24,7 @@ from grpc import aio
 from kvorum.errors import StartError
 from kvorum.net.http2.server import RejectingProtocol, format_peer
 from kvorum.net.tls.peer_certificate import PeerCertificate, certificate_of
-from kvorum.transport.options import CallObserver
+from kvorum.telemetry.metrics.requests import GrpcMetrics
 
 # --- Relay ----------------------------------------------------------------------------------------
 
@@ -229,7 +229,7 @@ Behaviour = Callable[[Any, Any], Any]
 class CallCounter(aio.ServerInterceptor):
     """An interceptor that reports the start and end of each call, at no cost per message."""
 
-    def __init__(self, observer: CallObserver) -> None:
+    def __init__(self, observer: GrpcMetrics) -> None:
         self._observer = observer
 
     async def intercept_service(

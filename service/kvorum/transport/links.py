@@ -27,10 +27,10 @@ from msgspec.structs import replace
 from kvorum.net.http2.calls import CallFailed, Metadata
 from kvorum.net.http2.client import Client
 from kvorum.net.http2.client_calls import ClientCall
-from kvorum.node.consensus.membership import RecurrenceTracker
 from kvorum.raft.membership import address_of
 from kvorum.raft.messages import Message
 from kvorum.raft.types import NodeId
+from kvorum.telemetry.metrics.raft import PeerMetrics
 from kvorum.telemetry.spans import FrameTraces
 from kvorum.transport.codec import (
     REASON_CHARACTERS_MAX,
@@ -48,8 +48,8 @@ from kvorum.transport.hello import (
     decode_reply,
     encode_hello,
 )
-from kvorum.transport.options import DropReason, TransportObserver, keepalive_config, stream_limits
-from kvorum.util.logs import Throttle
+from kvorum.transport.options import DropReason, keepalive_config, stream_limits
+from kvorum.util.logs import RecurrenceTracker, Throttle
 
 
 class Backoff:
@@ -140,7 +140,7 @@ class OutgoingLink:
         peer: NodeId,
         *,
         handshake: Handshake,
-        observer: TransportObserver,
+        observer: PeerMetrics,
         warnings: RepeatedWarnings,
         logger: logging.Logger,
         random: Random,

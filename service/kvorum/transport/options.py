@@ -1,7 +1,6 @@
 """The transport's configuration, and the observer interfaces through which it reports metrics."""
 
 from enum import StrEnum
-from typing import Protocol
 
 from msgspec import Struct
 
@@ -122,9 +121,6 @@ def server_arguments(options: TransportOptions) -> list[tuple[str, int]]:
     ]
 
 
-# --- Observers ------------------------------------------------------------------------------------
-
-
 class DropReason(StrEnum):
     """Why a message was not sent."""
 
@@ -133,48 +129,3 @@ class DropReason(StrEnum):
     TOO_LARGE = "too-large"
     UNKNOWN_PEER = "unknown-peer"
     DISOWNED = "disowned"
-
-
-class TransportObserver(Protocol):
-    """The receiver of peer traffic metrics.
-
-    Methods are called on the event loop for every frame, so they must be fast and must not raise.
-    ``peer`` is the id of a member or guest, which bounds the number of label values.
-    """
-
-    def sent(self, peer: str, messages: int, size_bytes: int) -> None:
-        """Record metrics for a frame of Raft messages that was sent to ``peer``."""
-
-    def received(self, peer: str, messages: int, size_bytes: int) -> None:
-        """Record metrics for a frame of Raft messages that was received from ``peer``."""
-
-    def dropped(self, peer: str, messages: int, reason: DropReason) -> None:
-        """Record messages that were discarded. ``peer`` is "" if it is not a member."""
-
-    def connected(self, peer: str, up: bool) -> None:
-        """Record that the outgoing link was accepted or has closed."""
-
-    def dialled(self, peer: str) -> None:
-        """Record a connection attempt."""
-
-    def removed(self, peer: str) -> None:
-        """Record that the link to ``peer`` was removed: it has left or this node is stopping."""
-
-    def rejected(self, kind: str) -> None:
-        """Record an incoming call that was rejected or aborted. ``kind`` is from a fixed set."""
-
-
-class CallObserver(Protocol):
-    """The receiver of gRPC call metrics. ``method`` is always one that the server implements."""
-
-    def completed(self, method: str, code: str, seconds: float) -> None:
-        """Record a finished unary call."""
-
-    def unknown(self) -> None:
-        """Record a call to a method that the server does not implement."""
-
-    def opened(self, method: str) -> None:
-        """Record the start of a streaming call."""
-
-    def closed(self, method: str, code: str) -> None:
-        """Record the end of a streaming call."""

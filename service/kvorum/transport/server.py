@@ -29,6 +29,8 @@ from kvorum.net.tls.peer_certificate import PeerCertificate
 from kvorum.raft.membership import address_of
 from kvorum.raft.messages import AppendEntries, AppendResponse, Message, RequestVote, VoteResponse
 from kvorum.raft.types import NodeId
+from kvorum.telemetry.metrics.raft import PeerMetrics
+from kvorum.telemetry.metrics.requests import GrpcMetrics
 from kvorum.telemetry.spans import FrameTraces
 from kvorum.transport.codec import (
     MalformedMessage,
@@ -53,8 +55,6 @@ from kvorum.transport.hello import (
 )
 from kvorum.transport.links import RepeatedWarnings
 from kvorum.transport.options import (
-    CallObserver,
-    TransportObserver,
     TransportOptions,
     keepalive_config,
     server_arguments,
@@ -123,7 +123,7 @@ class IncomingStreams:
         *,
         handshake: Handshake,
         deliver: Deliver,
-        observer: TransportObserver,
+        observer: PeerMetrics,
         warnings: RepeatedWarnings,
         on_caller: Callable[[NodeId, str, str], None],
         linked_to: Callable[[NodeId], int],
@@ -346,7 +346,7 @@ class UnaryService:
     _handshake: Handshake
     _calls: UnaryCalls
     _deliver: Deliver
-    _observer: TransportObserver
+    _observer: PeerMetrics
     _authenticator: PeerAuthenticator
     _certificate_of: Callable[[str], PeerCertificate | None]  # by grpcio's peer name
 
@@ -484,7 +484,7 @@ _STATUS = health_pb2.HealthCheckResponse
 _Serve = Callable[[StreamServerCall], Coroutine[Any, Any, None]]
 
 
-def _counted(path: str, serve: _Serve, calls: CallObserver) -> StreamHandler:
+def _counted(path: str, serve: _Serve, calls: GrpcMetrics) -> StreamHandler:
     """Wrap a stream handler to record the same metrics as :class:`CallCounter`."""
     method = path.removeprefix("/")
 
@@ -515,7 +515,7 @@ class PeerServer:
         incoming: IncomingStreams,
         unary: UnaryService,
         watches: WatchService,
-        calls: CallObserver,
+        calls: GrpcMetrics,
         *,
         relays: Relays,
         connector: PeerConnector,

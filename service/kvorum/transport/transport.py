@@ -11,6 +11,8 @@ from kvorum.net.http2.calls import StreamHandler
 from kvorum.node.transport_view import LocalNodeState
 from kvorum.raft.messages import Message
 from kvorum.raft.types import Index, NodeId
+from kvorum.telemetry.metrics.raft import PeerMetrics
+from kvorum.telemetry.metrics.requests import GrpcMetrics
 from kvorum.telemetry.spans import FrameTraces
 from kvorum.transport.codec import FrameEncoder
 from kvorum.transport.connections import PeerConnector
@@ -18,7 +20,7 @@ from kvorum.transport.grpcio_bridge import Relays
 from kvorum.transport.handshake import Handshake
 from kvorum.transport.hello import PeerAuthenticator
 from kvorum.transport.links import LinkSet, OutgoingLink, RepeatedWarnings
-from kvorum.transport.options import CallObserver, DropReason, TransportObserver, TransportOptions
+from kvorum.transport.options import DropReason, TransportOptions
 from kvorum.transport.server import Deliver, IncomingStreams, PeerServer, UnaryCalls, UnaryService
 from kvorum.transport.watch import OpenWatch, WatchService
 
@@ -40,8 +42,8 @@ class Transport:
         own_node: LocalNodeState,
         open_watch: OpenWatch,
         *,
-        observer: TransportObserver,
-        calls: CallObserver,
+        observer: PeerMetrics,
+        calls: GrpcMetrics,
         logger: logging.Logger | None = None,
         random: Random | None = None,
         traces: FrameTraces | None = None,

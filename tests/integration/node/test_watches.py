@@ -15,7 +15,6 @@ from kvorum.errors import NoLeader, OutcomeUnknown, Rejected, WatchEnded
 from kvorum.mvcc.types import Event, KeyRange, prefix_range, single_key
 from kvorum.node.kv.watches.hub import ISOLATION_S
 from kvorum.node.kv.watches.watch import Watch
-from kvorum.node.types import wait_until_caught_up
 from kvorum.raft.messages import AppendEntries
 from kvorum.raft.types import NodeId
 from tests.integration.node.clients import write
@@ -204,9 +203,9 @@ async def test_a_watch_does_not_start_on_a_lagging_node() -> None:
         )
         await write(cluster, leader, b"k", b"1", "w1")
         with pytest.raises(NoLeader):
-            await wait_until_caught_up(cluster[late].service)
+            await cluster[late].service.try_catch_up()
         cluster.network.release()
-        await wait_until_caught_up(cluster[late].service)
+        await cluster[late].service.try_catch_up()
         assert cluster[late].service.revision == cluster[leader].service.revision
 
 

@@ -34,7 +34,8 @@ from kvorum.node.status.views import (
     MemberView,
     PeerProgress,
 )
-from kvorum.node.types import Staleness, Waiter
+from kvorum.node.types import Staleness
+from kvorum.node.waiters import Waiter
 from kvorum.raft.membership import (
     Change,
     ChangeRejected,

@@ -285,7 +285,7 @@ async def test_cross_site_requests_are_rejected() -> None:
 async def test_metrics_have_the_names_that_dashboards_ask_for() -> None:
     registry = EtcdAliasRegistry()
     metrics = ServiceMetrics(registry, version="1")
-    metrics.member.raft.proposals_failed("overloaded")
+    metrics.member.raft.proposals_failed.inc("overloaded")
     node, client = FakeService(), Client("GET", "/metrics")
     serve = EtcdHttp(auth_disabled(node), node_services(node), registry, check=lambda _: None)
     await serve(client.scope, client.receive, client.send)

@@ -14,12 +14,11 @@ from prometheus_client.exposition import choose_encoder
 
 from kvorum.node.kv.watches.watch import EndReason
 from kvorum.raft.messages import Event, EventKind
-from kvorum.raft.types import NodeId, Term
+from kvorum.raft.types import Term
 from kvorum.rest.middleware import OTHER, RestObserver, method_label
 from kvorum.telemetry.metrics.all_metrics import ServiceMetrics
 from kvorum.telemetry.metrics.process import GcPauses, LoopLag, ProcessMetrics
 from kvorum.telemetry.metrics.raft import (
-    FailureReason,
     Follower,
     NodeMetrics,
     NodeSample,
@@ -37,7 +36,7 @@ from kvorum.telemetry.metrics.store import (
     StoreSample,
 )
 from kvorum.transport.hello import RejectionKind
-from kvorum.transport.options import CallObserver, DropReason, TransportObserver
+from kvorum.transport.options import DropReason
 from kvorum.transport.server import MALFORMED
 
 # --- Node metrics ----------------------------------------------------------------------------
@@ -107,7 +106,7 @@ def everything(registry: CollectorRegistry) -> ServiceMetrics:
     metrics.member.store.sample_from(lambda: STORE)
     metrics.member.replication.sample_from(lambda: REPLICATION)
     metrics.member.replication.round_trips("b:1").observe(0.001)
-    metrics.member.watches.ended("closed")
+    metrics.member.watches.ended.inc("closed")
     metrics.disk.sample_from(lambda: DISK)
     metrics.rest.request("/key/{key}", "POST", 200, 0.001)
     metrics.peers.sent("a:1", 1, 1)
@@ -150,7 +149,7 @@ def test_everything_is_valid_in_both_formats(registry: CollectorRegistry) -> Non
 
 def test_two_nodes_in_one_process_do_not_share_figures(registry: CollectorRegistry) -> None:
     other = CollectorRegistry()
-    RaftMetrics(registry).leader_changed(Term(1), NodeId("a:1"))
+    RaftMetrics(registry).leader_changes.inc()
     RaftMetrics(other)
     assert value(registry, "kvorum_leader_changes_total") == 1
     assert value(other, "kvorum_leader_changes_total") == 0
@@ -178,9 +177,8 @@ def test_raft_counters(registry: CollectorRegistry) -> None:
     for kind in EventKind:
         metrics.event(Event(kind, Term(2)))
     metrics.event(Event(EventKind.PRE_CAMPAIGN, Term(3)))
-    metrics.leader_changed(Term(2), NodeId("a:1"))
-    metrics.leader_changed(Term(2), None)
-    metrics.proposals_committed(64)
+    metrics.leader_changes.inc()
+    metrics.proposals_committed.inc(64)
     metrics.read_index_batch(0.003)
     elections = "kvorum_elections_total"
     assert value(registry, elections, kind="pre", cause="timeout") == 2
@@ -191,11 +189,11 @@ def test_raft_counters(registry: CollectorRegistry) -> None:
 
 
 @pytest.mark.parametrize("reason", ["no_leader", "overloaded", "unknown", "superseded"])
-def test_failed_proposals_by_reason(registry: CollectorRegistry, reason: FailureReason) -> None:
+def test_failed_proposals_by_reason(registry: CollectorRegistry, reason: str) -> None:
     metrics = RaftMetrics(registry)
     assert value(registry, "kvorum_proposals_failed_total", reason=reason) == 0
-    metrics.proposals_failed(reason)
-    metrics.proposals_failed(reason, 2)
+    metrics.proposals_failed.inc(reason)
+    metrics.proposals_failed.inc(reason, by=2)
     assert value(registry, "kvorum_proposals_failed_total", reason=reason) == 3
 
 
@@ -232,12 +230,11 @@ def test_requests_by_route_method_and_status(registry: CollectorRegistry) -> Non
 
 def test_traffic_by_peer(registry: CollectorRegistry) -> None:
     metrics = PeerMetrics(registry)
-    observer: TransportObserver = metrics
-    observer.sent("a:1", 2, 300)
-    observer.sent("a:1", 1, 100)
-    observer.received("b:1", 5, 50)
-    observer.dropped("a:1", 7, DropReason.QUEUE_FULL)
-    observer.rejected("handshake")
+    metrics.sent("a:1", 2, 300)
+    metrics.sent("a:1", 1, 100)
+    metrics.received("b:1", 5, 50)
+    metrics.dropped("a:1", 7, DropReason.QUEUE_FULL)
+    metrics.rejected("handshake")
     assert value(registry, "kvorum_peer_sent_messages_total", peer="a:1") == 3
     assert value(registry, "kvorum_peer_sent_bytes_total", peer="a:1") == 400
     assert value(registry, "kvorum_peer_received_messages_total", peer="b:1") == 5
@@ -303,10 +300,10 @@ def test_the_disk(registry: CollectorRegistry) -> None:
 
 def test_batches_and_reads(registry: CollectorRegistry) -> None:
     metrics = RaftMetrics(registry)
-    metrics.proposed(3)
-    metrics.proposed(1024)
+    metrics.batch_commands.observe(3)
+    metrics.batch_commands.observe(1024)
     metrics.read_index_batch(0.003)
-    metrics.reads_failed("no_leader")
+    metrics.reads_failed.inc("no_leader")
     metrics.event(Event(EventKind.CAMPAIGN, Term(2), is_transfer=True))
     assert value(registry, "kvorum_proposal_batch_commands_bucket", le="4.0") == 1
     assert value(registry, "kvorum_proposal_batch_commands_bucket", le="1024.0") == 2
@@ -349,13 +346,12 @@ def test_peers_are_shown_by_their_names(registry: CollectorRegistry) -> None:
 
 def test_grpc_calls(registry: CollectorRegistry) -> None:
     metrics = GrpcMetrics(registry)
-    observer: CallObserver = metrics
-    observer.completed("a.B/C", "OK", 0.003)
-    observer.completed("a.B/C", "UNAVAILABLE", 0.003)
-    observer.opened("a.B/D")
-    observer.opened("a.B/D")
-    observer.closed("a.B/D", "CANCELLED")
-    observer.unknown()
+    metrics.completed("a.B/C", "OK", 0.003)
+    metrics.completed("a.B/C", "UNAVAILABLE", 0.003)
+    metrics.opened("a.B/D")
+    metrics.opened("a.B/D")
+    metrics.closed("a.B/D", "CANCELLED")
+    metrics.unknown()
     requests = "kvorum_grpc_requests_total"
     assert value(registry, requests, method="a.B/C", code="OK") == 1
     assert value(registry, requests, method="a.B/C", code="UNAVAILABLE") == 1

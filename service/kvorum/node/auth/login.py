@@ -20,7 +20,6 @@ import logging
 import os
 import secrets
 import threading
-from asyncio import Future
 from collections import Counter
 from collections.abc import Awaitable, Callable, Iterator
 from concurrent.futures import ThreadPoolExecutor
@@ -34,11 +33,10 @@ from argon2 import PasswordHasher
 from argon2.exceptions import VerificationError
 from msgspec import Struct
 
-from kvorum.errors import Overloaded, PasswordsWait, Rejected, Unauthenticated
+from kvorum.errors import Overloaded, PasswordsWait, Unauthenticated
 from kvorum.mvcc.auth import BCRYPT_PREFIX, User
-from kvorum.mvcc.commands import ChangeUsers, RehashPassword, UseTokens, encode_command
+from kvorum.mvcc.commands import ChangeUsers, RehashPassword, UseTokens
 from kvorum.mvcc.state_machine import StateMachine
-from kvorum.mvcc.types import Outcome
 from kvorum.net.tls.peer_certificate import PeerCertificate
 from kvorum.node.auth.permissions import CREDENTIALS_REQUIRED, UserPermissions
 from kvorum.node.auth.security import (
@@ -50,12 +48,12 @@ from kvorum.node.auth.security import (
     parse_authorization,
 )
 from kvorum.node.consensus.context import NodeContext
+from kvorum.node.consensus.internal_writes import InternalWrites
 from kvorum.node.consensus.proposals import Proposals
 from kvorum.node.kv.watches.hub import WatchHub
 from kvorum.node.ports import Clock
 from kvorum.node.types import Identity, OidcToken
 from kvorum.schemas.role_names import OIDC
-from kvorum.util.logs import log_failure
 
 _log = logging.getLogger("kvorum.node")
 
@@ -520,10 +518,8 @@ class TokenUsage:
     """
 
     def __init__(self, context: NodeContext, proposals: Proposals, hub: WatchHub) -> None:
-        self._incarnation = context.options.incarnation
-        self._sequence = 0
         self._machine = context.machine
-        self._proposals = proposals
+        self._writes = InternalWrites("uses", context.options, proposals)
         self._hub = hub
         self._clock = context.clock
         self._used: dict[str, None] = {}
@@ -558,15 +554,4 @@ class TokenUsage:
     def propose(self, change: UseTokens | RehashPassword) -> None:
         """Submit a change that results from using credentials, without waiting for its outcome."""
         weight = len(change.ids) if isinstance(change, UseTokens) else 1
-        self._sequence += 1
-        request_id = f"{self._incarnation:x}-uses-{self._sequence:x}"
-        command = ChangeUsers(request_id, change, self._machine.applied_index)
-        future: Future[Outcome] = Future()
-        try:
-            self._proposals.submit(request_id, encode_command(command), future, weight)
-        except Rejected as error:  # the next use proposes it again
-            _log.debug("cannot record the use of credentials: %s", error)
-        else:
-            future.add_done_callback(
-                log_failure(_log, logging.DEBUG, "cannot record the use of credentials")
-            )
+        self._writes.write(ChangeUsers, change, self._machine.applied_index, weight=weight)

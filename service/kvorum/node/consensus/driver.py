@@ -201,7 +201,7 @@ class Driver:
         self._inbox += messages[:room]
         self._scheduler.wake()
         if len(messages) > room:
-            self._metrics.inbox_dropped(len(messages) - room)
+            self._metrics.inbox_dropped.inc(len(messages) - room)
 
     def discard_messages(self, sender: NodeId) -> None:
         """Drop the queued messages from ``sender``."""

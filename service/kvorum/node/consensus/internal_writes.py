@@ -10,6 +10,7 @@ from kvorum.mvcc.commands import Command, encode_command
 from kvorum.mvcc.types import Outcome
 from kvorum.node.consensus.proposals import Proposals
 from kvorum.node.options import NodeOptions
+from kvorum.util.logs import log_failure
 
 _log = logging.getLogger("kvorum.node")
 
@@ -25,22 +26,15 @@ class InternalWrites:
         self._incarnation = options.incarnation
         self._numbers = count(1)
         self._proposals = proposals
+        self._on_done = log_failure(_log, logging.DEBUG, f"an internal write failed: {kind}")
 
-    def write(self, build: Callable[..., Command], *fields: str) -> None:
+    def write(self, build: Callable[..., Command], *fields: object, weight: int = 1) -> None:
         """Propose the command that ``build`` returns for a new request id and ``fields``."""
         request_id = f"{self._kind}-{self._incarnation:x}-{next(self._numbers):x}"
         future: Future[Outcome] = Future()
+        future.add_done_callback(self._on_done)
+        command = encode_command(build(request_id, *fields))
         try:
-            self._proposals.submit(request_id, encode_command(build(request_id, *fields)), future)
+            self._proposals.submit(request_id, command, future, weight)
         except KvorumError as error:
-            self._failed(error)
-        else:
-            future.add_done_callback(self._on_done)
-
-    def _on_done(self, future: "Future[Outcome]") -> None:
-        error = None if future.cancelled() else future.exception()
-        if error is not None:
-            self._failed(error)
-
-    def _failed(self, error: BaseException) -> None:
-        _log.debug("internal write failed and will be retried: %s: %s", self._kind, error)
+            future.set_exception(error)

@@ -26,7 +26,7 @@ from kvorum.errors import NoLeader, Overloaded, Stopped
 from kvorum.net.shared_limits import Holder, SharedLimit
 from kvorum.node.access import UNRESTRICTED, Permissions, holder_of
 from kvorum.node.consensus.context import NodeContext
-from kvorum.node.types import Waiter
+from kvorum.node.waiters import Waiter
 from kvorum.raft.messages import ReadState
 from kvorum.raft.types import Index, Ticket
 
@@ -231,17 +231,17 @@ class LinearizableReads:
         if self._is_closed:
             raise Stopped("this node is stopping; use another node")
         if self._leadership.is_leaderless():
-            self._metrics.reads_failed("no_leader")
+            self._metrics.reads_failed.inc("no_leader")
             raise NoLeader(self._leadership.no_leader_message())
         if self.pending >= self._options.pending_reads_max:
-            self._metrics.reads_failed("overloaded")
+            self._metrics.reads_failed.inc("overloaded")
             raise Overloaded(
                 f"{self.pending} reads are waiting on this node (PENDING_READS_MAX); "
                 "try again shortly"
             )
         weight = self._pending_weight + read.weight
         if self.pending and weight > PENDING_WEIGHT_FACTOR * self._options.pending_reads_max:
-            self._metrics.reads_failed("overloaded")
+            self._metrics.reads_failed.inc("overloaded")
             raise Overloaded(
                 f"{self.pending} reads are waiting on this node, including large ranges "
                 "(PENDING_READS_MAX); try again shortly, or request shorter pages"
@@ -382,7 +382,7 @@ class LinearizableReads:
         for read in batch.reads if batch else ():
             self._release(read)
             if not read.waiter.done():
-                self._metrics.reads_failed("no_leader")
+                self._metrics.reads_failed.inc("no_leader")
                 read.waiter.set_exception(NoLeader(self._leadership.no_leader_message()))
 
     def close(self) -> None:

@@ -11,16 +11,15 @@ The rules that validate a change on the leader are in :mod:`kvorum.raft.reconfig
 import asyncio
 import logging
 from asyncio import Future
-from collections.abc import Callable, Hashable
+from collections.abc import Callable
 from functools import partial
-from typing import Final
 
 from msgspec import Struct
 
 from kvorum.errors import Conflict, NoLeader, OutcomeUnknown, Rejected, Stopped
 from kvorum.mvcc.format_level import MOVES_LEVEL
 from kvorum.node.consensus.context import NodeContext
-from kvorum.node.types import complete
+from kvorum.node.waiters import complete
 from kvorum.raft.membership import (
     AddLearner,
     Change,
@@ -35,44 +34,7 @@ from kvorum.raft.membership import (
 )
 from kvorum.raft.messages import Receipt
 from kvorum.raft.types import EntryId, EntryKind, NodeId, Ticket
-
-LONG_S: Final = 60.0
-BREAK_S: Final = 30.0
-"""A condition that has not recurred for this long is considered resolved."""
-KEYS_MAX: Final = 100
-
-
-class RecurrenceTracker:
-    """Distinguishes persistent conditions from transient ones, which need not be logged.
-
-    Keys may come from unauthenticated peers, so at most ``KEYS_MAX`` are tracked at a time.
-    """
-
-    def __init__(self, clock_s: Callable[[], float]) -> None:
-        self._clock_s = clock_s
-        self._times: dict[Hashable, tuple[float, float]] = {}  # first and last occurrence
-
-    def is_new(self, key: Hashable) -> bool:
-        """Return whether ``key`` has not occurred for ``BREAK_S``. Call it before ``is_long``."""
-        _, last_s = self._times.get(key, (0.0, float("-inf")))
-        return self._clock_s() - last_s > BREAK_S
-
-    def is_long(self, key: Hashable) -> bool:
-        """Record an occurrence of condition ``key``; return whether it has lasted ``LONG_S``."""
-        now_s = self._clock_s()
-        self._times = {k: times for k, times in self._times.items() if now_s - times[1] <= BREAK_S}
-        first_s, _ = self._times.get(key, (now_s, now_s))
-        if key in self._times or len(self._times) < KEYS_MAX:
-            self._times[key] = first_s, now_s
-        return now_s - first_s >= LONG_S
-
-    def restart(self, key: Hashable) -> None:
-        """Reset how long the condition ``key`` has lasted, so that it is logged once per period."""
-        if key in self._times:
-            self._times[key] = self._clock_s(), self._clock_s()
-
-
-# --- Membership changes ---------------------------------------------------------------
+from kvorum.util.logs import LONG_S, RecurrenceTracker
 
 _log = logging.getLogger("kvorum.node")
 

@@ -249,10 +249,10 @@ class NodeObserver:
 
     def leader_changed(self, term: Term, leader: NodeId | None) -> None:
         """Record a new leader, or the loss of the leader if ``leader`` is None."""
-        self._metrics.leader_changed(term, leader)
         if leader is None:
             _log.warning("no leader is known", extra={"term": term})
         else:
+            self._metrics.leader_changes.inc()
             self._is_leaderless_logged = False
 
 

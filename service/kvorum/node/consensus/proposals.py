@@ -33,7 +33,7 @@ from kvorum.node.access import UNRESTRICTED, Permissions, holder_of
 from kvorum.node.consensus.context import NodeContext
 from kvorum.node.consensus.costly_writes import CostlyWrites
 from kvorum.node.options import NodeOptions
-from kvorum.node.types import Waiter
+from kvorum.node.waiters import Waiter
 from kvorum.raft.messages import Receipt
 from kvorum.raft.types import Entry, EntryId, Index, Term, Ticket
 
@@ -211,7 +211,7 @@ class PendingWrites:
         if self.is_closed:
             raise Stopped("this node is stopping; nothing was applied, use another node")
         if self._leadership.is_leaderless():
-            self._metrics.proposals_failed("no_leader")
+            self._metrics.proposals_failed.inc("no_leader")
             raise NoLeader(self._leadership.no_leader_message())
         full = ""
         if len(self.by_id) >= options.pending_writes_max:
@@ -219,7 +219,7 @@ class PendingWrites:
         elif self.size_bytes + size_bytes > options.pending_bytes_max:
             full = f"{self.size_bytes} bytes of writes are waiting on this node (PENDING_BYTES_MAX)"
         if full:
-            self._metrics.proposals_failed("overloaded")
+            self._metrics.proposals_failed.inc("overloaded")
             raise Overloaded(f"{full}; nothing was applied, try again shortly")
 
     def _check_client(self, write: Write) -> None:
@@ -263,7 +263,7 @@ class PendingWrites:
             self._release(write)
             write.resolve(outcome)
             if outcome.status is _EXPIRED:
-                self._metrics.proposals_failed("unknown")
+                self._metrics.proposals_failed.inc("unknown")
             else:
                 resolved += 1
         return resolved
@@ -337,10 +337,10 @@ class PendingWrites:
         self.forget(write)
         submitted_s = write.deadline_s - self._options.request_timeout_s
         if write.in_doubt or not write.queued:
-            self._metrics.proposals_failed("unknown")
+            self._metrics.proposals_failed.inc("unknown")
             write.fail(write.unknown_outcome())
         elif self._leadership.leader is not None and write.is_held:
-            self._metrics.proposals_failed("overloaded")
+            self._metrics.proposals_failed.inc("overloaded")
             write.fail(
                 Overloaded(
                     "too many writes that compare or delete many keys are waiting on this node; "
@@ -348,7 +348,7 @@ class PendingWrites:
                 )
             )
         elif self._leadership.leader is not None and self.rejected_s >= submitted_s:
-            self._metrics.proposals_failed("overloaded")
+            self._metrics.proposals_failed.inc("overloaded")
             write.fail(
                 Overloaded(
                     f"the leader ({self._leadership.leader}) is overloaded: too many writes are "
@@ -356,7 +356,7 @@ class PendingWrites:
                 )
             )
         else:
-            self._metrics.proposals_failed("no_leader")
+            self._metrics.proposals_failed.inc("no_leader")
             write.fail(NoLeader(self._leadership.no_leader_message()))
 
     def close(self) -> None:
@@ -526,7 +526,7 @@ class Proposals:
             self.sent[ticket] = _Batch(writes, self._clock.monotonic_s())
             data = encode_batch([write.command for write in writes], stamp, checked_index)
             size_bytes += len(data)
-            self._metrics.proposed(len(writes))
+            self._metrics.batch_commands.observe(len(writes))
             batches.append((ticket, data))
             if self._traces is not None and self._traces.has_open:
                 self._traces.taken(ticket, [write.request_id for write in writes], len(data))
@@ -586,7 +586,7 @@ class Proposals:
                 self._timeline.batch_applied(first_s, last_s, batch.sent_s)
         resolved = self.writes.resolve(outcomes)
         if resolved:
-            self._metrics.proposals_committed(resolved)
+            self._metrics.proposals_committed.inc(resolved)
             self._on_resolved(resolved)
         if self._costly.in_flight:
             self._costly.on_applied(outcomes)
@@ -613,7 +613,7 @@ class Proposals:
                 del self._placed[index]
 
     def _supersede(self, batch: _Batch) -> None:
-        self._metrics.proposals_failed("superseded", len(batch.writes))
+        self._metrics.proposals_failed.inc("superseded", by=len(batch.writes))
         self._requeue(batch)
 
     def on_new_leader(self) -> None:

@@ -17,16 +17,16 @@ The spans of a batch are children of its first sampled request, and linked to th
 contexts travel between nodes as ``TraceNote`` objects beside the Raft messages.
 """
 
-from asyncio import Future
+from asyncio import CancelledError, Future
 from collections import deque
 from collections.abc import Callable, Iterable, Iterator, Sequence
 from functools import partial
 from itertools import takewhile
-from typing import Any, Generic, TypeVar
+from typing import Any, TypeVar
 
 from msgspec import Struct
 
-from kvorum.node.types import Waiter
+from kvorum.node.waiters import Waiter, observe
 from kvorum.raft.messages import (
     AppendEntries,
     AppendResponse,
@@ -85,44 +85,13 @@ def pop_overdue(table: dict[Any, _Traced], at_ns: int) -> list[_Traced]:
     return [table.pop(key) for key in list(overdue)]
 
 
-def failure_of(future: "Future[Any]") -> str:
-    """Return the ``error.type`` of a completed future, or "" if it succeeded."""
-    if future.cancelled():
-        return CANCELLED
-    error = future.exception()
-    return "" if error is None else type(error).__qualname__
+def _error_type(error: BaseException | None) -> str:
+    if error is None:
+        return ""
+    return CANCELLED if isinstance(error, CancelledError) else type(error).__qualname__
 
 
 _Result = TypeVar("_Result")
-
-
-class _ObservedWaiter(Struct, Generic[_Result]):
-    """A waiter that reports its ``error.type``, or "", to ``on_done``, possibly more than once."""
-
-    waiter: Waiter[_Result]
-    on_done: Callable[[str], None]
-
-    def done(self) -> bool:
-        is_done = self.waiter.done()
-        if is_done:  # If that is news, its client has gone away.
-            self.on_done(CANCELLED)
-        return is_done
-
-    def set_result(self, result: _Result, /) -> None:
-        self.on_done("")
-        self.waiter.set_result(result)
-
-    def set_exception(self, error: Exception, /) -> None:
-        self.on_done(type(error).__qualname__)
-        self.waiter.set_exception(error)
-
-
-def _observed(waiter: Waiter[_Result], on_done: Callable[[str], None]) -> Waiter[_Result]:
-    """Return the waiter to use in place of ``waiter``, so that ``on_done`` learns its outcome."""
-    if isinstance(waiter, Future):
-        waiter.add_done_callback(lambda future: on_done(failure_of(future)))
-        return waiter
-    return _ObservedWaiter(waiter, on_done)
 
 
 # --- Replication ----------------------------------------------------------------------
@@ -391,10 +360,10 @@ class ReadTraces:
             return waiter
         span = self._spans.start("kvorum.read_index", request.context, self._spans.now_ns())
         self._next.append(traced := TracedRead(span))
-        return _observed(waiter, partial(self._on_done, traced))
+        return observe(waiter, partial(self._on_done, traced))
 
-    def _on_done(self, traced: TracedRead, error: str) -> None:
-        at_ns = self._spans.now_ns()
+    def _on_done(self, traced: TracedRead, _: object, failure: BaseException | None) -> None:
+        at_ns, error = self._spans.now_ns(), _error_type(failure)
         traced.index.end(at_ns, error)
         if traced.read is not None:
             traced.read.end(at_ns, error)
@@ -501,10 +470,10 @@ class WriteTraces:
             return waiter
         span = self._spans.start("kvorum.propose", request.context, self._spans.now_ns())
         self._open.setdefault(request_id, []).append(span)
-        return _observed(waiter, partial(self._on_done, request_id, span))
+        return observe(waiter, partial(self._on_done, request_id, span))
 
-    def _on_done(self, request_id: str, span: Span, error: str) -> None:
-        span.end(self._spans.now_ns(), error)
+    def _on_done(self, request_id: str, span: Span, _: object, error: BaseException | None) -> None:
+        span.end(self._spans.now_ns(), _error_type(error))
         spans = self._open.get(request_id, [])
         if span in spans:
             spans.remove(span)
@@ -635,8 +604,11 @@ class NodeTracing:
             return
         saving = self.entries.saving(entries, self.spans.now_ns())
         if saving:
-            written.add_done_callback(
-                lambda done: self.entries.saved(saving, self.spans.now_ns(), failure_of(done))
+            observe(
+                written,
+                lambda _, error: self.entries.saved(
+                    saving, self.spans.now_ns(), _error_type(error)
+                ),
             )
 
     def before_apply(self, entry: Entry) -> int | None:

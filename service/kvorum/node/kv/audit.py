@@ -4,11 +4,11 @@ The services call an ``Auditor`` when they accept a request. It observes the req
 logs the event when the result arrives.
 """
 
-from asyncio import CancelledError, Future
+from asyncio import CancelledError
 from collections.abc import Callable, Iterable, Iterator
 from contextlib import AbstractContextManager, contextmanager
 from functools import partial
-from typing import Final, Generic, NamedTuple, TypeVar
+from typing import Final, NamedTuple, TypeVar
 
 from msgspec import Struct
 from msgspec.structs import replace
@@ -19,7 +19,8 @@ from kvorum.mvcc.commands import Access, Change, Command
 from kvorum.mvcc.types import KeyRange, Outcome, Status, single_key
 from kvorum.node.access import Permissions, needs_of
 from kvorum.node.kv.txn_results import Get, Transaction, branch_taken
-from kvorum.node.types import ADDRESS, Action, Waiter
+from kvorum.node.types import ADDRESS, Action
+from kvorum.node.waiters import Waiter, observe
 from kvorum.telemetry.audit import Event, Kind
 
 KEYS_MAX: Final = 16
@@ -47,8 +48,6 @@ _AdminCommand = commands.ChangeUsers | commands.Compact | commands.SetAlarm
 _Renewal = commands.LeaseKeepAlive | commands.LeaseKeepAlives
 _LeaseCommand = commands.LeaseGrant | commands.LeaseRevoke | commands.LeaseKeepAlive
 _Result = TypeVar("_Result")
-_Callback = Callable[[_Result | None, BaseException | None], None]
-"""Receives either the result of a request or its error."""
 
 
 class Audit(Struct, frozen=True):
@@ -99,13 +98,13 @@ class Auditor:
         """
         if not self.has_reads and isinstance(command, _Renewal):
             return waiter  # Renewals are frequent, and change no key.
-        return _observe(waiter, partial(self._write_done, command, txn, self._source()))
+        return observe(waiter, partial(self._write_done, command, txn, self._source()))
 
     def follow_read(
         self, operation: str, keys: KeyRange, waiter: Waiter[_Result]
     ) -> Waiter[_Result]:
         """Wrap ``waiter`` so that the read is added to the audit log when it completes."""
-        return _observe(waiter, partial(self._read_done, operation, (keys,), self._source()))
+        return observe(waiter, partial(self._read_done, operation, (keys,), self._source()))
 
     def record_read(self, operation: str, keys: Iterable[KeyRange]) -> None:
         """Log a read that succeeded just now, if reads are audited."""
@@ -218,64 +217,6 @@ class AuthAuditor:
             changed = _with_change(event, action.change)
             event = replace(changed, operation="ask", asked=changed.operation)
         audit.record(event)
-
-
-# --- Observing completion -------------------------------------------------------------
-
-
-_CLIENT_LEFT = "the client disconnected or cancelled the request"
-
-
-def _observe(waiter: Waiter[_Result], callback: _Callback[_Result]) -> Waiter[_Result]:
-    """Return a waiter that also passes its result or error to ``callback``.
-
-    A future gets a done callback instead of a wrapper, so that tracing still recognizes it.
-    """
-    if isinstance(waiter, Future):
-        waiter.add_done_callback(partial(_future_done, callback))
-        return waiter
-    return _ObservedWaiter(waiter, callback)
-
-
-def _future_done(callback: _Callback[_Result], future: "Future[_Result]") -> None:
-    if future.cancelled():
-        callback(None, CancelledError(_CLIENT_LEFT))
-    else:
-        error = future.exception()
-        callback(None if error else future.result(), error)
-
-
-class _ObservedWaiter(Generic[_Result]):
-    """A waiter that calls ``callback`` before it passes the result on.
-
-    The node delivers nothing to a waiter that has been cancelled, although its write may still be
-    applied. It always checks :meth:`done` first, so that method reports the cancellation.
-    """
-
-    __slots__ = ("_callback", "_is_reported", "_waiter")
-
-    def __init__(self, waiter: Waiter[_Result], callback: _Callback[_Result]) -> None:
-        self._waiter = waiter
-        self._callback = callback
-        self._is_reported = False
-
-    def done(self) -> bool:
-        is_done = self._waiter.done()
-        if is_done and not self._is_reported:
-            self._report(None, CancelledError(_CLIENT_LEFT))
-        return is_done
-
-    def set_result(self, result: _Result, /) -> None:
-        self._report(result, None)
-        self._waiter.set_result(result)
-
-    def set_exception(self, error: Exception, /) -> None:
-        self._report(None, error)
-        self._waiter.set_exception(error)
-
-    def _report(self, result: _Result | None, error: BaseException | None) -> None:
-        self._is_reported = True
-        self._callback(result, error)
 
 
 @contextmanager

@@ -16,11 +16,11 @@ import asyncio
 import logging
 from asyncio import Future
 from bisect import bisect_left, insort
-from collections.abc import Awaitable, Callable, Iterator, Sequence
+from collections.abc import Callable, Iterator, Sequence
 from contextlib import closing, contextmanager, suppress
 from hashlib import sha256
 from math import inf
-from typing import Any, Generic, NamedTuple, Protocol, TypeVar
+from typing import Any, Generic, NamedTuple, TypeVar
 from urllib.parse import quote_from_bytes, unquote
 
 from msgspec import Struct
@@ -39,7 +39,7 @@ from kvorum.errors import (
     Rejected,
     WatchEnded,
 )
-from kvorum.mvcc.commands import Compare, DeleteOp, Field, PutOp, Relation, WriteOp
+from kvorum.mvcc.commands import Compare, DeleteOp, Field, PutOp, Relation
 from kvorum.mvcc.types import (
     Event,
     KeyRange,
@@ -52,9 +52,8 @@ from kvorum.mvcc.types import (
     single_key,
 )
 from kvorum.node.kv.watches.watch import Watch
-from kvorum.node.kv.writes import check_lease_id
+from kvorum.node.kv.writes import WriteService, check_lease_id
 from kvorum.node.options import QUEUE_LENGTH_MAX
-from kvorum.node.types import KeyCount, KeyRead
 
 _log = logging.getLogger("kvorum.node")
 
@@ -68,43 +67,6 @@ _WAIT_MIN_S = 0.001
 
 Item = tuple[bytes, Record]
 EntryFilter = Callable[[bytes, Record], bool]
-
-
-class LockStore(Protocol):
-    """The methods of ``KvService`` that locks use. The service's module imports this one."""
-
-    @property
-    def revision(self) -> int: ...
-
-    def new_request_id(self) -> str: ...
-
-    def write(
-        self, request_id: str, compares: Sequence[Compare], then: Sequence[WriteOp]
-    ) -> "Future[Outcome]": ...
-
-    def catch_up(self) -> "Future[None]": ...
-
-    def range(
-        self,
-        request_id: str,
-        keys: KeyRange,
-        *,
-        revision: int = 0,
-        limit: int,
-        stale: bool = False,
-    ) -> "Future[KeyRead]": ...
-
-    def count(
-        self, request_id: str, keys: KeyRange, *, stale: bool = False
-    ) -> Awaitable[KeyCount]: ...
-
-    def watch(self, keys: KeyRange, *, from_revision: int) -> Watch: ...
-
-    def grant_lease(self, request_id: str, lease: str, ttl_ms: int) -> "Future[Outcome]": ...
-
-    def keep_alive(self, request_id: str, lease: str) -> "Future[Outcome]": ...
-
-    def revoke_lease(self, request_id: str, lease: str) -> "Future[Outcome]": ...
 
 
 class QueueEntry(Struct, frozen=True, gc=False):
@@ -197,7 +159,7 @@ class WaitQueue:
             insort(self._order, _sort_key(event.key, record))
 
 
-async def wait_for_delete(store: LockStore, key: bytes, revision: int, timeout_s: float) -> None:
+async def wait_for_delete(store: WriteService, key: bytes, revision: int, timeout_s: float) -> None:
     """Wait up to ``timeout_s`` for a change to ``key``, which existed at ``revision``.
 
     Watching only the predecessor avoids waking every waiter on each release. This can return before
@@ -245,7 +207,7 @@ class WaitQueues:
         self._read_lock = asyncio.Lock()
         self._shared: dict[KeyRange, SharedQueue] = {}
 
-    async def has_room(self, store: LockStore, keys: KeyRange, key: bytes) -> bool:
+    async def has_room(self, store: WriteService, keys: KeyRange, key: bytes) -> bool:
         """Return whether ``key`` may join a lock's queue: it is not full, or already has ``key``.
 
         This uses a stale read. Raises ``Overloaded`` if the rest is reserved for other clients.
@@ -259,12 +221,12 @@ class WaitQueues:
         self._admit(keys, key)
         return queue.count < QUEUE_LENGTH_MAX
 
-    async def read_linearizable(self, store: LockStore, keys: KeyRange) -> WaitQueue:
+    async def read_linearizable(self, store: WriteService, keys: KeyRange) -> WaitQueue:
         """Read a lock's waiter queue linearizably. The result is valid until the next await."""
         await store.catch_up()
         return await self.read_local(store, keys)
 
-    async def read_local(self, store: LockStore, keys: KeyRange) -> WaitQueue:
+    async def read_local(self, store: WriteService, keys: KeyRange) -> WaitQueue:
         """Read a lock's waiter queue from local state. It is valid until the next await.
 
         This is enough to find an applied entry's position, since all older entries are applied too.
@@ -292,7 +254,7 @@ class WaitQueues:
                 del self._shared[keys]
 
     async def follow(
-        self, store: LockStore, keys: KeyRange, watch: Callable[..., Watch] | None = None
+        self, store: WriteService, keys: KeyRange, watch: Callable[..., Watch] | None = None
     ) -> tuple[WaitQueue, Watch]:
         """Return a private copy of a lock's waiter queue, and a watch of its later changes.
 
@@ -307,14 +269,14 @@ class WaitQueues:
             return queue.copy(), changes
         raise Overloaded("the history is compacted faster than the queue can be read; retry")
 
-    async def read(self, store: LockStore, keys: KeyRange) -> WaitQueue:
+    async def read(self, store: WriteService, keys: KeyRange) -> WaitQueue:
         """Read a lock's waiter queue from the local store. Do not modify it: it may be shared."""
         for _ in range(_ATTEMPTS - 1):
             with suppress(Compacted):  # the revision was compacted between two pages
                 return await self._read_pages(store, keys)
         return await self._read_pages(store, keys)
 
-    async def _read_pages(self, store: LockStore, keys: KeyRange) -> WaitQueue:
+    async def _read_pages(self, store: WriteService, keys: KeyRange) -> WaitQueue:
         """Read a lock's whole waiter queue page by page, at one revision.
 
         Callers at the same revision share a long queue.
@@ -346,7 +308,7 @@ class SharedQueue:
         self._followed: tuple[WaitQueue, Watch] | None = None
         self._read_lock = asyncio.Lock()
 
-    async def read(self, store: LockStore) -> WaitQueue:
+    async def read(self, store: WriteService) -> WaitQueue:
         """Return the lock's waiter queue as applied on this node. The next call may modify it."""
         revision = store.revision
         self._reads += 1
@@ -382,7 +344,7 @@ async def _apply_changes(queue: WaitQueue, watch: Watch, revision: int) -> bool:
     return True
 
 
-async def _read_all_pages(store: LockStore, keys: KeyRange, page: RangePage) -> list[Item]:
+async def _read_all_pages(store: WriteService, keys: KeyRange, page: RangePage) -> list[Item]:
     """Return the items of ``page`` and of all later pages, yielding to the loop between them."""
     items, revision = list(page.items), page.revision
     while page.more:
@@ -393,13 +355,13 @@ async def _read_all_pages(store: LockStore, keys: KeyRange, page: RangePage) -> 
     return items
 
 
-async def _check_read_permission(store: LockStore, keys: KeyRange) -> None:
+async def _check_read_permission(store: WriteService, keys: KeyRange) -> None:
     """Raise if the caller may not read the keys of a lock queue cached for another caller."""
     await _page(store, keys, 0, limit=1)
 
 
 async def _page(
-    store: LockStore, keys: KeyRange, revision: int, limit: int = PAGE_KEYS
+    store: WriteService, keys: KeyRange, revision: int, limit: int = PAGE_KEYS
 ) -> RangePage:
     """Read one page of a lock's keys from the local store, without contacting the leader."""
     request_id = store.new_request_id()
@@ -465,7 +427,7 @@ def lease_id_for(request_id: str) -> str:
     return sha256(request_id.encode()).hexdigest()[:16]
 
 
-async def _grant_lease(store: LockStore, request_id: str, lease: str, ttl_ms: int) -> bool:
+async def _grant_lease(store: WriteService, request_id: str, lease: str, ttl_ms: int) -> bool:
     """Grant the lease, and return False if an earlier attempt of this request already did.
 
     Raises ``Full`` or ``Conflict`` if it cannot be granted.
@@ -486,7 +448,7 @@ async def _grant_lease(store: LockStore, request_id: str, lease: str, ttl_ms: in
 class LeaseRenewal:
     """Keeps a new lease alive while its client waits and does not know the lease ID yet."""
 
-    def __init__(self, store: LockStore, lease: str, ttl_ms: int, renewed_s: float) -> None:
+    def __init__(self, store: WriteService, lease: str, ttl_ms: int, renewed_s: float) -> None:
         self._store = store
         self._lease = lease
         self._ttl_s = ttl_ms / 1000
@@ -525,7 +487,7 @@ class LeaseRenewal:
         return asyncio.get_running_loop().time() - self._renewed_s
 
 
-async def _withdraw(store: LockStore, key: bytes, revision: int) -> bool:
+async def _withdraw(store: WriteService, key: bytes, revision: int) -> bool:
     """Delete a lock waiter's key as written at ``revision``; return whether that is confirmed.
 
     On failure it is retried in the background. An entry that has been written again since stays.
@@ -538,17 +500,17 @@ async def _withdraw(store: LockStore, key: bytes, revision: int) -> bool:
     return True
 
 
-def withdraw_in_background(store: LockStore, key: bytes, revision: int) -> None:
+def withdraw_in_background(store: WriteService, key: bytes, revision: int) -> None:
     """Delete a lock waiter's key as written at ``revision`` in the background, with retries."""
     retry_in_background(lambda: _delete(store, key, revision), f"queue entry {key!r}")
 
 
-def _delete(store: LockStore, key: bytes, revision: int) -> "Future[Outcome]":
+def _delete(store: WriteService, key: bytes, revision: int) -> "Future[Outcome]":
     unchanged = _unchanged_since(key, revision)
     return store.write(store.new_request_id(), (unchanged,), (DeleteOp(key),))
 
 
-async def _cancel_withdrawal(store: LockStore, key: bytes, lease: str) -> None:
+async def _cancel_withdrawal(store: WriteService, key: bytes, lease: str) -> None:
     """Rewrite a lock waiter's key unchanged, so that a pending conditional delete of it fails.
 
     An entry that its holder has updated since it was created is left alone.
@@ -565,7 +527,7 @@ def _unchanged_since(key: bytes, revision: int) -> Compare:
     return Compare(key, Field.MOD_REVISION, Relation.EQUAL, revision)
 
 
-def revoke(store: LockStore, lease: str) -> None:
+def revoke(store: WriteService, lease: str) -> None:
     """Revoke a lease without waiting, and retry on failure."""
     retry_in_background(
         lambda: store.revoke_lease(store.new_request_id(), lease), f"the lease {lease}"
@@ -613,7 +575,7 @@ class LockService:
     A name can be any text. Methods also raise the errors of ordinary reads and writes.
     """
 
-    def __init__(self, prefix: bytes, store: LockStore, queues: WaitQueues) -> None:
+    def __init__(self, prefix: bytes, store: WriteService, queues: WaitQueues) -> None:
         self._prefix = prefix
         self._store = store
         self._queues = queues

@@ -26,8 +26,11 @@ from kvorum.node.consensus.context import NodeContext
 from kvorum.node.consensus.driver import Driver
 from kvorum.node.kv.audit import Auditor
 from kvorum.node.kv.usage import UsageReport, UsageScan, UsageScans
+from kvorum.node.kv.watches.hub import WatchHub
+from kvorum.node.kv.watches.watch import Watch
 from kvorum.node.options import RANGE_KEYS_MAX
 from kvorum.node.types import (
+    ADDRESS,
     CountQuery,
     DirectoryQuery,
     HistoryQuery,
@@ -41,8 +44,8 @@ from kvorum.node.types import (
     RangeQuery,
     ReadResult,
     Staleness,
-    Waiter,
 )
+from kvorum.node.waiters import Waiter
 from kvorum.util.compiling import mypyc_attr
 
 RANGE_BYTES_MAX = 4 << 20
@@ -84,10 +87,12 @@ class RecentReads:
         return self._results.get(request_id)
 
 
-class SharedReads:
-    """What the reads of all callers share."""
+class Shared:
+    """What the services of all callers share."""
 
-    def __init__(self) -> None:
+    def __init__(self, hub: WatchHub, new_request_id: Callable[[], str]) -> None:
+        self.hub = hub
+        self.new_request_id = new_request_id
         self.recent = RecentReads()
         self.awaited = RecentReads()  # separate, so that ordinary reads cannot evict these
         self.usage_scans = UsageScans()
@@ -140,7 +145,7 @@ class ReadService:
         self,
         context: NodeContext,
         driver: Driver,
-        shared: SharedReads,
+        shared: Shared,
         permissions: Permissions,
         auditor: Auditor | None,
     ) -> None:
@@ -153,6 +158,7 @@ class ReadService:
         self._log_time = driver.log_time
         self._shared = shared
         self._permissions = permissions
+        self._auditor = auditor
         self._read_auditor = auditor if auditor is not None and auditor.has_reads else None
         self._futures = Futures()
 
@@ -391,6 +397,32 @@ class ReadService:
         self._fence.check()
         return report
 
+    def watch(
+        self,
+        keys: KeyRange,
+        *,
+        from_revision: int | None = None,
+        puts: bool = True,
+        deletes: bool = True,
+        needs_leader: bool = True,
+    ) -> Watch:
+        """Watch a range from ``from_revision`` on, or from the next revision if that is None.
+
+        With ``needs_leader``, it ends when this node has had no leader for some seconds. Raises
+        ``Compacted`` or ``Overloaded``.
+        """
+        self._fence.check()
+        self.check_age()
+        permissions = self._permissions
+        watch = self._shared.hub.open(
+            keys, from_revision=from_revision, puts=puts, deletes=deletes, permissions=permissions
+        )
+        watch.needs_leader = needs_leader
+        if self._auditor is not None:
+            watch.address = ADDRESS.get() or ""
+            self._auditor.record_read("watch", (keys,))
+        return watch
+
     # --- Leases ------------------------------------------------------------------------
 
     def lease(self, lease_id: str, *, keys_max: int = 0) -> LeaseView:
@@ -421,6 +453,15 @@ class ReadService:
         return self._machine.newest_leases
 
     # --- This node ---------------------------------------------------------------------
+
+    @property
+    def revision(self) -> int:
+        """The revision of this node's store."""
+        return self._machine.revision
+
+    def new_request_id(self) -> str:
+        """Return a request id that is unique across all nodes and restarts."""
+        return self._shared.new_request_id()
 
     def staleness(self) -> Staleness:
         """Return how far this node's state may lag behind the cluster."""

@@ -10,7 +10,7 @@ from kvorum.node.consensus.context import NodeContext
 from kvorum.node.consensus.driver import Driver
 from kvorum.node.kv.audit import Audit
 from kvorum.node.kv.locks import WaitQueues
-from kvorum.node.kv.reads import SharedReads
+from kvorum.node.kv.reads import Shared
 from kvorum.node.kv.watches.hub import IsolationMonitor, UserWatchLimit, WatchHub
 from kvorum.node.limits.limit_monitor import LimitMonitor
 from kvorum.telemetry.metrics.store import BackupSample, RestorableSample, StoreSample
@@ -27,7 +27,6 @@ class Kv:
         self._request_ids = count(1)
         self.limits = limits
         self.audit = audit
-        self.reads = SharedReads()
         self.hub = WatchHub(
             machine,
             watchers_max=options.watchers_max,
@@ -38,6 +37,7 @@ class Kv:
             if options.user_watches_max
             else None,
         )
+        self.shared = Shared(self.hub, self.new_request_id)
         self.isolation = IsolationMonitor(context, driver.stall, self.hub)
         self.lock_queues = WaitQueues(self.hub.open, admit=limits.lock_waiters.admit)
         limits.add(*self.hub.limits)

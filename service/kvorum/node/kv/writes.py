@@ -58,10 +58,11 @@ from kvorum.node.bootstrap.format_wait import FormatWait
 from kvorum.node.consensus.context import NodeContext
 from kvorum.node.consensus.driver import Driver
 from kvorum.node.kv.audit import Auditor
-from kvorum.node.kv.reads import ReadService, SharedReads
+from kvorum.node.kv.reads import ReadService, Shared
 from kvorum.node.kv.txn_results import Get, Transaction, TxnOp, TxnReads, TxnResult, revision_before
 from kvorum.node.options import COMMAND_BYTES_MAX, TXN_OPS_MAX, NodeOptions
-from kvorum.node.types import ATTEMPT, Waiter
+from kvorum.node.types import ATTEMPT
+from kvorum.node.waiters import Waiter
 from kvorum.util.compiling import mypyc_attr
 
 WriteRequest = (
@@ -273,7 +274,7 @@ class WriteService(ReadService):
         self,
         context: NodeContext,
         driver: Driver,
-        shared: SharedReads,
+        shared: Shared,
         permissions: Permissions,
         auditor: Auditor | None,
     ) -> None:
@@ -281,7 +282,6 @@ class WriteService(ReadService):
         self._proposals = driver.proposals
         self.formats = FormatWait(context, self.catch_up)
         self._prefix = permissions.prefix
-        self._auditor = auditor
         self._checks = WriteChecks(context.options)
         self._txn_reads = TxnReads(context.machine)
         self.txn_result = self._txn_reads.light

@@ -26,7 +26,7 @@ from kvorum.node.integrity.state_check import StateComparison
 from kvorum.node.ports import Clock, HostSample
 from kvorum.node.status.load.exchange import NOTE_START, LoadExchange
 from kvorum.node.status.views import MembersView, MemberView
-from kvorum.node.types import complete
+from kvorum.node.waiters import complete
 from kvorum.raft.messages import StatusNote
 from kvorum.raft.types import NodeId, Role
 from kvorum.raft.view import RaftView

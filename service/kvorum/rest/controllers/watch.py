@@ -36,7 +36,6 @@ from kvorum.node.api import (
     Watch,
     is_cacheable,
     joined,
-    wait_until_caught_up,
 )
 from kvorum.rest import schemas
 from kvorum.rest.errors import COMPACTED, TOO_LARGE
@@ -229,7 +228,7 @@ class WatchController(Controller):
             from_revision = _event_id(last_event_id.strip()) + 1
         keys = request.key_range(key, prefix, start, end)
         if from_revision is None:
-            await wait_until_caught_up(kv)
+            await kv.try_catch_up()
         else:
             await _check_start(kv, from_revision)
         types = types or ["put", "delete"]

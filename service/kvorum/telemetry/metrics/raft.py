@@ -3,12 +3,10 @@
 from collections import Counter, defaultdict
 from collections.abc import Callable, Collection, Mapping
 from functools import partial
-from typing import Literal, get_args
 
 from msgspec import Struct
 
 from kvorum.raft.messages import Event, EventKind
-from kvorum.raft.types import NodeId, Term
 from kvorum.telemetry.metrics.distribution import LATENCY_BUCKETS_S, Distribution
 from kvorum.telemetry.metrics.meters import PEER, Label, SampledTopic, Series, Topic
 
@@ -20,15 +18,12 @@ READ_BUCKETS_S = (
     *(0.064, 0.128, 0.256, 0.512, 1.0, 2.0, 4.0),
 )
 
-FailureReason = Literal["no_leader", "overloaded", "unknown", "superseded"]
-ReadFailure = Literal["no_leader", "overloaded"]
-
 
 class RaftMetrics(Topic):
     title = "Elections, writes and reads"
 
     def _declare(self) -> None:
-        self._leader_changes = self.counter(
+        self.leader_changes = self.counter(
             "kvorum_leader_changes_total",
             "Leader changes seen by this node, including its own election. Several per hour "
             "without restarts indicate slow disks, overload or network problems.",
@@ -41,25 +36,25 @@ class RaftMetrics(Topic):
             Label("cause", "`timeout`, `transfer` (with `real` only)"),
             expected=(("pre", "timeout"), ("real", "timeout"), ("real", "transfer")),
         )
-        self._committed = self.counter(
+        self.proposals_committed = self.counter(
             "kvorum_proposals_committed_total",
             "Writes from this node's clients that were committed and applied.",
         )
-        self._failed = self.counters_by(
+        self.proposals_failed = self.counters_by(
             "kvorum_proposals_failed_total",
             "Writes from this node's clients that were rejected (no_leader, overloaded), timed "
             "out and may still be committed (unknown), or were overwritten by a new leader and "
             "proposed again automatically (superseded).",
             "reason",
-            get_args(FailureReason),
+            ("no_leader", "overloaded", "unknown", "superseded"),
         )
-        self._batches = self.histogram(
+        self.batch_commands = self.histogram(
             "kvorum_proposal_batch_commands",
             "Commands per batch proposed by this node. Each batch is one log entry. Batches grow "
             "with load, up to 1024 commands.",
             BATCH_BUCKETS,
         )
-        self._inbox_dropped = self.counter(
+        self.inbox_dropped = self.counter(
             "kvorum_inbox_dropped_messages_total",
             "Raft messages from peers that were dropped because the inbox was full. Any increase "
             "means that this node is overloaded.",
@@ -75,12 +70,12 @@ class RaftMetrics(Topic):
             "over three voters.",
             READ_BUCKETS_S,
         )
-        self._reads_failed = self.counters_by(
+        self.reads_failed = self.counters_by(
             "kvorum_reads_failed_total",
             "Linearizable reads from this node's clients that were rejected because no leader was "
             "confirmed in time (no_leader) or too many reads were pending (overloaded).",
             "reason",
-            get_args(ReadFailure),
+            ("no_leader", "overloaded"),
         )
 
     def event(self, event: Event) -> None:
@@ -90,31 +85,10 @@ class RaftMetrics(Topic):
         elif event.kind is EventKind.CAMPAIGN:
             self._elections.inc("real", "transfer" if event.is_transfer else "timeout")
 
-    def leader_changed(self, _term: Term, leader: NodeId | None) -> None:
-        """Count a leader change. Losing the leader (None) does not count."""
-        if leader is not None:
-            self._leader_changes.inc()
-
-    def proposed(self, commands: int) -> None:
-        """Record the size of a batch that was passed to the Raft core."""
-        self._batches.observe(commands)
-
-    def proposals_committed(self, count: int) -> None:
-        self._committed.inc(count)
-
-    def proposals_failed(self, reason: FailureReason, count: int = 1) -> None:
-        self._failed.inc(reason, by=count)
-
-    def inbox_dropped(self, messages: int) -> None:
-        self._inbox_dropped.inc(messages)
-
     def read_index_batch(self, seconds: float) -> None:
         """Record a completed ReadIndex round."""
         self._read_batches.inc()
         self._read_rounds.observe(seconds)
-
-    def reads_failed(self, reason: ReadFailure) -> None:
-        self._reads_failed.inc(reason)
 
 
 # --- Replication -----------------------------------------------------------------------------
@@ -335,7 +309,7 @@ LabelsOf = Callable[[Collection[str]], Mapping[str, str]]
 class PeerMetrics(Topic):
     """The metrics of peer traffic, updated on the event loop for each frame, without locks.
 
-    Counters are keyed by member ID, and converted to member names at scrape time.
+    Counters are keyed by the ID of a member or guest, and converted to names at scrape time.
     """
 
     title = "Peers"
@@ -412,4 +386,5 @@ class PeerMetrics(Topic):
             del self._dropped[key]
 
     def rejected(self, kind: str) -> None:
+        """Count an incoming call that was rejected or aborted. ``kind`` is from a fixed set."""
         self._refused.inc(kind)

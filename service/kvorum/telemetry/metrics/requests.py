@@ -79,7 +79,10 @@ _CODE = Label("code", "name of the gRPC status: `OK`, `CANCELLED`, `UNAVAILABLE`
 
 
 class GrpcMetrics(Topic):
-    """The transport's ``CallObserver``. Messages within a stream are not counted."""
+    """The gRPC calls. Messages within a stream are not counted.
+
+    ``method`` must be one that the server implements, which bounds the number of label values.
+    """
 
     title = "gRPC"
 

@@ -287,7 +287,7 @@ class WatchMetrics(Topic):
             "Events sent to watchers.",
             lambda: [((), self.events_sent)],
         )
-        self._ended = self.counters_by(
+        self.ended = self.counters_by(
             "kvorum_watches_ended_total",
             "Ended watches: closed by the client (closed), the revision was compacted (compacted, "
             "including watches rejected with 410; raise the HISTORY_ limits), the client read too "
@@ -296,7 +296,3 @@ class WatchMetrics(Topic):
             "reason",
             ("closed", "compacted", "forbidden", "lagging", "stopping"),
         )
-
-    def ended(self, reason: str) -> None:
-        """Count a watch that ended or was rejected. ``reason`` must come from a fixed list."""
-        self._ended.inc(reason)

@@ -248,7 +248,7 @@ class WatchHub:
             )
         oldest = self._machine.compacted_revision + 1
         if position + 1 < oldest:
-            self._metrics.ended("compacted")
+            self._metrics.ended.inc("compacted")
             raise Compacted(
                 f"cannot watch from revision {position + 1}: the history before revision {oldest} "
                 "is compacted; read the keys again, and watch from there",
@@ -264,7 +264,7 @@ class WatchHub:
         if self._user_limit is not None:
             self._user_limit.closed(watch.permissions)
         self._metrics.watchers = len(self.watches)
-        self._metrics.ended(reason)
+        self._metrics.ended.inc(reason)
         if feed is not None:
             self._fanout.on_watch_left(feed)
         self._feeds.limits.release(watch.selector, watch.holder)

@@ -19,7 +19,7 @@ from kvorum.node.consensus.context import NodeContext
 from kvorum.node.status.load.accounts import Accounts
 from kvorum.node.status.load.ranking import Ranking, Shares, merge, rank
 from kvorum.node.status.load.types import Row, Usage, displayed, range_of
-from kvorum.node.types import complete
+from kvorum.node.waiters import complete
 from kvorum.raft.messages import StatusNote
 from kvorum.raft.types import NodeId
 from kvorum.schemas.load_report import ClusterLoad, LoadItem, LoadMemberItem, LoadRates

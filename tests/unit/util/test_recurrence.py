@@ -1,6 +1,6 @@
 """Recognition of conditions that keep recurring for a minute."""
 
-from kvorum.node.consensus.membership import BREAK_S, KEYS_MAX, LONG_S, RecurrenceTracker
+from kvorum.util.logs import BREAK_S, KEYS_MAX, LONG_S, RecurrenceTracker
 
 
 class Clock:
