@@ -225,7 +225,7 @@ extraVolumes: []
 # -- Extra volume mounts for the kvorum container.
 extraVolumeMounts: []
 
-# -- Seconds after which finished hooks and backup Jobs are deleted, with their logs. If null, hooks
+# -- Seconds after which finished Jobs are deleted, with their logs. If null, hooks and restores
 # are kept for at most a day, and backup Jobs follow their history limits.
 ttlSecondsAfterFinished: null
 # -- Extra manifests to deploy with the release, as objects or strings. They may contain template
@@ -561,6 +561,9 @@ restore:
   # -- Name of the request. Each name is carried out once, so the values can stay in place. Set a new
   # one to restore again, or to retry after a failure.
   id: "1"
+  # -- The ID of the cluster to replace, from `kvorum status`, in quotes. Every restore changes it,
+  # so these values can then never replace other data. Empty: any cluster that has not seen them.
+  replaces: ""
   # -- Restore a continuous backup to this time, such as 2026-11-23T14:30:00Z. Empty: the newest state.
   until: ""
   # -- Restore a continuous backup to this revision.
@@ -586,8 +589,8 @@ restore:
 
 # Hooks ------------------------------------------------------------------------------------------
 
-# -- Suffix of the hook Jobs' names. If null, it is random, so that they run at every `kubectl apply`.
-# For a reproducible rendering, set it to something that changes with the values, such as a commit.
+# -- Suffix of the hook Jobs' names, such as a commit; more than 8 characters are hashed. If null, it
+# is a hash of the values. If "", there is none, which suits Argo CD but not `kubectl apply`.
 hookSuffix: null
 
 rollout:

@@ -42,7 +42,7 @@ def helm(*arguments: str) -> str:
 def options(values: Mapping[str, object] | None, files: Sequence[Path] = ()) -> list[str]:
     """Return Helm's arguments for value files and overrides. Secrets may be generated offline.
 
-    Hooks get no random suffix, so that renderings can be compared.
+    Hooks get no suffix, so that renderings can be compared.
     """
     told = [f"--values={file}" for file in files]
     values = {"allowOfflineSecrets": True, "hookSuffix": "", **(values or {})}

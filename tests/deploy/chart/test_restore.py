@@ -5,8 +5,9 @@ from collections.abc import Mapping
 import pytest
 
 from kvorum.cli.arguments import parse
+from kvorum.restore.request import RestoreRequest
 from tests.deploy.chart.helm import Manifest, notes, one, render
-from tests.deploy.chart.live_releases import differences
+from tests.deploy.chart.live_releases import differences, live
 
 RESTORE = {"from": "s3://backups/kvorum", "untilRevision": 9000, "identitySecret": "key"}
 S3 = {"backup.s3.existingSecret": "s3", "restore": RESTORE}
@@ -55,7 +56,7 @@ def test_the_job_starts_after_its_secrets_were_deleted(restoring: list[Manifest]
     assert "delete secret key" in notes(S3)
 
 
-def test_hooks_wait_for_the_attempt_of_this_rendering(restoring: list[Manifest]) -> None:
+def test_hooks_wait_for_the_request_of_this_rendering(restoring: list[Manifest]) -> None:
     found = jobs(restoring)
     waiters = [
         *found["await-restore"]["spec"]["template"]["spec"]["containers"],
@@ -66,16 +67,34 @@ def test_hooks_wait_for_the_attempt_of_this_rendering(restoring: list[Manifest])
     assert (job.request, job.until_revision) == (desired(restoring)["restore"], 9000)
     for arguments in (parse(each["args"], {}) for each in waiters):
         assert arguments.wait
-        assert (arguments.request, arguments.attempt) == (job.request, job.attempt)
+        assert arguments.request == job.request
     assert "initContainers" not in found["pre-upgrade"]["spec"]["template"]["spec"]
 
 
-def test_each_rendering_has_new_hooks_and_nothing_else() -> None:
-    """`kubectl apply` runs only Jobs that do not exist yet, and Argo CD compares the rest."""
-    release = "a-release-whose-name-is-as-long-as-helm-lets-it-be-53"
-    first, second = (render(S3 | {"hookSuffix": None}, release=release) for _ in range(2))
-    names = [job["metadata"]["name"] for found in (first, second) for job in jobs(found).values()]
+def hook_names(found: list[Manifest]) -> set[str]:
+    return {job["metadata"]["name"] for hook, job in jobs(found).items() if hook}
 
-    assert differences(first, second) == set()
-    assert len(set(names)) == len(names) - 1, "only the restore Job keeps its name"
+
+def test_a_request_can_name_the_cluster_that_it_replaces() -> None:
+    found = render({"restore": RESTORE | {"replaces": "0123456789abcdef"}})
+
+    assert RestoreRequest(desired(found)["restore"]).replaces == "0123456789abcdef"
+
+
+def test_renderings_are_reproducible_and_other_values_have_other_hooks() -> None:
+    """`kubectl apply` runs only Jobs that do not exist yet, and Argo CD compares the rest."""
+    release, values = "a-release-whose-name-is-as-long-as-helm-lets-it-be-53", {"hookSuffix": None}
+    first, again = (render(S3 | values, release=release) for _ in range(2))
+    scaled = render(S3 | values | {"replicaCount": 5}, release=release)
+    by_commit = render(S3 | {"hookSuffix": "1a2b3c4d" * 5}, release=release)
+    names = [name for found in (first, scaled, by_commit) for name in hook_names(found)]
+
+    assert first == again
+    assert len(set(names)) == 3 * len(hook_names(first))
     assert max(map(len, names)) <= 63
+
+
+def test_hooks_run_again_after_a_change_back_to_earlier_values() -> None:
+    first = live({"hookSuffix": None})
+
+    assert not hook_names(first) & hook_names(live({"hookSuffix": None}, *jobs(first).values()))

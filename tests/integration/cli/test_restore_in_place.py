@@ -50,7 +50,7 @@ class Release:
         """Place the request, run the Job, and return its exit code and output."""
         self.request_file.with_suffix(".new").write_text(request)
         self.request_file.with_suffix(".new").replace(self.request_file)
-        words = ["--request", request, "--attempt", "a", "--timeout", "60s"]
+        words = ["--request", request, "--timeout", "60s"]
         words += ["--replicas", str(self.size), "--members", self.pods.pattern]
         with patch.dict(os.environ, self.settings, DATA_DIR=str(self.directory)):
             output, code = CommandLine("").shown("rollout", "restore", *words, *options)

@@ -3,15 +3,27 @@ A hook Job that also works as an ordinary Job, which is what `kubectl apply` mak
 dict: root, name, component, hook, weight, timeoutSeconds, backoffLimit, and either pod (the dict
 for kvorum.commandPod, without root) or spec (a pod spec).
 
-A Job is immutable and runs once, so each rendering needs a new name. A hash of the values would not
-do: after a change back to earlier values, that Job exists already.
+A Job is immutable and runs once, so its name has a hash of the values. After a change back to earlier
+values, that Job exists already, so a rendering with cluster access takes the next name that is free.
 */}}
 {{- define "kvorum.hookJob" -}}
 {{- $root := .root -}}
-{{- $suffix := $root.Values.hookSuffix -}}
-{{- if kindIs "invalid" $suffix }}{{ $suffix = randAlphaNum 5 | lower }}{{ end -}}
-{{- $name := printf "%s-%s" (include "kvorum.fullname" $root) .name -}}
-{{- with $suffix }}{{ $name = printf "%s-%s" (trunc (sub 62 (len .) | int) $name | trimSuffix "-") . }}{{ end -}}
+{{- $base := printf "%s-%s" (include "kvorum.fullname" $root) .name -}}
+{{- $name := $base -}}
+{{- if kindIs "invalid" $root.Values.hookSuffix -}}
+{{- $name = "" -}}
+{{- range $number := until 100 -}}
+{{- if or (not $name) (lookup "batch/v1" "Job" $root.Release.Namespace $name) -}}
+{{- $hash := list $root.Values $root.Chart.Version $number | toJson | sha256sum | trunc 8 -}}
+{{- $name = printf "%s-%s" (trunc 54 $base | trimSuffix "-") $hash -}}
+{{- else }}{{ break }}{{ end -}}
+{{- end -}}
+{{- else -}}
+{{- with include "kvorum.scalar" $root.Values.hookSuffix -}}
+{{- $suffix := le (len .) 8 | ternary . (sha256sum . | trunc 8) -}}
+{{- $name = printf "%s-%s" (trunc (sub 62 (len $suffix) | int) $base | trimSuffix "-") $suffix -}}
+{{- end -}}
+{{- end -}}
 {{- $followsRestore := and (include "kvorum.restoreRequest" $root) (hasPrefix "post-" .hook) -}}
 {{- $labels := dict "kvorum/hook" .name }}
 apiVersion: batch/v1

@@ -30,7 +30,7 @@ must give the same text in every version of the chart.
 {{- define "kvorum.restoreRequest" -}}
 {{- $restore := include "kvorum.restoreValues" . | fromYaml -}}
 {{- if or $restore.from $restore.fromPod -}}
-{{ $restore.id }}/{{ include "kvorum.restoreSource" . | fromYamlArray | join " " | sha256sum | trunc 16 }}
+{{ $restore.id }}{{ with $restore.replaces }}@{{ . }}{{ end }}/{{ include "kvorum.restoreSource" . | fromYamlArray | join " " | sha256sum | trunc 16 }}
 {{- end -}}
 {{- end -}}
 
@@ -63,7 +63,7 @@ a scratch directory in place of its volume. Takes (list $ args resources).
 {{- merge $spec (dict "restartPolicy" "Never" "serviceAccountName" $node.serviceAccountName "containers" (list $container) "volumes" (uniq $used)) | toYaml -}}
 {{- end -}}
 
-{{/* The pod template of the restore Job, without the name of the attempt. */}}
+{{/* The pod template of the restore Job. */}}
 {{- define "kvorum.restoreTemplate" -}}
 {{- $restore := include "kvorum.restoreValues" . | fromYaml -}}
 {{- $backup := .Values.backup -}}
@@ -115,7 +115,7 @@ a scratch directory in place of its volume. Takes (list $ args resources).
 
 {{/* The spec of a pod that waits for the restore, and fails if its Job does. */}}
 {{- define "kvorum.restoreWaiter" -}}
-{{- include "kvorum.restorePod" (list . (list "--wait" "--attempt" (include "kvorum.restoreName" .)) .Values.rollout.resources) -}}
+{{- include "kvorum.restorePod" (list . (list "--wait") .Values.rollout.resources) -}}
 {{- end -}}
 
 {{/* The problems of the restore values, as a YAML list. */}}

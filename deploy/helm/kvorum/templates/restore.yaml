@@ -1,17 +1,15 @@
 {{- if include "kvorum.restoreRequest" . }}
-{{- $name := include "kvorum.restoreName" . }}
-{{- $template := include "kvorum.restoreTemplate" . | fromYaml }}
-{{- $container := first $template.spec.containers }}
-{{- $_ := set $container "args" (concat $container.args (list "--attempt" $name)) }}
 # Not a hook, because the pods of a new release become ready only after it has run. When a later
-# sync creates it again, the nodes report that the restore is done.
+# sync creates it again, the nodes report that the restore is done, or has failed.
 apiVersion: batch/v1
 kind: Job
 metadata:
-  name: {{ $name }}
+  name: {{ include "kvorum.restoreName" . }}
   {{- include "kvorum.metadata" (list . "restore") | nindent 2 }}
 spec:
   backoffLimit: 6
+  # Helm loses track of what a failed upgrade has created, and never deletes it.
+  ttlSecondsAfterFinished: {{ .Values.ttlSecondsAfterFinished | default 86400 | int }}
   # Continue after a pod is killed, but never repeat a restore that has reported its failure.
   podFailurePolicy:
     rules:
@@ -21,7 +19,7 @@ spec:
           values: [1, 2]
         onPodConditions: []
   template:
-    {{- toYaml $template | nindent 4 }}
+    {{- include "kvorum.restoreTemplate" . | nindent 4 }}
 ---
 {{- /* Helm does not wait for ordinary Jobs. */}}
 {{- $spec := include "kvorum.restoreWaiter" . | fromYaml }}

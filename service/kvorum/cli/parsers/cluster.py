@@ -333,10 +333,10 @@ its `restore` values; see docs/how-to/restore-on-kubernetes.md. The command need
 settings in its environment, with a scratch directory as DATA_DIR. It stages the data on every
 voter before it switches any, and each node keeps its old data.
 
-exit codes: 0 restored, now or earlier; 1 failed.
+exit codes: 0 restored, now or earlier; 1 failed, now or earlier.
 
 examples:
-  kvorum rollout restore --from /backups --request 1 --attempt a --replicas 3 --members kv{}:8001
+  kvorum rollout restore --from /backups --request 1 --replicas 3 --members kv{}:8001
 """
 
 _REST_PORT = 8081
@@ -371,7 +371,7 @@ def _add_restore_options(parser: Arguments) -> None:
     source.add("--from-node NAME", "recover from the data of this pod or peer address", default="")
     source.flag("--wait", "only wait until another process has completed the restore")
     parser.add("--request TEXT", "content of the nodes' RESTORE_REQUEST_FILE", required=True)
-    parser.add("--attempt NAME", "name under which --wait learns of a failure", required=True)
+    parser.add("--attempt NAME", "ignored; charts up to 0.6.0 pass it")
     _add_node_sets(parser)
     add_point_options(parser)
     parser.add("--identity-dir DIR", "decrypt with the private keys in DIR", type=Path)

@@ -54,11 +54,17 @@ def with_kubectl(image):
         yield f"scaled to {replicas} voters; {shop.verify()}"
 
 
-def _operate(release, image):
+def _install_with_backups(release):
+    """Install with a continuous backup, and return its private key."""
     key = pyrage.x25519.Identity.generate()
     backup = {"enabled": True, "follow": {"enabled": True}, "persistence": {"enabled": True}}
     release.install(backup=backup | {"encryptTo": [str(key.to_public())]})
     wait_until_healthy()
+    return key
+
+
+def _operate(release, image):
+    key = _install_with_backups(release)
     secrets = secret_data()
     yield "installed with production values"
 
@@ -70,6 +76,7 @@ def _operate(release, image):
     yield "the application logged in with its service account, and is limited to its prefix"
 
     yield from _undo_a_delete(release, shop, key)
+    kubectl("delete", "secret", "kvorum-key")
     yield from _replace_the_leaders_machine(shop)
 
     release.upgrade()
@@ -78,7 +85,7 @@ def _operate(release, image):
     return shop
 
 
-def _undo_a_delete(release, shop, key):
+def _undo_a_delete(release, shop, key, **more):
     kubectl("rollout", "status", "deployment/kvorum-backup", TIMEOUT)
     shop.wait_for_writes()
     deleted = shop.kvorum("del", "--prefix", "shop/load/", "--output=json")
@@ -89,7 +96,7 @@ def _undo_a_delete(release, shop, key):
     kubectl("create", "secret", "generic", "kvorum-key", f"--from-literal=key.txt={key}")
     last = shop.writes()[-1]
     restore = {"from": "/backups", "untilRevision": revision - 1, "identitySecret": "kvorum-key"}
-    release.upgrade(restore=restore)
+    release.upgrade(restore=restore | more)
     earlier = shop.writes()
     shop.wait_for_writes()
 
@@ -105,7 +112,6 @@ def _undo_a_delete(release, shop, key):
         f"after the restored point; longest pause {end_s - start_s:.1f} s; {shop.verify()}"
     )
 
-    kubectl("delete", "secret", "kvorum-key")
     _wait_for_backup(shop)
     yield "backups resumed"
 
@@ -229,10 +235,45 @@ def rollback(image):
     yield f"the hook rejected a rollback from format {NEWEST_LEVEL} to {NEWEST_LEVEL - 1}"
 
 
+def old_restores(image):
+    """Check that no rollback repeats a restore, not even one that would now succeed."""
+    release = Release(image)
+    key = _install_with_backups(release)
+    shop = Shop(image)
+    shop.wait_for_writes()
+    _wait_for_backup(shop)
+
+    wrong = pyrage.x25519.Identity.generate()
+    kubectl("create", "secret", "generic", "kvorum-key", f"--from-literal=key.txt={wrong}")
+    point = {"from": "/backups", "untilRevision": shop.writes()[0].revision}
+    release.set(restore=point | {"identitySecret": "kvorum-key"})
+    error = helm_error("upgrade", "kvorum", CHART, *VALUES, "--cleanup-on-fail", TIMEOUT)
+    assert "another key" in error, error
+    assert "No data was changed" in error, error
+    assert not get("jobs", "--selector=app.kubernetes.io/component=restore")["items"]
+    yield f"a restore with the wrong key failed; {shop.verify()}"
+
+    kubectl("delete", "secret", "kvorum-key")
+    old_id = wait_until_healthy()["clusterId"]
+    assert f'restore.replaces="{old_id}"' in error, error
+    yield from _undo_a_delete(release, shop, key, id="retry", replaces=old_id)
+    new_id = wait_until_healthy()["clusterId"]
+
+    error = helm_error("rollback", "kvorum", "2", TIMEOUT)
+    assert "does not run again" in error, error
+    assert "No data was changed" in error, error
+    yield f"a rollback to the failed restore was rejected; {shop.verify()}"
+    for revision, what in (("1", "the installation"), ("3", "the completed restore")):
+        helm("rollback", "kvorum", revision, TIMEOUT)
+        assert wait_until_healthy()["clusterId"] == new_id
+        yield f"rolled back to {what}; {shop.verify()}"
+
+
 CHECKS = {
     "helm": with_helm,
     "kubectl": with_kubectl,
     "secrets": secrets,
     "rollback": rollback,
+    "old-restores": old_restores,
     "dns": dns,
 }
