@@ -20,7 +20,10 @@ from tests.support.client.fake_cluster import FakeCluster
 from tests.support.client.http_node import EchoServer
 from tests.support.client.scripted import ok
 
-pytestmark = pytest.mark.filterwarnings("ignore:This process .* is multi-threaded")
+pytestmark = [
+    pytest.mark.system,
+    pytest.mark.filterwarnings("ignore:This process .* is multi-threaded"),
+]
 
 
 class EchoTransport(httpx.BaseTransport, httpx.AsyncBaseTransport):

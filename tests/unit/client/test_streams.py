@@ -259,6 +259,7 @@ async def test_events_show_puts_deletes_and_what_was_before(kind: str) -> None:
     assert (delete.previous.value, delete.previous.mod_revision) == (1, 2)
 
 
+@pytest.mark.system
 async def test_an_outage_can_have_a_limit(kind: str) -> None:
     def node(request: httpx.Request) -> httpx.Response:
         if len(log.requests) == 1:
@@ -271,6 +272,7 @@ async def test_an_outage_can_have_a_limit(kind: str) -> None:
     assert len(log.requests) > 3
 
 
+@pytest.mark.system
 async def test_opening_has_a_deadline(kind: str) -> None:
     def node(request: httpx.Request) -> httpx.Response:
         raise httpx.ConnectError("refused", request=request)
@@ -371,6 +373,7 @@ async def test_closing_from_another_task_ends_a_waiting_watch(
         assert await asyncio.wait_for(reader, 10) == []
 
 
+@pytest.mark.system
 async def test_two_missed_heartbeats_cause_a_reconnect(
     kind: str, quiet: QuietNode, monkeypatch: pytest.MonkeyPatch
 ) -> None:
