@@ -14,6 +14,8 @@ from tests.support.client.fake_cluster import FakeCluster, until
 from tests.support.client.http_node import EchoServer
 from tests.support.client.scripted import Pieces, frame, streamed
 
+pytestmark = pytest.mark.system  # Cleanup has a real timeout.
+
 Block = AbstractAsyncContextManager[object]
 
 
@@ -181,7 +183,6 @@ async def test_a_cancelled_client_releases_everything(
     assert cluster.leases == {}
 
 
-@pytest.mark.system
 async def test_a_client_closes_even_if_cleanup_hangs(
     network: Network, monkeypatch: pytest.MonkeyPatch, caplog: pytest.LogCaptureFixture
 ) -> None:

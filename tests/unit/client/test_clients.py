@@ -382,6 +382,7 @@ async def test_a_replayed_outcome_is_marked(kind: str) -> None:
             assert caught.value.replayed is (request_id == "again")
 
 
+@pytest.mark.system
 async def test_a_held_lock_raises_taken(kind: str) -> None:
     def node(request: httpx.Request) -> httpx.Response:
         if request.url.path == "/leases":

@@ -75,6 +75,7 @@ async def test_a_watch_that_is_open_knows_from_where_it_watches(kind: str) -> No
     assert places == [None, "4"]
 
 
+@pytest.mark.system
 @pytest.mark.parametrize("moment", ["head", "event"])
 async def test_closing_ends_a_watch_that_is_being_opened(kind: str, moment: str) -> None:
     """A response that arrives after the close is discarded."""
@@ -357,6 +358,7 @@ def test_closing_from_another_thread_ends_a_waiting_watch(quiet: QuietNode, clos
         assert reported == []
 
 
+@pytest.mark.system
 @pytest.mark.parametrize("closes", ["watch", "client"])
 async def test_closing_from_another_task_ends_a_waiting_watch(
     quiet: QuietNode, closes: str
@@ -388,6 +390,7 @@ async def test_two_missed_heartbeats_cause_a_reconnect(
         assert await asyncio.wait_for(reader, 10) is None
 
 
+@pytest.mark.system
 async def test_an_idle_watch_outlasts_the_request_timeout(kind: str, quiet: QuietNode) -> None:
     options: Any = {"timeout_s": 0.2, "attempt_timeout_s": 0.2}
     client = client_of(kind, quiet.url, **options)

@@ -326,6 +326,7 @@ class TestCommand:
         assert ran.out == ""
         assert words in ran.err
 
+    @pytest.mark.system
     def test_an_unreachable_endpoint_exits_as_unavailable(self) -> None:
         with dead_endpoint() as endpoint:
             ran = self.kvorum("check", "--endpoint", endpoint, "--timeout", "200ms", code=5)

@@ -66,6 +66,7 @@ def test_a_renewal_that_failed_is_repeated_soon(
     assert ran.err.count("renewal failed, retrying") == 2
 
 
+@pytest.mark.system
 def test_a_rejected_token_ends_keepalive_when_the_lease_expires(
     kvorum: CommandLine, cluster: InterceptedCluster, waiting: Waiting
 ) -> None:
@@ -74,6 +75,7 @@ def test_a_rejected_token_ends_keepalive_when_the_lease_expires(
     assert sum(waiting.pauses) == pytest.approx(9.0)
 
 
+@pytest.mark.system
 def test_keepalive_retries_through_an_outage_longer_than_the_ttl(
     kvorum: CommandLine, cluster: InterceptedCluster, waiting: Waiting
 ) -> None:
@@ -101,6 +103,7 @@ def test_a_failed_revocation_keeps_the_original_exit_code(
 # --- lock ------------------------------------------------------------------------------------
 
 
+@pytest.mark.system
 @pytest.mark.parametrize("response", [(401, "unauthenticated"), (500, "internal-error")])
 def test_a_lock_that_cannot_be_released_leaves_the_exit_code_as_it_is(
     kvorum: CommandLine,
