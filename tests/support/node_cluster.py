@@ -62,15 +62,22 @@ class LoopClock:
 
 
 class MemoryMark:
-    """An in-memory marker that records the index at which a node's state diverged."""
+    """A ``RepairStore`` in memory, which only records a divergence and allows no repair."""
+
+    damage, outdated = "", None
 
     def __init__(self) -> None:
         self.wrong_at: Index | None = None
-        self.damage = ""
 
-    def keep(self, wrong_at: Index | None, damage: str = "") -> "Future[None]":
-        self.wrong_at, self.damage = wrong_at, damage
+    def mark_diverged(self, wrong_at: Index | None) -> "Future[None]":
+        self.wrong_at = wrong_at
         return done(None)
+
+    def last_repair(self) -> None:
+        return None
+
+    def obstacle(self) -> str:
+        return "it has no data directory"
 
 
 class Disk:
@@ -302,7 +309,7 @@ class RunningNode:
             Ports(
                 log=self.log,
                 snapshots=disk.snapshots,
-                state_mark=disk.mark,
+                repairs=disk.mark,
                 peers=Outlook(self.id, network),
                 clock=self.clock,
                 random_ticks=random.randint,

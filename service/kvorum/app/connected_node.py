@@ -23,7 +23,6 @@ from kvorum.node.ports import (
     Origin,
     RepairStore,
     SnapshotStore,
-    StateMark,
 )
 from kvorum.node.transport_view import Assignment, LocalNodeState
 from kvorum.storage.cgroup import cgroup_memory
@@ -59,7 +58,6 @@ class Node:
         *,
         log: LogStore,
         snapshots: SnapshotStore,
-        state_mark: StateMark | None = None,
         files: DataFiles | None = None,
         repairs: RepairStore | None = None,
         metrics: ServiceMetrics,
@@ -95,7 +93,6 @@ class Node:
             Ports(
                 log=log,
                 snapshots=snapshots,
-                state_mark=state_mark,
                 files=files,
                 repairs=repairs,
                 peers=self.transport,
@@ -106,6 +103,7 @@ class Node:
                 tracing=tracing,
                 host=host,
                 memory=cgroup_memory if options.has_memory_guard else lambda: None,
+                restart=partial(assigned, Assignment(options.member, options.cluster_id)),
                 audit=audit,
             ),
             metrics.member,

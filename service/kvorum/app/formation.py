@@ -11,6 +11,7 @@ import logging
 from collections.abc import Sequence
 
 from kvorum.app.connected_node import Node
+from kvorum.node.fence import Cause
 from kvorum.raft.types import NodeId
 from kvorum.restore.agent import RestoreAgent
 
@@ -32,7 +33,7 @@ async def hold_formation(node: Node, awaited: Sequence[str], agent: RestoreAgent
         if why != logged:
             _log.info(logged := why)
         await asyncio.sleep(_POLL_S)
-    member.driver.eligibility.set_may_form(True)
+    member.fence.lower(Cause.FORMATION_HELD)
 
 
 def _obstacle(node: Node, awaited: Sequence[str], agent: RestoreAgent) -> str:

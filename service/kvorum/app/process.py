@@ -54,9 +54,11 @@ from kvorum.mvcc.state_machine import StateMachine
 from kvorum.net.listen import bind
 from kvorum.node.consensus.internal_writes import InternalWrites
 from kvorum.node.consensus.snapshots import load_state
+from kvorum.node.fence import Cause
 from kvorum.node.kv.audit import Audit
 from kvorum.node.ports import HostSample, RepairStore, origin_of
 from kvorum.node.transport_view import Assignment
+from kvorum.raft.types import NodeId
 from kvorum.rest.api import create_api
 from kvorum.rest.app import create_app
 from kvorum.rest.fastpath import FastPath
@@ -155,7 +157,7 @@ def run(settings: Settings) -> int:
 
     The node restarts in place if the cluster assigns it another member id, which happens when it
     joins, is repaired, or is added again after a removal. It also restarts to switch to restored
-    data. Raises :class:`~kvorum.errors.StartError` if it cannot start.
+    data, or to a large snapshot. Raises :class:`~kvorum.errors.StartError` if it cannot start.
     """
     sys.setswitchinterval(_SWITCH_INTERVAL_S)
     # Otherwise every counter gets a second series with its creation time.
@@ -223,7 +225,9 @@ class _Sockets(NamedTuple):
 def _apply_assignment(directory: DataDirectory, assignment: Assignment, settings: Settings) -> None:
     """Record the assigned member id in the data directory. Set a former member's data aside."""
     if not assignment.discards_data:
-        directory.adopt(assignment.member_id, assignment.cluster_id)
+        identity = directory.identity
+        if assignment != Assignment(NodeId(identity.member_id), identity.cluster_id):
+            directory.adopt(assignment.member_id, assignment.cluster_id)
         return
     if assignment.doubt:
         archive_data(directory, assignment, _new_uid(), segment_bytes=settings.wal_segment_bytes)
@@ -364,7 +368,6 @@ class _Process:
             ),
             log=storage.log,
             snapshots=storage.snapshots,
-            state_mark=storage.mark,
             files=storage.files,
             repairs=repairs,
             metrics=self._metrics,
@@ -509,7 +512,7 @@ class _Process:
         if self._damage is not None and not settings.other_nodes:
             yield "repair", fail_if_alone(node.member.integrity.quarantine, self._damage)
         if self._holds_formation(node):
-            node.member.driver.eligibility.set_may_form(False)
+            node.member.fence.raise_for(Cause.FORMATION_HELD)
             awaited = set(self._identity.members) - {settings.self_address}
             awaited = awaited if settings.wait_for_all_nodes else set()
             yield "formation", hold_formation(node, sorted(awaited), self._agent)

@@ -7,6 +7,7 @@ then report the damage through its probes and metrics, and ask its peers for a r
 
 import asyncio
 import logging
+import os
 import shutil
 import time
 from collections.abc import Iterator
@@ -16,12 +17,13 @@ from pathlib import Path
 from tempfile import TemporaryDirectory
 
 from kvorum.errors import CorruptLog, DataDirectoryError
-from kvorum.node.integrity.quarantine import RUNBOOK, Quarantine
+from kvorum.node.fence import RUNBOOK
+from kvorum.node.integrity.quarantine import Quarantine
 from kvorum.node.transport_view import Assignment
 from kvorum.settings import Settings
-from kvorum.storage.datadir import DAMAGED, DataDirectory, open_scratch_directory
+from kvorum.storage.datadir import DataDirectory, open_scratch_directory
 from kvorum.storage.fs import OsFileSystem
-from kvorum.storage.repair import RepairFiles, Space, damage_text
+from kvorum.storage.repair import RepairFiles, Space
 from kvorum.storage.worker import Worker
 
 _log = logging.getLogger("kvorum.node")
@@ -33,6 +35,7 @@ ALONE_S = 3.0
 @contextmanager
 def scratch_directory(directory: DataDirectory, damage: CorruptLog) -> Iterator[DataDirectory]:
     """Provide an empty, temporary stand-in for a damaged directory, or else raise ``damage``."""
+    _log.error("the log is damaged", extra={"file": damage.file, "offset": damage.offset})
     with ExitStack() as stack:
         try:
             path = Path(stack.enter_context(TemporaryDirectory(prefix="kvorum-")))
@@ -56,7 +59,7 @@ def open_repair_files(
             is_enabled=settings.auto_repair,
             now_s=time.time,
             space=partial(_space, directory),
-            damage="" if damage is None else damage_text(damage),
+            damage=damage,
         )
     except OSError as error:
         raise DataDirectoryError(
@@ -67,10 +70,11 @@ def open_repair_files(
 
 def _space(directory: DataDirectory) -> Space | None:
     """Measure the log, the snapshots and the free space, or return None if that fails."""
-    parts = filter(Path.is_dir, (directory.wal_path, directory.snapshots_path))
+    parts = [part for part in (directory.wal_path, directory.snapshots_path) if part.is_dir()]
     try:
         sizes = [file.stat().st_size for part in parts for file in part.iterdir()]
-        return Space(sum(sizes), shutil.disk_usage(directory.path).free)
+        is_writable = all(os.access(each, os.W_OK) for each in (directory.path, *parts))
+        return Space(sum(sizes), shutil.disk_usage(directory.path).free, is_writable)
     except OSError:
         return None
 
@@ -88,7 +92,9 @@ def archive_data(
     """Repair the node: keep its data in an archive, and prepare an empty log for its new id."""
     former = directory.identity.member_id
     directory.record_repair(assignment.doubt, time.time())
-    directory.reinitialize(assignment.member_id, uid, segment_bytes=segment_bytes, is_repair=True)
+    aside = directory.reinitialize(
+        assignment.member_id, uid, segment_bytes=segment_bytes, is_repair=True
+    )
     _log.error(
         "repairing this node: it rejoins empty, and its old data was set aside. Check its disk and "
         "memory; see %s",
@@ -96,7 +102,7 @@ def archive_data(
         extra={
             "member": assignment.member_id,
             "former": former,
-            "aside": str(directory.path / f"{DAMAGED}{former}"),
+            "aside": str(aside),
             "why": assignment.doubt,
         },
     )

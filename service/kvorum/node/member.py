@@ -17,9 +17,10 @@ from kvorum.node.authenticator import Authenticator
 from kvorum.node.bootstrap.wiring import Bootstrap
 from kvorum.node.consensus.context import NodeContext, new_core
 from kvorum.node.consensus.driver import Driver
-from kvorum.node.consensus.leader import Fence, KnownLeader
+from kvorum.node.consensus.leader import KnownLeader
 from kvorum.node.consensus.scheduler import Scheduler
 from kvorum.node.consensus.tracing import NodeTracing
+from kvorum.node.fence import Fence
 from kvorum.node.integrity.wiring import Integrity
 from kvorum.node.kv.audit import Audit
 from kvorum.node.kv.wiring import Kv
@@ -35,7 +36,6 @@ from kvorum.node.ports import (
     Peers,
     RepairStore,
     SnapshotStore,
-    StateMark,
 )
 from kvorum.node.service import KvService
 from kvorum.node.status.wiring import Status
@@ -62,9 +62,9 @@ class Ports(Struct, frozen=True):
     host: Callable[[], HostSample] = HostSample
     memory: Callable[[], MemoryUse | None] = lambda: None  # None if there is no limit
     audit: Audit | None = None
-    state_mark: StateMark | None = None  # without it, a restart forgets a divergence
+    restart: Callable[[], None] = lambda: None  # the node, in place
     files: DataFiles | None = None  # without it, only memory is scrubbed
-    repairs: RepairStore | None = None  # without it, a quarantined node is never repaired
+    repairs: RepairStore | None = None  # without it, nothing is marked or repaired
     boot_clock: Clock | None = None  # also runs during system suspend; defaults to `clock`
 
 
@@ -84,7 +84,7 @@ class Member:
         self.bootstrap = bootstrap = Bootstrap(context, driver)
         self.limits = LimitMonitor(context, driver, ports.memory)
         self.kv = kv = Kv(context, driver, self.limits, ports.audit)
-        self.integrity = Integrity(context, driver, ports.state_mark, ports.files, ports.repairs)
+        self.integrity = Integrity(context, driver, ports.files, ports.repairs)
         self.users = users = Users(context, driver, kv)
         self.status = Status(context, driver, bootstrap, kv, self.integrity, host=ports.host)
 
@@ -96,8 +96,7 @@ class Member:
         driver.subscribers.tick = self._tick
         # A revocation must end a watch before the watch delivers the events that follow it.
         driver.applier.listeners += (users.revocations, kv.hub)
-        self.fence.when_raised(self._on_fence_raised)
-        self.fence.when_lowered(self._on_fence_lowered)
+        self.fence.when_changed(self._on_fence_changed)
         self.integrity.recall()
 
     async def run(self) -> None:
@@ -139,13 +138,10 @@ class Member:
             except Rejected as reason:  # The core picks another successor next.
                 _log.info("leadership transfer before stopping failed: %s", reason)
 
-    def _on_fence_raised(self) -> None:
-        self.driver.eligibility.update()
-        self.fail_pending_requests()
-
-    def _on_fence_lowered(self) -> None:
-        self.driver.eligibility.update()
-        if not self.status.readiness.is_stopping:
+    def _on_fence_changed(self) -> None:
+        if self.fence.reason is not None:
+            self.fail_pending_requests()
+        elif not self.status.readiness.is_stopping:
             self.driver.reopen()
             self.kv.hub.reopen()
 
@@ -170,4 +166,6 @@ def _new_context(
         tracing=ports.tracing,
         name_of=ports.name_of,
         wake=scheduler.wake,
+        memory=ports.memory if options.has_memory_guard else lambda: None,
+        restart=ports.restart,
     )

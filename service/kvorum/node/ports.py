@@ -147,45 +147,50 @@ class DataFiles(Protocol):
         ``OSError`` for a failure that does not indicate damage.
         """
 
+    def has_all_entries(self) -> bool:
+        """Return whether the log reaches back to the newest snapshot that is still in use."""
+
     async def retire_segment(self, damage: CorruptLog) -> Index | None:
         """Stop writing to a damaged part of the log, and store the hard state after it.
 
         Return the index up to which the log must be released to remove the damage, or None if the
-        disk is full.
+        disk is full or the directory is lost.
         """
 
 
-class StateMark(Protocol):
-    """A durable record that this node's state has diverged from the majority's, or is damaged."""
+class OutdatedMark(Struct, frozen=True, omit_defaults=True):
+    """A record that a member's directory is an old copy, or holds writes that the cluster lost."""
 
-    @property
-    def wrong_at(self) -> Index | None:
-        """The log index at which this node's state diverged, as read at start-up, or None."""
+    member_id: str
+    reason: str
+    has_lost_writes: bool = False
 
-    @property
-    def damage(self) -> str:
-        """The damage that the node itself found, as read at start-up, or "" for a divergence."""
 
-    def keep(self, wrong_at: Index | None, damage: str = "") -> "Future[None]":
-        """Durably set both values, or clear them with None. Fails with ``OSError``."""
+class Repair(Struct, frozen=True):
+    """The last of ``count`` repairs, at the Unix time ``time_s``."""
+
+    count: int
+    time_s: float
+    age_s: float
+    reason: str
 
 
 class RepairStore(Protocol):
-    """What the data directory records about its own defects and repairs."""
+    """What the data directory records about its own defects and repairs.
 
-    @property
-    def defect(self) -> str:
-        """Why the directory is unusable, as found at start-up, or ""."""
+    The attributes are read at start-up. The futures fail with ``OSError``.
+    """
 
-    @property
-    def repairs(self) -> int: ...
+    damage: str  # why the log could not be recovered, or ""
+    outdated: OutdatedMark | None
+    wrong_at: Index | None  # the log index at which the state differed from the majority's
 
-    @property
-    def repaired_at_s(self) -> float:
-        """The Unix time of the last repair, or 0."""
+    def last_repair(self) -> Repair | None: ...
 
-    def mark_outdated(self, reason: str) -> "Future[None]":
-        """Durably mark the directory as an old or cloned copy. Fails with ``OSError``."""
+    def mark_outdated(self, reason: str, *, has_lost_writes: bool) -> "Future[None]": ...
+
+    def mark_diverged(self, wrong_at: Index | None) -> "Future[None]":
+        """Durably record a divergence, or clear that record with None."""
 
     def obstacle(self) -> str:
         """Return why this node must not be repaired now, or "" if it may be."""

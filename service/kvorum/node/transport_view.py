@@ -8,6 +8,8 @@ from msgspec.structs import replace
 
 from kvorum.mvcc.commands import Command, Introduce, decode_batch
 from kvorum.mvcc.member_progress import MemberProgress, Position
+from kvorum.node.fence import Cause
+from kvorum.node.integrity.quarantine import Quarantined
 from kvorum.node.member import Member
 from kvorum.raft.types import Entry, EntryKind, Index, NodeId
 
@@ -128,12 +130,18 @@ class LocalNodeState:
 
         An assignment that implies this node's removal is ignored while it still has a leader.
         """
-        if self.member.leadership.is_leaderless() or not assignment.discards_data:
-            self._assigned(replace(assignment, doubt=self.member.integrity.quarantine.doubt))
+        fence = self.member.fence
+        if assignment.discards_data and not self.member.leadership.is_leaderless():
+            return
+        if fence.has(Cause.DIRECTORY_LOST):  # Its path may lead to other data, so it exits.
+            self.member.integrity.scrubber.is_replaced = True
+        else:
+            is_in_doubt = fence.is_quarantined or fence.has(Cause.UNVERIFIED)
+            self._assigned(replace(assignment, doubt=fence.text if is_in_doubt else ""))
 
     def on_excluded(self, *, is_excluded: bool) -> None:
         """Forbid campaigning while the cluster does not recognize this node, or allow it again."""
-        self.member.driver.eligibility.set_admitted(not is_excluded)
+        self.member.fence.require(not is_excluded, otherwise=Cause.NOT_ADMITTED)
 
     def on_refused(self, why: str) -> None:
         """Record why a peer rejected this node. The text includes advice for the operator."""
@@ -142,7 +150,7 @@ class LocalNodeState:
     def on_removed(self, why: str) -> None:
         """Stop serving because a peer reports this node's removal, unless it still has a leader."""
         if self.member.leadership.is_leaderless():
-            self.member.fence.raise_for(f"it was removed from the cluster: {why}")
+            self.member.fence.raise_for(Cause.REMOVED, f"it was removed from the cluster: {why}")
 
     # --- Processes and their progress --------------------------------------------------
 
@@ -161,20 +169,22 @@ class LocalNodeState:
         """Return all records about ``member``. This may have to search the log."""
         return self.member.integrity.progress.evidence(member)
 
-    def check_progress(self, records: Iterable[MemberProgress]) -> None:
-        """Quarantine this node if it cannot account for a peer's records about it."""
+    def lost_progress(self, records: Iterable[MemberProgress]) -> str:
+        """Describe one of a peer's records that this node cannot account for, or return ""."""
         self.member.integrity.quarantine.has_peers = True
-        self.member.integrity.progress.check_self(records)
+        return self.member.integrity.progress.lost_progress(records)
 
-    def on_superseded(self, member: NodeId) -> None:
-        """Quarantine this node, because the later ``member`` has run at its address."""
-        self.member.integrity.quarantine.enter_as_outdated(
-            f"it runs on an old or cloned copy of its data: member {member} has taken its place"
-        )
+    def on_accused(self, peer: NodeId, text: str, *, is_dialled: bool) -> None:
+        self.member.integrity.quarantine.on_accused(peer, text, is_dialled=is_dialled)
 
-    def quarantine(self) -> str:
-        """Return why this node is quarantined and what happens next, or "" if it is not."""
-        return self.member.integrity.quarantine.describe()
+    def on_dispute(self, peer_name: str) -> bool:
+        return self.member.integrity.quarantine.on_dispute(peer_name)
+
+    def on_forked(self, peer_name: str) -> None:
+        self.member.integrity.quarantine.on_forked(peer_name)
+
+    def quarantine(self) -> Quarantined | None:
+        return self.member.integrity.quarantine.report()
 
     def wants_repair(self) -> bool:
         return self.member.integrity.quarantine.wants_repair
@@ -190,8 +200,10 @@ class LocalNodeState:
         if not is_quarantined:
             self.member.integrity.progress.request_entry()
 
-    def on_peer_quarantined(self, member: NodeId, reason: str, *, wants_repair: bool) -> None:
+    def on_peer_quarantined(
+        self, member: NodeId, report: Quarantined, *, wants_repair: bool
+    ) -> None:
         """Report a quarantined member. A leader proposes to replace it, if it asks for that."""
-        self.member.integrity.suspects.on_quarantined(member, reason)
+        self.member.integrity.suspects.on_quarantined(member, report)
         if wants_repair:
             self.member.driver.membership_changes.repair_member(member)

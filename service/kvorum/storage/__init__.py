@@ -57,7 +57,8 @@ Records
 A record is the unit of one write and one sync, and is recovered entirely or not at all. Records are
 contiguous, and their offsets and lengths are multiples of 32, so a record header never crosses a
 sector boundary. Sequence numbers start at 1 and have no gaps. A record that does not fit starts a
-new segment, which is larger than usual if necessary.
+new segment, which is larger than usual if necessary. While the directory is not at its path, the
+last segment grows beyond its recorded size instead.
 
 =======  ====  ==================================================================
 offset   size  record header

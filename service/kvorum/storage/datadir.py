@@ -10,6 +10,7 @@ the operation or, for a restore, refuses to start.
 
 from collections.abc import AsyncIterator, Awaitable, Callable, Iterable, Iterator, Sequence
 from contextlib import aclosing, closing, contextmanager, suppress
+from itertools import count
 from pathlib import Path
 from typing import Generic, TypeVar
 
@@ -31,7 +32,6 @@ from kvorum.storage.layout import (
     FormerIdentity,
     Identity,
     PendingArchive,
-    StateMark,
     check_not_restoring,
     format_at,
     lock_directory,
@@ -204,7 +204,7 @@ class DataDirectory:
         *,
         segment_bytes: int = SEGMENT_BYTES,
         is_repair: bool = False,
-    ) -> None:
+    ) -> Path:
         """Archive the data of a removed member, and start empty as the new member ``member_id``.
 
         This is for a node that was removed from the cluster and whose address was added again. The
@@ -212,24 +212,23 @@ class DataDirectory:
         Like an empty directory, the result may take the ID of a learner that has never voted.
 
         The old data stays in ``former-<member>``, a complete data directory, until the next archive
-        replaces it. With ``is_repair`` it stays in ``damaged-<member>`` permanently. Raises
-        DataDirectoryError.
+        replaces it. With ``is_repair`` it stays in ``damaged-<member>`` permanently. Return
+        that path. Raises DataDirectoryError.
         """
         fs, path, former = self._fs, self.path, self.identity.member_id
-        putting_aside = PendingArchive(former, is_repair=is_repair)
-        archive = archive_path(path, putting_aside)
+        # A member id recurs after a restore, or if an old image returns.
+        names = (f"{former}.{number}" if number > 1 else former for number in count(1))
+        archives = (PendingArchive(name, is_repair=is_repair) for name in names)
         new = replace(self.identity, member_id=member_id, uid=uid, members=())
         with _explain_errors(path):
+            putting_aside = next(a for a in archives if not fs.exists(archive_path(path, a) / WAL))
+            archive = archive_path(path, putting_aside)
             make_directory_synced(fs, archive)
-            if fs.exists(archive / WAL):
-                raise DataDirectoryError(
-                    f"{archive} already holds data, so the data of {former} cannot go there. "
-                    "Move it away, and start this node again."
-                )
             write_identity(fs, archive, self.identity)
             pending = replace(new, putting_aside=putting_aside)
             write_identity(fs, path, pending)
             self.identity = finish_reinitialize(fs, path, pending, segment_bytes=segment_bytes)
+        return archive
 
     def record_repair(self, reason: str, now_s: float) -> None:
         """Count a repair that is about to begin, at Unix time ``now_s``. Raises as ``open``."""
@@ -441,7 +440,6 @@ class Storage(Struct, Generic[T], frozen=True):
 
     log: Wal
     snapshots: Snapshots
-    mark: StateMark
     files: StoredFiles
     snapshot: Snapshot | None
     state: T | None
@@ -474,7 +472,6 @@ async def open_storage(
     Raises DataDirectoryError or its subclass CorruptLog.
     """
     try:
-        mark = StateMark(fs, directory.path, directory.identity.member_id, log_worker)
         snapshots = open_snapshots(
             fs,
             directory.snapshots_path,
@@ -514,7 +511,7 @@ async def open_storage(
         ) from error
     warnings = [*damage, *recovered.warnings]
     files = StoredFiles(fs, directory.path, log, snapshots, snapshot_worker)
-    return Storage(log, snapshots, mark, files, snapshot, state, recovered, warnings)
+    return Storage(log, snapshots, files, snapshot, state, recovered, warnings)
 
 
 async def _load_newest(

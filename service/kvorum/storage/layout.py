@@ -2,9 +2,7 @@
 
 import hashlib
 import os
-from asyncio import Future
 from collections.abc import Sequence
-from functools import partial
 from pathlib import Path
 
 import msgspec
@@ -14,7 +12,6 @@ from kvorum.errors import DataDirectoryError
 from kvorum.mvcc.format_level import FIRST_LEVEL, NEWEST_LEVEL
 from kvorum.raft.types import Index
 from kvorum.storage.fs import TEMPORARY_SUFFIX, File, FileSystem, write_file
-from kvorum.storage.worker import Worker
 
 IDENTITY = "identity.json"
 MISMATCH = "mismatch.json"
@@ -61,7 +58,7 @@ class PendingRecovery(Struct, frozen=True, gc=False):
 
 
 class PendingArchive(Struct, frozen=True, gc=False):
-    """An unfinished move of the former member ``member_id``'s data to an archive directory.
+    """An unfinished move of a former member's data to the archive named after ``member_id``.
 
     ``is_done`` means that its files have been moved, so the ``wal`` directory is the new member's.
     ``is_repair`` means that the member was replaced because its data was in doubt.
@@ -175,49 +172,24 @@ def remove_leftover(fs: FileSystem, path: Path) -> None:
 class _Mismatch(Struct, frozen=True, gc=False, omit_defaults=True):
     member_id: str
     index: Index
-    damage: str = ""
+    damage: str = ""  # Older releases also marked damage, which a restart heals or finds again.
 
 
-class StateMark:
-    """A marker file that records that this member's state diverged or was found damaged.
-
-    The file names the member, so it does not apply to a later owner of the directory. Releases that
-    do not know the file ignore it.
-    """
-
-    def __init__(self, fs: FileSystem, path: Path, member_id: str, worker: Worker) -> None:
-        """Load the marker file, if any, from the data directory. Blocks; raises OSError."""
-        found = _read_mismatch(fs, path, member_id)
-        self.wrong_at = None if found is None else found.index
-        self.damage = "" if found is None else found.damage
-        self._fs = fs
-        self._file = path / MISMATCH
-        self._member_id = member_id
-        self._worker = worker
-
-    def keep(self, wrong_at: Index | None, damage: str = "") -> "Future[None]":
-        return self._worker.submit(partial(self._write, wrong_at, damage))
-
-    def _write(self, wrong_at: Index | None, damage: str) -> None:
-        if wrong_at is not None:
-            mismatch = _Mismatch(self._member_id, wrong_at, damage)
-            write_file(self._fs, self._file, msgspec.json.encode(mismatch) + b"\n")
-        elif self._fs.exists(self._file):
-            self._fs.remove(self._file)
-            self._fs.sync_directory(self._file.parent)
+def write_diverged_index(fs: FileSystem, path: Path, member_id: str, index: Index | None) -> None:
+    """Durably record that the member's state diverged at ``index``, or clear that with None."""
+    if index is not None:
+        write_file(fs, path / MISMATCH, msgspec.json.encode(_Mismatch(member_id, index)) + b"\n")
+    elif fs.exists(path / MISMATCH):
+        fs.remove(path / MISMATCH)
+        fs.sync_directory(path)
 
 
 def read_diverged_index(fs: FileSystem, path: Path, member_id: str) -> Index | None:
     """Return the log index at which the member's state diverged, or None if none is recorded."""
-    found = _read_mismatch(fs, path, member_id)
-    return None if found is None else found.index
-
-
-def _read_mismatch(fs: FileSystem, path: Path, member_id: str) -> _Mismatch | None:
     try:
         mismatch = msgspec.json.decode(fs.read(path / MISMATCH), type=_Mismatch)
     except FileNotFoundError:  # a running node may remove it at any time
         return None
     except (msgspec.DecodeError, UnicodeDecodeError):
-        return _Mismatch(member_id, Index(0))  # An unreadable mark still means a mismatch.
-    return mismatch if mismatch.member_id == member_id else None
+        return Index(0)  # An unreadable mark still means a mismatch.
+    return mismatch.index if mismatch.member_id == member_id and not mismatch.damage else None

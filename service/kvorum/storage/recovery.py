@@ -42,6 +42,7 @@ from kvorum.storage.segment import (
     CHAIN_START,
     FIRST_SEQUENCE,
     HEADER_BYTES,
+    PAYLOAD_BYTES_MAX,
     RECORD_BYTES_MIN,
     RECORDS_OFFSET,
     SECTOR_BYTES,
@@ -89,6 +90,7 @@ class SegmentUsage:
     def __init__(self) -> None:
         self._segments: list[_Segment] = []
         self.size_bytes = 0  # total of all segments, including preallocated space
+        self.start = 0  # every entry after this index is in them
 
     @property
     def oldest(self) -> Path:
@@ -115,6 +117,7 @@ class SegmentUsage:
         A batch with a snapshot base makes all earlier entries obsolete.
         """
         if batch.base is not None:
+            self.start = batch.base.index
             for before in self._segments:
                 before.highest = 0
         segment = self._segments[-1]
@@ -134,6 +137,7 @@ class SegmentUsage:
     def released(self) -> None:
         """Record that the oldest segment was removed."""
         self.size_bytes -= self._segments[0].size_bytes
+        self.start = max(self.start, self._segments[0].highest)
         del self._segments[0]
 
 
@@ -244,13 +248,13 @@ class SegmentScan:
             raise self._damage(str(bad)) from bad
 
     def _check_place(self, header: Header) -> None:
-        space = self.header.size_bytes - self.offset - HEADER_BYTES
         if header.sequence != self.sequence:
             raise self._damage(f"expected record {self.sequence}, found {header.sequence}")
         if header.previous != self.checksum:
             raise self._damage(f"record {self.sequence} does not continue the record before it")
-        if header.length > space or header.length % ALIGNMENT:
-            raise self._damage(f"invalid record length {header.length}, with {space} bytes left")
+        # A record may pass the end of its segment, if no new one could be created.
+        if header.length > PAYLOAD_BYTES_MAX or header.length % ALIGNMENT:
+            raise self._damage(f"invalid record length {header.length}")
 
     def check_tail(self, *, is_last_copy: bool) -> None:
         """Classify the bytes after the last valid record as clean, torn or corrupt.
@@ -465,6 +469,7 @@ class Replay:
         reason = self._gap()
         if reason is not None:
             raise CorruptLog(str(self.usage.oldest), 0, reason)
+        self.usage.start = snapshot.index if self._start is None else self._start
         void = not self._holds_snapshot()
         if void:
             self.entries.clear()

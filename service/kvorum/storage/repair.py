@@ -1,8 +1,8 @@
 """The data directory's side of an automatic repair: its records, and the limits on repairs.
 
-``outdated.json`` marks the directory as an old or cloned copy. It names the member, so it does not
-apply to a later owner. ``repairs.json`` counts the repairs, and has the time of the last one. The
-data that a repair sets aside goes to ``damaged-<member>``, which a node never deletes.
+``outdated.json`` marks the directory as an old or cloned copy, or as holding lost writes. It names
+the member, so it does not apply to a later owner. ``repairs.json`` counts the repairs, and has the
+time of the last one. A repair moves the data to ``damaged-<member>``, which a node never deletes.
 """
 
 from asyncio import Future
@@ -15,7 +15,10 @@ import msgspec
 from msgspec import Struct
 
 from kvorum.errors import CorruptLog
+from kvorum.node.ports import OutdatedMark, Repair
+from kvorum.raft.types import Index
 from kvorum.storage.fs import FileSystem, write_file
+from kvorum.storage.layout import read_diverged_index, write_diverged_index
 from kvorum.storage.worker import Worker
 from kvorum.util.sizes import duration_text, size_text
 
@@ -25,11 +28,6 @@ REPAIR_INTERVAL_S: Final = 24 * 3600
 """A second fault within this time suggests failing hardware, which a repair would only hide."""
 
 _Record = TypeVar("_Record", bound=Struct)
-
-
-class _Outdated(Struct, frozen=True):
-    member_id: str
-    reason: str
 
 
 class Repairs(Struct, frozen=True):
@@ -46,6 +44,7 @@ class Space(Struct, frozen=True):
 
     used_bytes: int
     free_bytes: int
+    is_writable: bool = True
 
 
 def repair_obstacle(last: Repairs, *, is_enabled: bool, now_s: float, space: Space | None) -> str:
@@ -58,6 +57,8 @@ def repair_obstacle(last: Repairs, *, is_enabled: bool, now_s: float, space: Spa
     if last.count and now_s - last.time_s < REPAIR_INTERVAL_S:
         wait = duration_text(last.time_s + REPAIR_INTERVAL_S - now_s)
         return f"it was repaired less than a day ago (the next repair is allowed in {wait})"
+    if space is not None and not space.is_writable:
+        return "it cannot write to its data directory"
     if space is not None and space.free_bytes < space.used_bytes:
         return (
             f"its disk has {size_text(space.free_bytes)} free, but needs "
@@ -66,9 +67,11 @@ def repair_obstacle(last: Repairs, *, is_enabled: bool, now_s: float, space: Spa
     return ""
 
 
-def damage_text(damage: CorruptLog) -> str:
-    """Describe a damaged log as the reason for a quarantine."""
-    return f"its log file {damage.file} is damaged at byte {damage.offset}: {damage.reason}"
+def read_outdated(fs: FileSystem, path: Path, member_id: str) -> OutdatedMark | None:
+    """Return the member's mark, if it has one. A damaged one is taken to hold lost writes."""
+    unreadable = OutdatedMark(member_id, f"its data directory has a damaged {OUTDATED}", True)
+    mark = _read(fs, path / OUTDATED, OutdatedMark, unreadable)
+    return mark if mark is not None and mark.member_id == member_id else None
 
 
 def read_repairs(fs: FileSystem, path: Path, now_s: float) -> Repairs:
@@ -86,8 +89,8 @@ def record_repair(fs: FileSystem, path: Path, member_id: str, reason: str, now_s
 class RepairFiles:
     """The implementation of ``node.ports.RepairStore`` on a data directory.
 
-    ``damage`` says why the node's log could not be recovered, if it could not. ``now_s`` is the
-    wall clock. Creating this reads two small files, and raises OSError.
+    ``damage`` is why the node's log could not be recovered, if it could not. ``now_s`` is the
+    wall clock. Creating this reads three small files, and raises OSError.
     """
 
     def __init__(
@@ -100,23 +103,35 @@ class RepairFiles:
         is_enabled: bool,
         now_s: Callable[[], float],
         space: Callable[[], Space | None],
-        damage: str = "",
+        damage: CorruptLog | None = None,
     ) -> None:
-        self._mark = partial(_write, fs, path / OUTDATED)
+        self._fs = fs
+        self._path = path
         self._member_id = member_id
         self._worker = worker
         self._is_enabled = is_enabled
         self._now_s = now_s
         self._space = space
-        self._last = last = read_repairs(fs, path, now_s())
-        self.repairs = last.count
-        self.repaired_at_s = last.time_s
-        unreadable = _Outdated(member_id, f"its data directory has a damaged {OUTDATED}")
-        mark = _read(fs, path / OUTDATED, _Outdated, unreadable)
-        self.defect = damage or (mark.reason if mark and mark.member_id == member_id else "")
+        self._last = read_repairs(fs, path, now_s())
+        self.outdated = read_outdated(fs, path, member_id)
+        self.wrong_at = read_diverged_index(fs, path, member_id)
+        self.damage = ""
+        if damage is not None:  # Unauthenticated clients see this, so it omits the directory.
+            text = f"its log file {damage.file} is damaged at byte {damage.offset}: {damage.reason}"
+            self.damage = text.replace(f"{path}/", "")
 
-    def mark_outdated(self, reason: str) -> "Future[None]":
-        return self._worker.submit(partial(self._mark, _Outdated(self._member_id, reason)))
+    def last_repair(self) -> Repair | None:
+        last = self._last
+        age_s = max(0.0, self._now_s() - last.time_s)
+        return Repair(last.count, last.time_s, age_s, last.reason) if last.count else None
+
+    def mark_outdated(self, reason: str, *, has_lost_writes: bool) -> "Future[None]":
+        mark = OutdatedMark(self._member_id, reason, has_lost_writes)
+        return self._worker.submit(partial(_write, self._fs, self._path / OUTDATED, mark))
+
+    def mark_diverged(self, wrong_at: Index | None) -> "Future[None]":
+        write = partial(write_diverged_index, self._fs, self._path, self._member_id, wrong_at)
+        return self._worker.submit(write)
 
     def obstacle(self) -> str:
         return repair_obstacle(

@@ -47,6 +47,10 @@ class StoredFiles:
     def is_in_place(self) -> "Future[bool]":
         return self._log.is_in_place(self._path / IDENTITY, self._path / SNAPSHOTS)
 
+    def has_all_entries(self) -> bool:
+        newest = self._snapshots.newest
+        return self._log.start <= (0 if newest is None else newest.last.index)
+
     async def retire_segment(self, damage: CorruptLog) -> Index | None:
         return await self._log.retire(Path(damage.file))
 
@@ -72,6 +76,10 @@ class StoredFiles:
         try:
             while (entries := await self._worker.submit(partial(next, steps, None))) is not None:
                 yield entries
+        except (SnapshotDamaged, CorruptLog) as damage:
+            if not await self.is_in_place():
+                raise FileNotFoundError("it is not in place") from damage
+            raise
         finally:
             _ = self._worker.submit(steps.close)
 

@@ -150,6 +150,11 @@ class LogWriter:
         """The total size of the segments on disk. Any thread may read it."""
         return self._usage.size_bytes
 
+    @property
+    def log_start(self) -> int:
+        """The index after which every entry is on disk. Any thread may read it."""
+        return self._usage.start
+
     def frame(
         self, hard_state: HardState | None, entries: Sequence[Entry], base: EntryId | None = None
     ) -> Frame:
@@ -167,7 +172,7 @@ class LogWriter:
         """Write one encoded record to the WAL durably. Raises OSError."""
         size_bytes = frame.size_bytes
         # Without its directory, the segment grows instead: failing would end a process that may
-        # hold the only copy of the data. The node stops serving within a second.
+        # hold the only copy of the data. The node stops acknowledging within a second.
         if self._offset + size_bytes > self._size_bytes and self.is_in_place():
             self._roll(size_bytes)
         buffers = [frame.header, frame.payload]
@@ -196,13 +201,16 @@ class LogWriter:
         return dict(zip(paths, [*ends, self._written[0]], strict=True))
 
     def retire(self, path: Path) -> Index | None:
-        """Start a new segment, and return the index that a snapshot must cover to release ``path``.
+        """Leave the segment ``path``, and return the index at which it can be released.
 
-        Return None if the disk is full. Raises OSError.
+        Return None if the disk is full or the directory is lost. Raises OSError.
         """
         current = self.path
+        if not self.is_in_place():
+            return None
         try:
-            self._roll(0)
+            if path == current:
+                self._roll(0)
         except OSError as cause:
             if cause.errno not in _DISK_FULL or self._fs.exists(self.path):
                 raise
@@ -282,6 +290,10 @@ class Wal:
         """The total size of the segments on disk, including preallocated space."""
         return self._writer.log_size_bytes
 
+    @property
+    def start(self) -> int:
+        return self._writer.log_start
+
     def append(
         self, hard_state: HardState | None, entries: Sequence[Entry], base: EntryId | None = None
     ) -> "Future[None]":
@@ -337,8 +349,8 @@ class Wal:
     async def retire(self, path: Path) -> Index | None:
         """Make the segment ``path`` releasable, even if it is the one being written.
 
-        Return the index to pass to :meth:`release` once a snapshot covers it, or None if the disk
-        has no space for a new segment. Raises LogWriteError.
+        Return the index to pass to :meth:`release` once a snapshot covers it, or None if no new
+        segment can be created. Raises LogWriteError.
         """
         highest = await self._submit(partial(self._writer.retire, path))
         if highest is not None:

@@ -15,7 +15,7 @@ from kvorum.raft.types import ORIGIN
 from kvorum.storage.datadir import DataDirectory, Storage, open_scratch_directory, open_storage
 from kvorum.storage.layout import Identity, bootstrap_cluster_id
 from kvorum.storage.recovery import recover
-from kvorum.storage.repair import RepairFiles, damage_text
+from kvorum.storage.repair import RepairFiles
 from kvorum.storage.snapshot_store import SnapshotFiles
 from kvorum.testing.checks import Durable
 from kvorum.testing.sim_disk import SimulatedDisk
@@ -103,7 +103,7 @@ async def boot(disk: SimulatedDisk, gate: Gate, tenant: Tenant) -> Booted:
         is_enabled=tenant.auto_repair,
         now_s=float,
         space=lambda: None,
-        damage="" if damage is None else damage_text(damage),
+        damage=damage,
     )
     recovered, members = storage.recovered, () if damage else identity.members
     origin = origin_of(

@@ -15,6 +15,7 @@ from prometheus_client import CollectorRegistry
 
 from kvorum.mvcc.state_machine import StateMachine
 from kvorum.node.authenticator import Authenticator
+from kvorum.node.fence import Cause
 from kvorum.node.member import Member, Ports
 from kvorum.node.options import INCARNATION_BITS, NodeOptions
 from kvorum.node.ports import LogStore, Origin
@@ -169,7 +170,7 @@ class SimulatedMachine:
 
     def _after_callback(self, node: RunningNode) -> None:
         self._invariants.look(node)
-        if node.member.integrity.quarantine.is_outdated:
+        if node.member.fence.cause in (Cause.OUTDATED, Cause.LOST_WRITES):
             require(self.is_damaged, "a sound node is never taken for a copy", node.id)
         if step_s := self.apply_step_s if node.machine.is_applying else self.step_s:
             self._loop.spend(step_s)
@@ -234,7 +235,6 @@ class SimulatedMachine:
         ports = Ports(
             log=WatchedLog(booted.storage.log, booted.durable),
             snapshots=booted.storage.snapshots,
-            state_mark=booted.storage.mark,
             files=booted.storage.files if options.scrub_interval_s else None,
             repairs=booted.repairs,
             peers=transport,

@@ -40,6 +40,7 @@ from dataclasses import dataclass
 
 from msgspec.structs import replace
 
+from kvorum.node.integrity.quarantine import Quarantined
 from kvorum.node.transport_view import Assignment, LocalNodeState
 from kvorum.raft.membership import address_of
 from kvorum.raft.types import NodeId
@@ -69,6 +70,7 @@ _PERSISTENT = frozenset(
         RejectionKind.LOST_DISK,
         RejectionKind.OTHER_DATA,
         RejectionKind.QUARANTINED,
+        RejectionKind.FORKED,
         RejectionKind.SECOND_PROCESS,
         RejectionKind.OTHER_EXECUTED_KEY,
         RejectionKind.DUPLICATE_ID,
@@ -76,6 +78,7 @@ _PERSISTENT = frozenset(
 )
 """Rejections that are reported to operators if they leave this node without a leader."""
 _NOT_ADDED = (RejectionKind.NOT_A_MEMBER, RejectionKind.OTHER_CLUSTER)
+_SOUND = Quarantined("", "", "", None)
 _REPORT_NOT_READY_AFTER_S = 10.0
 """After this long without a leader, NOT_READY is reported too."""
 
@@ -314,6 +317,7 @@ class Handshake:
         """Build the first handshake message for a stream to member ``receiver`` at ``address``."""
         options, known = self.options, self.known
         dialled_at = self.own_node.peer_address(options.member_id)
+        report = self.own_node.quarantine() or _SOUND
         return Hello(
             protocol_version=PROTOCOL_VERSION,
             cluster_id=options.cluster_id,
@@ -334,13 +338,16 @@ class Handshake:
             incarnation=self.own_node.incarnation(),
             started_at=self.own_node.started_at(),
             receiver_progress=self.own_node.evidence(receiver),
-            quarantine=self.own_node.quarantine(),
+            quarantine=report.reason,
+            quarantine_cause=report.cause,
+            last_entry=report.last_entry,
             cluster_uid=self.own_node.cluster_uid(),
         )
 
     def reply(self, rejection: Rejection | None, caller: NodeId | None = None) -> HelloReply:
         """Build the reply to a hello. ``caller`` is its member id, if it is authenticated."""
         options, known = self.options, self.known
+        report = self.own_node.quarantine() or _SOUND
         return HelloReply(
             accepted=rejection is None,
             reason="" if rejection is None else rejection.text,
@@ -360,6 +367,8 @@ class Handshake:
             incarnation=self.own_node.incarnation(),
             caller_progress=() if caller is None else self.own_node.evidence(caller),
             wants_repair=self.own_node.wants_repair(),
+            quarantine_cause=report.cause,
+            last_entry=report.last_entry,
         )
 
     def check_caller(
@@ -376,7 +385,7 @@ class Handshake:
             self._check_version(hello)
             or rules.check_identity(hello)
             or self._check_addresses(hello)
-            or self._processes.check_self(hello)
+            or self._processes.check_self(hello, linked_to)
         )
         if self.own_node.quarantine():
             return rejection
@@ -410,7 +419,8 @@ class Handshake:
         assign this node an id nor cast doubt on its data.
         """
         own = self.options
-        restricted = replace(hello, receiver_vacant=False, asks_to_join=False, receiver_progress=())
+        restricted = replace(hello, receiver_vacant=False, asks_to_join=False)
+        restricted = replace(restricted, receiver_progress=(), quarantine="")
         rejection = self.check_caller(restricted, streaming_as=streaming_as)
         if rejection is None:
             return Rejection(
@@ -458,10 +468,8 @@ class Handshake:
 
     def check_reply(self, peer: NodeId, reply: HelloReply) -> Rejection | None:
         """Check and act on a peer's handshake reply. Return None if both sides accept."""
-        if (rejection := self._processes.check_self_by_reply(reply)) is not None:
+        if (rejection := self._processes.check_self_by_reply(peer, reply)) is not None:
             return rejection
-        if reply.refusal == RejectionKind.QUARANTINED:
-            self._processes.note_quarantined_peer(peer, reply)
         self._reply_effects.apply_reply(peer, reply)
         if not reply.accepted:
             return self._rejected_by(peer, reply)

@@ -15,7 +15,7 @@ from msgspec.structs import astuple
 from kvorum.mvcc.format_level import FIRST_LEVEL
 from kvorum.mvcc.member_progress import MemberProgress, Position
 from kvorum.net.tls.peer_certificate import PeerCertificate
-from kvorum.raft.types import Index, NodeId
+from kvorum.raft.types import EntryId, Index, NodeId, Term
 from kvorum.transport.codec import log_index, malformed, parse, shown
 from kvorum.transport.pb import raft_pb2 as pb
 from kvorum.util.addresses import split_address
@@ -36,6 +36,8 @@ class Hello(Struct, frozen=True, kw_only=True, rename="camel"):
         started_at: The caller's term and last log index when its process started.
         receiver_progress: The caller's records about ``receiver_member``.
         quarantine: Why the caller is quarantined, or "".
+        quarantine_cause: The kind of that reason, or "".
+        last_entry: The end of a quarantined caller's log, if it can read that.
         listens_at: The IP address and port at which a caller that has moved accepts peers, or "".
         cluster_uid: The UID of the caller's cluster, or "" if it knows none.
     """
@@ -63,6 +65,8 @@ class Hello(Struct, frozen=True, kw_only=True, rename="camel"):
     quarantine: str = ""
     listens_at: str = ""
     cluster_uid: str = ""
+    quarantine_cause: str = ""
+    last_entry: EntryId | None = None
 
 
 class HelloReply(Struct, frozen=True, kw_only=True, rename="camel"):
@@ -98,6 +102,8 @@ class HelloReply(Struct, frozen=True, kw_only=True, rename="camel"):
     incarnation: int = 0
     caller_progress: tuple[MemberProgress, ...] = ()
     wants_repair: bool = False
+    quarantine_cause: str = ""
+    last_entry: EntryId | None = None
 
 
 class RejectionKind(StrEnum):
@@ -117,6 +123,7 @@ class RejectionKind(StrEnum):
     OTHER_DATA = "other-data"
     QUARANTINED = "quarantined"  # the receiver's data is in doubt
     CALLER_QUARANTINED = "caller-quarantined"
+    FORKED = "forked"  # the receiver's majority lacks writes that the caller knows of
     SECOND_PROCESS = "second-process"  # another process of the caller's member is connected
     TOO_MANY_GUESTS = "too-many-guests"
     OTHER_EXECUTED_KEY = "other-executed-key"
@@ -183,6 +190,8 @@ def decode_reply(raw: bytes) -> HelloReply:
 
 def _to_protobuf(message: Hello | HelloReply) -> dict[str, Any]:
     found = dict(zip(message.__struct_encode_fields__, astuple(message), strict=True))
+    if (last := message.last_entry) is not None:
+        found["lastEntry"] = pb.Position(term=last.term, lastIndex=last.index)
     if isinstance(message, Hello):
         found["startedAt"] = _encode_position(message.started_at)
         found["receiverProgress"] = list(map(_encode_progress, message.receiver_progress))
@@ -195,6 +204,8 @@ def _from_protobuf(kind: type[_Handshake], wire: pb.Hello | pb.HelloReply) -> _H
     log_index(wire.membershipIndex)
     found = {name: getattr(wire, name) for name in kind.__struct_encode_fields__}
     found |= {"members": tuple(wire.members), "levelMax": wire.levelMax or FIRST_LEVEL}
+    last = EntryId(Term(wire.lastEntry.term), Index(wire.lastEntry.lastIndex))
+    found["lastEntry"] = last if wire.HasField("lastEntry") else None
     if isinstance(wire, pb.HelloReply):
         found["memberHosts"] = dict(wire.memberHosts)
         found["callerProgress"] = tuple(map(_decode_progress, wire.callerProgress))

@@ -3,10 +3,11 @@
 Copies of a data directory share their ``uid``, so the rules in ``members`` cannot tell them apart.
 Each process therefore also states its random *incarnation*, and three more rules apply:
 
-- Both sides present their records of the other's progress. A node that cannot account for them
-  quarantines itself (:mod:`kvorum.node.integrity.progress`).
-- A quarantined node is accepted by no peer, and accepts none
-  (:mod:`kvorum.node.integrity.quarantine`).
+- Both sides present their records of the other's progress (:mod:`kvorum.node.integrity.progress`).
+  If one cannot account for them, they exchange no messages. :meth:`~kvorum.node.fence.Fence.review`
+  decides whether that node is quarantined. If it is not, because it belongs to a working majority,
+  the history has forked, and the other node keeps its data.
+- A quarantined node is accepted by no peer, accepts none, and its records quarantine no other.
 - While a node's link reaches one process of a member, it rejects calls from any other. If the first
   has died, the link fails within the keepalive timeout. If it is alive, it acknowledges an entry
   that the rejection causes, and the second process then fails the first rule permanently.
@@ -17,12 +18,16 @@ Releases before format level 9 state no incarnation, and are exempt.
 from dataclasses import dataclass
 
 from kvorum.mvcc.member_progress import MemberProgress, find_lost_progress
+from kvorum.node.integrity.quarantine import Quarantined
 from kvorum.node.transport_view import Assignment, LocalNodeState
 from kvorum.raft.types import NodeId
 from kvorum.transport.codec import REASON_CHARACTERS_MAX, MalformedMessage, member_id, shown
 from kvorum.transport.hello import Hello, HelloReply, Rejection, RejectionKind
 from kvorum.transport.members import KnownMembers, is_successor, name
 from kvorum.transport.options import TransportOptions
+
+_ALL_CHECKED = ("", RejectionKind.CALLER_QUARANTINED)
+"""The replies of a peer that has found nothing wrong with the caller's identity."""
 
 
 @dataclass
@@ -38,25 +43,40 @@ class ProcessRules:
 
     # --- Checks of this node ----------------------------------------------------------------------
 
-    def check_self(self, hello: Hello) -> Rejection | None:
-        """Check this node against a caller's records, and reject the caller if it is quarantined.
+    def check_self(self, hello: Hello, linked_to: int) -> Rejection | None:
+        """Reject a caller if this node is quarantined, or cannot account for its records.
 
         The rejection is RENAMED if the caller offers the id of the member that replaces this one.
         """
-        own, sought = self._options, hello.receiver_member
-        is_ours = hello.cluster_id == own.cluster_id
+        own, sought, node = self._options, hello.receiver_member, self._own_node
+        if hello.cluster_id != own.cluster_id or _is_second(hello, linked_to):
+            return self._check_quarantine()
         is_replaced = own.member_id not in hello.members and is_successor(sought, own.member_id)
-        if is_ours and sought == own.member_id:
-            self._own_node.check_progress(hello.receiver_progress)
-        elif is_ours and is_replaced and hello.receiver_progress and self._has_same_uid(hello):
-            self._own_node.on_superseded(sought)
-        reason = self._own_node.quarantine()
-        if not reason:
-            return None
-        if is_ours and is_replaced and hello.receiver_vacant:
+        lost = node.lost_progress(hello.receiver_progress) if sought == own.member_id else ""
+        if is_replaced and hello.receiver_progress and self._has_same_uid(hello):
+            lost = f"it runs on an old or cloned copy of its data: {sought} has taken its place"
+        is_sound = not hello.quarantine and self._check_start(hello) is None
+        if lost and is_sound:
+            node.on_accused(hello.member, lost, is_dialled=False)
+        if hello.quarantine and (self._known.knows(hello.member) or not self._known.members):
+            node.on_peer_quarantined(hello.member, _report(hello), wants_repair=False)
+        if not node.quarantine():
+            if lost and not is_replaced and node.on_dispute(shown(hello.node_id)):
+                text = f"{own.node_id} is in a majority that lacks writes which {name(hello)} holds"
+                return Rejection(RejectionKind.FORKED, text)
+            return self._other_history(hello.member) if lost else None
+        if is_sound and is_replaced and hello.receiver_vacant:
             text = f"{own.member_id} is setting its data aside, and restarts as {sought}"
             return Rejection(RejectionKind.RENAMED, text, is_joining=True, assigned=sought)
-        return Rejection(RejectionKind.QUARANTINED, reason)
+        return self._check_quarantine()
+
+    def _check_quarantine(self) -> Rejection | None:
+        report = self._own_node.quarantine()
+        return None if report is None else Rejection(RejectionKind.QUARANTINED, report.reason)
+
+    def _other_history(self, peer: NodeId) -> Rejection:
+        text = f"{self._options.member_id} and {peer} disagree about what was acknowledged"
+        return Rejection(RejectionKind.OTHER_DATA, f"{text}: one runs on a copy of its data")
 
     def _has_same_uid(self, hello: Hello) -> bool:
         """Return whether the caller is certainly not left over from an earlier cluster.
@@ -69,13 +89,21 @@ class ProcessRules:
         """Restart this quarantined node without its data, as the ``member`` that replaces it."""
         self._own_node.on_assigned(Assignment(member, self._options.cluster_id, discards_data=True))
 
-    def check_self_by_reply(self, reply: HelloReply) -> Rejection | None:
+    def check_self_by_reply(self, peer: NodeId, reply: HelloReply) -> Rejection | None:
         """Check this node against the records of a peer that it has dialled."""
+        node, lost = self._own_node, ""
         if reply.cluster_id == self._options.cluster_id:
-            self._own_node.check_progress(reply.caller_progress)
-        if not self._own_node.quarantine():
-            return None
-        return Rejection(RejectionKind.CALLER_QUARANTINED, "this node is quarantined")
+            lost = node.lost_progress(reply.caller_progress)
+            is_known = reply.refusal in _ALL_CHECKED and self._options.member_id in reply.members
+            if reply.refusal == RejectionKind.QUARANTINED:
+                self._note_quarantined_peer(peer, reply)
+            elif reply.refusal == RejectionKind.FORKED:
+                node.on_forked(shown(reply.node_id))
+            elif reply.refusal != RejectionKind.OTHER_DATA and (lost or is_known):
+                node.on_accused(peer, lost, is_dialled=True)
+        if node.quarantine():
+            return Rejection(RejectionKind.CALLER_QUARANTINED, "this node is quarantined")
+        return self._other_history(peer) if lost else None
 
     # --- Checks of peers --------------------------------------------------------------------------
 
@@ -86,16 +114,14 @@ class ProcessRules:
             self._own_node.on_second_process(hello.member, is_quarantined=bool(hello.quarantine))
         if hello.quarantine:
             reason = shown(hello.quarantine, REASON_CHARACTERS_MAX)
-            if not is_second and self._known.knows(hello.member):
-                self._own_node.on_peer_quarantined(hello.member, reason, wants_repair=False)
             who = f"a second process of {name(hello)}" if is_second else name(hello)
             return Rejection(RejectionKind.CALLER_QUARANTINED, f"{who} is quarantined: {reason}")
         return _second_process(hello) if is_second else self._check_start(hello)
 
     def recheck(self, hello: Hello, linked_to: int) -> Rejection | None:
         """Check an open stream against what this node has learned since its handshake."""
-        if reason := self._own_node.quarantine():
-            return Rejection(RejectionKind.QUARANTINED, reason)
+        if rejection := self._check_quarantine():
+            return rejection
         return _second_process(hello) if _is_second(hello, linked_to) else self._check_start(hello)
 
     def _check_start(self, hello: Hello) -> Rejection | None:
@@ -111,7 +137,7 @@ class ProcessRules:
         text = f"{name(hello)} started from an old or cloned copy of its data directory"
         return Rejection(RejectionKind.CALLER_QUARANTINED, text)
 
-    def note_quarantined_peer(self, peer: NodeId, reply: HelloReply) -> None:
+    def _note_quarantined_peer(self, peer: NodeId, reply: HelloReply) -> None:
         """Report that the node at a member's address is quarantined, so that it can be repaired.
 
         As for a lost disk, only a reply counts: a copy at another address must not get the member
@@ -119,12 +145,20 @@ class ProcessRules:
         """
         is_member = reply.member == peer and self._own_node.uid_of(peer) in (None, reply.uid)
         is_copy = is_member or (_is_predecessor(reply.member, peer) and self._has_run(peer))
-        if is_copy and reply.cluster_id == self._options.cluster_id and self._known.knows(peer):
-            reason = shown(reply.reason, REASON_CHARACTERS_MAX)
-            self._own_node.on_peer_quarantined(peer, reason, wants_repair=reply.wants_repair)
+        if is_copy and self._known.knows(peer):
+            self._own_node.on_peer_quarantined(
+                peer, _report(reply), wants_repair=reply.wants_repair
+            )
 
     def _has_run(self, member: NodeId) -> bool:
         return self._own_node.uid_of(member) is not None
+
+
+def _report(peer: Hello | HelloReply) -> Quarantined:
+    reason = shown(
+        peer.quarantine if isinstance(peer, Hello) else peer.reason, REASON_CHARACTERS_MAX
+    )
+    return Quarantined(shown(peer.node_id), shown(peer.quarantine_cause), reason, peer.last_entry)
 
 
 def _is_predecessor(member: str, of: NodeId) -> bool:

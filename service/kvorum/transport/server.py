@@ -406,8 +406,8 @@ class UnaryService:
             return rejection
         if known.exclusion:
             return Rejection(RejectionKind.DISOWNED, known.exclusion)
-        if reason := self._handshake.own_node.quarantine():
-            return Rejection(RejectionKind.QUARANTINED, reason)
+        if report := self._handshake.own_node.quarantine():
+            return Rejection(RejectionKind.QUARANTINED, report.reason)
         if sender in known.peers:
             return None
         text = f"{shown(sender)} is not one of this node's peers ({', '.join(known.peers)})"

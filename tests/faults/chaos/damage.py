@@ -133,7 +133,7 @@ async def _refuses_to_serve(arena: Arena, node: int) -> bool:
 def _explained(arena: Arena, node: int) -> None:
     output = arena.processes.said(node)
     data = re.escape(str(arena.processes.data(node)))
-    names_the_file = re.search(rf"(cannot start|this node stopped serving): .*{data}", output)
+    names_the_file = re.search(rf"(cannot start|the log is damaged).*{data}", output)
     assert names_the_file, f"node {node} refused unclearly: {output}"
     assert "Traceback" not in output, f"node {node} refused with a traceback: {output}"
 

@@ -5,6 +5,7 @@ from kvorum.node.consensus.driver import Driver
 from kvorum.node.consensus.membership import MembershipChanges
 from kvorum.node.integrity.progress import ProgressTracker
 from kvorum.node.integrity.quarantine import Quarantine
+from kvorum.node.integrity.state_check import StateComparison
 from kvorum.node.transport_view import LocalNodeState
 from kvorum.transport import processes
 from tests.faults.mutants.mutant import Edit, Mutant
@@ -28,7 +29,7 @@ COPIES = (
     _mutant(
         "outdated-mark-not-kept",
         "a clone forgets its quarantine when it restarts",
-        Edit(Quarantine, "enter_as_outdated", "if self._store is not None:", "if False:"),
+        Edit(Quarantine, "_review", "or fence.is_known_outdated:", "or False:"),
     ),
     _mutant(
         "progress-not-checked",
@@ -68,12 +69,12 @@ COPIES = (
     _mutant(
         "quarantined-node-acknowledges",
         "a quarantined node processes Raft messages until its connections close",
-        Edit(Driver, "isolate", "self._is_isolated = True", "pass"),
+        Edit(Driver, "deliver", "if self._fence.is_quarantined:", "if False:"),
     ),
     _mutant(
         "forbidden-repair-made",
         "a node asks for a repair that its limits forbid",
-        Edit(LocalNodeState, "wants_repair", "quarantine.wants_repair", 'quarantine.reason != ""'),
+        Edit(Quarantine, "_plan_repair", "= not obstacle and", "= True and"),
     ),
     _mutant(
         "repairs-overlap",
@@ -83,6 +84,6 @@ COPIES = (
     _mutant(
         "state-check-waits-for-writes",
         "in an idle cluster, a node that restarted after a mismatch never serves again",
-        Edit(Quarantine, "tick", "elif self._awaits_state_check():", "elif False:"),
+        Edit(StateComparison, "tick", "self._advance_time()", "pass"),
     ),
 )

@@ -101,7 +101,7 @@ class Scene:
 
 
 def is_quarantined(machine):
-    return machine.node is not None and bool(machine.node.member.integrity.quarantine.reason)
+    return machine.node is not None and machine.node.member.fence.is_quarantined
 
 
 # --- Clones ---
@@ -289,7 +289,7 @@ async def damage_with_repairs_off(scene):
     scene.cluster.start(damaged)
     await scene.rest(5)
     require(damaged.name in scene.cluster.membership.voters, "a forbidden repair is not made")
-    reason = scene.leader.node.member.integrity.suspects.quarantine_of(damaged.member)
+    reason = scene.leader.node.member.integrity.suspects.quarantined()[damaged.member].reason
     require("AUTO_REPAIR is off" in reason, "peers report the obstacle", reason)
 
 
@@ -367,14 +367,9 @@ SCENARIOS = (
 
 def play(scenario, seed):
     """Run a scenario in virtual time. Raises ``InvariantBroken`` if it fails."""
-    loop = VirtualTimeLoop()
-    trace = Trace(LoopClock(loop))
-    with trace.with_logs():
-        try:
-            loop.run_until_complete(_play(scenario, Random(seed), trace))
-        finally:
-            loop.run_until_complete(_cancel_all())
-            loop.close()
+    nodes = 5 if scenario is damage_of_two_members else 3
+    options = ClusterOptions(nodes=nodes, node=replace(NODE_OPTIONS, snapshot_entries=1 << 40))
+    run_scene(scenario, lambda trace: Scene(SimulatedCluster(options, Random(seed), trace)))
 
 
 def play_one(seed):
@@ -382,15 +377,26 @@ def play_one(seed):
     play(SCENARIOS[(seed - 1) % len(SCENARIOS)], seed)
 
 
-async def _play(scenario, random, trace):
-    nodes = 5 if scenario is damage_of_two_members else 3
-    options = ClusterOptions(nodes=nodes, node=replace(NODE_OPTIONS, snapshot_entries=1 << 40))
-    scene = Scene(SimulatedCluster(options, random, trace))
+def run_scene(scenario, new_scene):
+    """Run a scenario in virtual time, on the scene that ``new_scene`` builds from a trace."""
+    loop = VirtualTimeLoop()
+    trace = Trace(LoopClock(loop))
+    with trace.with_logs():
+        try:
+            loop.run_until_complete(_play(scenario, new_scene, trace))
+        finally:
+            loop.run_until_complete(_cancel_all())
+            loop.close()
+
+
+async def _play(scenario, new_scene, trace):
+    scene = new_scene(trace)
     try:
         await scene.start()
         await scenario(scene)
         scene.cluster.check()
     finally:
+        asyncio.get_running_loop().set_exception_handler(lambda _loop, _context: None)
         scene.cluster.close()
         for clone in scene.clones:
             clone.bury()

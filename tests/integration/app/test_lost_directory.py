@@ -38,7 +38,7 @@ def test_a_sole_voter_stops_acknowledging_and_still_gives_a_backup(
         assert [key for key, _ in machine.store] == [b"kept"]
 
 
-def test_a_member_exits_and_rejoins_after_its_restart(tmp_path: Path) -> None:
+def test_a_member_exits_once_it_is_replaced_and_rejoins_after_its_restart(tmp_path: Path) -> None:
     with LocalCluster(tmp_path) as cluster:
         cluster.start_all()
         node = cluster.leader()

@@ -4,6 +4,7 @@ import asyncio
 
 import pytest
 
+from kvorum.node.fence import Cause
 from kvorum.node.status.readiness import Serving
 from kvorum.raft.membership import AddLearner, Remove
 from kvorum.raft.messages import AppendEntries, InstallSnapshot, Message
@@ -136,9 +137,9 @@ async def test_a_fenced_node_does_not_serve() -> None:
         leader = await cluster.leader()
         await all_serve(cluster)
         removed, diverged = cluster.others(leader)
-        cluster[diverged].member.fence.raise_for("its state differs")
+        cluster[diverged].member.fence.raise_for(Cause.UNVERIFIED, "its state differs")
         assert state(cluster, diverged) is Serving.FENCED
-        cluster[diverged].member.fence.lower("its state differs")
+        cluster[diverged].member.fence.lower(Cause.UNVERIFIED)
         await all_serve(cluster)
         await cluster[leader].service.change_members(Remove(removed))
         await cluster.until(lambda: state(cluster, removed) is Serving.FENCED)

@@ -11,9 +11,10 @@ import pytest
 from msgspec.structs import replace
 
 from kvorum.errors import Stopped
+from kvorum.node.fence import Cause
 from kvorum.storage.inspection import Damage, read_log
 from kvorum.testing.memory_faults import flip_value, flipped
-from kvorum.testing.sim_boot import DATA, SNAPSHOTS, WAL
+from kvorum.testing.sim_boot import SNAPSHOTS, WAL
 from kvorum.testing.sim_clock import LoopClock
 from kvorum.testing.sim_cluster import NODE_OPTIONS, ClusterOptions, SimulatedCluster
 from kvorum.testing.sim_node import RunningNode, SimulatedMachine
@@ -125,7 +126,7 @@ async def test_an_idle_node_replaces_both_its_snapshots(harm: str) -> None:
 
 
 @in_virtual_time
-async def test_a_node_that_cannot_replace_a_damaged_file_stops_serving_but_stays_up() -> None:
+async def test_a_node_that_cannot_replace_a_damaged_file_stops_serving_until_it_can() -> None:
     async with sole_voter() as voter:
         segments = voter.files(WAL)
         voter.damage(segments[-1])
@@ -134,6 +135,44 @@ async def test_a_node_that_cannot_replace_a_damaged_file_stops_serving_but_stays
         assert voter.files(WAL) == segments
         with closing(await voter.node.service.open_backup()) as backup:
             assert backup.revision == voter.node.machine.revision
+        voter.machine.disk.fails_with = None
+        await voter.cluster.until(lambda: voter.node.service.is_ready()[0], TIMEOUT_S, "healing")
+        await voter.assert_all_survives_a_restart()
+
+
+@pytest.mark.parametrize(
+    ("lost", "expected"), [([0], None), ([1], None), ([0, 1], Cause.FILE_DAMAGED)]
+)
+@in_virtual_time
+async def test_only_a_snapshot_that_a_restart_needs_stops_a_node_with_a_full_disk(
+    lost: list[int], expected: Cause | None
+) -> None:
+    async with sole_voter(snapshot_entries=8) as voter:
+        await asyncio.sleep(0.1)
+        voter.machine.is_damaged, voter.machine.disk.fails_with = True, errno.ENOSPC
+        paths = voter.files(SNAPSHOTS)
+        for place in lost:
+            voter.machine.disk.fs.remove(paths[place])
+        await voter.until_found("snapshot")
+        assert voter.node.member.fence.cause is expected
+        voter.machine.disk.fails_with = None
+        await voter.cluster.until(lambda: voter.node.service.is_ready()[0], TIMEOUT_S, "healing")
+        await voter.assert_all_survives_a_restart()
+
+
+@in_virtual_time
+async def test_one_failed_check_of_the_directory_does_not_stop_the_node() -> None:
+    async with sole_voter() as voter:
+        stops, exists = [], voter.machine.disk.fs.exists
+        voter.node.member.fence.when_raised(lambda: stops.append(True))
+
+        def fail_once(_path: Path) -> bool:
+            voter.machine.disk.fs.exists = exists
+            raise OSError(errno.ESTALE, "Stale file handle")
+
+        voter.machine.disk.fs.exists = fail_once
+        await asyncio.sleep(3)
+        assert (voter.machine.disk.fs.exists, stops) == (exists, [])
 
 
 @in_virtual_time
@@ -145,10 +184,7 @@ async def test_damaged_memory_stops_the_node_until_a_restart_reloads_the_data() 
         for request in (lambda: voter.node.service.get("", b"k7"), voter.node.service.open_backup):
             with pytest.raises(Stopped, match="damaged"):
                 await request()
-        await asyncio.sleep(1)
-        assert b'"damage":"the keys' in voter.machine.disk.fs.read(DATA / "mismatch.json")
         await voter.assert_all_survives_a_restart()
-        assert not voter.machine.disk.fs.exists(DATA / "mismatch.json")
 
 
 @in_virtual_time

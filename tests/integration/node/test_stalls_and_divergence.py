@@ -11,6 +11,7 @@ import pytest
 
 from kvorum.errors import Rejected, Stopped
 from kvorum.mvcc.types import single_key
+from kvorum.node.fence import Cause
 from kvorum.raft.types import NodeId
 from kvorum.schemas.health_issues import Kind
 from tests.integration.node.clients import value, write
@@ -172,10 +173,10 @@ async def test_a_diverged_replica_serves_after_a_restart_only_once_it_matches() 
 async def test_lifting_a_fence_during_shutdown_does_not_resume_serving() -> None:
     async with cluster_of(1) as cluster:
         node = cluster[await cluster.leader()]
-        node.member.fence.raise_for("it differs")
+        node.member.fence.raise_for(Cause.UNVERIFIED, "it differs")
         node.service.readiness.announce_stop()
         node.member.fail_pending_requests()
-        node.member.fence.lower("it differs")
+        node.member.fence.lower(Cause.UNVERIFIED)
         for ask in (
             lambda: node.service.put("w", b"k", b"1"),
             lambda: node.service.get("r", b"k"),

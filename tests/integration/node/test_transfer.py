@@ -9,6 +9,7 @@ from collections.abc import Sequence
 import pytest
 
 from kvorum.errors import Conflict, Rejected
+from kvorum.node.fence import Cause
 from kvorum.raft.messages import Message, TimeoutNow
 from kvorum.raft.types import NodeId
 from tests.integration.node.clients import assert_same_state
@@ -106,7 +107,7 @@ async def test_a_target_that_failed_to_take_over_is_not_chosen_again() -> None:
         leader = await cluster.leader()
         await cluster.level()
         unfit = cluster[leader].core.membership.peers_of(leader)[0]
-        cluster[unfit].member.fence.raise_for("it is not well")
+        cluster[unfit].member.fence.raise_for(Cause.UNVERIFIED, "it is not well")
         start_s = asyncio.get_running_loop().time()
         with pytest.raises(Rejected, match="transfer failed"):
             await cluster[leader].service.transfer_leadership(None)
@@ -122,7 +123,7 @@ async def test_a_stopping_leader_tries_another_target_if_the_first_is_fenced() -
         leader = await cluster.leader()
         await cluster.level()
         unfit, fit = cluster[leader].core.membership.peers_of(leader)
-        cluster[unfit].member.fence.raise_for("it is not well")
+        cluster[unfit].member.fence.raise_for(Cause.UNVERIFIED, "it is not well")
         await cluster[leader].member.hand_over()
         assert cluster[leader].leadership.leader == fit
 
@@ -133,7 +134,7 @@ async def test_a_stopping_leader_gives_up_the_transfer_if_no_follower_is_healthy
         leader = await cluster.leader()
         await cluster.level()
         for unfit in cluster.others(leader):
-            cluster[unfit].member.fence.raise_for("it is not well")
+            cluster[unfit].member.fence.raise_for(Cause.UNVERIFIED, "it is not well")
         start_s = asyncio.get_running_loop().time()
         await cluster[leader].member.hand_over()
         assert cluster[leader].leadership.is_leader

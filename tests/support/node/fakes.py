@@ -22,9 +22,10 @@ from kvorum.mvcc.state_machine import StateMachine
 from kvorum.mvcc.thresholds import Thresholds
 from kvorum.mvcc.types import Outcome, Status
 from kvorum.node.consensus.context import NodeContext, core_options
-from kvorum.node.consensus.leader import Fence, KnownLeader
+from kvorum.node.consensus.leader import KnownLeader
 from kvorum.node.consensus.linearizable import LinearizableReads, ReadBatchDelay
 from kvorum.node.consensus.proposals import Proposals
+from kvorum.node.fence import Fence
 from kvorum.node.options import NodeOptions
 from kvorum.raft.core import Core
 from kvorum.raft.membership import Membership

@@ -3,10 +3,11 @@
 from collections.abc import Iterable
 
 from kvorum.mvcc.format_level import FIRST_LEVEL
-from kvorum.mvcc.member_progress import MemberProgress, Position
+from kvorum.mvcc.member_progress import MemberProgress, Position, find_lost_progress
+from kvorum.node.integrity.quarantine import Quarantined
 from kvorum.node.transport_view import Assignment, LocalNodeState
 from kvorum.raft.membership import address_of
-from kvorum.raft.types import Index, NodeId
+from kvorum.raft.types import EntryId, Index, NodeId, Term
 from kvorum.transport.members import generation
 
 
@@ -35,7 +36,8 @@ class FakeOwnFacts(LocalNodeState):
         self.start = Position(0, 0)
         self.progress: dict[NodeId, tuple[MemberProgress, ...]] = {}
         self.checked: list[MemberProgress] = []
-        self.quarantined = self.uid_of_cluster = ""
+        self.accusations: list[tuple[NodeId, bool, bool]] = []
+        self.quarantined = self.uid_of_cluster = self.uid = ""
         self.connected: list[tuple[NodeId, int]] = []
         self.seconds: list[tuple[NodeId, bool]] = []
         self.suspects: list[tuple[NodeId, bool]] = []
@@ -105,14 +107,25 @@ class FakeOwnFacts(LocalNodeState):
 
     evidence = known_progress
 
-    def check_progress(self, records: Iterable[MemberProgress]) -> None:
+    def lost_progress(self, records: Iterable[MemberProgress]) -> str:
         self.checked += records
+        own = MemberProgress(self.uid, self.process, self.start)
+        return "it is outdated" if find_lost_progress(records, own, self.start) else ""
 
-    def on_superseded(self, member: NodeId) -> None:
-        self.quarantined = f"{member} has taken its place"
+    def on_accused(self, peer: NodeId, text: str, *, is_dialled: bool) -> None:
+        self.accusations.append((peer, bool(text), is_dialled))
+        if not self.has_leader:
+            self.quarantined = self.quarantined or text
 
-    def quarantine(self) -> str:
-        return self.quarantined
+    def on_dispute(self, _peer_name: str) -> bool:
+        return self.has_leader
+
+    def on_forked(self, peer_name: str) -> None:
+        self.quarantined = f"{peer_name} has lost writes"
+
+    def quarantine(self) -> Quarantined | None:
+        last = EntryId(Term(self.start.term), Index(self.start.last_index))
+        return Quarantined("", "outdated", self.quarantined, last) if self.quarantined else None
 
     def wants_repair(self) -> bool:
         return bool(self.quarantined)
@@ -123,5 +136,7 @@ class FakeOwnFacts(LocalNodeState):
     def on_second_process(self, member: NodeId, *, is_quarantined: bool) -> None:
         self.seconds.append((member, is_quarantined))
 
-    def on_peer_quarantined(self, member: NodeId, reason: str, *, wants_repair: bool) -> None:
+    def on_peer_quarantined(
+        self, member: NodeId, _report: Quarantined, *, wants_repair: bool
+    ) -> None:
         self.suspects.append((member, wants_repair))

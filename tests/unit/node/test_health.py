@@ -8,7 +8,7 @@ from prometheus_client import CollectorRegistry
 
 from kvorum.mvcc.commands import Put, Stamp, encode_batch, encode_command
 from kvorum.mvcc.state_machine import StateMachine
-from kvorum.node.consensus.leader import Fence
+from kvorum.node.fence import Fence
 from kvorum.node.integrity.state_check import CHECKS_KEPT_MAX, StateComparison
 from kvorum.raft.core import Core
 from kvorum.raft.membership import Membership
@@ -139,7 +139,7 @@ class CheckBench:
             peers=self.peers,
             fence=self.fence,
         )
-        self.check = StateComparison(context, mark=mark)
+        self.check = StateComparison(context, mark, lambda: None)
 
     def apply(self, time_ms: int) -> Index:
         index = self.machine.applied_index + 1
@@ -222,7 +222,7 @@ async def test_the_node_is_fenced_even_if_the_mark_cannot_be_saved(
     caplog: pytest.LogCaptureFixture,
 ) -> None:
     class FullDisk(MemoryMark):
-        def keep(self, _diverged_index: Index | None, _damage: str = "") -> "Future[None]":
+        def mark_diverged(self, _wrong_at: Index | None) -> "Future[None]":
             failed: Future[None] = asyncio.get_running_loop().create_future()
             failed.set_exception(OSError("No space left on device"))
             return failed
@@ -234,14 +234,6 @@ async def test_the_node_is_fenced_even_if_the_mark_cannot_be_saved(
     assert bench.reason()
     await settle()
     assert "cannot save" in caplog.text
-
-
-def test_lowering_one_reason_keeps_a_fence_raised_for_another() -> None:
-    fence = Fence()
-    fence.raise_for("removed")
-    fence.raise_for("differs")
-    fence.lower("differs")
-    assert fence.reason == "removed"
 
 
 def test_a_diverged_peer_is_counted_but_does_not_fence_this_node() -> None:
@@ -314,11 +306,3 @@ def test_the_number_of_kept_checks_is_bounded() -> None:
     assert len(bench.check._hashes) == CHECKS_KEPT_MAX
     bench.hear(THIRD, 1, 7)
     assert len(bench.check._hashes) == CHECKS_KEPT_MAX
-
-
-def test_the_first_reason_to_stop_serving_stays() -> None:
-    fence, reported = Fence(), []
-    fence.when_raised(lambda: reported.append(fence.reason))
-    fence.raise_for("first")
-    fence.raise_for("second")
-    assert reported == ["first"]

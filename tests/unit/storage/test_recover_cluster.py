@@ -14,7 +14,7 @@ from kvorum.raft.types import EntryKind, Index, NodeId
 from kvorum.storage import recover_cluster
 from kvorum.storage.datadir import DataDirectory, Storage, open_storage, restore_directory
 from kvorum.storage.inspection import predict_start, read_snapshots
-from kvorum.storage.layout import Identity, read_identity
+from kvorum.storage.layout import Identity, read_diverged_index, read_identity, write_diverged_index
 from kvorum.storage.recover_cluster import RecoveryReport, force_new_cluster
 from kvorum.storage.recovery import recover
 from kvorum.storage.snapshot_file import Head
@@ -84,12 +84,10 @@ async def test_everything_is_kept_and_the_survivor_decides_alone() -> None:
 
 async def test_the_state_of_a_survivor_counts_even_if_it_was_wrong() -> None:
     fs = await survivor()
-    storage = await opened(fs)
-    await storage.mark.keep(Index(30))
-    await storage.close()
+    member = read_identity(fs, DATA).member_id
+    write_diverged_index(fs, DATA, member, Index(30))
     force_recovery(fs)
-    _, storage = await reopened(fs)
-    assert storage.mark.wrong_at is None
+    assert read_diverged_index(fs, DATA, read_identity(fs, DATA).member_id) is None
 
 
 async def test_without_a_snapshot() -> None:

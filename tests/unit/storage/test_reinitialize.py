@@ -144,9 +144,8 @@ async def test_former_data_is_not_mixed_with_those_of_another_copy() -> None:
     storage = await opened(fs)
     await storage.close()
     fs.replace(DATA / "identity.json", fs.read(DATA / f"former-{OLD}" / "identity.json"))
-    with pytest.raises(DataDirectoryError, match="already holds data"):
-        reinitialize(fs)
-    assert OLD in fs.read(DATA / "identity.json").decode()
+    reinitialize(fs)
+    assert fs.names(DATA / f"former-{OLD}.2" / "wal")
 
 
 async def test_a_half_reinitialized_directory_cannot_be_recovered() -> None:

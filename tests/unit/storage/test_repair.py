@@ -64,6 +64,10 @@ def test_a_repair_needs_space_for_a_second_copy():
     assert "needs 2.0 MiB" in obstacle(space=Space(used_bytes=2 << 20, free_bytes=1 << 20))
 
 
+def test_a_repair_does_not_start_in_a_read_only_directory():
+    assert obstacle(space=Space(used_bytes=0, free_bytes=1 << 20, is_writable=False))
+
+
 def test_repairs_can_be_disabled():
     assert obstacle(is_enabled=False) == "AUTO_REPAIR is off"
 
@@ -81,13 +85,13 @@ async def test_damaged_records_count_against_the_node():
     fs.replace(DATA / OUTDATED, b"{")
     files = files_of(fs, OLD)
     assert "less than a day ago" in files.obstacle()
-    assert OUTDATED in files.defect
+    assert OUTDATED in files.outdated.reason
 
 
 async def test_the_mark_applies_only_to_the_member_that_it_names():
     fs = await former_member()
     fs.replace(DATA / OUTDATED, b'{"member_id": "%s", "reason": "old"}' % OLD.encode())
-    assert (files_of(fs, OLD).defect, files_of(fs, NEW).defect) == ("old", "")
+    assert (files_of(fs, OLD).outdated.reason, files_of(fs, NEW).outdated) == ("old", None)
 
 
 async def test_a_later_archive_does_not_delete_that_of_a_repair():
@@ -95,6 +99,15 @@ async def test_a_later_archive_does_not_delete_that_of_a_repair():
     repair(fs)
     reinitialize(fs, NEWER, "u3")
     await check_all_there(fs, DATA / f"damaged-{OLD}")
+
+
+async def test_a_member_id_that_recurs_gets_a_second_archive():
+    fs = await former_member()
+    for name in ("", "/wal"):
+        fs.make_directory(DATA / f"damaged-{OLD}{name}")
+    repair(fs)
+    assert not fs.names(DATA / f"damaged-{OLD}/wal")
+    await check_all_there(fs, DATA / f"damaged-{OLD}.2")
 
 
 @pytest.mark.parametrize("seed", range(3))
@@ -110,12 +123,15 @@ async def test_a_crash_at_any_step_keeps_the_old_data_and_its_mark(seed):
             is_finished = False
         after = fs.after_crash(keeping(seed))
         if NEW.encode() not in after.read(DATA / "identity.json"):
-            assert files_of(after, OLD).defect
+            assert files_of(after, OLD).outdated
             repair(after)
         await check_new(after)
         await check_all_there(after, DATA / f"damaged-{OLD}")
         assert after.exists(DATA / f"damaged-{OLD}" / OUTDATED)
-        assert (files_of(after, NEW).defect, files_of(after, NEW).repairs) == ("", 1)
+        assert (files_of(after, NEW).outdated, files_of(after, NEW).last_repair().count) == (
+            None,
+            1,
+        )
         if is_finished:
             return
     raise AssertionError("a repair has fewer steps")

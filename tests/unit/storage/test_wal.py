@@ -421,6 +421,22 @@ async def test_appends_do_not_wait_for_all_segments_that_go(worker: Worker) -> N
 # --- A lost directory -------------------------------------------------------------------
 
 
+async def test_a_segment_that_grew_while_its_directory_was_away_is_recovered(
+    wal_path: Path, worker: Worker
+) -> None:
+    for first in (1, 9):
+        log, found = open_log(OsFileSystem(), wal_path, worker, segment_bytes=4096)
+        assert len(found.entries) == first - 1
+        away = wal_path.rename(wal_path.with_name("away"))  # noqa: ASYNC240 - a test
+        for index in range(first, first + 7):
+            await log.append(state(1), [entry(index, data=b"d" * 1000)])
+        away.rename(wal_path)
+        if first == 1:  # The grown segment is also read when another one follows it.
+            await log.append(state(1), [entry(8)])
+        await log.close()
+    assert len(recover(OsFileSystem(), wal_path).entries) == 15
+
+
 @pytest.mark.parametrize("how", ["deleted", "segment replaced"])
 async def test_a_log_without_its_directory_reports_that_and_touches_no_other_file(
     wal_path: Path, worker: Worker, how: str

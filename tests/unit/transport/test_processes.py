@@ -4,6 +4,7 @@ import pytest
 
 from kvorum.mvcc.member_progress import MemberProgress, Position
 from kvorum.node.transport_view import Assignment
+from kvorum.raft.types import EntryId
 from kvorum.transport.connections import fallback_address, listens_at
 from kvorum.transport.hello import (
     RejectionKind,
@@ -29,6 +30,7 @@ RECORD = MemberProgress("uid-2", 7, Position(3, 50))
 def member_two(incarnation=8, start=(3, 50), **state):
     two = Party(TWO, commit=99, **state)
     two.own_node.process, two.own_node.start = incarnation, Position(*start)
+    two.own_node.uid = "uid-2"
     return two
 
 
@@ -50,6 +52,51 @@ def test_records_of_another_cluster_or_an_unverified_caller_are_ignored():
     two.check(one.hello(TWO, cluster_id="cluster-b"))
     two.handshake.check_unverified_caller(one.hello(TWO), streaming_as=None)
     assert two.own_node.checked == []
+
+
+def accusers():
+    """Return two members, of which the first has a record that the second cannot account for."""
+    one, two = member_one(), member_two(start=(3, 49))
+    one.own_node.progress[TWO] = (RECORD,)
+    one.own_node.process = 5
+    return one, two
+
+
+def test_the_records_of_a_caller_and_of_a_dialled_member_are_told_apart():
+    one, two = accusers()
+    assert kind_of(dial(one, two)) == RejectionKind.QUARANTINED
+    dial(two, one)
+    one.own_node.progress.clear()
+    dial(two, one)
+    assert two.own_node.accusations == [(ONE, True, False), (ONE, True, True), (ONE, False, True)]
+
+
+@pytest.mark.parametrize("flaw", ["second process", "quarantined", "exposed"])
+def test_the_records_of_a_copy_accuse_no_node(flaw):
+    one, two = accusers()
+    one.own_node.quarantined = "a flipped bit" if flaw == "quarantined" else ""
+    if flaw == "exposed":
+        two.own_node.progress[ONE] = (MemberProgress(one.hello(TWO).uid, 4, Position(3, 50)),)
+    linked_to = 4 if flaw == "second process" else 0
+    assert two.handshake.check_caller(one.hello(TWO), streaming_as=None, linked_to=linked_to)
+    assert two.own_node.accusations == []
+
+
+def test_a_member_of_a_working_majority_makes_its_accuser_keep_its_data():
+    one, two = accusers()
+    two.own_node.has_leader = True
+    assert two.check(one.hello(TWO)).kind == RejectionKind.FORKED
+    dial(one, two)
+    assert (bool(one.own_node.quarantined), two.own_node.quarantined) == (True, "")
+
+
+def test_a_quarantined_node_sends_its_cause_and_its_last_entry():
+    two = member_two()
+    two.own_node.quarantined = "a flipped bit"
+    hello = decode_hello(encode_hello(two.hello(ONE)))
+    reply = decode_reply(encode_reply(two.handshake.reply(None)))
+    for message in (hello, reply):
+        assert (message.quarantine_cause, message.last_entry) == ("outdated", EntryId(3, 50))
 
 
 @pytest.mark.parametrize(

@@ -5,6 +5,7 @@ from kvorum.mvcc.format_level import CLIENT_ADDRESSES_LEVEL
 from kvorum.node.consensus.context import NodeContext
 from kvorum.node.consensus.internal_writes import InternalWrites
 from kvorum.node.consensus.proposals import Proposals
+from kvorum.node.fence import Cause
 
 
 class SelfIntroduction:
@@ -37,8 +38,9 @@ class SelfIntroduction:
         known = self._machine.members.get(options.member)
         if known is not None and known.uid != options.uid:
             self._fence.raise_for(
+                Cause.FOREIGN_ID,
                 f"its id {options.member} belongs to another data directory. Restore its original "
-                "directory, or start it with an empty one to have it replaced"
+                "directory, or start it with an empty one to have it replaced",
             )
         is_introduced = known is not None and known.name == options.node_id
         if is_introduced != self._was_introduced:

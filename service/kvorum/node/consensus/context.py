@@ -4,11 +4,12 @@ from collections.abc import Callable
 from dataclasses import dataclass, field
 
 from kvorum.mvcc.state_machine import StateMachine
-from kvorum.node.consensus.leader import Fence, KnownLeader
+from kvorum.node.consensus.leader import KnownLeader
 from kvorum.node.consensus.timeline import Timeline
 from kvorum.node.consensus.tracing import NodeTracing
+from kvorum.node.fence import Fence
 from kvorum.node.options import NodeOptions
-from kvorum.node.ports import Clock, LogStore, Origin, Peers, SnapshotStore
+from kvorum.node.ports import Clock, LogStore, MemoryUse, Origin, Peers, SnapshotStore
 from kvorum.raft.core import Core
 from kvorum.raft.types import CoreOptions, NodeId, RandomTicks
 from kvorum.raft.view import RaftView
@@ -42,6 +43,8 @@ class NodeContext:
     """Return a member's SELF_ID, or its member id if the name is not known yet."""
     wake: Callable[[], None]
     """Schedule a step of the driver in the next iteration of the event loop."""
+    memory: Callable[[], MemoryUse | None] = lambda: None
+    restart: Callable[[], None] = lambda: None
     timeline: Timeline = field(default_factory=Timeline)
 
     @property

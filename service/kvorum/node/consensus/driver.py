@@ -22,6 +22,7 @@ import asyncio
 import logging
 from asyncio import Future, TimerHandle
 from collections.abc import Callable, Sequence
+from functools import partial
 from math import inf
 
 import msgspec
@@ -33,7 +34,6 @@ from kvorum.mvcc.state_machine import StateMachine
 from kvorum.node.consensus.applier import Applier, LogMemory
 from kvorum.node.consensus.context import NodeContext
 from kvorum.node.consensus.latency import LatencyMonitor, StallDetector
-from kvorum.node.consensus.leader import Eligibility
 from kvorum.node.consensus.linearizable import LinearizableReads, ReadBatchDelay
 from kvorum.node.consensus.log_time import (
     INTERNAL_TICKET,
@@ -58,6 +58,7 @@ from kvorum.node.consensus.snapshots import (
     SnapshotTaker,
     StateLock,
 )
+from kvorum.node.fence import Cause
 from kvorum.raft.core import quiet_ticks
 from kvorum.raft.membership import Membership
 from kvorum.raft.messages import (
@@ -130,7 +131,6 @@ class Driver:
         self._ticker = Ticker(context.clock, self._options.tick_s, self._options.heartbeat_ticks)
         self._loop = asyncio.get_running_loop()
         self._inbox: list[Message] = []
-        self._is_isolated = False
         self._saving: Save | None = None
         self._written: Future[None] | None = None  # completes when _saving is durable
         self._ticks_since_batch = 0  # or since the last log write started
@@ -148,11 +148,11 @@ class Driver:
 
     def _build_health(self, context: NodeContext) -> None:
         options, clock, metrics = context.options, context.clock, context.metrics
-        self.eligibility = Eligibility(self._core, self._fence)
+        self._fence.when_changed(self._on_fence_changed)
         self._monitor = LatencyMonitor(
             options, self._state, clock, self._leadership.latency, lambda: self._machine.level
         )
-        set_healthy = self.eligibility.set_disk_healthy
+        set_healthy = partial(self._fence.require, otherwise=Cause.DISK_STALLED)
         self.stall = StallDetector(
             options, clock, metrics.state, set_healthy, core=self._core, monitor=self._monitor
         )
@@ -193,7 +193,7 @@ class Driver:
 
     def deliver(self, messages: Sequence[Message]) -> None:
         """Queue messages for the next step. Any beyond the limit are dropped; Raft resends them."""
-        if self._is_isolated:
+        if self._fence.is_quarantined:
             return
         if self._tracing is not None:
             self._tracing.delivered(messages)
@@ -207,10 +207,10 @@ class Driver:
         """Drop the queued messages from ``sender``."""
         self._inbox = [message for message in self._inbox if message.sender != sender]
 
-    def isolate(self) -> None:
-        """Ignore all messages from now on, so that this node neither votes nor acknowledges."""
-        self._is_isolated = True
-        self._inbox = []
+    def _on_fence_changed(self) -> None:
+        self._core.set_eligible(self._fence.may_lead)
+        if self._fence.is_quarantined:  # It neither votes nor acknowledges.
+            self._inbox = []
 
     async def run(self) -> None:
         """Run the Raft loop until cancelled or until a step fails, then fail pending requests."""
@@ -577,4 +577,4 @@ class Driver:
             self._peers.set_members(state.membership_index, state.membership.members)
             self.subscribers.members_changed(state.membership.members)
         if self._is_removed and not self._core.has_more():
-            self._fence.raise_for("it was removed from the cluster")
+            self._fence.raise_for(Cause.REMOVED, "it was removed from the cluster")

@@ -1,19 +1,15 @@
 """This node's relation to leadership.
 
 ``KnownLeader`` tracks who the leader is and whether it is reachable. ``Freshness`` bounds the
-staleness of the local state. ``Fence`` stops the node from serving, and ``Eligibility`` decides
-whether it may become the leader.
+staleness of the local state.
 """
 
-import logging
 from collections.abc import Callable
 from math import inf
 
-from kvorum.errors import Stopped
 from kvorum.node.consensus.latency import Latency
 from kvorum.node.options import NodeOptions
 from kvorum.node.ports import Clock
-from kvorum.raft.core import Core
 from kvorum.raft.messages import ReadState
 from kvorum.raft.types import Index, NodeId, Term, Ticket
 from kvorum.raft.view import LogView
@@ -241,86 +237,3 @@ class KnownLeader:
         else:
             why = f"the leader ({self.leader}) did not respond in time"
         return f"{why}; nothing was applied by this request, it is safe to send again"
-
-
-_log = logging.getLogger("kvorum.node")
-
-
-class Fence:
-    """Takes this node out of service, for example after its removal or a state divergence.
-
-    A fenced node keeps running so that it can be inspected, but it rejects requests with ``reason``
-    and does not lead. The fence stays raised until it is lowered for the same reason.
-    """
-
-    __slots__ = ("_on_lowered", "_on_raised", "allows_backup", "reason")
-
-    def __init__(self) -> None:
-        self.reason: str | None = None
-        self.allows_backup = False
-        self._on_raised: list[Callable[[], None]] = []
-        self._on_lowered: list[Callable[[], None]] = []
-
-    def when_raised(self, action: Callable[[], None]) -> None:
-        self._on_raised.append(action)
-
-    def when_lowered(self, action: Callable[[], None]) -> None:
-        self._on_lowered.append(action)
-
-    def raise_for(self, reason: str, *, allows_backup: bool = False) -> None:
-        """Make this node reject client requests with ``reason``, unless it is already fenced.
-
-        ``allows_backup`` is for a sole voter, whose memory has every acknowledged write.
-        """
-        if self.reason is not None:
-            return
-        self.reason, self.allows_backup = reason, allows_backup
-        _log.critical("this node stopped serving: %s", reason)
-        for action in self._on_raised:
-            action()
-
-    def lower(self, reason: str) -> None:
-        """Let this node serve clients again, provided that it was fenced for this ``reason``."""
-        if self.reason != reason:
-            return
-        self.reason, self.allows_backup = None, False
-        _log.warning("this node is serving again")
-        for action in self._on_lowered:
-            action()
-
-    def check(self) -> None:
-        """Raise ``Stopped`` if this node is fenced (out of service), for example after removal."""
-        if self.reason is not None:
-            raise Stopped(f"this node stopped serving: {self.reason}; try another node")
-
-
-class Eligibility:
-    """Lets this node lead only while its disk works, peers admit it, and it is not fenced."""
-
-    def __init__(self, core: Core, fence: Fence) -> None:
-        self._core = core
-        self._fence = fence
-        self._is_disk_healthy = self._is_admitted = self._may_form = True
-
-    def set_disk_healthy(self, healthy: bool) -> None:
-        """Allow or forbid this node to campaign, depending on whether its disk works.
-
-        The disk is only reported as unhealthy on a follower.
-        """
-        self._is_disk_healthy = healthy
-        self.update()
-
-    def set_admitted(self, admitted: bool) -> None:
-        """Allow or forbid this node to lead, depending on whether peers accept its member id."""
-        self._is_admitted = admitted
-        self.update()
-
-    def set_may_form(self, may_form: bool) -> None:
-        """Allow or forbid a node with an empty log to campaign, which would form a new cluster."""
-        self._may_form = may_form
-        self.update()
-
-    def update(self) -> None:
-        """Set in the core whether this node may lead. Call this whenever the fence changes."""
-        is_allowed = self._is_admitted and self._may_form and self._fence.reason is None
-        self._core.set_eligible(self._is_disk_healthy and is_allowed)

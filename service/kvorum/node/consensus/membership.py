@@ -28,8 +28,6 @@ from kvorum.raft.membership import (
     Promote,
     Remove,
     Replace,
-    added_at_index,
-    address_of,
     encode_change,
 )
 from kvorum.raft.messages import Receipt
@@ -38,6 +36,7 @@ from kvorum.util.logs import LONG_S, RecurrenceTracker
 
 _log = logging.getLogger("kvorum.node")
 
+_SILENCE_S_MAX = 30.0
 _TICKET_OFFSET = 1 << 40
 """Keeps these tickets apart from those of writes, which start at the same number."""
 
@@ -87,7 +86,6 @@ class MembershipChanges:
         self._replicas = RecurrenceTracker(context.clock.monotonic_s)  # that ask to be added
         self._asked: dict[str, float] = {}  # by peer: the earliest time of the next proposal
         self._to_promote: dict[str, float] = {}  # by address: until when it may still be added
-        self._repaired = ""  # the address of the member that this node last repaired
 
     def change(self, change: Change) -> "Future[None]":
         """Propose a membership change, and return a future for its completion.
@@ -251,19 +249,19 @@ class MembershipChanges:
         if other is not None:
             failed(f"members are repaired one at a time, and {other} has not caught up")
             return
-        self._repaired = address_of(member)
         done = "replaced a quarantined member with a learner"
         self._propose_internally(Replace(member), member, done, failed)
 
     def _catching_up(self, member: NodeId) -> NodeId | None:
-        """Return a member whose repair or promotion must end before ``member`` is repaired."""
-        membership, state = self._core.membership, self._core.state
-        if member in membership.voters and membership.heirs:
-            return membership.heirs[0]
-        last = membership.at_address(self._repaired)
-        if last is None or last == member or last not in membership.learners:
-            return None
-        return None if state.progress[last].match >= added_at_index(last) else last
+        """Return a future voter that must catch up before the voter ``member`` is repaired.
+
+        One that has long been silent is not waited for.
+        """
+        membership, followers = self._core.membership, self._core.state.progress
+        for heir in membership.heirs if member in membership.voters else ():
+            if followers[heir].silent_ticks * self._options.tick_s < _SILENCE_S_MAX:
+                return heir
+        return None
 
     def add_replica(self, address: str) -> None:
         """Propose to add the read replica at ``address``, which has asked to join."""

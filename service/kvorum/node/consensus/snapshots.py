@@ -19,17 +19,20 @@ from asyncio import Future
 from collections.abc import AsyncIterator, Awaitable, Callable, Iterator, Sequence
 from contextlib import aclosing
 from functools import partial
+from math import inf
 from typing import Final, Literal
 
 from msgspec import Struct
 
 from kvorum.errors import Rejected, SnapshotDamaged, StateDamaged, Stopped
 from kvorum.mvcc.changes import encode_batch
+from kvorum.mvcc.format_level import decode_level
 from kvorum.mvcc.history import NOT_HELD
 from kvorum.mvcc.restore import Restore
 from kvorum.mvcc.snapshot import FrozenState
 from kvorum.mvcc.state_machine import StateMachine
 from kvorum.node.consensus.context import NodeContext
+from kvorum.node.fence import Cause
 from kvorum.node.ports import Clock, SnapshotSink, SnapshotStore
 from kvorum.raft.core import Core
 from kvorum.raft.membership import Membership
@@ -91,6 +94,7 @@ class _Component:
         self._peers = context.peers
         self._clock = context.clock
         self._metrics = context.metrics.state
+        self._fence = context.fence
         self._wake = asyncio.Event()
 
     def _failed(self, message: str, **fields: object) -> None:
@@ -121,7 +125,6 @@ class SnapshotTaker(_Component):
         self._taken = taken
         self._damaged = damaged
         self._scrub_metrics = context.metrics.scrub
-        self._is_stopped = False
         self._state_lock = state_lock
         self.log_bytes = 0  # applied since the last snapshot
         self._retry_s = 0.0  # no snapshot starts before this time
@@ -182,11 +185,9 @@ class SnapshotTaker(_Component):
         """Take a snapshot now, and return whether that succeeded."""
         async with self._state_lock:
             await between_entries(self._machine)
-            return not self._is_stopped and await self._take()
-
-    def stop(self) -> None:
-        """Take no further snapshots."""
-        self._is_stopped = True
+            # The path of a lost directory may lead to other data.
+            is_unsafe = self._fence.has(Cause.MEMORY_DAMAGED, Cause.DIRECTORY_LOST)
+            return not is_unsafe and await self._take()
 
     async def _until_due(self) -> None:
         while not self._wake.is_set():
@@ -211,7 +212,6 @@ class SnapshotTaker(_Component):
             self._failed(message, why=str(error), retry_s=RETRY_S)
             return False
         except StateDamaged as damage:
-            self.stop()
             self._failed("discarded a snapshot of damaged data", why=str(damage))
             self._damaged(damage)
             return False
@@ -400,6 +400,13 @@ async def load_state(snapshot: Snapshot, blocks: AsyncIterator[bytes]) -> StateM
     return machine
 
 
+class _NoMemory(Exception):
+    """A second state does not fit beside the current one. ``level`` is the snapshot's format."""
+
+    def __init__(self, level: int) -> None:
+        self.level = level
+
+
 class SnapshotReceiver(_Component):
     """Receives a snapshot from the leader on a follower, and installs it.
 
@@ -411,6 +418,9 @@ class SnapshotReceiver(_Component):
     3. Adopt the file, so that it is durable before the log says that it starts there.
     4. Call ``install``, which switches state and log in one step, or ignores an outdated snapshot.
     5. Free the unused state gradually, since freeing a million keys at once would stall the node.
+
+    If two states would exceed the memory limit, the node adopts the file and restarts in place.
+    Recovery then loads it, as after a crash between steps 3 and 4.
     """
 
     def __init__(
@@ -423,6 +433,7 @@ class SnapshotReceiver(_Component):
         super().__init__(context)
         self._log = context.log
         self._level_max = context.options.level_max
+        self._memory, self._restart = context.memory, context.restart
         self._install = install
         self._state_lock = state_lock
         self._unreadable: Snapshot | None = None  # intact, but this release cannot load it
@@ -488,7 +499,15 @@ class SnapshotReceiver(_Component):
         """Load and install a complete snapshot. Return False if this release cannot read it."""
         snapshot = chunk.snapshot
         await self._store.complete(snapshot)
-        machine = await self._load(chunk)
+        try:
+            machine = await self._load(chunk)
+        except _NoMemory as short:
+            await self._log.use_level(short.level)
+            if await self._store.adopt(snapshot):
+                _log.warning("restarting to load the leader's snapshot within the memory limit")
+                self._retry_s = inf
+                self._restart()
+            return True
         if machine is None:
             return False
         self._metrics.snapshots_installed.inc()
@@ -521,7 +540,7 @@ class SnapshotReceiver(_Component):
         snapshot = chunk.snapshot
         try:
             async with aclosing(self._store.load(snapshot)) as blocks:
-                return await load_state(snapshot, blocks)
+                return await load_state(snapshot, self._while_they_fit(snapshot, blocks))
         except SnapshotDamaged as error:
             if await self._store.received(snapshot) < snapshot.size_bytes:
                 raise  # the bytes have changed since they were verified
@@ -536,6 +555,18 @@ class SnapshotReceiver(_Component):
                 retry_s=RETRY_S,
             )
             return None
+
+    async def _while_they_fit(
+        self, snapshot: Snapshot, blocks: AsyncIterator[bytes]
+    ) -> AsyncIterator[bytes]:
+        """Pass blocks on. Raise ``_NoMemory`` if the rest would pass 90 % of the limit."""
+        left_bytes, level = snapshot.size_bytes, 0
+        async for block in blocks:
+            yield block
+            left_bytes, level = left_bytes - len(block), level or decode_level(block[:1])
+            use = self._memory()
+            if use is not None and use.free_bytes - left_bytes < use.limit_bytes // 10:
+                raise _NoMemory(level)
 
 
 # --- Backups ----------------------------------------------------------------------------------

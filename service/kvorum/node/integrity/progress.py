@@ -2,8 +2,8 @@
 
 :mod:`kvorum.mvcc.member_progress` explains what a record proves. The leader observes what each
 member's process acknowledges, and writes that to the log about once a second, so that later leaders
-know it too. Nodes present their records about each other in every handshake. A node that cannot
-account for a record is quarantined before it exchanges a Raft message on that connection.
+know it too. Nodes present their records about each other in every handshake. If one cannot
+account for a record, the two exchange no Raft message (:mod:`kvorum.transport.processes`).
 
 A node only ever judges itself, by its present state. A peer could not: what it has heard about the
 node may be older than its records.
@@ -20,7 +20,6 @@ from kvorum.mvcc.commands import Command, RecordProgress, decode_batch
 from kvorum.mvcc.format_level import PROGRESS_LEVEL
 from kvorum.mvcc.member_progress import MemberProgress, Position, find_lost_progress, merge_progress
 from kvorum.node.consensus.context import NodeContext
-from kvorum.node.integrity.quarantine import Quarantine
 from kvorum.raft.types import EntryKind, Index, NodeId, Role
 
 Records = tuple[MemberProgress, ...]
@@ -50,7 +49,6 @@ class ProgressTracker:
         context: NodeContext,
         *,
         write: Callable[[Callable[[str], Command]], None],
-        quarantine: Quarantine,
         discard_messages: Callable[[NodeId], None],
     ) -> None:
         self._options = context.options
@@ -61,41 +59,43 @@ class ProgressTracker:
         self._leadership = context.leadership
         self._fence = context.fence
         self._write = write
-        self._quarantine = quarantine
+        self._is_sole_voter = context.is_sole_voter
         self._discard_messages = discard_messages
         self.started_at = self._position()
         self._processes: dict[NodeId, _Process] = {}
         self._observed: dict[NodeId, Records] = {}  # while this node was the leader
-        self._checked: Records = ()  # the applied records about this node, at the last check
+        self._was_rewound = False  # whether this process was resumed from a memory image
         self._sampled: tuple[int, ...] = ()  # the inputs of the last observation
         self._is_entry_wanted = False
         self._written_s = -inf
 
     def tick(self) -> None:
-        recorded = self._machine.progress_of(self._state.node)
-        if recorded is not self._checked:
-            self._checked = recorded
-            self.check_self(recorded)
         self._observe()
         if self._may_write():
             self._write_if_due()
 
     # --- Evidence ----------------------------------------------------------------------
 
-    def check_self(self, records: Iterable[MemberProgress]) -> None:
-        """Quarantine this node if it cannot account for one of these records about its member."""
+    def lost_progress(self, records: Iterable[MemberProgress]) -> str:
+        """Describe a record about its member that this node cannot account for, or return ""."""
         options = self._options
         current = MemberProgress(options.uid, options.incarnation, self._position())
         lost = find_lost_progress(records, current, self.started_at)
         if lost is None:
-            return
+            return ""
         is_own = lost.incarnation == options.incarnation
         held = current.position if is_own else self.started_at
-        self._quarantine.enter_as_outdated(
+        self._was_rewound |= is_own
+        return (
             f"it runs on an old or cloned copy of its data: member {options.member} has "
             f"acknowledged index {lost.position.last_index} in term {lost.position.term}, but the "
             f"copy ends at index {held.last_index} in term {held.term}"
         )
+
+    def has_taken_part(self) -> bool:
+        """Return whether a majority with other voters has accepted this process as it is."""
+        has_had_leader = self._leadership.last_contact_s() is not None
+        return has_had_leader and not (self._was_rewound or self._is_sole_voter())
 
     def known_progress(self, member: NodeId) -> Records:
         """Return the records about a member that this node has applied or observed."""

@@ -6,9 +6,9 @@ Three tasks run beside the driver:
 * ``DiskScrub`` rereads the snapshots and the log, and compares the log with its copy in memory.
 * ``Scrubber`` checks every second that the data directory is still the one that the node opened.
 
-Damaged memory puts the node in doubt
-(:meth:`~kvorum.node.integrity.state_check.StateComparison.damaged`). A damaged file is replaced by
-a new snapshot, which is verified as it is written. Only if that fails is the node in doubt.
+What they find goes to the fence (:mod:`kvorum.node.fence`). A damaged file is replaced by a new
+snapshot, which is verified as it is written. If that fails and a restart would need the file, the
+node rejects clients until a retry succeeds.
 
 A scrub works in steps of about a millisecond and pauses in proportion after each, so its share of
 the CPU and the disk does not depend on the size of the store.
@@ -18,12 +18,13 @@ import asyncio
 import logging
 from collections.abc import Awaitable, Callable, Iterator
 from contextlib import aclosing, closing, suppress
+from functools import partial
 from typing import Final
 
 from kvorum.errors import CorruptLog, DirectoryLost, SnapshotDamaged, StateDamaged
 from kvorum.node.consensus.context import NodeContext
 from kvorum.node.consensus.snapshots import SnapshotTaker, StateLock, between_entries
-from kvorum.node.integrity.state_check import StateComparison
+from kvorum.node.fence import Cause
 from kvorum.node.ports import DataFiles
 from kvorum.raft.types import Entry, Index
 
@@ -40,7 +41,14 @@ COPIED_SHARE: Final = 8
 DIRECTORY_INTERVAL_S: Final = 1.0
 APPLY_TIMEOUT_S: Final = 60.0
 """How long the entries of a damaged segment may take to be applied, before healing fails."""
+HEAL_RETRY_S: Final = 10.0
 _LOST: Final = "its data directory was deleted, replaced or unmounted"
+
+
+def on_memory_damaged(context: NodeContext, damage: StateDamaged) -> None:
+    """Stop serving. Nothing is marked: damaged data reaches no file, so a restart heals it."""
+    context.metrics.scrub.corruptions.inc("memory")
+    context.fence.raise_for(Cause.MEMORY_DAMAGED, str(damage))
 
 
 class _Scrub:
@@ -48,13 +56,11 @@ class _Scrub:
 
     target = ""
 
-    def __init__(
-        self, context: NodeContext, state_check: StateComparison, taker: SnapshotTaker
-    ) -> None:
+    def __init__(self, context: NodeContext, taker: SnapshotTaker) -> None:
         self._context = context
         self._clock = context.clock
         self._metrics = context.metrics.scrub
-        self._state_check = state_check
+        self._fence = context.fence
         self._taker = taker
         self._step_started_s = 0.0
 
@@ -65,7 +71,7 @@ class _Scrub:
         await asyncio.sleep(interval_s)
         while True:
             self._start_step()
-            is_complete = self._state_check.doubt is None and await one_pass()
+            is_complete = not self._fence.is_quarantined and await one_pass()
             if is_complete:
                 self._metrics.completed(self.target)
             await asyncio.sleep(interval_s * (intervals if is_complete else 1))
@@ -115,7 +121,7 @@ class MemoryScrub(_Scrub):
                     if await self._run_unless_preempted(frozen.verify_current(), lock):
                         return True
         except StateDamaged as damage:
-            self._state_check.memory_damaged(damage)
+            on_memory_damaged(self._context, damage)
             return False
         async with lock:  # Wait for the snapshot or backup that took over, if one did.
             return lock.verified > verified
@@ -151,10 +157,9 @@ class DiskScrub(_Scrub):
                         self._compare(entry)
                     await self._pause()
         except StateDamaged as damage:
-            self._state_check.memory_damaged(damage)
+            on_memory_damaged(self._context, damage)
         except (SnapshotDamaged, CorruptLog) as damage:
-            if await files.is_in_place():
-                await self._heal(files, damage)
+            await self._heal(files, damage)
         except OSError as error:
             _log.warning("cannot scrub the data directory; retrying", extra={"why": str(error)})
         else:
@@ -173,30 +178,36 @@ class DiskScrub(_Scrub):
             raise StateDamaged("log entries")
 
     async def _heal(self, files: DataFiles, damage: SnapshotDamaged | CorruptLog) -> None:
+        why, heal = str(damage), partial(self._replace_snapshot, files)
         if isinstance(damage, CorruptLog):
-            location = "log"
             why = f"{damage.file}: damaged at byte {damage.offset}: {damage.reason}"
-        else:
-            location, why = "snapshot", str(damage)
-        self._metrics.corruptions.inc(location)
+            heal = partial(self._replace_segment, files, damage)
+        self._metrics.corruptions.inc("log" if isinstance(damage, CorruptLog) else "snapshot")
         _log.error(
             "a file is damaged; replacing it from memory. Check the disk", extra={"why": why}
         )
-        if isinstance(damage, CorruptLog):
-            is_healed = await self._replace_segment(files, damage)
-        else:
-            is_healed = await self._taker.take()
-        if is_healed:
-            _log.warning("replaced the damaged file; no data was lost")
-        else:
-            self._state_check.damaged(f"a damaged file cannot be replaced ({why})")
+        while not await heal():
+            self._fence.raise_for(
+                Cause.FILE_DAMAGED,
+                "a damaged file cannot be replaced yet. Free space on its disk, and do not stop "
+                "it: see docs/runbooks/damaged-data.md",
+            )
+            await asyncio.sleep(HEAL_RETRY_S)
+        _log.warning("the damaged file is no longer needed; no data was lost")
+        self._fence.lower(Cause.FILE_DAMAGED)
+
+    async def _replace_snapshot(self, files: DataFiles) -> bool:
+        """Try to take a snapshot. Return whether the files are complete, with or without it."""
+        return await self._taker.take() or files.has_all_entries()
 
     async def _replace_segment(self, files: DataFiles, damage: CorruptLog) -> bool:
-        """Cover a segment's entries with a snapshot and remove it. Return whether that worked."""
+        """Remove a segment once a snapshot covers its entries. Return whether that worked."""
         highest = await files.retire_segment(damage)
         if highest is None or not await self._is_applied_soon(max(highest, Index(1))):
             return False
-        if not await self._taker.take():
+        await self._taker.take()  # If this fails, an earlier one may do.
+        newest = self._context.snapshots.newest
+        if newest is None or newest.last.index < highest:
             return False
         await self._context.log.release(highest)
         return True
@@ -211,56 +222,42 @@ class DiskScrub(_Scrub):
 
 
 class Scrubber:
-    """Runs the scrubs for as long as the data directory is in place."""
+    """Runs the scrubs, and checks that the data directory is in place."""
 
     def __init__(
-        self,
-        context: NodeContext,
-        files: DataFiles | None,
-        *,
-        state_check: StateComparison,
-        taker: SnapshotTaker,
-        state_lock: StateLock,
+        self, context: NodeContext, files: DataFiles | None, taker: SnapshotTaker, lock: StateLock
     ) -> None:
         self._context = context
         self._files = files
-        self._taker = taker
-        self._state_lock = state_lock
-        self._memory = MemoryScrub(context, state_check, taker)
-        self._disk = DiskScrub(context, state_check, taker)
+        self._state_lock = lock
+        self._memory = MemoryScrub(context, taker)
+        self._disk = DiskScrub(context, taker)
+        self.is_replaced = False  # by a majority, while the directory was lost
 
     async def run(self) -> None:
-        """Run until cancelled, or until the data directory is lost.
-
-        A member with other voters then raises ``DirectoryLost``, so that it restarts and rejoins
-        with an empty directory. A sole voter has the only copy of the data, and stays up.
-        """
+        """Run until cancelled. Raise ``DirectoryLost`` once the node may exit without its data."""
         files = self._files
         async with asyncio.TaskGroup() as tasks:
-            scrubs = []
             if self._context.options.scrub_interval_s:
-                scrubs.append(tasks.create_task(self._memory.run(self._state_lock)))
+                tasks.create_task(self._memory.run(self._state_lock))
                 if files is not None:
-                    scrubs.append(tasks.create_task(self._disk.run(files)))
-            if files is None:
-                return
-            while await files.is_in_place():  # noqa: ASYNC110 - no event reports an unmount
-                await asyncio.sleep(DIRECTORY_INTERVAL_S)
-            for scrub in scrubs:
-                scrub.cancel()
-        self._on_directory_lost()
+                    tasks.create_task(self._disk.run(files))
+            if files is not None:
+                await self._watch_directory(files)
 
-    def _on_directory_lost(self) -> None:
-        context = self._context
-        context.metrics.scrub.corruptions.inc("directory")
-        self._taker.stop()  # The path may now lead to other data.
-        if not context.is_sole_voter():
-            raise DirectoryLost(
-                f"{_LOST}. Start the node again: with an empty directory, it rejoins as a new "
-                "member"
-            )
-        context.fence.raise_for(
-            f"{_LOST}, and the only copy of the data is in its memory. Do not stop it before you "
-            "have run `kvorum snapshot save`: see docs/runbooks/damaged-data.md",
-            allows_backup=True,
+    async def _watch_directory(self, files: DataFiles) -> None:
+        fence = self._context.fence
+        while not self.is_replaced:
+            if await files.is_in_place() or await files.is_in_place():  # An error may be transient.
+                fence.lower(Cause.DIRECTORY_LOST)
+            elif not fence.has(Cause.DIRECTORY_LOST):
+                self._context.metrics.scrub.corruptions.inc("directory")
+                fence.raise_for(
+                    Cause.DIRECTORY_LOST,
+                    f"{_LOST}. Its memory may hold the last copy of the data: do not stop it "
+                    "before you have run `kvorum snapshot save --stale`",
+                )
+            await asyncio.sleep(DIRECTORY_INTERVAL_S)
+        raise DirectoryLost(
+            f"{_LOST}, and the other voters have replaced it. Start it again to let it rejoin"
         )

@@ -1,20 +1,19 @@
-"""Detects replicas whose state machines have diverged, and takes a damaged node out of service."""
+"""Detects replicas whose state machines have diverged."""
 
 import logging
-from asyncio import Future
+from collections.abc import Callable
 
-from kvorum.errors import StateDamaged
 from kvorum.node.consensus.context import NodeContext
-from kvorum.node.ports import StateMark
+from kvorum.node.fence import Cause
+from kvorum.node.ports import RepairStore
 from kvorum.raft.membership import majority
 from kvorum.raft.messages import StateHash
 from kvorum.raft.types import Index, NodeId
+from kvorum.util.logs import log_failure
 
 _log = logging.getLogger("kvorum.node")
-_DIVERGED = "differs from the majority's"
-_IN_DOUBT = "its data is in doubt"
 
-
+_PROMPT_INTERVAL_S = 1.0
 CHECKS_KEPT_MAX = 8
 
 
@@ -28,79 +27,49 @@ class StateComparison:
     starts.
 
     A restart does not repair a divergence that has reached a snapshot. The node therefore records
-    the mismatch on disk (``mark``), and only serves again once a later check succeeds.
-
-    A node that finds its own data damaged (:meth:`damaged`) is treated likewise. Its incremental
-    hash still matches the others', so only a check after a restart counts.
+    the mismatch on disk, and only serves again once a later check succeeds.
 
     The check interval must be the same on all nodes; 0 disables the check.
     """
 
-    def __init__(self, context: NodeContext, *, mark: StateMark | None) -> None:
+    def __init__(
+        self, context: NodeContext, store: RepairStore | None, advance_time: Callable[[], None]
+    ) -> None:
         self._raft = context.raft
-        self._is_sole_voter = context.is_sole_voter
         self._machine = context.machine
         self._peers = context.peers
         self._fence = context.fence
-        self._mark = mark
-        self._diverged_index = None if mark is None else mark.wrong_at
-        self._damage = "" if mark is None else mark.damage
-        self._found_damage = False  # in this process
+        self._clock = context.clock
+        self._leadership = context.leadership
+        self._store = store
+        self._advance_time = advance_time
+        self._wrong_at = None if store is None else store.wrong_at
         self._metrics = context.metrics.state
-        self._corruptions = context.metrics.scrub.corruptions
         self._name_of = context.name_of
         self._interval_ms = int(context.options.state_check_interval_s * 1000)
         self._period = 0
+        self._next_prompt_s = 0.0
         self._hashes: dict[Index, dict[NodeId, int]] = {}  # by index, oldest first
         self._reported: set[tuple[Index, NodeId, bool]] = set()  # the bool: there was a majority
         self.mismatches = 0  # since all voters last agreed
-        self._has_differed = False  # from the majority, in this process
-
-    @property
-    def is_confirmed(self) -> bool:
-        """Whether this process found the reason for ``doubt`` itself, instead of recalling it."""
-        return self._found_damage or self._has_differed
-
-    @property
-    def doubt(self) -> str | None:
-        """Why this node's data cannot be trusted, or None if there is no reason to doubt it."""
-        if self._diverged_index is None:
-            return None
-        if self._damage:
-            return f"{_IN_DOUBT}: {self._damage} (see docs/runbooks/damaged-data.md)"
-        return _reason(self._diverged_index)
 
     def recall(self) -> None:
-        """Stop serving at startup if an earlier run recorded a mismatch or damage on disk.
+        """Stop serving at start-up if an earlier process recorded a mismatch."""
+        if self._wrong_at is not None:
+            self._fence.raise_for(Cause.UNVERIFIED, _reason(self._wrong_at))
 
-        A sole voter has no peer to compare with, and has just verified all the data that it loaded.
+    def tick(self) -> None:
+        """Advance log time on a follower that awaits the next check, even if no client writes.
+
+        That check decides about a node that restarted after a mismatch, and clears the mismatches
+        that the others have reported.
         """
-        if self._damage and self._is_sole_voter():
-            _log.warning("the data was reloaded after damage", extra={"damage": self._damage})
-            self._persist_mark(None)
-        self._fence_if_untrusted()
-
-    def damaged(self, what: str) -> None:
-        """Stop serving because this node found damage that it cannot repair by itself."""
-        if self._found_damage:
+        if not (self._interval_ms and (self.mismatches or self._wrong_at is not None)):
             return
-        self._found_damage = True
-        self._metrics.mismatches.inc()
-        self.mismatches += 1
-        if self._diverged_index is None:
-            self._persist_mark(Index(self._machine.applied_index), what)
-            self._fence_if_untrusted()
-
-    def memory_damaged(self, damage: StateDamaged) -> None:
-        """Count damaged memory, and stop serving."""
-        self._corruptions.inc("memory")
-        self.damaged(str(damage))
-
-    def _fence_if_untrusted(self) -> None:
-        if (doubt := self.doubt) is not None:
-            # A backup is verified as it is written, and may be the last chance to save the data.
-            is_last_copy = self._found_damage and self._is_sole_voter()
-            self._fence.raise_for(doubt, allows_backup=is_last_copy)
+        is_follower = self._leadership.leader is not None and not self._leadership.is_leader
+        if is_follower and (now_s := self._clock.monotonic_s()) >= self._next_prompt_s:
+            self._next_prompt_s = now_s + _PROMPT_INTERVAL_S
+            self._advance_time()
 
     def applied(self, index: Index, _size_bytes: int) -> None:
         """Send the state hash to peers if entry ``index`` started a new check interval."""
@@ -163,7 +132,7 @@ class StateComparison:
             if own == right:
                 self._on_match(index)
         differed_at = max((each[0] for each in self._reported), default=0)
-        if values.count(right) == len(voters) and index > differed_at and not self._found_damage:
+        if values.count(right) == len(voters) and index > differed_at:
             self.mismatches = 0
         is_complete = len(values) == len(voters) or not awaits_others
         if not has_majority and (not is_complete or len(set(values)) == 1):
@@ -182,41 +151,26 @@ class StateComparison:
             extra={"peer": self._name_of(node), "index": index, "majority": has_majority},
         )
         if has_majority and node == self._raft.node:
-            self._has_differed = True
-            if self._diverged_index is None:
-                self._persist_mark(index)
-                self._fence_if_untrusted()
+            self._fence.raise_for(Cause.DIVERGED, _reason(index))
+            self._mark(index)
 
     def _on_match(self, index: Index) -> None:
         """Clear a recorded divergence, now that this node's state hash at ``index`` matched.
 
         A late check from before the mismatch does not clear it.
         """
-        doubt, diverged_index = self.doubt, self._diverged_index
-        if (
-            doubt
-            and diverged_index is not None
-            and index > diverged_index
-            and not self.is_confirmed
-        ):
-            self._persist_mark(None)
-            self._fence.lower(doubt)
+        is_later = self._wrong_at is not None and index > self._wrong_at
+        if is_later and not self._fence.has(Cause.DIVERGED):
+            self._mark(None)
+            self._fence.lower(Cause.UNVERIFIED)
 
-    def _persist_mark(self, wrong_at: Index | None, damage: str = "") -> None:
-        self._diverged_index, self._damage = wrong_at, damage
-        if self._mark is not None:
-            self._mark.keep(wrong_at, damage).add_done_callback(_log_failure)
+    def _mark(self, wrong_at: Index | None) -> None:
+        self._wrong_at = wrong_at
+        if self._store is not None:
+            failure = "cannot save the result of the state check: it may be wrong after a restart"
+            marked = self._store.mark_diverged(wrong_at)
+            marked.add_done_callback(log_failure(_log, logging.ERROR, failure))
 
 
 def _reason(index: Index) -> str:
-    return f"its state at index {index} {_DIVERGED} (see docs/runbooks/state-mismatch.md)"
-
-
-def _log_failure(done: "Future[None]") -> None:
-    """Log a failure to record a state hash mismatch on disk. It only affects the next start."""
-    error = None if done.cancelled() else done.exception()
-    if error is not None:
-        _log.error(
-            "cannot save the result of the state check: it may be wrong after a restart",
-            extra={"why": str(error)},
-        )
+    return f"its state at index {index} differs from the majority's"

@@ -149,7 +149,9 @@ class OwnReport:
             recent=self._roles.recent(),
             followers=self._followers(),
             store=MemberStoreItem(*usage),
-            refusal=self._quarantine.describe() or context.fence.reason or "",
+            refusal=own.reason
+            if (own := self._quarantine.report())
+            else context.fence.reason or "",
             mismatches=self._state_check.mismatches,
             release=host.release,
             url=host.url,
@@ -352,8 +354,8 @@ class Overviews:
             answers, age_ms = follower.answers, follower.silent_ms
             status = replace(status, answers=answers, age_ms=age_ms, lag=follower.lag)
         if not status.answers:  # A quarantined member reports only in handshakes.
-            reason = self._reports.own.suspects.quarantine_of(member)
-            status = replace(status, refusal=reason or None)
+            heard = self._reports.own.suspects.quarantined().get(member)
+            status = replace(status, refusal=None if heard is None else heard.reason)
         if last is None:
             return status, None
         report, age_ms = last

@@ -11,7 +11,7 @@ from enum import Enum
 from kvorum.node.bootstrap.wiring import Bootstrap
 from kvorum.node.consensus.context import NodeContext
 from kvorum.node.consensus.latency import StallDetector
-from kvorum.node.integrity.state_check import _DIVERGED, _IN_DOUBT
+from kvorum.node.fence import Cause
 from kvorum.node.ports import Clock
 from kvorum.raft.membership import added_at_index
 from kvorum.schemas.health_issues import LAG_MAX
@@ -168,8 +168,8 @@ class Readiness:
     @property
     def has_diverged(self) -> bool:
         """Whether this node has stopped serving because its state has diverged or is damaged."""
-        reason = self._fence.reason or ""
-        return _DIVERGED in reason or _IN_DOUBT in reason
+        damage = Cause.DIVERGED, Cause.UNVERIFIED, Cause.MEMORY_DAMAGED, Cause.FILE_DAMAGED
+        return self._fence.has(*damage)
 
     def check(self) -> tuple[bool, str]:
         """Return whether this node is ready, and a human-readable reason."""

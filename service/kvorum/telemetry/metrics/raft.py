@@ -297,8 +297,8 @@ class _Link:
 _REJECTION_KINDS = (
     "`malformed`, `protocol-version`, `bad-identity`, `other-cluster`, `not-ready`, "
     "`wrong-receiver`, `stranger`, `removed`, `assigned`, `renamed`, `lost-disk`, `disowned`, "
-    "`other-data`, `quarantined`, `caller-quarantined`, `second-process`, `too-many-guests`, "
-    "`other-executed-key`, `duplicate-id`, `bad-certificate`, `bad-secret`"
+    "`other-data`, `quarantined`, `caller-quarantined`, `forked`, `second-process`, "
+    "`too-many-guests`, `other-executed-key`, `duplicate-id`, `bad-certificate`, `bad-secret`"
 )
 _DROPS = "`disconnected`, `queue-full`, `too-large`, `unknown-peer`, `disowned`"
 

@@ -178,9 +178,7 @@ class Copies(Workload):
 
         def switch_off() -> None:
             node = clone.node
-            self.counts["quarantined clones"] += bool(
-                node and node.member.integrity.quarantine.reason
-            )
+            self.counts["quarantined clones"] += bool(node and node.member.fence.is_quarantined)
             clone.crash(power=True)
 
         self.faults.later(switch_off)

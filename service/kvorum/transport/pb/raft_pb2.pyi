@@ -758,6 +758,8 @@ class Hello(_message.Message):
     QUARANTINE_FIELD_NUMBER: _builtins.int
     LISTENSAT_FIELD_NUMBER: _builtins.int
     CLUSTERUID_FIELD_NUMBER: _builtins.int
+    QUARANTINECAUSE_FIELD_NUMBER: _builtins.int
+    LASTENTRY_FIELD_NUMBER: _builtins.int
     protocolVersion: _builtins.int
     clusterId: _builtins.str
     """must be the receiver's own"""
@@ -800,6 +802,8 @@ class Hello(_message.Message):
     """
     clusterUid: _builtins.str
     """differs for a cluster that was created again; empty if unknown"""
+    quarantineCause: _builtins.str
+    """the kind of the quarantine, such as "log-damaged" """
     @_builtins.property
     def members(self) -> _containers.RepeatedScalarFieldContainer[_builtins.str]:
         """the caller's view of the membership; need not match"""
@@ -813,6 +817,10 @@ class Hello(_message.Message):
         """The caller's records about receiverMember. A receiver that cannot account for them runs on
         an old or cloned copy of its data, and quarantines itself.
         """
+
+    @_builtins.property
+    def lastEntry(self) -> Global___Position:
+        """the end of a quarantined caller's log; absent if it is unreadable"""
 
     def __init__(
         self,
@@ -840,10 +848,12 @@ class Hello(_message.Message):
         quarantine: _builtins.str = ...,
         listensAt: _builtins.str = ...,
         clusterUid: _builtins.str = ...,
+        quarantineCause: _builtins.str = ...,
+        lastEntry: Global___Position | None = ...,
     ) -> None: ...
-    _HasFieldArgType: _TypeAlias = _typing.Literal["startedAt", b"startedAt"]  # noqa: Y015
+    _HasFieldArgType: _TypeAlias = _typing.Literal["lastEntry", b"lastEntry", "startedAt", b"startedAt"]  # noqa: Y015
     def HasField(self, field_name: _HasFieldArgType) -> _builtins.bool: ...
-    _ClearFieldArgType: _TypeAlias = _typing.Literal["asksToJoin", b"asksToJoin", "clusterId", b"clusterId", "clusterUid", b"clusterUid", "directHost", b"directHost", "executedCommandsKey", b"executedCommandsKey", "hasEmptyLog", b"hasEmptyLog", "incarnation", b"incarnation", "levelMax", b"levelMax", "listensAt", b"listensAt", "member", b"member", "members", b"members", "membershipIndex", b"membershipIndex", "movedTo", b"movedTo", "nodeId", b"nodeId", "protocolVersion", b"protocolVersion", "quarantine", b"quarantine", "receiverAddress", b"receiverAddress", "receiverMember", b"receiverMember", "receiverProgress", b"receiverProgress", "receiverVacant", b"receiverVacant", "senderAddress", b"senderAddress", "startedAt", b"startedAt", "uid", b"uid"]  # noqa: Y015
+    _ClearFieldArgType: _TypeAlias = _typing.Literal["asksToJoin", b"asksToJoin", "clusterId", b"clusterId", "clusterUid", b"clusterUid", "directHost", b"directHost", "executedCommandsKey", b"executedCommandsKey", "hasEmptyLog", b"hasEmptyLog", "incarnation", b"incarnation", "lastEntry", b"lastEntry", "levelMax", b"levelMax", "listensAt", b"listensAt", "member", b"member", "members", b"members", "membershipIndex", b"membershipIndex", "movedTo", b"movedTo", "nodeId", b"nodeId", "protocolVersion", b"protocolVersion", "quarantine", b"quarantine", "quarantineCause", b"quarantineCause", "receiverAddress", b"receiverAddress", "receiverMember", b"receiverMember", "receiverProgress", b"receiverProgress", "receiverVacant", b"receiverVacant", "senderAddress", b"senderAddress", "startedAt", b"startedAt", "uid", b"uid"]  # noqa: Y015
     def ClearField(self, field_name: _ClearFieldArgType) -> None: ...
     def WhichOneof(self, oneof_group: _Never) -> None: ...
 
@@ -892,6 +902,8 @@ class HelloReply(_message.Message):
     INCARNATION_FIELD_NUMBER: _builtins.int
     CALLERPROGRESS_FIELD_NUMBER: _builtins.int
     WANTSREPAIR_FIELD_NUMBER: _builtins.int
+    QUARANTINECAUSE_FIELD_NUMBER: _builtins.int
+    LASTENTRY_FIELD_NUMBER: _builtins.int
     accepted: _builtins.bool
     reason: _builtins.str
     """human-readable; empty if accepted"""
@@ -918,6 +930,8 @@ class HelloReply(_message.Message):
     """as in Hello, for the receiver"""
     wantsRepair: _builtins.bool
     """the receiver is quarantined, and asks the leader to replace it"""
+    quarantineCause: _builtins.str
+    """as in Hello, for the receiver"""
     @_builtins.property
     def members(self) -> _containers.RepeatedScalarFieldContainer[_builtins.str]: ...
     @_builtins.property
@@ -927,6 +941,10 @@ class HelloReply(_message.Message):
     @_builtins.property
     def callerProgress(self) -> _containers.RepeatedCompositeFieldContainer[Global___MemberProgress]:
         """as Hello.receiverProgress, about the caller"""
+
+    @_builtins.property
+    def lastEntry(self) -> Global___Position:
+        """as in Hello, for the receiver"""
 
     def __init__(
         self,
@@ -950,10 +968,12 @@ class HelloReply(_message.Message):
         incarnation: _builtins.int = ...,
         callerProgress: _abc.Iterable[Global___MemberProgress] | None = ...,
         wantsRepair: _builtins.bool = ...,
+        quarantineCause: _builtins.str = ...,
+        lastEntry: Global___Position | None = ...,
     ) -> None: ...
-    _HasFieldArgType: _TypeAlias = _Never  # noqa: Y015
+    _HasFieldArgType: _TypeAlias = _typing.Literal["lastEntry", b"lastEntry"]  # noqa: Y015
     def HasField(self, field_name: _HasFieldArgType) -> _builtins.bool: ...
-    _ClearFieldArgType: _TypeAlias = _typing.Literal["accepted", b"accepted", "assigned", b"assigned", "callerProgress", b"callerProgress", "clusterId", b"clusterId", "etcdAddress", b"etcdAddress", "hasEmptyLog", b"hasEmptyLog", "incarnation", b"incarnation", "levelMax", b"levelMax", "member", b"member", "memberHosts", b"memberHosts", "members", b"members", "membershipIndex", b"membershipIndex", "nodeId", b"nodeId", "protocolVersion", b"protocolVersion", "reason", b"reason", "refusal", b"refusal", "release", b"release", "uid", b"uid", "wantsRepair", b"wantsRepair"]  # noqa: Y015
+    _ClearFieldArgType: _TypeAlias = _typing.Literal["accepted", b"accepted", "assigned", b"assigned", "callerProgress", b"callerProgress", "clusterId", b"clusterId", "etcdAddress", b"etcdAddress", "hasEmptyLog", b"hasEmptyLog", "incarnation", b"incarnation", "lastEntry", b"lastEntry", "levelMax", b"levelMax", "member", b"member", "memberHosts", b"memberHosts", "members", b"members", "membershipIndex", b"membershipIndex", "nodeId", b"nodeId", "protocolVersion", b"protocolVersion", "quarantineCause", b"quarantineCause", "reason", b"reason", "refusal", b"refusal", "release", b"release", "uid", b"uid", "wantsRepair", b"wantsRepair"]  # noqa: Y015
     def ClearField(self, field_name: _ClearFieldArgType) -> None: ...
     def WhichOneof(self, oneof_group: _Never) -> None: ...
 

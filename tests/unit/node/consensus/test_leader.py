@@ -1,12 +1,11 @@
-"""The known leader, the staleness bound, and eligibility for leadership."""
+"""The known leader, and the staleness bound."""
 
-from kvorum.node.consensus.leader import Eligibility, Fence, Freshness, KnownLeader
-from kvorum.raft.core import Core
+from kvorum.node.consensus.leader import Freshness, KnownLeader
 from kvorum.raft.log import RaftLog
 from kvorum.raft.messages import ReadState
-from kvorum.raft.types import Index, NodeId, Role, Term, Ticket
+from kvorum.raft.types import Index, NodeId, Term, Ticket
 from tests.support.node.fakes import OPTIONS, OTHER, SELF, THIRD, FakeClock
-from tests.support.raft.cores import log_of, make_core, time_out
+from tests.support.raft.cores import log_of
 
 # --- Known leader ---------------------------------------------------------------------
 
@@ -244,32 +243,3 @@ def test_late_responses_count_on_a_slow_link() -> None:
     freshness.on_read_state(log, ReadState(first, Index(1)), TERM)
     assert freshness.age_s(log) == 3 * OPTIONS.election_timeout_s_min
     assert not freshness.needs_confirmation
-
-
-# --- Eligibility ----------------------------------------------------------------------
-
-
-def elects_itself(core: Core) -> bool:
-    time_out(core)
-    return core.state.role is not Role.FOLLOWER
-
-
-def test_an_unadmitted_node_does_not_campaign() -> None:
-    core = make_core(voters=1)
-    eligibility = Eligibility(core, Fence())
-    eligibility.set_admitted(False)
-    eligibility.set_disk_healthy(True)
-    assert not elects_itself(core)
-    eligibility.set_admitted(True)
-    assert elects_itself(core)
-
-
-def test_eligibility_requires_all_conditions() -> None:
-    core, fence = make_core(voters=1), Fence()
-    eligibility = Eligibility(core, fence)
-    eligibility.set_disk_healthy(False)
-    eligibility.set_admitted(True)
-    assert not elects_itself(core)
-    fence.raise_for("it was removed")
-    eligibility.set_disk_healthy(True)
-    assert not elects_itself(core)
