@@ -1,7 +1,7 @@
 """A multi-Raft simulation that estimates the cost of sharding kvorum.
 
 Each key range has its own group, which runs the consensus core of :mod:`kvorum.raft`. A directory
-group maps ranges to groups. docs/internals/scaling.md describes the design. The modules are::
+group maps ranges to groups. kvorum itself does not shard. The modules are::
 
     ranges, directory, machines     the replicated state: key ranges and the range map
     replica, host, network          a group member, a node with many members, their messages
