@@ -55,7 +55,7 @@ connection its outcome is unknown. Look it up at `/command/{id}`, or retry with 
 
 An abandoned attempt can arrive after its outcome was evicted. To have it rejected, send
 `X-Kvorum-After-Index` with the `Idempotency-Key`: 0 at first, and then the `Kvorum-Index` of the
-last `attempt-too-old` error. Retry at once after that error.
+last `attempt-too-old` error. Retry at once, unless an attempt over 15 s ago may have applied.
 
 Every response names its cluster in the header `Kvorum-Cluster`. Send that value as
 `X-Kvorum-Cluster`, and any other cluster responds with 421.
