@@ -9,7 +9,14 @@ import pytest
 ROOT = Path(__file__).resolve().parents[2]
 PAGES = [
     page
-    for pattern in ("*.md", "docs/**/*.md", "deploy/**/*.md", "client/*.md")
+    for pattern in (
+        "*.md",
+        "docs/**/*.md",
+        "deploy/**/*.md",
+        "client/*.md",
+        "examples/*.md",
+        "tests/faults/*.md",
+    )
     for page in sorted(ROOT.glob(pattern))
 ]
 PATH = re.compile(r"`((?:bench|deploy|docs|proto|service|tests|tools)/[\w./-]+)`")
