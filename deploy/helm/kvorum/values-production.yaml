@@ -10,7 +10,7 @@ tls:
   peers: required
 
 # Require authentication, with generated passwords. docs/how-to/kubernetes.md explains how to read them,
-# and kubernetes-security.md how to secure a release that already has clients.
+# and kubernetes.md how to secure a release that already has clients.
 auth:
   enabled: true
 

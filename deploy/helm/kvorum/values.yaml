@@ -427,7 +427,7 @@ certificates:
   renewBefore: 720h
   # -- Extra DNS names for the certificate, besides those of the pods and Services. With
   # tls.mode=generated, names added later have no effect until you replace the certificate (see
-  # docs/how-to/kubernetes-security.md).
+  # docs/how-to/kubernetes.md).
   extraDnsNames: []
 
 # Authentication ---------------------------------------------------------------------------------
@@ -550,7 +550,7 @@ backup:
     # -- Use the pod's service account instead of a Secret (IRSA and similar).
     workloadIdentity: false
 
-# Restores (docs/how-to/restore-on-kubernetes.md) ------------------------------------------------
+# Restores (docs/how-to/restore.md) --------------------------------------------------------------
 
 restore:
   # -- Replace all data with this backup or etcd snapshot, once: `s3://bucket/path` or `/backups` for

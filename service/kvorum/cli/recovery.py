@@ -181,7 +181,7 @@ so that the cluster can never accept a write again.
   Must stay stopped  all other nodes of the old cluster: their data cannot be merged
 
 If several nodes survived, use the one with the most up-to-date log, and copy its directory first.
-See docs/how-to/recover-from-quorum-loss.md for the procedure.
+See docs/how-to/restore.md for the procedure.
 """
 
 _AFTERWARDS = """\

@@ -14,9 +14,7 @@ from kvorum.cli.arguments import parse
 from tests.deploy.chart.helm import ROOT, one, render
 
 GUIDES = ROOT / "docs" / "how-to"
-PAGE = "\n".join(
-    page.read_text(encoding="utf-8") for page in sorted(GUIDES.glob("*kubernetes*.md"))
-)
+PAGE = "\n".join((GUIDES / name).read_text("utf-8") for name in ("kubernetes.md", "restore.md"))
 RUNBOOKS = sorted((ROOT / "docs" / "runbooks").glob("*.md"))
 BLOCK = re.compile(r"^( *)```sh\n(.*?)^\1```", re.DOTALL | re.MULTILINE)
 
@@ -69,7 +67,7 @@ def test_users_get_the_passwords_of_the_secret(tmp_path: Path) -> None:
 
 
 def test_the_documented_commands_put_both_cas_into_both_secrets() -> None:
-    (block,) = (block for block in blocks(PAGE) if "authority()" in block)
+    (block,) = (block for block in blocks(PAGE) if "patch secret" in block)
     patches = kubectl_calls(block, 'if [ "$3" = get ]; then printf "by %s" "$5"; return; fi;')
     assert [words[4] for words in patches] == ["kvorum-tls", "kvorum-own"]
     for words in patches:

@@ -168,7 +168,7 @@ CA that Helm generated cannot have signed any other.
 {{- $new := dig "data" dict $next -}}
 {{- $known := include "kvorum.authoritiesOf" $old -}}
 {{- $wanted := include "kvorum.authoritiesOf" $new -}}
-{{- $way := "upgrade with tls.stage=optional,tls.peers=optional first and set them back to required afterwards (see docs/how-to/kubernetes-security.md)" -}}
+{{- $way := "upgrade with tls.stage=optional,tls.peers=optional first and set them back to required afterwards (see docs/how-to/kubernetes.md)" -}}
 {{- if $isNewCa -}}
 {{- $problems = append $problems (printf "tls.mode=%s creates a new CA that the running pods do not trust, so old and new pods would reject each other. Keep the current tls.mode and the Secret %s, or %s" $mode $from $way) -}}
 {{- else if and (ne $known "[]") (ne $wanted "[]") (ne $known $wanted) (ne (index $old "tls.crt") (index $new "tls.crt")) -}}

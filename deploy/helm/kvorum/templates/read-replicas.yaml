@@ -6,7 +6,7 @@
 {{- if .Values.persistence.enabled }}
 {{- /*
 Read replica PVCs can be deleted: removing a replica needs a quorum, which has all data. For quorum
-loss, see docs/how-to/restore-on-kubernetes.md.
+loss, see docs/how-to/restore.md.
 */}}
 {{- $_ := set $set.spec "persistentVolumeClaimRetentionPolicy" (dict "whenDeleted" "Delete" "whenScaled" "Delete") }}
 {{- end }}

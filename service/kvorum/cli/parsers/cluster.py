@@ -329,7 +329,7 @@ examples:
 
 RESTORE = """\
 Replace the data of all nodes with a backup, once for each request. The Helm chart runs this for
-its `restore` values; see docs/how-to/restore-on-kubernetes.md. The command needs the nodes'
+its `restore` values; see docs/how-to/restore.md. The command needs the nodes'
 settings in its environment, with a scratch directory as DATA_DIR. It stages the data on every
 voter before it switches any, and each node keeps its old data.
 

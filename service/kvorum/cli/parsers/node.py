@@ -63,7 +63,7 @@ examples:
 RECOVER = """\
 UNSAFE. Create a new cluster from the data directory of one surviving node, after a majority of the
 voters is permanently lost. Acknowledged writes may be lost. Stop the node first. The command asks
-you to confirm by typing the node's name. See docs/how-to/recover-from-quorum-loss.md.
+you to confirm by typing the node's name. See docs/how-to/restore.md.
 
 examples:
   kvorum recover --data-dir data/Node-1
@@ -114,8 +114,7 @@ def _add_node_commands(commands: Commands) -> None:
 
 SNAPSHOT = """\
 Back up a running cluster to a file, and restore a new cluster from that file.
-See docs/how-to/backup-and-restore.md
-for the full procedure.
+See docs/how-to/restore.md for the full procedure.
 
 examples:
   kvorum snapshot save kvorum.snapshot
@@ -324,7 +323,7 @@ recorded in the key _backups/last, which the nodes export as metrics. If that ke
 or an old backup cannot be deleted, the command prints a warning and still exits with 0.
 
 With --follow, the command keeps running, and stores every change after the full backup. Any
-revision or time can then be restored; see docs/how-to/point-in-time-restore.md.
+revision or time can then be restored; see docs/how-to/restore.md.
 
 examples:
   kvorum backup s3://backups/kvorum --follow --keep 7 --encrypt-to "$(age-keygen -y key.txt)"
@@ -340,7 +339,7 @@ environment for s3://
   S3_ENDPOINT    http:// or https:// URL of the object store (default: AWS)
   SSL_CERT_FILE  CA certificates to trust
 
-See docs/how-to/backup-and-restore.md for permissions, sizing and restores.
+See docs/how-to/back-up.md for permissions, sizing and restores.
 """
 
 KEEP_MAX = 100_000

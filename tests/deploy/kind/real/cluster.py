@@ -87,9 +87,8 @@ def create(*manifests):
 
 
 def run_documented(marker, replacements=None):
-    """Run the one shell block of the Kubernetes guides that contains ``marker``."""
-    guides = sorted((ROOT / "docs/how-to").glob("kubernetes*.md"))
-    text = "".join(guide.read_text(encoding="utf-8") for guide in guides)
+    """Run the one shell block of the Kubernetes guide that contains ``marker``."""
+    text = (ROOT / "docs/how-to/kubernetes.md").read_text(encoding="utf-8")
     blocks = re.findall(r"^( *)```sh\n(.*?)^\1```", text, re.DOTALL | re.MULTILINE)
     (script,) = (textwrap.dedent(block) for _, block in blocks if marker in block)
     own_values = {" production.yaml": f" {STATE}/production.yaml"}
