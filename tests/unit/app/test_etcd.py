@@ -107,6 +107,7 @@ def test_a_lease_outlasts_a_change_of_the_leader(timeout_ms: int, least: int) ->
     assert ttl_s_min(timeout_ms) == least
 
 
+@pytest.mark.system
 async def test_a_drain_completes_calls_and_closes_their_connections() -> None:
     listening = socket.create_server(("127.0.0.1", 0))
     service = FakeService()

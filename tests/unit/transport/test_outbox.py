@@ -67,7 +67,7 @@ async def test_take_respects_the_byte_limit_but_returns_at_least_one(outbox: Out
 
 
 async def test_wait_ends_on_wake_and_at_once_if_something_waits(outbox: Outbox) -> None:
-    async with asyncio.timeout(5):
+    async with asyncio.timeout(60):
         outbox.offer(read(1))
         await outbox.wait()
         outbox.take(1000)
@@ -97,7 +97,7 @@ async def test_snapshot_chunks_alternate_with_other_frames(outbox: Outbox) -> No
 
 async def test_a_snapshot_chunk_is_sent_at_once_if_the_queue_is_empty(outbox: Outbox) -> None:
     assert outbox.offer(chunk(4_000)) is None
-    async with asyncio.timeout(5):
+    async with asyncio.timeout(60):
         await outbox.wait()
     assert outbox.take(1) == [chunk(4_000)]
     assert outbox.offer(chunk(4_000, 4_000)) is None

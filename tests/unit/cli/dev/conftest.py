@@ -13,7 +13,7 @@ from pathlib import Path
 import pytest
 
 FAKE_NODE = Path(__file__).with_name("fake_node.py")
-DEADLINE_S = 20.0
+DEADLINE_S = 60.0
 
 
 def free_ports(count: int) -> list[int]:

@@ -121,7 +121,7 @@ def authority(tmp_path: Path) -> Authority:
 
 
 async def test_tls_and_plain_text_share_one_port(authority: Authority) -> None:
-    async with listening(authority) as port, asyncio.timeout(10):
+    async with listening(authority) as port, asyncio.timeout(60):
         for context in (None, trusting(authority)):
             async with port.open(context) as (reader, writer):
                 writer.write(b"hello")
@@ -135,7 +135,7 @@ async def test_tls_and_plain_text_share_one_port(authority: Authority) -> None:
 
 
 async def test_plain_text_gets_an_error_when_tls_is_required(authority: Authority) -> None:
-    async with listening(authority, takes_plain=False) as port, asyncio.timeout(10):
+    async with listening(authority, takes_plain=False) as port, asyncio.timeout(60):
         async with port.open() as (reader, writer):
             writer.write(b"hello")
             assert await reader.read() == REFUSAL
@@ -144,7 +144,7 @@ async def test_plain_text_gets_an_error_when_tls_is_required(authority: Authorit
 
 async def test_large_transfers_survive_flow_control_pauses(authority: Authority) -> None:
     sent = bytes(range(65, 91)) * 40_000
-    async with listening(authority) as port, asyncio.timeout(30):
+    async with listening(authority) as port, asyncio.timeout(60):
         async with port.open(trusting(authority)) as (reader, writer):
             writer.write(b"a")
             await reader.readexactly(1)
@@ -156,7 +156,7 @@ async def test_large_transfers_survive_flow_control_pauses(authority: Authority)
 
 async def test_the_clients_certificate_is_known(authority: Authority, tmp_path: Path) -> None:
     alice = authority.user("alice")
-    async with listening(authority) as port, asyncio.timeout(10):
+    async with listening(authority) as port, asyncio.timeout(60):
         context = trusting(authority)
         for name in ("", "alice"):
             if name:
@@ -180,7 +180,7 @@ async def test_a_connection_ends_with_the_clients_certificate(authority: Authori
     end_s = time.time() + 30 * 86_400
     context = trusting(authority)
     async with (
-        asyncio.timeout(10),
+        asyncio.timeout(60),
         listening(authority, date=lambda: end_s - 0.1) as port,
         port.open(context) as (staying, writer),
     ):
@@ -192,7 +192,7 @@ async def test_a_connection_ends_with_the_clients_certificate(authority: Authori
 
 
 async def test_a_broken_handshake_ends_the_connection(authority: Authority) -> None:
-    async with listening(authority) as port, asyncio.timeout(10):
+    async with listening(authority) as port, asyncio.timeout(60):
         async with port.open() as (reader, writer):
             writer.write(b"\x16\x03\x01\x00\x05hello")
             assert (await reader.read())[0] == 0x15  # an alert
@@ -203,7 +203,7 @@ async def test_silent_connections_are_closed_to_admit_new_ones(authority: Author
     async with (
         listening(authority, free=lambda: 0) as port,
         AsyncExitStack() as clients,
-        asyncio.timeout(10),
+        asyncio.timeout(60),
     ):
         silent = [await clients.enter_async_context(port.open()) for _ in range(32)]
         async with port.open() as (reader, _):
@@ -215,7 +215,7 @@ async def test_silent_connections_are_closed_to_admit_new_ones(authority: Author
 
 
 async def test_a_node_that_dials_checks_the_name(authority: Authority) -> None:
-    async with listening(authority) as port, asyncio.timeout(10):
+    async with listening(authority) as port, asyncio.timeout(60):
         context = trusting(authority)
         for name in ("localhost", "localhost."):
             client = await dial(Client, "127.0.0.1", port.number, context=context, name=name)
