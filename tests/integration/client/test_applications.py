@@ -8,6 +8,7 @@ import threading
 from collections.abc import Iterator
 from contextlib import closing
 from pathlib import Path
+from types import ModuleType
 from typing import Any
 from uuid import uuid4
 
@@ -27,6 +28,7 @@ from tests.support.client.scripted import (
     problem_response,
 )
 from tests.support.nodes import NodeProcess
+from tests.support.wait import eventually
 
 
 @pytest.fixture
@@ -176,6 +178,30 @@ def test_tests_leave_the_cache_of_the_application_alone(
     command = [sys.executable, "-m", "pytest", "-p", "kvorum.testing.pytest_plugin"]
     subprocess.run(command, cwd=tmp_path, env=os.environ | only_ours, check=True, timeout=100)
     assert cache.read_bytes() == before
+
+
+# --- uWSGI -----------------------------------------------------------------------------------
+
+
+def test_the_master_of_uwsgi_reads_settings_but_starts_nothing(
+    other: Client, name: str, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    """test_servers.py runs the real server."""
+    uwsgi: Any = ModuleType("uwsgi")
+    hooks = []
+    uwsgi.has_threads, uwsgi.post_fork_hook = 1, lambda: hooks.append("the application's")
+    uwsgi.worker_id = uwsgi.mule_id = uwsgi.masterpid = lambda: 0
+    monkeypatch.setitem(sys.modules, "uwsgi", uwsgi)
+    other.put(f"{name}/mode", "real")
+    threads = set(threading.enumerate())
+    mirror, registration = other.mirror(name).start(), other.register(f"{name}.key", 1).start()
+    assert (mirror.current, mirror.is_stale) == ({"mode": "real"}, True)
+    assert set(threading.enumerate()) <= threads
+
+    uwsgi.worker_id = lambda: 1
+    uwsgi.post_fork_hook()
+    assert hooks == ["the application's"]
+    eventually("the recipes run", lambda: registration.is_registered and not mirror.is_stale)
 
 
 # --- Closing ---------------------------------------------------------------------------------

@@ -121,7 +121,7 @@ class Recipe(ABC, Generic[W]):
         limit_s = outage.timeout_s(to_seconds(wait_s))
         try:
             if not await wait_for(worker.settled, limit_s) and limit_s:
-                _log.warning("%s has not reached the cluster yet, and keeps trying", worker.name)
+                _log.warning("%s is not connected yet, and keeps trying", worker.name)
                 outage.timed_out()
         finally:
             worker.is_awaited = False

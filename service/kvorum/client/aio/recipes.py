@@ -531,7 +531,8 @@ class Campaign(Worker, Generic[T]):
         except Exception as error:
             if leadership.is_held or (self.is_stopped and isinstance(error, ClientError)):
                 raise
-            _log.exception("the job of %r failed after losing leadership", leadership.name)
+            if not is_outage(error):  # That is why it lost.
+                _log.exception("the job of %r failed after losing leadership", leadership.name)
         else:
             if leadership.is_held:
                 return result
