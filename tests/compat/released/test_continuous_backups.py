@@ -2,74 +2,98 @@
 
 from contextlib import closing
 from pathlib import Path
+from typing import Any
 
 import pytest
 
 from kvorum.backup.files import time_text
 from kvorum.client import Client
 from tests.compat.released.answers import all_keys
-from tests.compat.released.kept import AFTER_0_5, HERE, read, unpack
+from tests.compat.released.kept import AFTER_0_5, HERE, V_0_6, read, unpack
 from tests.support.backup.following import await_revision, exported, following, offline
 from tests.support.nodes import LocalCluster, NodeProcess
 from tests.support.ports import shipped_ports
 
-EXPECTED = read(AFTER_0_5 / "continuous-expected.json.xz")
+
+@pytest.fixture(params=[AFTER_0_5, V_0_6], ids=["format-1", "format-2"])
+def commit(request: pytest.FixtureRequest) -> Path:
+    found: Path = request.param
+    return found
 
 
 @pytest.fixture
-def format_1(tmp_path: Path) -> Path:
-    return unpack(AFTER_0_5 / "continuous.tar.xz", tmp_path) / "continuous"
+def expected(commit: Path) -> Any:
+    return read(commit / "continuous-expected.json.xz")
 
 
-def test_format_1_is_restored(format_1: Path, tmp_path: Path) -> None:
-    assert "verified" in offline("snapshot", "status", str(format_1)).out
+@pytest.fixture
+def target(commit: Path, tmp_path: Path) -> Path:
+    return unpack(commit / "continuous.tar.xz", tmp_path) / "continuous"
+
+
+def assert_has_keys(node: NodeProcess, expected: Any) -> None:
+    found = all_keys(node)
+    assert found.keys() == {item["key"] for item in expected["keys"]}
+    assert all(found[item["key"]] | item == found[item["key"]] for item in expected["keys"])
+
+
+def ranges(target: Path) -> Any:
+    return offline("snapshot", "status", str(target), "-o", "json").json["ranges"]
+
+
+def test_a_released_backup_is_restored(target: Path, expected: Any, tmp_path: Path) -> None:
+    assert "verified" in offline("snapshot", "status", str(target)).out
     with closing(NodeProcess(tmp_path)) as node:
         node.environ["DATA_DIR"] = str(tmp_path / "restored")
         ran = offline(
-            *("snapshot", "restore", str(format_1), "--data-dir", node.environ["DATA_DIR"]),
+            *("snapshot", "restore", str(target), "--data-dir", node.environ["DATA_DIR"]),
             *("--self-id", "Node-1", "--self-address", node.environ["SELF_ADDRESS"]),
             *("--other-nodes", ""),
         )
         assert "changed" not in ran.err, "the users are the latest"
         node.start()
-        found = all_keys(node)
-        assert found.keys() == {item["key"] for item in EXPECTED["keys"]}
-        assert all(found[item["key"]] | item == found[item["key"]] for item in EXPECTED["keys"])
-        with following(tmp_path / "log", node.url, format_1) as follower:
+        assert_has_keys(node, expected)
+        with following(tmp_path / "log", node.url, target) as follower:
             follower.await_line("the cluster was restored from the timeline c00365f7b5af0469")
-            await_revision(format_1, node.put("today", 1).json()["revision"])
+            await_revision(target, node.put("today", 1).json()["revision"])
             follower.stop()
-    assert exported(format_1, "--prefix", "today") == {"today": 1}
+    assert exported(target, "--prefix", "today") == {"today": 1}
 
 
-def test_format_1_is_continued_without_a_new_full_backup(format_1: Path, tmp_path: Path) -> None:
-    data = unpack(AFTER_0_5 / "continuous-data.tar.xz", tmp_path) / "data"
-    members = EXPECTED["members"]["members"]
+def test_a_released_backup_is_continued_without_a_new_full_backup(
+    commit: Path, target: Path, expected: Any, tmp_path: Path
+) -> None:
+    data = unpack(commit / "continuous-data.tar.xz", tmp_path) / "data"
+    members = expected["members"]["members"]
     first = [member["address"] for member in members if member["id"] == member["address"]]
     active = [member for member in members if member["active"]]
-    before = exported(format_1, "--prefix", "idem")
+    revision, first_backup = (
+        expected["info"]["store"]["revision"],
+        ranges(target)[0]["fromRevision"],
+    )
+    before = exported(target, "--prefix", "idem")
     with shipped_ports(), closing(LocalCluster(tmp_path, len(active))) as cluster:
         for node, member in zip(cluster.nodes, active, strict=True):
             others = ",".join(each for each in first if each != member["address"])
             node.environ |= {"SELF_ADDRESS": member["address"], "OTHER_NODES": others}
             node.environ |= {"SELF_ID": member["name"], "DATA_DIR": str(data / member["name"])}
         cluster.start_all()
+        for node in cluster.nodes:
+            assert_has_keys(node, expected)
         with (
             Client(cluster.endpoints.split(",")) as client,
-            following(
-                tmp_path / "log", cluster.endpoints, format_1, "--full-every", "3650d"
-            ) as job,
+            following(tmp_path / "log", cluster.endpoints, target, "--full-every", "3650d") as job,
         ):
-            job.await_line("resuming after revision 797")
-            await_revision(format_1, client.put("idem", "today").revision)
+            job.await_line(f"resuming after revision {revision}")
+            await_revision(target, client.put("idem", "today").revision)
             job.stop()
-    [one] = offline("snapshot", "status", str(format_1), "-o", "json").json["ranges"]
-    assert (one["fromRevision"], len(one["fullBackups"])) == (730, 1)
-    assert exported(format_1, "--prefix", "idem") == {"idem": "today"}
-    assert exported(format_1, "--prefix", "idem", "--until-revision", "797") == before
+    [one] = ranges(target)
+    assert (one["fromRevision"], len(one["fullBackups"])) == (first_backup, 1)
+    assert exported(target, "--prefix", "idem") == {"idem": "today"}
+    assert exported(target, "--prefix", "idem", "--until-revision", str(revision)) == before
 
 
-def test_format_2_is_restored(tmp_path: Path) -> None:
+def test_format_2_with_gaps_merges_and_restores_is_read(tmp_path: Path) -> None:
     target = unpack(HERE / "backup-2" / "continuous.tar.xz", tmp_path) / "continuous"
     assert {path.suffix for path in target.iterdir()} == {
         ".snapshot",

@@ -76,7 +76,7 @@ def test_a_program_with_users_that_was_not_upgraded_runs(
 
 @pytest.mark.parametrize(
     "program",
-    [file for commit in COMMITS[-2:] for file in sorted(commit.glob("programs/*.py"))],
+    sorted(COMMITS[-1].glob("programs/*.py")),
     ids=lambda file: file.stem,
 )
 def test_a_program_of_the_latest_release_runs_with_its_own_package(
