@@ -1,4 +1,4 @@
-"""The how-to on production servers: its own code and commands, under the real servers.
+"""The guide for applications: its own code and commands, under the real servers.
 
 The servers run side by side against one node, each with its own name in place of "shop".
 """
@@ -9,6 +9,7 @@ import shlex
 import signal
 import subprocess
 import sys
+import sysconfig
 from collections.abc import Iterator
 from contextlib import ExitStack, suppress
 from pathlib import Path
@@ -17,16 +18,20 @@ import httpx
 import pytest
 from celery import Celery
 
+import kvorum
 from kvorum.client import Client
 from tests.support.nodes import NodeProcess
 from tests.support.plain_http import NO_TLS
 from tests.support.ports import free_port
 from tests.support.wait import eventually
 
-PAGE = (Path(__file__).parents[3] / "docs/how-to/run-in-production-servers.md").read_text()
+GUIDE = (Path(__file__).parents[3] / "docs/how-to/connect-an-application.md").read_text()
+PAGE = GUIDE.partition("\n## Run in a server\n")[2]
 FILES = dict(re.findall(r"^```python\n# (\S+)\n(.*?)^```$", PAGE, re.MULTILINE | re.DOTALL))
-NAMES = ("flask", "django", "celery", "uvicorn")
+NAMES = ("gunicorn", "uwsgi", "celery", "uvicorn")
 COMMANDS = dict(zip(NAMES, re.findall(r"^```sh\n(.*)$", PAGE, re.MULTILINE), strict=True))
+
+PACKAGE = Path(kvorum.__file__).parents[1]
 
 DJANGO_PROJECT = """
 import shop
@@ -43,7 +48,6 @@ class Server:
 
     def __init__(self, name: str, directory: Path, client: Client) -> None:
         self.name = name
-        self.processes = 3 if name in ("flask", "celery") else 2  # These start in the parent.
         self._client = client
         self._last_seen = ""
         self._port = free_port()
@@ -55,6 +59,7 @@ class Server:
             )
             | {"polling_interval": 0.1},
             "worker_enable_remote_control": False,
+            "worker_proc_alive_timeout": 60,
         }
         (directory / "queue").mkdir(parents=True)
         config = "".join(f"{key} = {value!r}\n" for key, value in self._broker.items())
@@ -62,15 +67,21 @@ class Server:
             (directory / file).write_text(code.replace('"shop/', f'"{name}/'))
         program, *arguments = shlex.split(COMMANDS[name])
         environ = {
-            "KVORUM_ENDPOINT": client.router.current,
+            "KVORUM_ENDPOINT": client._shell.router.current,
             "GUNICORN_CMD_ARGS": f"--bind 127.0.0.1:{self._port} --no-control-socket",
+            "UWSGI_HTTP_SOCKET": f"127.0.0.1:{self._port}",
             "UVICORN_PORT": str(self._port),
+            "UVICORN_TIMEOUT_WORKER_HEALTHCHECK": "60",  # Its 5 s are too few on a busy machine.
             "DJANGO_SETTINGS_MODULE": "project",
             "CELERY_CONFIG_MODULE": "broker",
         }
+        program = str(Path(sys.executable).with_name(program))
+        if name == "uwsgi":  # Debian's, since PyPI has no wheel. It embeds the system's Python.
+            program = "uwsgi_python3"
+            environ["PYTHONPATH"] = f"{PACKAGE}:{sysconfig.get_path('purelib')}"
         with self._log.open("w") as log:
             self.process = subprocess.Popen(
-                [Path(sys.executable).with_name(program), *arguments],
+                [program, *arguments],
                 cwd=directory,
                 env=os.environ | environ,
                 stdin=subprocess.DEVNULL,
@@ -98,15 +109,15 @@ class Server:
         return {int(claim.value.rpartition(":")[2]) for claim in claims}
 
     def await_workers(self, *, without: set[int]) -> set[int]:
-        """Wait until every process is registered and campaigns. Return the children's IDs."""
+        """Wait until both workers, and no other process, register and campaign."""
 
         def have_started() -> bool:
             registered, candidates = self.registered() - without, self.candidates() - without
             self._last_seen = f"registered: {registered}, candidates: {candidates}"
-            return len(registered) == self.processes and registered == candidates
+            return len(registered) == 2 and registered == candidates
 
         eventually(f"the workers of {self.name} start", have_started)
-        return self.registered() - without - {self.process.pid}
+        return self.registered() - without
 
     def await_report(self) -> None:
         key = f"{self.name}/last-report"
@@ -116,6 +127,10 @@ class Server:
     def await_greeting(self, greeting: str, *, stale: bool = False) -> None:
         expected = {"greeting": greeting, "stale": stale}
         eventually(f"{self.name} serves {expected}", lambda: self._greeting() == expected)
+
+    def checkout(self) -> int:
+        url = f"http://127.0.0.1:{self._port}/checkout/ann"
+        return httpx.post(url, verify=NO_TLS, timeout=10).status_code  # Less than the default 15 s.
 
     def _greeting(self) -> object:
         if self.name == "celery":
@@ -150,6 +165,7 @@ def node(tmp_path: Path) -> Iterator[NodeProcess]:
         own.close()
 
 
+@pytest.mark.deploy
 @pytest.mark.timeout(300)
 def test_the_servers_survive_a_reload_an_outage_and_sigterm(
     node: NodeProcess, tmp_path: Path
@@ -167,20 +183,32 @@ def test_the_servers_survive_a_reload_an_outage_and_sigterm(
 
         reload(workers)
         change_greeting(client, servers, "Hi")
+        gunicorn, uwsgi, _, uvicorn = servers
+        eventually("a checkout succeeds", lambda: gunicorn.checkout() == 200)
+        with client.lock("gunicorn/cart/ann"):
+            eventually("a second checkout is rejected", lambda: gunicorn.checkout() == 409)
 
         node.stop(signal.SIGKILL)
-        flask, django, _, uvicorn = servers
-        for server in (flask, django):
+        for server in (gunicorn, uwsgi):
             server.process.send_signal(signal.SIGHUP)
-        await_exit(workers[flask] | workers[django])
-        for server in (flask, django, uvicorn):
+        await_exit(workers[gunicorn] | workers[uwsgi])
+        for server in (gunicorn, uwsgi, uvicorn):
             server.await_greeting("Hi", stale=True)
+        assert gunicorn.checkout() == 503
 
         node.start()
         change_greeting(client, servers, "Back")
         for server in servers:  # The leases of workers that exited meanwhile have to expire.
             server.await_workers(without=set())
         terminate(servers)
+
+
+def test_the_tests_of_the_guide_pass(tmp_path: Path) -> None:
+    for file in ("shop.py", "test_shop.py"):
+        (tmp_path / file).write_text(FILES[file])
+    command = [sys.executable, "-m", "pytest", "-p", "kvorum.testing.pytest_plugin"]
+    environ = os.environ | {"PYTEST_DISABLE_PLUGIN_AUTOLOAD": "1"}
+    subprocess.run(command, cwd=tmp_path, env=environ, check=True, timeout=100)
 
 
 def change_greeting(client: Client, servers: list[Server], greeting: str) -> None:
