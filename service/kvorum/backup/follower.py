@@ -31,9 +31,10 @@ from kvorum.backup.targets import Target, VerifyingStream, store_download
 from kvorum.backup.timelines import Timeline, tips_of
 from kvorum.backup.writer import IDLE_MS, Writer
 from kvorum.client.errors import ClientError
+from kvorum.util.logs import Throttle
 from kvorum.util.sizes import size_text
 
-_REPEAT_WARNING_MS = 60_000
+_REPEAT_WARNING_S = 60
 _MERGING_MS = 300_000
 """A backlog of segments is merged for this long before the chain is checked again."""
 
@@ -93,7 +94,7 @@ class Follower:
         self._record_due_ms = 0
         self._marked_series = ""
         self._mark_due_ms: int | None = None  # when to check that the cluster has its mark
-        self._warned_ms: dict[str, int] = {}  # the steps that are failing
+        self._warnings = Throttle(_REPEAT_WARNING_S, lambda: self._clock.monotonic_ms() / 1000)
 
     @property
     def is_restorable(self) -> bool:
@@ -291,11 +292,9 @@ class Follower:
         try:
             work()
         except (ClientError, BackupError) as error:
-            now_ms, warned_ms = self._clock.monotonic_ms(), self._warned_ms.get(step)
-            if warned_ms is None or now_ms >= warned_ms + _REPEAT_WARNING_MS:
-                self._warned_ms[step] = now_ms
+            if self._warnings.allows(step):
                 self._reporter.warn(f"{step} failed, and will be retried: {error}")
             return False
-        if self._warned_ms.pop(step, None) is not None:
+        if self._warnings.reset(step):
             self._reporter.warn(f"{step} works again")
         return True

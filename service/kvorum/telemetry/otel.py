@@ -222,7 +222,6 @@ class SpanQueue:
         self.counts = {"exported": 0, "failed": 0, "dropped": 0}
         self._queue_max = queue_max
         self._delay_s = delay_s
-        self._clock_s = clock_s
         self._queue: deque[SpanRecord] = deque()
         self._awake = threading.Event()
         self._stopping = threading.Event()
