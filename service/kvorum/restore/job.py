@@ -137,11 +137,11 @@ class RestoreJob:
                     pass
             except _Unreachable as error:
                 silent[node] = str(error)
-            except (RestoreError, KvorumError) as error:
+            except RestoreError as error:
                 self._report(f"could not record the failure: {error}")
         try:
             survey = self._take_survey(silent)
-        except (RestoreError, KvorumError) as error:
+        except RestoreError as error:
             survey = Survey(self._options.voters, {}, dict.fromkeys(self._nodes, str(error)))
         return RestoreError(why, hint=consequences(self._options.request, survey, self._switched))
 
@@ -193,7 +193,7 @@ class RestoreJob:
 
     def _wait(self, why: str) -> None:
         if time.monotonic() >= self._end_s:
-            raise RestoreError(f"the restore did not finish in time; it was waiting: {why}")
+            raise RestoreError(f"the restore did not finish in time: {why}")
         if why != self._reported:
             self._reported = why
             self._report(f"waiting: {why}")
@@ -248,7 +248,10 @@ class RestoreJob:
         content: BinaryIO | None = None,
     ) -> Iterator[httpx.Response]:
         """Call a node's agent. Raises _Unreachable, or RestoreError if repeating would not help."""
-        tls, authenticator = peer_access(self._settings)
+        try:
+            tls, authenticator = peer_access(self._settings)
+        except KvorumError as error:
+            raise RestoreError(str(error)) from error
         host, port = split_address(node)[0], self._settings.restore_port
         is_long = path in ("/backup", "/staged")
         try:

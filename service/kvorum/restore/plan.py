@@ -167,14 +167,12 @@ def consequences(request: RestoreRequest, survey: Survey, switched: Collection[s
             "The data was replaced, and is served whenever a majority of the voters runs. Another "
             "restore would discard the writes since then."
         )
+    facts = []
     if changed:
-        done = f"The data was replaced on {', '.join(sorted(changed))}, which is no majority."
-    elif unknown:
-        done = "The nodes that responded have kept their data."
-    else:
-        done = "No data was changed."
+        facts.append(f"The data was replaced on a minority: {', '.join(sorted(changed))}.")
     if unknown:
-        done += f" Unknown, for lack of a response: {', '.join(unknown)}."
+        facts.append(f"It is unknown whether the data of {', '.join(unknown)} was replaced.")
+    done = " ".join(facts) or "No data was changed."
     clusters = survey.clusters
     replaces = f' and restore.replaces="{min(clusters)}"' if len(clusters) == 1 else ""
     return (

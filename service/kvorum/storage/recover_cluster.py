@@ -28,7 +28,6 @@ from kvorum.storage.layout import (
     PendingRecovery,
     check_not_restoring,
     lock_directory,
-    read_diverged_index,
     read_identity,
     remove_leftover,
     write_identity,
@@ -181,8 +180,6 @@ class _SurvivingData:
     def contents(self) -> SurvivingData:
         files, log, identity, warnings = self._files, self._log, self._identity, self._warnings
         snapshot = files.path_of(files.kept[-1]) if files and files.kept else None
-        if (index := read_diverged_index(self._fs, self._path, identity.member_id)) is not None:
-            warnings = [*warnings, f"its state differed from the majority's at entry {index}"]
         last = log.entries[-1].id if log.entries else log.base
         return SurvivingData(identity.cluster_id, snapshot, log.entries, last, warnings)
 

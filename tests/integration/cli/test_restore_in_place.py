@@ -12,6 +12,7 @@ import pyrage
 import pytest
 
 from kvorum.client import Client
+from kvorum.storage.layout import MISMATCH
 from tests.support.cli.command_line import CommandLine
 from tests.support.nodes import NodeProcess, PodCluster
 from tests.support.ports import free_port
@@ -130,8 +131,9 @@ def test_a_cluster_is_restored_once_and_recovered_from_one_volume(
     three.replace_volume(0)
     three.replace_volume(1)
     three.start(0, 1)
+    (pods.data(2) / MISMATCH).write_text("unreadable")
     code, output = three.restore("2/c", "--from-node", pods.peer(2))
-    assert code == 0, output
+    assert (code, output.count("WRONG DATA")) == (0, 1), output
     with three.client(0) as client:
         assert (client.value("colour"), client.value("after")) == ("blue", "the backup")
 
@@ -251,6 +253,25 @@ def test_a_delete_is_undone_from_an_encrypted_backup_that_keeps_running(
         assert cluster_uid(single.pods[0]) == uid
         restorable(client, client.put("after", "the restore").revision)
         kvorum("snapshot", "status", str(target), "--identity", str(keys / "key.txt"))
+
+
+@pytest.mark.long
+def test_a_restore_frees_the_previous_store(single: Release, tmp_path: Path) -> None:
+    node, store_mib = single.pods[0], 40
+    single.start(0)
+    node.await_ready()
+    empty = save_backup(node, tmp_path / "empty")
+
+    def resident_mib() -> int:
+        pages = int(Path(f"/proc/{node.process.pid}/statm").read_text().split()[1])
+        return pages * os.sysconf("SC_PAGE_SIZE") >> 20
+
+    limit_mib = resident_mib() + store_mib
+    for number in range(store_mib):
+        node.put(f"key{number}", "x" * 1_000_000).raise_for_status()
+
+    assert single.restore("1/a", "--from", empty)[0] == 0
+    eventually("the memory is free", lambda: resident_mib() < limit_mib, within_s=60)
 
 
 def test_a_majority_of_new_nodes_waits_for_the_rest(three: Release) -> None:

@@ -25,6 +25,17 @@ def segments_with(world: World, revision: int) -> list[File]:
     return list({one.series: one for one in reversed(later)}.values())
 
 
+def test_a_point_knows_the_clusters_of_later_restores() -> None:
+    world = started()
+    world.restore(Request(revision := world.write("a")))
+    world.run()
+
+    backup = world.archive().restore(Request(revision), Users.NONE).backup
+
+    assert backup.history == {file.cluster_id for file in world.target.files}
+    assert len(backup.history) == 2
+
+
 # --- Times -----------------------------------------------------------------------------------
 
 

@@ -1,0 +1,27 @@
+"""The restore Job's messages are for a reader who can only set the chart's values."""
+
+from io import StringIO
+
+import pytest
+
+from kvorum.cli import restore
+from kvorum.cli.arguments import parse
+from kvorum.cli.console import Console
+from kvorum.cli.errors import failed
+
+
+def test_warnings_and_errors_name_values_instead_of_options(
+    monkeypatch: pytest.MonkeyPatch,
+) -> None:
+    def load(_arguments: object, console: Console, *_: object, **__: object) -> None:
+        console.warn("restore with --latest-users")
+        raise failed("choose one with --chain", hint="Omit --until-revision.")
+
+    monkeypatch.setattr(restore, "load", load)
+    monkeypatch.setattr(restore.RestoreJob, "run", lambda _job, load: load())
+    words = "rollout restore --from /backups --request 1 --replicas 1 --members kv{}:8001"
+    output = StringIO()
+
+    assert restore.run_restore(parse(words.split(), {}), Console(output, output, output)) == 1
+    for value in ("restore.users=latest", "restore.chain", "restore.untilRevision"):
+        assert value in output.getvalue()
