@@ -246,6 +246,9 @@ def verdict_line(verdict: Verdict) -> Line:
     if verdict.wrong_at is not None:
         fields["wrongAt"] = verdict.wrong_at
         wrong = f"; WRONG: its state differed from the majority's at entry {verdict.wrong_at}"
+    if verdict.outdated:
+        fields["outdated"] = verdict.outdated
+        wrong += f"; OUTDATED: it is quarantined, because {verdict.outdated}"
     if recovered is None:
         kept = ""
         if verdict.as_last_copy is not None:

@@ -19,6 +19,7 @@ from kvorum.storage.layout import (
     read_diverged_index,
     read_identity,
 )
+from kvorum.storage.repair import read_outdated
 
 _SAME_RESTORE_US = 3600 * 1_000_000
 """The age above which a restore ID is probably being reused by mistake."""
@@ -74,6 +75,11 @@ def survivor_warnings(fs: FileSystem, data_dir: Path) -> Iterator[str]:
         yield (
             f"WRONG DATA: the state of {identity.node_id} differed from the majority's at "
             f"entry {wrong_at}. Use another node's data if you can.\n"
+        )
+    if mark := read_outdated(fs, data_dir, identity.member_id):
+        yield (
+            f"OUTDATED DATA: {identity.node_id} was quarantined, because {mark.reason}. It may "
+            "lack acknowledged writes. Use it only if no other node has a newer log.\n"
         )
 
 

@@ -122,7 +122,6 @@ class Health(StrEnum):
 
 
 HEALTHY: Final = (Health.OK, Health.LAGGING)
-_STORES_NOTHING = (Health.SILENT, Health.DISK_STALLED)
 
 
 def health_of(member: MemberStatusItem) -> Health:
@@ -145,7 +144,7 @@ def check_cluster(
 ) -> Iterator[HealthIssue]:
     """Yield the health issues that follow from the status of the members."""
     if not has_leader:
-        text = "no leader is known: writes fail until a majority of the voters is running"
+        text = "no leader is known: writes fail until a majority of the voters is healthy"
         yield HealthIssue(Kind.NO_LEADER, text)
     voters = [each for each in members if each.role == "voter"]
     yield from check_stores([each.store for each in members if each.store is not None])
@@ -213,12 +212,16 @@ def check_stores(stores: Collection[MemberStoreItem]) -> Iterator[HealthIssue]:
         yield HealthIssue(Kind.NEARLY_FULL, f"the store is nearly full: {used}")
 
 
+def stopped_serving(member: str, why: str) -> HealthIssue:
+    return HealthIssue(Kind.NOT_SERVING, f"{member} stopped serving: {why}", member)
+
+
 def check_members(members: Iterable[MemberStatusItem]) -> Iterator[HealthIssue]:
     for each in members:
         name = each.name or each.id
         match health_of(each):
             case Health.NOT_SERVING:
-                yield HealthIssue(Kind.NOT_SERVING, f"{name} stopped serving: {each.refusal}", name)
+                yield stopped_serving(name, each.refusal or "")
             case Health.SILENT:
                 yield HealthIssue(Kind.SILENT, f"{name} is not responding to its peers", name)
             case Health.DISK_STALLED:
@@ -236,7 +239,7 @@ def check_margin(voters: Sequence[MemberStatusItem]) -> Iterator[HealthIssue]:
     states = [health_of(each) for each in voters]
     healthy, needed = sum(state in HEALTHY for state in states), len(voters) // 2 + 1
     text = f"{healthy} of {len(voters)} voters are healthy"
-    if sum(state not in _STORES_NOTHING for state in states) >= needed:
+    if sum(each.answers and not each.is_disk_stalled for each in voters) >= needed:
         if healthy <= needed:
             yield HealthIssue(Kind.NO_MARGIN, f"{text}: one more failure would stop the cluster")
     elif Health.DISK_STALLED in states:  # It still responds, so the leader does not step down.

@@ -19,6 +19,7 @@ from kvorum.raft.types import ORIGIN, EntryId, Index
 from kvorum.storage.fs import DryRun, FileSystem, Reader
 from kvorum.storage.layout import SNAPSHOTS, WAL, FormerIdentity, Identity, read_diverged_index
 from kvorum.storage.recovery import Recovered, end_of_nonzero, recover
+from kvorum.storage.repair import read_outdated
 from kvorum.storage.segment import (
     ALIGNMENT,
     HEADER_BYTES,
@@ -80,6 +81,7 @@ class Verdict(Struct, frozen=True):
     """The predicted result of starting a node. ``refusal`` is the reason if it would not start.
 
     ``wrong_at`` is the index at which the node's state diverged from the majority's.
+    ``outdated`` is why the directory is marked as outdated, or "".
     ``as_last_copy`` is what ``kvorum recover`` would keep of a log that cannot be started from.
     """
 
@@ -87,6 +89,7 @@ class Verdict(Struct, frozen=True):
     base: EntryId
     refusal: str = ""
     wrong_at: Index | None = None
+    outdated: str = ""
     as_last_copy: Recovered | None = None
 
 
@@ -241,7 +244,8 @@ def predict_start(
     if verdict.refusal:
         kept = _predict_once(fs, path, damage, identity, is_last_copy=True).recovered
     wrong_at = read_diverged_index(fs, path, identity.member_id)
-    return replace(verdict, wrong_at=wrong_at, as_last_copy=kept)
+    outdated = mark.reason if (mark := read_outdated(fs, path, identity.member_id)) else ""
+    return replace(verdict, wrong_at=wrong_at, outdated=outdated, as_last_copy=kept)
 
 
 def _predict_once(

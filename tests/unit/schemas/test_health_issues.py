@@ -25,6 +25,7 @@ STATES: dict[str, dict[str, Any]] = {
     "silent": {"answers": False},
     "disk stalled": {"is_disk_stalled": True},
     "not serving": {"refusal": "it was removed"},
+    "quarantined": {"refusal": "its log is damaged", "answers": False},
 }
 
 
@@ -53,6 +54,7 @@ def test_the_worst_come_first_and_keep_their_order() -> None:
         (["ok", "lagging", "silent"], True),
         (["ok", "silent", "silent"], False),  # it has stopped already
         (["ok", "disk stalled", "silent"], True),  # The leader stays but commits nothing.
+        (["ok", "quarantined", "quarantined"], False),
         (["ok"], False),
         (["ok", "ok"], True),
     ],

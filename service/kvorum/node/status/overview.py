@@ -21,17 +21,18 @@ from kvorum.mvcc.commands import Mode
 from kvorum.mvcc.types import KeyRange, prefix_range, single_key
 from kvorum.node.consensus.context import NodeContext
 from kvorum.node.consensus.latency import StallDetector
-from kvorum.node.integrity.quarantine import Quarantine, SuspectPeers
-from kvorum.node.integrity.state_check import StateComparison
+from kvorum.node.fence import RUNBOOK
+from kvorum.node.integrity.wiring import Integrity, IntegrityView
 from kvorum.node.ports import Clock, HostSample
 from kvorum.node.status.load.exchange import NOTE_START, LoadExchange
+from kvorum.node.status.repairs import check_recovery, check_repair, check_without_log
 from kvorum.node.status.views import MembersView, MemberView
 from kvorum.node.waiters import complete
 from kvorum.raft.messages import StatusNote
 from kvorum.raft.types import NodeId, Role
 from kvorum.raft.view import RaftView
 from kvorum.schemas import health_issues
-from kvorum.schemas.health_issues import HealthIssue, LimitIssue, worst_first
+from kvorum.schemas.health_issues import HealthIssue, Kind, LimitIssue, worst_first
 from kvorum.schemas.member_status import MemberStatusItem, MemberStoreItem, RoleChangeItem
 
 # --- This node's report ---------------------------------------------------------------
@@ -86,6 +87,8 @@ class MemberReport(Struct, frozen=True, kw_only=True, rename="camel"):
     * ``allows_anonymous``: a client CA is set, but clients without a certificate have full access.
     * ``duplicates``: the members of which two processes call it.
     * ``limits``: the shared limits that it has nearly reached.
+    * ``lost_writes``: its evidence that the cluster has lost acknowledged writes, or "".
+    * ``repair``: the age in seconds and the reason of its last repair.
     """
 
     state: str
@@ -112,6 +115,9 @@ class MemberReport(Struct, frozen=True, kw_only=True, rename="camel"):
     allows_anonymous: bool = False
     duplicates: tuple[str, ...] = ()
     limits: tuple[LimitIssue, ...] = ()
+    last_term: int = 0
+    lost_writes: str = ""
+    repair: tuple[float, str] | None = None
 
 
 @dataclass
@@ -121,10 +127,8 @@ class OwnReport:
     _context: NodeContext
     _roles: RoleHistory
     _stall: StallDetector
-    _state_check: StateComparison
     _host: Callable[[], HostSample]
-    _quarantine: Quarantine
-    suspects: SuspectPeers
+    integrity: Integrity
     _limits: Callable[[], tuple[LimitIssue, ...]]
 
     def __post_init__(self) -> None:
@@ -138,6 +142,7 @@ class OwnReport:
         applied, committed = machine.applied_index, state.log.commit
         is_secured = options.requires_client_certificate or machine.users.mode is Mode.ON
         usage = machine.key_count, machine.size_bytes, options.quota_bytes, machine.is_full
+        view = self.integrity.view()
         return MemberReport(
             state=state.role,
             term=state.term,
@@ -149,10 +154,8 @@ class OwnReport:
             recent=self._roles.recent(),
             followers=self._followers(),
             store=MemberStoreItem(*usage),
-            refusal=own.reason
-            if (own := self._quarantine.report())
-            else context.fence.reason or "",
-            mismatches=self._state_check.mismatches,
+            refusal=view.own.reason if view.own else context.fence.reason or "",
+            mismatches=self.integrity.state_check.mismatches,
             release=host.release,
             url=host.url,
             machine=host.machine,
@@ -163,8 +166,11 @@ class OwnReport:
             has_open_peers=options.has_open_peers and is_secured,
             allows_anonymous=options.has_client_ca and not is_secured,
             is_disk_stalled=self._stall.is_disk_stalled,
-            duplicates=self.suspects.duplicates(),
+            duplicates=self.integrity.suspects.duplicates(),
             limits=self._limits(),
+            last_term=state.log.last.term,
+            lost_writes=view.lost_writes,
+            repair=(last.age_s, last.reason) if (last := view.last_repair) else None,
         )
 
     def _followers(self) -> tuple[FollowerReport, ...]:
@@ -314,7 +320,7 @@ class Overviews:
         """Return the cluster status, after waiting up to ``RESPONSE_TIMEOUT_S`` for reports."""
         await self._reports.refresh()
         membership, own = self._membership(), self._reports.own.make()
-        latest = self._reports.latest()
+        latest, integrity = self._reports.latest(), self._reports.own.integrity.view()
         leader = own  # The newest leader knows the replication status of the followers.
         for report, age_ms in latest.values():
             is_newer = report.term > leader.term or leader.state != Role.LEADER
@@ -322,17 +328,47 @@ class Overviews:
                 leader = report
         followers = {each.member: each for each in leader.followers}
         found = [
-            self._status(view, own, followers.get(view.member), latest.get(view.member))
+            self._status(view, own, followers.get(view.member), latest.get(view.member), integrity)
             for view in membership.members
         ]
         members = tuple(status for status, _ in found)
         reports = [(status, report) for status, report in found if report is not None]
-        issues = list(self._issues(membership, members, reports))
-        if own.refusal and not members:  # Its log is damaged.
-            name = self._reports.own.name
-            seen = MemberStatusItem(id="", name=name, address="", role="", answers=True)
-            issues += health_issues.check_members([with_report(seen, own, age_ms=0)])
-        return Overview(membership, members, tuple(worst_first(issues)))
+        issues = [
+            *self._integrity_issues(members, reports, integrity),
+            *self._issues(membership, members, reports),
+        ]
+        if integrity.own is not None:  # It ignores its peers, so their silence means nothing.
+            issues = [each for each in issues if each.kind is not Kind.SILENT]
+        notices = [
+            notice
+            for each, report in reports
+            if report.repair is not None
+            for notice in check_repair(each.name or each.id, *report.repair)
+        ]
+        return Overview(membership, members, tuple(worst_first(issues)), tuple(notices))
+
+    def _integrity_issues(
+        self,
+        members: Sequence[MemberStatusItem],
+        reports: Sequence[tuple[MemberStatusItem, MemberReport]],
+        integrity: IntegrityView,
+    ) -> Iterator[HealthIssue]:
+        own, proofs = integrity.own, (report.lost_writes for _, report in reports)
+        for text in sorted({integrity.lost_writes, *proofs} - {""}):
+            yield HealthIssue(Kind.LOST_WRITES, f"{text}; see {RUNBOOK}")
+        if own is not None and not members:
+            yield health_issues.stopped_serving(own.name, own.reason)
+            yield from check_without_log([each.name for each in (own, *integrity.peers.values())])
+        # A member that serves is not quarantined, even if a clone of it is.
+        stopped = {each.id for each in members if each.refusal}
+        known = {**integrity.peers, self._reports.node: own}
+        quarantined = {str(key): one for key, one in known.items() if one and key in stopped}
+        ends = {each.id: (one.last_term, one.last_index) for each, one in reports if one.last_term}
+        for member, one in quarantined.items():
+            if one.last_entry is not None:
+                ends[member] = one.last_entry.term, one.last_entry.index
+        causes = {member: one.cause for member, one in quarantined.items()}
+        yield from check_recovery(members, causes, ends)
 
     def _status(
         self,
@@ -340,6 +376,7 @@ class Overviews:
         own: MemberReport,
         follower: FollowerReport | None,
         last: tuple[MemberReport, int] | None,
+        integrity: IntegrityView,
     ) -> tuple[MemberStatusItem, MemberReport | None]:
         """Return a member's row of the cluster status, and its own report if that is recent."""
         member = NodeId(view.member)
@@ -353,9 +390,9 @@ class Overviews:
         else:
             answers, age_ms = follower.answers, follower.silent_ms
             status = replace(status, answers=answers, age_ms=age_ms, lag=follower.lag)
-        if not status.answers:  # A quarantined member reports only in handshakes.
-            heard = self._reports.own.suspects.quarantined().get(member)
-            status = replace(status, refusal=None if heard is None else heard.reason)
+        if not status.answers and (heard := integrity.peers.get(member)):
+            # A quarantined member reports only in handshakes.
+            status = replace(status, name=status.name or heard.name, refusal=heard.reason)
         if last is None:
             return status, None
         report, age_ms = last

@@ -30,14 +30,7 @@ class Status:
         self.readiness = Readiness(context, bootstrap, driver.stall, self.drain, self.availability)
         self._roles = RoleHistory(context.raft, context.clock)
         own_report = OwnReport(
-            context,
-            self._roles,
-            driver.stall,
-            integrity.state_check,
-            host,
-            integrity.quarantine,
-            integrity.suspects,
-            kv.limits.issues,
+            context, self._roles, driver.stall, host, integrity, kv.limits.issues
         )
         self.accounts = Accounts(context, kv.hub.watches)
         self.reports = Reports(context, own_report, LoadExchange(context, self.accounts))

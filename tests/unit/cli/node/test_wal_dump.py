@@ -30,6 +30,7 @@ from kvorum.mvcc.commands import (
 )
 from kvorum.raft.membership import Membership, encode_membership
 from kvorum.raft.types import Entry, EntryKind, Index, NodeId, Term
+from kvorum.restore.checks import survivor_warnings
 from kvorum.storage.fs import write_file
 from kvorum.storage.recover_cluster import force_new_cluster
 from kvorum.testing.memory_fs import MemoryFileSystem
@@ -152,6 +153,17 @@ def test_a_state_mismatch_is_shown_in_the_verdict() -> None:
     (line,) = [line for line in dumped(fs).out.splitlines() if line.startswith("a node would")]
     assert line.endswith("of term 1; WRONG: its state differed from the majority's at entry 7")
     assert dumped(fs, as_json=True).found("verdict")[0]["wrongAt"] == 7
+
+
+def test_an_outdated_directory_is_named_by_the_verdict_and_by_a_recovery() -> None:
+    fs = asyncio.run(with_entries(until=9))
+    assert not list(survivor_warnings(fs, DATA))
+    write_file(fs, DATA / "outdated.json", b'{"member_id": "localhost:8001", "reason": "a copy"}')
+    (line,) = [line for line in dumped(fs).out.splitlines() if line.startswith("a node would")]
+    assert line.endswith("; OUTDATED: it is quarantined, because a copy")
+    assert dumped(fs, as_json=True).found("verdict")[0]["outdated"] == "a copy"
+    [warning] = survivor_warnings(fs, DATA)
+    assert warning.startswith("OUTDATED DATA")
 
 
 def test_a_truncated_log_shows_what_recover_would_keep() -> None:

@@ -7,6 +7,8 @@ from collections.abc import Sequence
 import msgspec
 import pytest
 
+from kvorum.node.fence import Cause
+from kvorum.node.integrity.quarantine import Quarantined
 from kvorum.node.status.overview import (
     CHANGES_KEPT,
     ROUND_S,
@@ -17,7 +19,7 @@ from kvorum.node.status.overview import (
 )
 from kvorum.raft.messages import StatusNote
 from kvorum.raft.state import State
-from kvorum.raft.types import NodeId, Role, Term
+from kvorum.raft.types import EntryId, NodeId, Role, Term
 from kvorum.schemas.health_issues import Kind
 from kvorum.schemas.member_status import MemberStatusItem, MemberStoreItem, RoleChangeItem
 from tests.support.node.fakes import OTHER, SELF, THIRD, FakeClock, settle
@@ -161,6 +163,31 @@ async def test_health_issues_are_sorted_by_severity() -> None:
             *(Kind.NO_LEADER, Kind.FULL, Kind.MISMATCH, Kind.NO_MARGIN),
             *(Kind.NOT_SERVING, Kind.LAGGING),
         ]
+
+
+async def test_lost_writes_and_repairs_of_peers_are_reported() -> None:
+    witness = msgspec.structs.replace(REPORT, lost_writes="Node-4 holds lost writes")
+    repaired = msgspec.structs.replace(LEADER, repair=(5.0, "its log is damaged"))
+    async with OverviewBench() as cluster:
+        overview = await cluster.look(other=repaired, third=witness)
+        assert kinds(overview) == [Kind.LOST_WRITES]
+        assert [each.kind for each in overview.notices] == [Kind.REPAIRED]
+
+
+async def test_a_quarantined_majority_needs_a_recovery() -> None:
+    async with OverviewBench(away=[OTHER, THIRD]) as cluster:
+        for index, peer in enumerate((OTHER, THIRD), 7):
+            report = Quarantined(f"n{index}", Cause.OUTDATED, "why", EntryId(term=9, index=index))
+            cluster.member.integrity.suspects.on_quarantined(peer, report)
+        overview = await cluster.look()
+        assert kinds(overview) == [Kind.NEEDS_RECOVERY, Kind.NO_LEADER, *[Kind.NOT_SERVING] * 2]
+        assert "(entry 8 of term 9)" in overview.findings[0].text
+
+
+async def test_a_node_with_lost_writes_says_so_and_calls_no_peer_silent() -> None:
+    async with OverviewBench(away=[OTHER, THIRD]) as cluster:
+        cluster.member.context.fence.raise_for(Cause.LOST_WRITES, "why")
+        assert kinds(await cluster.look()) == [Kind.LOST_WRITES, Kind.NO_LEADER, Kind.NOT_SERVING]
 
 
 @pytest.mark.parametrize("report", [b"{", b"[]", b'{"state": "leader"}', b"\xff"])
