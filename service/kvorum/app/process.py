@@ -477,7 +477,8 @@ class _Process:
         )
         node.member.limits.add(web.limiter.shares.limit, rest.body_limit)
         web.limiter.unread.check_memory = node.member.limits.memory.check_read
-        node.member.fence.when_raised(web.shed_clients)  # idle clients reconnect to another node
+        fence = node.member.fence  # Idle clients of a node that stops reconnect to another one.
+        fence.when_changed(lambda: None if fence.cause is None else web.shed_clients())
         return web
 
     def _background(

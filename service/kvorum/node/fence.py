@@ -82,14 +82,9 @@ class Fence:
         self._causes: dict[Cause, str] = {}
         self._accusations: dict[NodeId, tuple[str, float]] = {}  # the text, and when it lapses
         self._on_changed: list[Callable[[], None]] = []
-        self._on_raised: list[Callable[[], None]] = []
 
     def when_changed(self, action: Callable[[], None]) -> None:
         self._on_changed.append(action)
-
-    def when_raised(self, action: Callable[[], None]) -> None:
-        """Call ``action`` whenever this node stops serving."""
-        self._on_raised.append(action)
 
     def has(self, *causes: Cause) -> bool:
         return any(cause in self._causes for cause in causes)
@@ -129,13 +124,12 @@ class Fence:
     def accuse(self, peer: NodeId, text: str, until_s: float = inf) -> None:
         """Note that a peer has a record of progress which this process cannot account for.
 
-        The word of the member that this node dialled stands until it is withdrawn. That of a
-        caller, which may be a stray copy, lapses at ``until_s``. Call :meth:`review` afterwards.
+        The word of the member that this node dialled stands without a limit. That of a
+        caller, which may be a stray copy, lapses at ``until_s``. An empty text withdraws either.
         """
-        self._accusations[peer] = text, max(until_s, self._accusations.get(peer, ("", until_s))[1])
-
-    def withdraw(self, peer: NodeId) -> None:
-        self._accusations.pop(peer, None)
+        _, earlier_s = self._accusations.pop(peer, ("", until_s))
+        if text:
+            self._accusations[peer] = text, max(until_s, earlier_s)
 
     def review(self, now_s: float, voters: Sequence[NodeId], *, has_taken_part: bool) -> None:
         """Start or end OUTDATED according to the accusations.
@@ -174,6 +168,3 @@ class Fence:
             _log.critical("this node stopped serving: %s", self.reason)
         for action in self._on_changed:
             action()
-        if before is None and cause is not None:
-            for action in self._on_raised:
-                action()

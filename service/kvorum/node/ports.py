@@ -166,13 +166,14 @@ class OutdatedMark(Struct, frozen=True, omit_defaults=True):
     has_lost_writes: bool = False
 
 
-class Repair(Struct, frozen=True):
-    """The last of ``count`` repairs, at the Unix time ``time_s``."""
+class Repair(Struct, frozen=True, omit_defaults=True):
+    """The last of ``count`` repairs, at the Unix time ``time_s``. ``age_s`` is not stored."""
 
-    count: int
-    time_s: float
-    age_s: float
-    reason: str
+    count: int = 0
+    time_s: float = 0.0
+    member_id: str = ""
+    reason: str = ""
+    age_s: float = 0.0
 
 
 class RepairStore(Protocol):

@@ -1,28 +1,16 @@
 """The peer transport's interface to a node."""
 
-from collections.abc import Callable, Collection, Iterable
-from contextlib import suppress
+from collections.abc import Callable, Collection
 
 from msgspec import Struct
 from msgspec.structs import replace
 
-from kvorum.mvcc.commands import Command, Introduce, decode_batch
-from kvorum.mvcc.member_progress import MemberProgress, Position
+from kvorum.mvcc.commands import Introduce
 from kvorum.node.fence import Cause
 from kvorum.node.integrity.quarantine import Quarantined
+from kvorum.node.integrity.wiring import Integrity
 from kvorum.node.member import Member
-from kvorum.raft.types import Entry, EntryKind, Index, NodeId
-
-
-def uids_in(entries: Iterable[Entry], member: NodeId) -> set[str]:
-    """Return the data directory ids that ``member`` registers for itself in these log entries."""
-    sought = member.encode()  # Only decode the few entries that contain the id.
-    commands: list[Command] = []
-    for entry in entries:
-        if entry.kind is EntryKind.COMMANDS and sought in entry.data:
-            with suppress(ValueError):  # The applier handles an unreadable entry that is committed.
-                commands += decode_batch(entry.data)[1]
-    return {each.uid for each in commands if isinstance(each, Introduce) and each.member == member}
+from kvorum.raft.types import Index, NodeId
 
 
 class Assignment(Struct, frozen=True):
@@ -97,9 +85,8 @@ class LocalNodeState:
 
     def unapplied_uids(self, member: NodeId) -> Collection[str]:
         """Return the data directory ids that entries not yet applied register for ``member``."""
-        log = self.member.raft.log
-        first = Index(self.member.machine.applied_index + 1)
-        return uids_in(log.page(first, log.last_index), member)
+        commands = self.integrity.progress.unapplied_about(member)
+        return {one.uid for one in commands if isinstance(one, Introduce) and one.member == member}
 
     def is_learner(self, member: NodeId) -> bool:
         """Return whether ``member`` is a learner in the latest membership, committed or not."""
@@ -134,7 +121,7 @@ class LocalNodeState:
         if assignment.discards_data and not self.member.leadership.is_leaderless():
             return
         if fence.has(Cause.DIRECTORY_LOST):  # Its path may lead to other data, so it exits.
-            self.member.integrity.scrubber.is_replaced = True
+            self.integrity.scrubber.is_replaced = True
         else:
             is_in_doubt = fence.is_quarantined or fence.has(Cause.UNVERIFIED)
             self._assigned(replace(assignment, doubt=fence.text if is_in_doubt else ""))
@@ -154,56 +141,28 @@ class LocalNodeState:
 
     # --- Processes and their progress --------------------------------------------------
 
-    def incarnation(self) -> int:
-        return self.member.options.incarnation
-
-    def started_at(self) -> Position:
-        """Return the term and last log index that this process recovered from its disk."""
-        return self.member.integrity.progress.started_at
-
-    def known_progress(self, member: NodeId) -> tuple[MemberProgress, ...]:
-        """Return the records about ``member``, except those in entries that are not applied."""
-        return self.member.integrity.progress.known_progress(member)
-
-    def evidence(self, member: NodeId) -> tuple[MemberProgress, ...]:
-        """Return all records about ``member``. This may have to search the log."""
-        return self.member.integrity.progress.evidence(member)
-
-    def lost_progress(self, records: Iterable[MemberProgress]) -> str:
-        """Describe one of a peer's records that this node cannot account for, or return ""."""
-        self.member.integrity.quarantine.has_peers = True
-        return self.member.integrity.progress.lost_progress(records)
-
-    def on_accused(self, peer: NodeId, text: str, *, is_dialled: bool) -> None:
-        self.member.integrity.quarantine.on_accused(peer, text, is_dialled=is_dialled)
-
-    def on_dispute(self, peer_name: str) -> bool:
-        return self.member.integrity.quarantine.on_dispute(peer_name)
-
-    def on_forked(self, peer_name: str) -> None:
-        self.member.integrity.quarantine.on_forked(peer_name)
+    @property
+    def integrity(self) -> Integrity:
+        return self.member.integrity
 
     def quarantine(self) -> Quarantined | None:
-        return self.member.integrity.quarantine.report()
-
-    def wants_repair(self) -> bool:
-        return self.member.integrity.quarantine.wants_repair
+        return self.integrity.quarantine.report()
 
     def on_connected(self, member: NodeId, uid: str, incarnation: int) -> None:
         """Record the process of ``member`` whose messages the transport is about to deliver."""
-        self.member.integrity.progress.on_connected(member, uid, incarnation)
-        self.member.integrity.suspects.on_accepted(member)
+        self.integrity.progress.on_connected(member, uid, incarnation)
+        self.integrity.suspects.on_accepted(member)
 
     def on_second_process(self, member: NodeId, *, is_quarantined: bool) -> None:
         """Handle a call from a process of ``member`` while the link reaches another one."""
-        self.member.integrity.suspects.on_second_process(member, is_quarantined=is_quarantined)
+        self.integrity.suspects.on_second_process(member, is_quarantined=is_quarantined)
         if not is_quarantined:
-            self.member.integrity.progress.request_entry()
+            self.integrity.progress.request_entry()
 
     def on_peer_quarantined(
         self, member: NodeId, report: Quarantined, *, wants_repair: bool
     ) -> None:
         """Report a quarantined member. A leader proposes to replace it, if it asks for that."""
-        self.member.integrity.suspects.on_quarantined(member, report)
+        self.integrity.suspects.on_quarantined(member, report)
         if wants_repair:
-            self.member.driver.membership_changes.repair_member(member)
+            self.member.driver.membership_changes.replace_lost_member(member, is_repair=True)

@@ -13,6 +13,7 @@ from typing import Final, TypeVar
 
 import msgspec
 from msgspec import Struct
+from msgspec.structs import replace
 
 from kvorum.errors import CorruptLog
 from kvorum.node.ports import OutdatedMark, Repair
@@ -30,15 +31,6 @@ REPAIR_INTERVAL_S: Final = 24 * 3600
 _Record = TypeVar("_Record", bound=Struct)
 
 
-class Repairs(Struct, frozen=True):
-    """The number of repairs in this directory, and the Unix time and details of the last one."""
-
-    count: int = 0
-    time_s: float = 0.0
-    member_id: str = ""
-    reason: str = ""
-
-
 class Space(Struct, frozen=True):
     """The size of a node's log and snapshots, and the free space beside them."""
 
@@ -47,7 +39,7 @@ class Space(Struct, frozen=True):
     is_writable: bool = True
 
 
-def repair_obstacle(last: Repairs, *, is_enabled: bool, now_s: float, space: Space | None) -> str:
+def repair_obstacle(last: Repair, *, is_enabled: bool, now_s: float, space: Space | None) -> str:
     """Return why a node must not be repaired now, or "" if it may be.
 
     A last repair in the future counts as recent, so a clock that steps back only delays repairs.
@@ -74,16 +66,16 @@ def read_outdated(fs: FileSystem, path: Path, member_id: str) -> OutdatedMark | 
     return mark if mark is not None and mark.member_id == member_id else None
 
 
-def read_repairs(fs: FileSystem, path: Path, now_s: float) -> Repairs:
+def read_repairs(fs: FileSystem, path: Path, now_s: float) -> Repair:
     """Return the record of repairs. A damaged one counts as a repair at ``now_s``."""
-    return _read(fs, path / REPAIRS, Repairs, Repairs(1, now_s)) or Repairs()
+    return _read(fs, path / REPAIRS, Repair, Repair(1, now_s)) or Repair()
 
 
 def record_repair(fs: FileSystem, path: Path, member_id: str, reason: str, now_s: float) -> None:
     """Count the repair of a member, once even if it is interrupted. Raises OSError."""
     last = read_repairs(fs, path, now_s)
     count = last.count + (last.member_id != member_id)
-    _write(fs, path / REPAIRS, Repairs(count, now_s, member_id, reason))
+    _write(fs, path / REPAIRS, Repair(count, now_s, member_id, reason))
 
 
 class RepairFiles:
@@ -122,8 +114,7 @@ class RepairFiles:
 
     def last_repair(self) -> Repair | None:
         last = self._last
-        age_s = max(0.0, self._now_s() - last.time_s)
-        return Repair(last.count, last.time_s, age_s, last.reason) if last.count else None
+        return replace(last, age_s=max(0.0, self._now_s() - last.time_s)) if last.count else None
 
     def mark_outdated(self, reason: str, *, has_lost_writes: bool) -> "Future[None]":
         mark = OutdatedMark(self._member_id, reason, has_lost_writes)

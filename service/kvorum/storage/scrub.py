@@ -6,7 +6,7 @@ decides how often to take the next step (:mod:`kvorum.node.integrity.scrub`).
 
 import errno
 from asyncio import Future
-from collections.abc import AsyncGenerator, Generator, Iterator, Sequence
+from collections.abc import AsyncGenerator, Callable, Generator, Iterator, Sequence
 from contextlib import aclosing, closing, contextmanager
 from functools import partial
 from pathlib import Path
@@ -49,7 +49,7 @@ class StoredFiles:
 
     def has_all_entries(self) -> bool:
         newest = self._snapshots.newest
-        return self._log.start <= (0 if newest is None else newest.last.index)
+        return self._log.usage.start <= (0 if newest is None else newest.last.index)
 
     async def retire_segment(self, damage: CorruptLog) -> Index | None:
         return await self._log.retire(Path(damage.file))
@@ -88,48 +88,40 @@ class StoredFiles:
         if snapshot not in self._snapshots.kept:
             return
         path = snapshot_path(self._path / SNAPSHOTS, snapshot)
-        try:
-            with _unreadable(), closing(SnapshotScan(self._fs, path, None, snapshot)) as scan:
-                paused_at = 0
-                while snapshot in self._snapshots.kept and scan.next_block() is not None:
-                    if scan.offset - paused_at >= STEP_BYTES:
-                        paused_at = scan.offset
-                        yield ()
-        except _Unreadable as error:
-            raise SnapshotDamaged(f"{path}: {error}") from error
+        unreadable = _unreadable(lambda why: SnapshotDamaged(f"{path}: {why}"))
+        with unreadable, closing(SnapshotScan(self._fs, path, None, snapshot)) as scan:
+            paused_at = 0
+            while snapshot in self._snapshots.kept and scan.next_block() is not None:
+                if scan.offset - paused_at >= STEP_BYTES:
+                    paused_at = scan.offset
+                    yield ()
         yield ()
 
     def _read_segment(self, path: Path, following: int) -> Steps:
         """Verify a segment's records before sequence number ``following``."""
-        try:
-            with _unreadable(), closing(self._fs.open_to_read(path)) as reader:
-                scan = SegmentScan(path, FileContent(reader), None)
-                read_seal(path, scan.data)
-                if len(scan.data) < scan.header.size_bytes:
-                    raise CorruptLog(str(path), len(scan.data), "the file was truncated")
-                entries: list[Entry] = []
-                paused_at = 0
-                for offset, batch in scan.batches(following):
-                    entries += batch.entries
-                    if len(entries) >= STEP_ENTRIES or offset - paused_at >= STEP_BYTES:
-                        yield entries
-                        entries, paused_at = [], offset
-                scan.require(following)
-        except _Unreadable as error:
-            raise CorruptLog(str(path), 0, str(error)) from error
+        unreadable = _unreadable(partial(CorruptLog, str(path), 0))
+        with unreadable, closing(self._fs.open_to_read(path)) as reader:
+            scan = SegmentScan(path, FileContent(reader), None)
+            read_seal(path, scan.data)
+            if len(scan.data) < scan.header.size_bytes:
+                raise CorruptLog(str(path), len(scan.data), "the file was truncated")
+            entries: list[Entry] = []
+            paused_at = 0
+            for offset, batch in scan.batches(following):
+                entries += batch.entries
+                if len(entries) >= STEP_ENTRIES or offset - paused_at >= STEP_BYTES:
+                    yield entries
+                    entries, paused_at = [], offset
+            scan.require(following)
         yield entries
 
 
-class _Unreadable(Exception):
-    """A file is missing or has a bad sector."""
-
-
 @contextmanager
-def _unreadable() -> Iterator[None]:
-    """Convert errors that indicate damage, but not others such as a lack of descriptors."""
+def _unreadable(damage: Callable[[str], Exception]) -> Iterator[None]:
+    """Convert a missing file or a bad sector to damage, but not a lack of descriptors."""
     try:
         yield
     except OSError as error:
         if error.errno in (errno.EIO, errno.ENOENT, errno.EBADMSG):
-            raise _Unreadable(f"it cannot be read: {error.strerror}") from error
+            raise damage(f"it cannot be read: {error.strerror}") from error
         raise

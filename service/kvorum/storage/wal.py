@@ -138,22 +138,12 @@ class LogWriter:
         self._offset = tail.offset
         self._size_bytes = tail.size_bytes
         self._zeroed = tail.offset  # Blocks before this offset have been written.
-        self._usage = recovered.usage
+        self.usage = recovered.usage
         self._sequence = tail.sequence
         self._checksum = tail.checksum
         self._written = tail.sequence, tail.checksum  # The same two, after the last write.
         self.hard_state = recovered.hard_state  # the last one that was encoded
         self.path = tail.path
-
-    @property
-    def log_size_bytes(self) -> int:
-        """The total size of the segments on disk. Any thread may read it."""
-        return self._usage.size_bytes
-
-    @property
-    def log_start(self) -> int:
-        """The index after which every entry is on disk. Any thread may read it."""
-        return self._usage.start
 
     def frame(
         self, hard_state: HardState | None, entries: Sequence[Entry], base: EntryId | None = None
@@ -185,7 +175,7 @@ class LogWriter:
         self._file.write_durably(buffers, self._offset)
         self._offset = end
         self._written = frame.sequence + 1, frame.checksum
-        self._usage.note(frame.batch)
+        self.usage.note(frame.batch)
 
     def is_in_place(self, *others: Path) -> bool:
         """Return whether the open segment is still at its path, and the ``others`` exist."""
@@ -196,7 +186,7 @@ class LogWriter:
 
     def segments(self) -> dict[Path, int]:
         """Return each segment's path, and the sequence number after its last durable record."""
-        paths = self._usage.paths
+        paths = self.usage.paths
         ends = [first_sequence(path.name) or 0 for path in paths[1:]]
         return dict(zip(paths, [*ends, self._written[0]], strict=True))
 
@@ -218,20 +208,20 @@ class LogWriter:
             if self._fs.exists(unfinished):
                 self._fs.remove(unfinished)
             return None
-        return self._usage.highest_through(path)
+        return self.usage.highest_through(path)
 
     def release_one(self, index: Index) -> bool:
         """Remove the oldest segment if it has no entry after ``index``. Return whether it did.
 
         Each removal is synced before the next, so that a crash cannot leave a gap. Raises OSError.
         """
-        path = self._usage.releasable(index)
+        path = self.usage.releasable(index)
         if path is None or not self.is_in_place():
             return False
         with suppress(FileNotFoundError):  # It is obsolete, so its loss is harmless.
             self._fs.remove(path)
         self._fs.sync_directory(self._directory)
-        self._usage.released()
+        self.usage.released()
         return True
 
     def retry_if_full(self, create: Callable[[], T]) -> T:
@@ -265,7 +255,7 @@ class LogWriter:
             seal_segment(full, first)
         self._offset = self._zeroed = RECORDS_OFFSET
         self._size_bytes = size_bytes
-        self._usage.start_segment(self.path, size_bytes)
+        self.usage.start_segment(self.path, size_bytes)
 
 
 class Wal:
@@ -279,6 +269,7 @@ class Wal:
         use_level: UseLevel = any_level,
     ) -> None:
         self._writer = writer
+        self.usage = writer.usage  # Any thread may read its totals.
         self._failure: LogWriteError | None = None  # the first failure; used only on the worker
         self._worker = worker
         self._observe = observe
@@ -288,11 +279,7 @@ class Wal:
     @property
     def size_bytes(self) -> int:
         """The total size of the segments on disk, including preallocated space."""
-        return self._writer.log_size_bytes
-
-    @property
-    def start(self) -> int:
-        return self._writer.log_start
+        return self.usage.size_bytes
 
     def append(
         self, hard_state: HardState | None, entries: Sequence[Entry], base: EntryId | None = None

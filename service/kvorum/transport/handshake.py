@@ -40,6 +40,7 @@ from dataclasses import dataclass
 
 from msgspec.structs import replace
 
+from kvorum.mvcc.member_progress import Position
 from kvorum.node.integrity.quarantine import Quarantined
 from kvorum.node.transport_view import Assignment, LocalNodeState
 from kvorum.raft.membership import address_of
@@ -315,7 +316,7 @@ class Handshake:
 
     def hello(self, receiver: NodeId, address: str) -> Hello:
         """Build the first handshake message for a stream to member ``receiver`` at ``address``."""
-        options, known = self.options, self.known
+        options, known, progress = self.options, self.known, self.own_node.integrity.progress
         dialled_at = self.own_node.peer_address(options.member_id)
         report = self.own_node.quarantine() or _SOUND
         return Hello(
@@ -335,9 +336,10 @@ class Handshake:
             level_max=options.level_max,
             asks_to_join=self._asks_to_join,
             moved_to="" if dialled_at == options.self_address else dialled_at,
-            incarnation=self.own_node.incarnation(),
-            started_at=self.own_node.started_at(),
-            receiver_progress=self.own_node.evidence(receiver),
+            incarnation=progress.incarnation,
+            started_at=progress.started_at,
+            committed=progress.committed(),
+            receiver_progress=progress.evidence(receiver),
             quarantine=report.reason,
             quarantine_cause=report.cause,
             last_entry=report.last_entry,
@@ -346,7 +348,7 @@ class Handshake:
 
     def reply(self, rejection: Rejection | None, caller: NodeId | None = None) -> HelloReply:
         """Build the reply to a hello. ``caller`` is its member id, if it is authenticated."""
-        options, known = self.options, self.known
+        options, known, progress = self.options, self.known, self.own_node.integrity.progress
         report = self.own_node.quarantine() or _SOUND
         return HelloReply(
             accepted=rejection is None,
@@ -364,9 +366,9 @@ class Handshake:
             level_max=options.level_max,
             etcd_address=options.etcd_address,
             release=options.release,
-            incarnation=self.own_node.incarnation(),
-            caller_progress=() if caller is None else self.own_node.evidence(caller),
-            wants_repair=self.own_node.wants_repair(),
+            incarnation=progress.incarnation,
+            caller_progress=() if caller is None else progress.evidence(caller),
+            wants_repair=self.own_node.integrity.quarantine.wants_repair,
             quarantine_cause=report.cause,
             last_entry=report.last_entry,
         )
@@ -419,8 +421,8 @@ class Handshake:
         assign this node an id nor cast doubt on its data.
         """
         own = self.options
-        restricted = replace(hello, receiver_vacant=False, asks_to_join=False)
-        restricted = replace(restricted, receiver_progress=(), quarantine="")
+        restricted = replace(hello, receiver_vacant=False, asks_to_join=False, quarantine="")
+        restricted = replace(restricted, receiver_progress=(), committed=Position(0, 0))
         rejection = self.check_caller(restricted, streaming_as=streaming_as)
         if rejection is None:
             return Rejection(

@@ -22,25 +22,7 @@ from kvorum.util.addresses import split_address
 
 
 class Hello(Struct, frozen=True, kw_only=True, rename="camel"):
-    """The first frame of a peer stream: who is calling, and which member it expects to reach.
-
-    Attributes:
-        uid: The random id of the caller's data directory.
-        receiver_vacant: Whether a node with an empty data directory may take ``receiver_member``.
-        membership_index: The log entry that ``members`` comes from.
-        level_max: The newest format level that the caller supports.
-        asks_to_join: Whether the caller is a read replica that asks to be added.
-        direct_host: The caller's IP address on this connection if it accepts peers there, or "".
-        moved_to: The address at which to dial the caller, if that is not ``sender_address``.
-        incarnation: The random id of the caller's process, or 0 if its release has none.
-        started_at: The caller's term and last log index when its process started.
-        receiver_progress: The caller's records about ``receiver_member``.
-        quarantine: Why the caller is quarantined, or "".
-        quarantine_cause: The kind of that reason, or "".
-        last_entry: The end of a quarantined caller's log, if it can read that.
-        listens_at: The IP address and port at which a caller that has moved accepts peers, or "".
-        cluster_uid: The UID of the caller's cluster, or "" if it knows none.
-    """
+    """The first frame of a peer stream: who is calling, and which member it expects to reach."""
 
     protocol_version: int
     cluster_id: str
@@ -67,21 +49,11 @@ class Hello(Struct, frozen=True, kw_only=True, rename="camel"):
     cluster_uid: str = ""
     quarantine_cause: str = ""
     last_entry: EntryId | None = None
+    committed: Position = Position(0, 0)
 
 
 class HelloReply(Struct, frozen=True, kw_only=True, rename="camel"):
-    """The receiver's decision on a ``Hello``, and its own identity.
-
-    Attributes:
-        reason: The explanation of a rejection, for operators.
-        refusal: A :class:`RejectionKind`, or a kind that a later release added.
-        assigned: The member id that the caller must take, or "".
-        etcd_address: Where the receiver serves etcd's API, or "".
-        release: The receiver's release, or "" if it is too old to report it.
-        member_hosts: The IP addresses of other members, by member id.
-        caller_progress: The receiver's records about the caller's member.
-        wants_repair: Whether the receiver is quarantined and asks the leader to replace it.
-    """
+    """The receiver's decision on a ``Hello``, and its own identity."""
 
     accepted: bool
     reason: str
@@ -194,6 +166,7 @@ def _to_protobuf(message: Hello | HelloReply) -> dict[str, Any]:
         found["lastEntry"] = pb.Position(term=last.term, lastIndex=last.index)
     if isinstance(message, Hello):
         found["startedAt"] = _encode_position(message.started_at)
+        found["committed"] = _encode_position(message.committed)
         found["receiverProgress"] = list(map(_encode_progress, message.receiver_progress))
     else:
         found["callerProgress"] = list(map(_encode_progress, message.caller_progress))
@@ -211,6 +184,7 @@ def _from_protobuf(kind: type[_Handshake], wire: pb.Hello | pb.HelloReply) -> _H
         found["callerProgress"] = tuple(map(_decode_progress, wire.callerProgress))
     else:
         found["startedAt"] = _decode_position(wire.startedAt)
+        found["committed"] = _decode_position(wire.committed)
         found["receiverProgress"] = tuple(map(_decode_progress, wire.receiverProgress))
     return convert(found, kind)
 

@@ -6,7 +6,8 @@ Each process therefore also states its random *incarnation*, and three more rule
 - Both sides present their records of the other's progress (:mod:`kvorum.node.integrity.progress`).
   If one cannot account for them, they exchange no messages. :meth:`~kvorum.node.fence.Fence.review`
   decides whether that node is quarantined. If it is not, because it belongs to a working majority,
-  the history has forked, and the other node keeps its data.
+  the history has forked, and the other node keeps its data. The same holds for a caller whose
+  committed entries the receiver's log contradicts.
 - A quarantined node is accepted by no peer, accepts none, and its records quarantine no other.
 - While a node's link reaches one process of a member, it rejects calls from any other. If the first
   has died, the link fails within the keepalive timeout. If it is alive, it acknowledges an entry
@@ -52,19 +53,18 @@ class ProcessRules:
         if hello.cluster_id != own.cluster_id or _is_second(hello, linked_to):
             return self._check_quarantine()
         is_replaced = own.member_id not in hello.members and is_successor(sought, own.member_id)
-        lost = node.lost_progress(hello.receiver_progress) if sought == own.member_id else ""
+        node.integrity.quarantine.has_peers = True
+        records = hello.receiver_progress if sought == own.member_id else ()
+        lost = node.integrity.progress.lost_progress(records)
         if is_replaced and hello.receiver_progress and self._has_same_uid(hello):
             lost = f"it runs on an old or cloned copy of its data: {sought} has taken its place"
         is_sound = not hello.quarantine and self._check_start(hello) is None
         if lost and is_sound:
-            node.on_accused(hello.member, lost, is_dialled=False)
+            node.integrity.quarantine.on_accused(hello.member, lost, is_dialled=False)
         if hello.quarantine and (self._known.knows(hello.member) or not self._known.members):
             node.on_peer_quarantined(hello.member, _report(hello), wants_repair=False)
         if not node.quarantine():
-            if lost and not is_replaced and node.on_dispute(shown(hello.node_id)):
-                text = f"{own.node_id} is in a majority that lacks writes which {name(hello)} holds"
-                return Rejection(RejectionKind.FORKED, text)
-            return self._other_history(hello.member) if lost else None
+            return self._dispute(hello) if lost and not is_replaced else None
         if is_sound and is_replaced and hello.receiver_vacant:
             text = f"{own.member_id} is setting its data aside, and restarts as {sought}"
             return Rejection(RejectionKind.RENAMED, text, is_joining=True, assigned=sought)
@@ -73,6 +73,13 @@ class ProcessRules:
     def _check_quarantine(self) -> Rejection | None:
         report = self._own_node.quarantine()
         return None if report is None else Rejection(RejectionKind.QUARANTINED, report.reason)
+
+    def _dispute(self, hello: Hello) -> Rejection:
+        """Reject a caller that knows of acknowledged writes which this node's history lacks."""
+        if not self._own_node.integrity.quarantine.on_dispute(shown(hello.node_id)):
+            return self._other_history(hello.member)
+        text = f"{self._options.node_id} is in a majority that lacks writes of {name(hello)}"
+        return Rejection(RejectionKind.FORKED, text)
 
     def _other_history(self, peer: NodeId) -> Rejection:
         text = f"{self._options.member_id} and {peer} disagree about what was acknowledged"
@@ -93,14 +100,14 @@ class ProcessRules:
         """Check this node against the records of a peer that it has dialled."""
         node, lost = self._own_node, ""
         if reply.cluster_id == self._options.cluster_id:
-            lost = node.lost_progress(reply.caller_progress)
+            lost = node.integrity.progress.lost_progress(reply.caller_progress)
             is_known = reply.refusal in _ALL_CHECKED and self._options.member_id in reply.members
             if reply.refusal == RejectionKind.QUARANTINED:
                 self._note_quarantined_peer(peer, reply)
             elif reply.refusal == RejectionKind.FORKED:
-                node.on_forked(shown(reply.node_id))
+                node.integrity.quarantine.on_forked(shown(reply.node_id))
             elif reply.refusal != RejectionKind.OTHER_DATA and (lost or is_known):
-                node.on_accused(peer, lost, is_dialled=True)
+                node.integrity.quarantine.on_accused(peer, lost, is_dialled=True)
         if node.quarantine():
             return Rejection(RejectionKind.CALLER_QUARANTINED, "this node is quarantined")
         return self._other_history(peer) if lost else None
@@ -108,8 +115,10 @@ class ProcessRules:
     # --- Checks of peers --------------------------------------------------------------------------
 
     def check_caller(self, hello: Hello, linked_to: int) -> Rejection | None:
-        """Reject a caller that is quarantined, or is a second process of its member."""
+        """Reject a caller that is quarantined, is a second process, or has another history."""
         is_second = _is_second(hello, linked_to)
+        if not is_second and self._own_node.integrity.progress.contradicts(hello.committed):
+            return self._dispute(hello)
         if is_second:
             self._own_node.on_second_process(hello.member, is_quarantined=bool(hello.quarantine))
         if hello.quarantine:
@@ -128,7 +137,7 @@ class ProcessRules:
         """Reject a caller that started behind another process. The reply lets it see that too."""
         others = [
             record
-            for record in self._own_node.known_progress(hello.member)
+            for record in self._own_node.integrity.progress.known_progress(hello.member)
             if hello.incarnation not in (0, record.incarnation)
         ]
         caller = MemberProgress(hello.uid, hello.incarnation, hello.started_at)

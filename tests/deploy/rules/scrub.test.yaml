@@ -22,13 +22,19 @@ tests:
               description: "n1 found damage in its log. Its hardware may be failing."
               runbook_url: "docs/runbooks/damaged-data.md"
 
-  - name: "KvorumDataDirectoryLost: it fires for as long as the node runs"
+  - name: "KvorumDataDirectoryLost: it fires until the directory returns"
     interval: 1m
     input_series:
       - series: 'kvorum_corruptions_total{job="kv", instance="n1", location="directory"}'
         values: 0x4 1x120
       - series: 'kvorum_corruptions_total{job="kv", instance="n2", location="log"}'
         values: 0x4 1x120
+      - series: 'kvorum_is_quarantined{job="kv", instance="n1"}'
+        values: 0x4 1x120
+      - series: 'kvorum_corruptions_total{job="kv", instance="n3", location="directory"}'
+        values: 0x4 1x120
+      - series: 'kvorum_is_quarantined{job="kv", instance="n3"}'
+        values: 0x4 1 0x119
     alert_rule_test:
       - alertname: KvorumDataDirectoryLost
         eval_time: 4m
@@ -39,7 +45,7 @@ tests:
           - exp_labels: {instance: n1, job: kv, location: directory, severity: critical}
             exp_annotations:
               summary: "n1 of kv lost its data directory"
-              description: "The only copy of the data is in the memory of n1. Save a backup before you restart it."
+              description: "The last copy of the data may be in the memory of n1. Save a backup before you restart it."
               runbook_url: "docs/runbooks/damaged-data.md"
 
   - name: "KvorumLogLinesDropped: a blocked pipe"

@@ -3,8 +3,10 @@
 from kvorum.mvcc import member_progress
 from kvorum.node.consensus.driver import Driver
 from kvorum.node.consensus.membership import MembershipChanges
+from kvorum.node.fence import Fence
 from kvorum.node.integrity.progress import ProgressTracker
 from kvorum.node.integrity.quarantine import Quarantine
+from kvorum.node.integrity.scrub import Scrubber
 from kvorum.node.integrity.state_check import StateComparison
 from kvorum.node.transport_view import LocalNodeState
 from kvorum.transport import processes
@@ -16,6 +18,27 @@ def _mutant(name: str, story: str, *edits: Edit) -> Mutant:
 
 
 COPIES = (
+    Mutant(
+        "exit-without-a-majority",
+        "a node that loses its directory exits although no majority has replaced it",
+        ("correlated",),
+        (Edit(Scrubber, "_watch_directory", "not self.is_replaced", "not fence.is_quarantined"),),
+    ),
+    Mutant(
+        "doubt-never-ends",
+        "the word of a stray copy stands after that copy has stopped",
+        ("correlated",),
+        (Edit(Fence, "review", "elif not self.is_known_outdated:", "elif False:"),),
+    ),
+    Mutant(
+        "lost-writes-not-kept",
+        "a node that learns that the cluster has lost its writes is repaired like any other",
+        ("correlated",),
+        (
+            Edit(Quarantine, "_own_obstacle", "self._fence.has(Cause.LOST_WRITES)", "False"),
+            Edit(Quarantine, "lost_writes", "if names else", "if False else"),
+        ),
+    ),
     _mutant(
         "second-process-accepted",
         "a clone is accepted while its original is connected",
@@ -79,7 +102,7 @@ COPIES = (
     _mutant(
         "repairs-overlap",
         "a second member is replaced before the first has caught up",
-        Edit(MembershipChanges, "repair_member", "if other is not None:", "if False:"),
+        Edit(MembershipChanges, "replace_lost_member", "if is_repair and", "if False and"),
     ),
     _mutant(
         "state-check-waits-for-writes",

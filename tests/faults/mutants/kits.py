@@ -25,6 +25,7 @@ from tests.faults.mutants.state_kit import freeze
 from tests.faults.mutants.timing import TIMING_KITS
 from tests.faults.mutants.twin_kit import compare
 from tests.faults.mutants.workload_kits import WORKLOAD_KITS
+from tests.faults.simulation import correlated_faults
 from tests.faults.simulation.copy_scenarios import play_one
 from tests.support.raft.chaos import Chaos, long_schedule
 
@@ -110,5 +111,6 @@ KITS: Mapping[str, Kit] = {
     **TIMING_KITS,
     "soak": find_leak,
     "copies": play_one,
+    "correlated": correlated_faults.play,
     "abandoned": abandon,
 }

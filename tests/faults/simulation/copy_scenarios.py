@@ -11,6 +11,7 @@ from unittest.mock import patch
 from msgspec.structs import replace
 
 from kvorum.mvcc.format_level import PROGRESS_LEVEL
+from kvorum.node.ports import MemoryUse
 from kvorum.raft.membership import AddLearner, Remove, address_of
 from kvorum.testing.checks import require
 from kvorum.testing.sim_boot import DATA, WAL
@@ -308,6 +309,38 @@ async def damage_of_two_members(scene):
         await scene.await_repair(machine, former)
 
 
+async def damage_while_a_replaced_voter_is_down(scene):
+    first, second = scene.followers[:2]
+    former = second.member
+    scene.damage_log(first)
+    scene.cluster.start(first)
+    await scene.until(lambda: scene.cluster.membership.heirs, "the first voter is replaced")
+    first.crash(power=False)
+    scene.damage_log(second)
+    scene.cluster.start(second)
+    await scene.until(lambda: second.member != former, "a silent member delays no repair", 40)
+
+
+async def snapshot_that_does_not_fit_beside_the_old_state(scene):
+    follower, leader = scene.followers[0], scene.leader.node
+    follower.crash(power=False)
+    await scene.write(NODE_OPTIONS.snapshot_keep_entries + 5)
+    await leader.member.driver.taker.take()
+    scene.cluster.network.divide([follower.name], [each.name for each in scene.cluster.machines])
+    scene.cluster.start(follower)
+    await scene.until(lambda: follower.node, "the follower starts")
+    node, restarts = follower.node, []
+    receiver = node.member.driver._receiver
+    receiver._memory, receiver._restart = lambda: MemoryUse(95, 100), lambda: restarts.append(1)
+    scene.cluster.network.heal()
+    await scene.until(lambda: restarts, "the follower asks to restart")
+    require(node.machine.revision < leader.machine.revision, "it holds only one state")
+    scene.cluster.network.divide([follower.name], [each.name for each in scene.cluster.machines])
+    scene.restart(follower)
+    await scene.until(lambda: follower.node, "the follower restarts")
+    require(follower.node.machine.revision == leader.machine.revision, "it has kept the snapshot")
+
+
 async def _diverge(scene, machine):
     machine.is_damaged = True
     machine.node.machine._store.put(b"other", b'"a flipped bit"')
@@ -360,6 +393,8 @@ SCENARIOS = (
     damage_without_a_majority,
     damage_with_repairs_off,
     damage_of_two_members,
+    damage_while_a_replaced_voter_is_down,
+    snapshot_that_does_not_fit_beside_the_old_state,
     divergence,
     divergence_that_a_restart_heals,
 )
@@ -367,7 +402,7 @@ SCENARIOS = (
 
 def play(scenario, seed):
     """Run a scenario in virtual time. Raises ``InvariantBroken`` if it fails."""
-    nodes = 5 if scenario is damage_of_two_members else 3
+    nodes = 5 if scenario in (damage_of_two_members, damage_while_a_replaced_voter_is_down) else 3
     options = ClusterOptions(nodes=nodes, node=replace(NODE_OPTIONS, snapshot_entries=1 << 40))
     run_scene(scenario, lambda trace: Scene(SimulatedCluster(options, Random(seed), trace)))
 

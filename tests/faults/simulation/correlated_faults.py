@@ -277,8 +277,13 @@ async def image_that_has_voted(accident):
         machine.restore_disk(image)
     await accident.start_in_any_order(rest)
     await accident.until(lambda: len(accident.serving()) == len(rest), "the image is accepted")
-    await accident.try_to_write(accident.random.choice((1, 80)), rest)
-    accident.cluster.start(keeper)
+    if accident.toss():  # The keeper's entries are compacted, so only the records are proof.
+        await accident.try_to_write(80, rest)
+        accident.cluster.start(keeper)
+    else:  # The logs are proof, even for new processes and for members that were not rolled back.
+        await accident.try_to_write(1, rest)
+        accident.stop(rest)
+        await accident.start_in_any_order(accident.machines)
     await accident.rest(12)
     await accident.check_reports_issues()
     accident.stop(accident.machines)  # The proof must outlast the processes that it is about.

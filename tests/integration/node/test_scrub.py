@@ -164,7 +164,7 @@ async def test_only_a_snapshot_that_a_restart_needs_stops_a_node_with_a_full_dis
 async def test_one_failed_check_of_the_directory_does_not_stop_the_node() -> None:
     async with sole_voter() as voter:
         stops, exists = [], voter.machine.disk.fs.exists
-        voter.node.member.fence.when_raised(lambda: stops.append(True))
+        voter.node.member.fence.when_changed(lambda: stops.append(True))
 
         def fail_once(_path: Path) -> bool:
             voter.machine.disk.fs.exists = exists

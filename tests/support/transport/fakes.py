@@ -1,6 +1,7 @@
 """A fake of the node state that a transport reads."""
 
 from collections.abc import Iterable
+from types import SimpleNamespace
 
 from kvorum.mvcc.format_level import FIRST_LEVEL
 from kvorum.mvcc.member_progress import MemberProgress, Position, find_lost_progress
@@ -9,6 +10,25 @@ from kvorum.node.transport_view import Assignment, LocalNodeState
 from kvorum.raft.membership import address_of
 from kvorum.raft.types import EntryId, Index, NodeId, Term
 from kvorum.transport.members import generation
+
+
+class _Verdicts:
+    """A quarantine that believes every accusation unless the node has a leader."""
+
+    def __init__(self, node: "FakeOwnFacts") -> None:
+        self._node = node
+        self.wants_repair = bool(node.quarantined)
+
+    def on_accused(self, peer: NodeId, text: str, *, is_dialled: bool) -> None:
+        self._node.accusations.append((peer, bool(text), is_dialled))
+        if not self._node.has_leader:
+            self._node.quarantined = self._node.quarantined or text
+
+    def on_dispute(self, _peer_name: str) -> bool:
+        return self._node.has_leader
+
+    def on_forked(self, peer_name: str) -> None:
+        self._node.quarantined = f"{peer_name} has lost writes"
 
 
 class FakeOwnFacts(LocalNodeState):
@@ -96,11 +116,16 @@ class FakeOwnFacts(LocalNodeState):
     def on_removed(self, why: str) -> None:
         self.removed.append(why)
 
-    def incarnation(self) -> int:
-        return self.process
+    # It also stands in for the components of ``Integrity``.
+    integrity = property(lambda self: SimpleNamespace(progress=self, quarantine=_Verdicts(self)))
+    incarnation = property(lambda self: self.process)
+    started_at = property(lambda self: self.start)
 
-    def started_at(self) -> Position:
-        return self.start
+    def committed(self) -> Position:
+        return Position(0, 0)
+
+    def contradicts(self, _committed: Position) -> bool:
+        return False
 
     def known_progress(self, member: NodeId) -> tuple[MemberProgress, ...]:
         return self.progress.get(member, ())
@@ -112,23 +137,9 @@ class FakeOwnFacts(LocalNodeState):
         own = MemberProgress(self.uid, self.process, self.start)
         return "it is outdated" if find_lost_progress(records, own, self.start) else ""
 
-    def on_accused(self, peer: NodeId, text: str, *, is_dialled: bool) -> None:
-        self.accusations.append((peer, bool(text), is_dialled))
-        if not self.has_leader:
-            self.quarantined = self.quarantined or text
-
-    def on_dispute(self, _peer_name: str) -> bool:
-        return self.has_leader
-
-    def on_forked(self, peer_name: str) -> None:
-        self.quarantined = f"{peer_name} has lost writes"
-
     def quarantine(self) -> Quarantined | None:
         last = EntryId(Term(self.start.term), Index(self.start.last_index))
         return Quarantined("", "outdated", self.quarantined, last) if self.quarantined else None
-
-    def wants_repair(self) -> bool:
-        return bool(self.quarantined)
 
     def on_connected(self, member: NodeId, uid: str, incarnation: int) -> None:
         self.connected.append((member, incarnation))

@@ -30,11 +30,10 @@ def test_each_cause_has_the_effect_in_the_table_until_it_ends(cause):
 
 
 def test_the_most_severe_cause_is_reported_and_the_others_outlast_it():
-    fence, stops = Fence(), []
-    fence.when_raised(lambda: stops.append(fence.cause))
+    fence = Fence()
     for cause in (Cause.DISK_STALLED, Cause.REMOVED, Cause.DIRECTORY_LOST):
         fence.raise_for(cause, "the same words")
-    assert (fence.cause, stops) == (Cause.DIRECTORY_LOST, [Cause.REMOVED])
+    assert fence.cause is Cause.DIRECTORY_LOST
     fence.lower(Cause.DIRECTORY_LOST)
     with pytest.raises(Stopped):
         fence.check()
@@ -70,7 +69,7 @@ def test_the_word_of_a_dialled_member_stands_until_it_is_withdrawn():
     fence.accuse("a", "why")
     fence.accuse("a", "why", until_s=10.0)
     assert reviewed(fence, 1e9) == (True, False)
-    fence.withdraw("a")
+    fence.accuse("a", "")
     assert reviewed(fence) == (False, False)
 
 
@@ -82,5 +81,5 @@ def test_a_process_that_has_taken_part_yields_only_to_a_majority_of_the_voters()
     fence.accuse("b", "why")
     assert reviewed(fence, has_taken_part=True) == (True, True)
     for peer in ("a", "b", "a learner"):
-        fence.withdraw(peer)
+        fence.accuse(peer, "")
     assert reviewed(fence) == (True, True)

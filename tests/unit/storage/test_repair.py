@@ -2,12 +2,12 @@
 
 import pytest
 
+from kvorum.node.ports import Repair
 from kvorum.storage.repair import (
     OUTDATED,
     REPAIR_INTERVAL_S,
     REPAIRS,
     RepairFiles,
-    Repairs,
     Space,
     read_repairs,
     record_repair,
@@ -31,7 +31,7 @@ NOW_S = 1_800_000_000.0
 
 
 def obstacle(last=None, *, is_enabled=True, space=None):
-    return repair_obstacle(last or Repairs(), is_enabled=is_enabled, now_s=NOW_S, space=space)
+    return repair_obstacle(last or Repair(), is_enabled=is_enabled, now_s=NOW_S, space=space)
 
 
 def files_of(fs, member_id):
@@ -51,12 +51,12 @@ def repair(fs):
 
 def test_a_repair_is_allowed_once_a_day():
     assert not obstacle()
-    assert not obstacle(Repairs(1, NOW_S - REPAIR_INTERVAL_S))
-    assert "allowed in 60 min" in obstacle(Repairs(1, NOW_S - REPAIR_INTERVAL_S + 3599))
+    assert not obstacle(Repair(1, NOW_S - REPAIR_INTERVAL_S))
+    assert "allowed in 60 min" in obstacle(Repair(1, NOW_S - REPAIR_INTERVAL_S + 3599))
 
 
 def test_a_clock_that_stepped_back_does_not_allow_a_second_repair():
-    assert "less than a day ago" in obstacle(Repairs(1, NOW_S + 7 * REPAIR_INTERVAL_S))
+    assert "less than a day ago" in obstacle(Repair(1, NOW_S + 7 * REPAIR_INTERVAL_S))
 
 
 def test_a_repair_needs_space_for_a_second_copy():
@@ -76,7 +76,7 @@ async def test_an_interrupted_repair_is_counted_once():
     fs = await former_member()
     for member in (OLD, OLD, NEW):
         record_repair(fs, DATA, member, "a flipped bit", NOW_S)
-    assert read_repairs(fs, DATA, 0.0) == Repairs(2, NOW_S, NEW, "a flipped bit")
+    assert read_repairs(fs, DATA, 0.0) == Repair(2, NOW_S, NEW, "a flipped bit")
 
 
 async def test_damaged_records_count_against_the_node():

@@ -635,14 +635,14 @@ groups:
           runbook_url: docs/runbooks/damaged-data.md
 
       - alert: KvorumDataDirectoryLost
-        expr: kvorum_corruptions_total{location="directory"} > 0
+        expr: kvorum_corruptions_total{location="directory"} > 0 and ignoring (location) kvorum_is_quarantined == 1
         labels:
           severity: critical
         annotations:
           summary: "{{ $labels.instance }} of {{ $labels.job }} lost its data directory"
           description: >-
-            The only copy of the data is in the memory of {{ $labels.instance }}. Save a backup before you
-            restart it.
+            The last copy of the data may be in the memory of {{ $labels.instance }}. Save a backup before
+            you restart it.
           runbook_url: docs/runbooks/damaged-data.md
 
       # The timestamp is 0 from the start until the first pass, which may take hours.

@@ -223,45 +223,25 @@ class MembershipChanges:
         self.pending.clear()
         self._retries.clear()
 
-    def replace_lost_member(self, member: NodeId) -> None:
-        """On the leader, propose to replace a member that has returned with an empty disk."""
+    def replace_lost_member(self, member: NodeId, *, is_repair: bool = False) -> None:
+        """On the leader, propose to replace a member that has an empty disk or asks for a repair.
+
+        A voter's repair waits for a future voter that is catching up, unless that has gone silent.
+        """
         if not self._leadership.is_leader or not self._may_propose_for(member):
             return
-        _log.warning("a member returned with an empty disk: replacing it", extra={"peer": member})
-
-        def failed(error: BaseException) -> None:
-            extra = {"peer": member, "why": str(error)}
-            _log.warning("cannot replace a lost member yet", extra=extra)
-
-        done = "replaced a lost member with a learner"
-        self._propose_internally(Replace(member), member, done, failed)
-
-    def repair_member(self, member: NodeId) -> None:
-        """On the leader, propose to replace a quarantined member, unless another is catching up."""
-        if not self._leadership.is_leader or not self._may_propose_for(member):
-            return
+        what = "a quarantined member" if is_repair else "a member with an empty disk"
 
         def failed(why: object) -> None:
-            extra = {"peer": member, "why": str(why)}
-            _log.warning("cannot repair a quarantined member yet", extra=extra)
+            _log.warning("cannot replace %s yet", what, extra={"peer": member, "why": str(why)})
 
-        other = self._catching_up(member)
-        if other is not None:
-            failed(f"members are repaired one at a time, and {other} has not caught up")
-            return
-        done = "replaced a quarantined member with a learner"
-        self._propose_internally(Replace(member), member, done, failed)
-
-    def _catching_up(self, member: NodeId) -> NodeId | None:
-        """Return a future voter that must catch up before the voter ``member`` is repaired.
-
-        One that has long been silent is not waited for.
-        """
         membership, followers = self._core.membership, self._core.state.progress
-        for heir in membership.heirs if member in membership.voters else ():
+        for heir in membership.heirs if is_repair and member in membership.voters else ():
             if followers[heir].silent_ticks * self._options.tick_s < _SILENCE_S_MAX:
-                return heir
-        return None
+                failed(f"voters are repaired one at a time, and {heir} has not caught up")
+                return
+        _log.warning("replacing %s", what, extra={"peer": member})
+        self._propose_internally(Replace(member), member, f"replaced {what} with a learner", failed)
 
     def add_replica(self, address: str) -> None:
         """Propose to add the read replica at ``address``, which has asked to join."""

@@ -16,7 +16,7 @@ import asyncio
 import errno
 import logging
 from asyncio import Future
-from collections.abc import AsyncIterator, Awaitable, Callable, Iterator, Sequence
+from collections.abc import AsyncGenerator, AsyncIterator, Awaitable, Callable, Iterator, Sequence
 from contextlib import aclosing
 from functools import partial
 from math import inf
@@ -400,13 +400,6 @@ async def load_state(snapshot: Snapshot, blocks: AsyncIterator[bytes]) -> StateM
     return machine
 
 
-class _NoMemory(Exception):
-    """A second state does not fit beside the current one. ``level`` is the snapshot's format."""
-
-    def __init__(self, level: int) -> None:
-        self.level = level
-
-
 class SnapshotReceiver(_Component):
     """Receives a snapshot from the leader on a follower, and installs it.
 
@@ -501,8 +494,7 @@ class SnapshotReceiver(_Component):
         await self._store.complete(snapshot)
         try:
             machine = await self._load(chunk)
-        except _NoMemory as short:
-            await self._log.use_level(short.level)
+        except MemoryError:
             if await self._store.adopt(snapshot):
                 _log.warning("restarting to load the leader's snapshot within the memory limit")
                 self._retry_s = inf
@@ -526,7 +518,6 @@ class SnapshotReceiver(_Component):
         if snapshot.last.index <= self._core.state.log.commit:
             await self._store.discard(snapshot)  # the log has caught up meanwhile
             return
-        await self._log.use_level(machine.level)
         if await self._store.adopt(snapshot):
             await self._install(snapshot, machine)
 
@@ -539,8 +530,8 @@ class SnapshotReceiver(_Component):
         """Load the snapshot, or return None if it is intact but this release cannot read it."""
         snapshot = chunk.snapshot
         try:
-            async with aclosing(self._store.load(snapshot)) as blocks:
-                return await load_state(snapshot, self._while_they_fit(snapshot, blocks))
+            async with aclosing(self._blocks_that_fit(snapshot)) as blocks:
+                return await load_state(snapshot, blocks)
         except SnapshotDamaged as error:
             if await self._store.received(snapshot) < snapshot.size_bytes:
                 raise  # the bytes have changed since they were verified
@@ -556,17 +547,18 @@ class SnapshotReceiver(_Component):
             )
             return None
 
-    async def _while_they_fit(
-        self, snapshot: Snapshot, blocks: AsyncIterator[bytes]
-    ) -> AsyncIterator[bytes]:
-        """Pass blocks on. Raise ``_NoMemory`` if the rest would pass 90 % of the limit."""
-        left_bytes, level = snapshot.size_bytes, 0
-        async for block in blocks:
-            yield block
-            left_bytes, level = left_bytes - len(block), level or decode_level(block[:1])
-            use = self._memory()
-            if use is not None and use.free_bytes - left_bytes < use.limit_bytes // 10:
-                raise _NoMemory(level)
+    async def _blocks_that_fit(self, snapshot: Snapshot) -> AsyncGenerator[bytes, None]:
+        """Yield the blocks. Raise ``MemoryError`` if the rest would pass 90 % of the limit."""
+        left_bytes = snapshot.size_bytes
+        async with aclosing(self._store.load(snapshot)) as blocks:
+            async for block in blocks:
+                yield block
+                if left_bytes == snapshot.size_bytes:  # It starts with the format level.
+                    await self._log.use_level(decode_level(block[:1]))
+                left_bytes -= len(block)
+                use = self._memory()
+                if use is not None and use.free_bytes - left_bytes < use.limit_bytes // 10:
+                    raise MemoryError
 
 
 # --- Backups ----------------------------------------------------------------------------------

@@ -9,7 +9,7 @@ A node only ever judges itself, by its present state. A peer could not: what it 
 node may be older than its records.
 """
 
-from collections.abc import Callable, Iterable
+from collections.abc import Callable, Iterable, Iterator
 from contextlib import suppress
 from functools import partial
 from math import inf
@@ -61,10 +61,12 @@ class ProgressTracker:
         self._write = write
         self._is_sole_voter = context.is_sole_voter
         self._discard_messages = discard_messages
+        self.incarnation = context.options.incarnation
         self.started_at = self._position()
         self._processes: dict[NodeId, _Process] = {}
         self._observed: dict[NodeId, Records] = {}  # while this node was the leader
         self._was_rewound = False  # whether this process was resumed from a memory image
+        self._has_forked = False  # whether its log has gone on without a peer's records
         self._sampled: tuple[int, ...] = ()  # the inputs of the last observation
         self._is_entry_wanted = False
         self._written_s = -inf
@@ -86,15 +88,27 @@ class ProgressTracker:
         is_own = lost.incarnation == options.incarnation
         held = current.position if is_own else self.started_at
         self._was_rewound |= is_own
+        self._has_forked |= self.contradicts(lost.position)
         return (
             f"it runs on an old or cloned copy of its data: member {options.member} has "
             f"acknowledged index {lost.position.last_index} in term {lost.position.term}, but the "
             f"copy ends at index {held.last_index} in term {held.term}"
         )
 
+    def committed(self) -> Position:
+        """Return the newest position that the records about this node show to be committed."""
+        own = [one for one in self.evidence(self._state.node) if one.uid == self._options.uid]
+        return own[0].position if own else Position(0, 0)
+
+    def contradicts(self, committed: Position) -> bool:
+        """Return whether a later leader in this log lacked committed entries, against §3.6.3."""
+        log = self._state.log
+        term = log.term_at(Index(min(committed.last_index, log.last_index)))
+        return term is not None and term > committed.term
+
     def has_taken_part(self) -> bool:
-        """Return whether a majority with other voters has accepted this process as it is."""
-        has_had_leader = self._leadership.last_contact_s() is not None
+        """Return whether a majority with other voters has accepted this node's data as it is."""
+        has_had_leader = self._has_forked or self._leadership.last_contact_s() is not None
         return has_had_leader and not (self._was_rewound or self._is_sole_voter())
 
     def known_progress(self, member: NodeId) -> Records:
@@ -111,15 +125,18 @@ class ProgressTracker:
         return merge_progress((*self.known_progress(member), *self._newest_unapplied(member)))
 
     def _newest_unapplied(self, member: NodeId) -> Records:
+        for command in self.unapplied_about(member):
+            if isinstance(command, RecordProgress) and member in command.progress:
+                return command.progress[member]
+        return ()
+
+    def unapplied_about(self, member: NodeId) -> Iterator[Command]:
+        """Yield the commands of the unapplied entries that mention a member, newest entry first."""
         log, sought = self._state.log, member.encode()
         for entry in reversed(log.page(Index(self._machine.applied_index + 1), log.last_index)):
-            if entry.kind is not EntryKind.COMMANDS or sought not in entry.data:
-                continue
-            with suppress(ValueError):  # The applier handles an unreadable entry that is committed.
-                for command in decode_batch(entry.data)[1]:
-                    if isinstance(command, RecordProgress) and member in command.progress:
-                        return command.progress[member]
-        return ()
+            if entry.kind is EntryKind.COMMANDS and sought in entry.data:
+                with suppress(ValueError):  # The applier handles an unreadable committed entry.
+                    yield from decode_batch(entry.data)[1]
 
     def _position(self) -> Position:
         return Position(self._state.term, self._state.log.last_index)

@@ -11,7 +11,6 @@ Each of those needs a majority without this node:
 """
 
 import logging
-from collections.abc import Callable
 from math import inf
 from typing import Final
 
@@ -20,7 +19,7 @@ from msgspec import Struct
 from kvorum.node.consensus.context import NodeContext
 from kvorum.node.fence import RUNBOOK, Cause
 from kvorum.node.integrity.progress import ProgressTracker
-from kvorum.node.ports import Clock, RepairStore
+from kvorum.node.ports import RepairStore
 from kvorum.raft.membership import majority
 from kvorum.raft.types import EntryId, NodeId
 from kvorum.util.logs import log_failure
@@ -57,21 +56,19 @@ class Quarantined(Struct, frozen=True):
 class SuspectPeers:
     """What recent handshakes have revealed about other members."""
 
-    def __init__(self, clock: Clock, name_of: Callable[[str], str]) -> None:
-        self._clock = clock
-        self._name_of = name_of
+    def __init__(self, context: NodeContext) -> None:
+        self._now_s = context.clock.monotonic_s
+        self._name_of = context.name_of
         self._quarantined: dict[NodeId, tuple[Quarantined, float]] = {}  # and when last heard
         self._suspects: dict[NodeId, tuple[float, float]] = {}  # when first and last heard
         self._duplicates: dict[NodeId, float] = {}  # when last heard
 
     def on_quarantined(self, member: NodeId, report: Quarantined) -> None:
-        self._expire()
-        self._quarantined[member] = report, self._clock.monotonic_s()
+        self._quarantined[member] = report, self._now_s()
 
     def on_second_process(self, member: NodeId, *, is_quarantined: bool) -> None:
         """Record a call from a process of ``member`` while another one is connected."""
-        self._expire()
-        now_s = self._clock.monotonic_s()
+        now_s = self._now_s()
         first_s, _ = self._suspects.get(member, (now_s, now_s))
         self._suspects[member] = first_s, now_s
         if not is_quarantined and now_s - first_s < DUPLICATE_GRACE_S:
@@ -90,16 +87,14 @@ class SuspectPeers:
         self._suspects.pop(member, None)
 
     def quarantined(self) -> dict[NodeId, Quarantined]:
-        self._expire()
         return {member: report for member, (report, _) in self._quarantined.items()}
 
     def duplicates(self) -> tuple[NodeId, ...]:
         """Return the members of which two processes are running."""
-        self._expire()
         return tuple(self._duplicates)
 
-    def _expire(self) -> None:
-        since_s = self._clock.monotonic_s() - REPORT_S
+    def expire(self) -> None:
+        since_s = self._now_s() - REPORT_S
         self._quarantined = {k: v for k, v in self._quarantined.items() if v[1] > since_s}
         self._suspects = {k: v for k, v in self._suspects.items() if v[1] > since_s}
         self._duplicates = {k: at_s for k, at_s in self._duplicates.items() if at_s > since_s}
@@ -132,16 +127,15 @@ class Quarantine:
 
     def recall(self) -> None:
         """Start the quarantine at start-up, if the data directory is known to be unusable."""
-        if self._store is None:
-            return
-        if self._store.damage:
-            self._fence.raise_for(Cause.LOG_DAMAGED, self._store.damage)
-        if (mark := self._store.outdated) is not None and mark.has_lost_writes:
-            self._marked = Cause.LOST_WRITES
-            self._fence.raise_for(Cause.LOST_WRITES, mark.reason)
-        elif mark is not None:
-            self._marked = Cause.OUTDATED
-            self._fence.confirm_outdated(mark.reason)
+        store = self._store
+        if store is not None and store.damage:
+            self._fence.raise_for(Cause.LOG_DAMAGED, store.damage)
+        if store is not None and store.outdated is not None:
+            if store.outdated.has_lost_writes:
+                self._fence.raise_for(Cause.LOST_WRITES, store.outdated.reason)
+            else:
+                self._fence.confirm_outdated(store.outdated.reason)
+            self._marked = self._fence.cause
 
     def report(self) -> Quarantined | None:
         """Describe this node's quarantine, or return None outside of one."""
@@ -167,6 +161,7 @@ class Quarantine:
         if self._now_s() < self._next_poll_s:
             return
         self._next_poll_s = self._now_s() + _POLL_INTERVAL_S
+        self._suspects.expire()
         committed = self._context.machine.progress_of(self._context.options.member)
         if lost := self._progress.lost_progress(committed):
             self._fence.confirm_outdated(lost)
@@ -176,10 +171,7 @@ class Quarantine:
 
     def on_accused(self, peer: NodeId, text: str, *, is_dialled: bool) -> None:
         """Handle a sound peer's evidence that this node runs on a copy. "" withdraws it."""
-        if text:
-            self._fence.accuse(peer, text, inf if is_dialled else self._now_s() + REPORT_S)
-        else:
-            self._fence.withdraw(peer)
+        self._fence.accuse(peer, text, inf if is_dialled else self._now_s() + REPORT_S)
         self._review()
 
     def on_dispute(self, peer_name: str) -> bool:

@@ -26,7 +26,7 @@ from kvorum.node.consensus.context import NodeContext
 from kvorum.node.consensus.snapshots import SnapshotTaker, StateLock, between_entries
 from kvorum.node.fence import Cause
 from kvorum.node.ports import DataFiles
-from kvorum.raft.types import Entry, Index
+from kvorum.raft.types import Entry
 
 _log = logging.getLogger("kvorum.node")
 
@@ -39,8 +39,6 @@ DISK_INTERVALS: Final = 6
 COPIED_SHARE: Final = 8
 """A pass is abandoned once 1/``COPIED_SHARE`` of the store has been rewritten during it."""
 DIRECTORY_INTERVAL_S: Final = 1.0
-APPLY_TIMEOUT_S: Final = 60.0
-"""How long the entries of a damaged segment may take to be applied, before healing fails."""
 HEAL_RETRY_S: Final = 10.0
 _LOST: Final = "its data directory was deleted, replaced or unmounted"
 
@@ -203,21 +201,14 @@ class DiskScrub(_Scrub):
     async def _replace_segment(self, files: DataFiles, damage: CorruptLog) -> bool:
         """Remove a segment once a snapshot covers its entries. Return whether that worked."""
         highest = await files.retire_segment(damage)
-        if highest is None or not await self._is_applied_soon(max(highest, Index(1))):
+        if highest is None:
             return False
+        await asyncio.sleep(self._context.options.request_timeout_s)  # Its entries get applied.
         await self._taker.take()  # If this fails, an earlier one may do.
         newest = self._context.snapshots.newest
         if newest is None or newest.last.index < highest:
             return False
         await self._context.log.release(highest)
-        return True
-
-    async def _is_applied_soon(self, index: Index) -> bool:
-        deadline_s = self._clock.monotonic_s() + APPLY_TIMEOUT_S
-        while self._context.machine.applied_index < index:
-            if self._clock.monotonic_s() >= deadline_s:
-                return False
-            await asyncio.sleep(self._context.options.election_timeout_s_min)
         return True
 
 

@@ -37,7 +37,7 @@ class Integrity:
         self._repairs = repairs
         self.state_check = check = StateComparison(context, repairs, driver.propose_empty_batch)
         check.restored()
-        self.suspects = SuspectPeers(context.clock, context.name_of)
+        self.suspects = SuspectPeers(context)
         self.progress = ProgressTracker(
             context,
             write=InternalWrites("progress", context.options, driver.proposals).write,

@@ -56,7 +56,7 @@ class Availability:
         self._stale_since_s: float | None = None
         self.state = Serving.STARTING
         self.on_change: Callable[[Serving], None] = lambda _: None
-        context.fence.when_raised(self.tick)
+        context.fence.when_changed(self.tick)
 
     def tick(self) -> None:
         """Re-evaluate whether this node should accept client connections. Call it on every tick."""

@@ -115,7 +115,7 @@ class _CloneTransport(SimulatedTransport):
 
     def _call(self, hello: Hello, link: Link, attempt: int, callee: SimulatedTransport) -> None:
         def arrive() -> None:
-            records = callee.own_node.known_progress(hello.member)
+            records = callee.own_node.integrity.progress.known_progress(hello.member)
             if callee.linked_to(hello.member) or self.clone.image.is_exposed_by(records):
                 callee.answer(hello, self, link, attempt)
 

@@ -760,6 +760,7 @@ class Hello(_message.Message):
     CLUSTERUID_FIELD_NUMBER: _builtins.int
     QUARANTINECAUSE_FIELD_NUMBER: _builtins.int
     LASTENTRY_FIELD_NUMBER: _builtins.int
+    COMMITTED_FIELD_NUMBER: _builtins.int
     protocolVersion: _builtins.int
     clusterId: _builtins.str
     """must be the receiver's own"""
@@ -822,6 +823,10 @@ class Hello(_message.Message):
     def lastEntry(self) -> Global___Position:
         """the end of a quarantined caller's log; absent if it is unreadable"""
 
+    @_builtins.property
+    def committed(self) -> Global___Position:
+        """an index that the caller knows to have been committed by that term"""
+
     def __init__(
         self,
         *,
@@ -850,10 +855,11 @@ class Hello(_message.Message):
         clusterUid: _builtins.str = ...,
         quarantineCause: _builtins.str = ...,
         lastEntry: Global___Position | None = ...,
+        committed: Global___Position | None = ...,
     ) -> None: ...
-    _HasFieldArgType: _TypeAlias = _typing.Literal["lastEntry", b"lastEntry", "startedAt", b"startedAt"]  # noqa: Y015
+    _HasFieldArgType: _TypeAlias = _typing.Literal["committed", b"committed", "lastEntry", b"lastEntry", "startedAt", b"startedAt"]  # noqa: Y015
     def HasField(self, field_name: _HasFieldArgType) -> _builtins.bool: ...
-    _ClearFieldArgType: _TypeAlias = _typing.Literal["asksToJoin", b"asksToJoin", "clusterId", b"clusterId", "clusterUid", b"clusterUid", "directHost", b"directHost", "executedCommandsKey", b"executedCommandsKey", "hasEmptyLog", b"hasEmptyLog", "incarnation", b"incarnation", "lastEntry", b"lastEntry", "levelMax", b"levelMax", "listensAt", b"listensAt", "member", b"member", "members", b"members", "membershipIndex", b"membershipIndex", "movedTo", b"movedTo", "nodeId", b"nodeId", "protocolVersion", b"protocolVersion", "quarantine", b"quarantine", "quarantineCause", b"quarantineCause", "receiverAddress", b"receiverAddress", "receiverMember", b"receiverMember", "receiverProgress", b"receiverProgress", "receiverVacant", b"receiverVacant", "senderAddress", b"senderAddress", "startedAt", b"startedAt", "uid", b"uid"]  # noqa: Y015
+    _ClearFieldArgType: _TypeAlias = _typing.Literal["asksToJoin", b"asksToJoin", "clusterId", b"clusterId", "clusterUid", b"clusterUid", "committed", b"committed", "directHost", b"directHost", "executedCommandsKey", b"executedCommandsKey", "hasEmptyLog", b"hasEmptyLog", "incarnation", b"incarnation", "lastEntry", b"lastEntry", "levelMax", b"levelMax", "listensAt", b"listensAt", "member", b"member", "members", b"members", "membershipIndex", b"membershipIndex", "movedTo", b"movedTo", "nodeId", b"nodeId", "protocolVersion", b"protocolVersion", "quarantine", b"quarantine", "quarantineCause", b"quarantineCause", "receiverAddress", b"receiverAddress", "receiverMember", b"receiverMember", "receiverProgress", b"receiverProgress", "receiverVacant", b"receiverVacant", "senderAddress", b"senderAddress", "startedAt", b"startedAt", "uid", b"uid"]  # noqa: Y015
     def ClearField(self, field_name: _ClearFieldArgType) -> None: ...
     def WhichOneof(self, oneof_group: _Never) -> None: ...
 
