@@ -34,7 +34,7 @@ from kvorum.app.options import (
     rest_options,
     transport_options,
 )
-from kvorum.app.repair import archive_data, fail_if_alone, open_repair_files, scratch_directory
+from kvorum.app.repair import apply_assignment, fail_if_alone, open_repair_files, scratch_directory
 from kvorum.app.security import (
     NodeTls,
     serve_admin_socket,
@@ -58,7 +58,6 @@ from kvorum.node.fence import Cause
 from kvorum.node.kv.audit import Audit
 from kvorum.node.ports import HostSample, RepairStore, origin_of
 from kvorum.node.transport_view import Assignment
-from kvorum.raft.types import NodeId
 from kvorum.rest.api import create_api
 from kvorum.rest.app import create_app
 from kvorum.rest.fastpath import FastPath
@@ -195,7 +194,7 @@ def _run_once(settings: Settings, agent: RestoreAgent) -> int | None:
         if process.assignment is not None and process.assignment.replaces_cluster:
             agent.rejoin(process.assignment.cluster_id)
         elif process.assignment is not None:
-            _apply_assignment(directory, process.assignment, settings)
+            apply_assignment(directory, process.assignment, _new_uid(), settings.wal_segment_bytes)
     if process.is_signalled:
         return code
     if (assignment := process.assignment) is not None:
@@ -220,27 +219,6 @@ def _awaits_restore(agent: RestoreAgent) -> bool:
 class _Sockets(NamedTuple):
     rest: list[socket.socket]
     etcd: list[socket.socket]  # empty unless ETCD_ADDRESS is set
-
-
-def _apply_assignment(directory: DataDirectory, assignment: Assignment, settings: Settings) -> None:
-    """Record the assigned member id in the data directory. Set a former member's data aside."""
-    if not assignment.discards_data:
-        identity = directory.identity
-        if assignment != Assignment(NodeId(identity.member_id), identity.cluster_id):
-            directory.adopt(assignment.member_id, assignment.cluster_id)
-        return
-    if assignment.doubt:
-        archive_data(directory, assignment, _new_uid(), segment_bytes=settings.wal_segment_bytes)
-        return
-    former = directory.identity.member_id
-    directory.reinitialize(
-        assignment.member_id, _new_uid(), segment_bytes=settings.wal_segment_bytes
-    )
-    _log.warning(
-        "this node was removed from the cluster and added again: it starts over, and its old data "
-        "was moved aside",
-        extra={"member": assignment.member_id, "former": former, "aside": f"former-{former}"},
-    )
 
 
 def _new_uid() -> str:

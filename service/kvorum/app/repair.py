@@ -86,23 +86,23 @@ async def fail_if_alone(quarantine: Quarantine, damage: CorruptLog) -> None:
         raise damage
 
 
-def archive_data(
-    directory: DataDirectory, assignment: Assignment, uid: str, *, segment_bytes: int
+def apply_assignment(
+    directory: DataDirectory, assignment: Assignment, uid: str, segment_bytes: int
 ) -> None:
-    """Repair the node: keep its data in an archive, and prepare an empty log for its new id."""
-    former = directory.identity.member_id
-    directory.record_repair(assignment.doubt, time.time())
-    aside = directory.reinitialize(
-        assignment.member_id, uid, segment_bytes=segment_bytes, is_repair=True
-    )
-    _log.error(
-        "repairing this node: it rejoins empty, and its old data was set aside. Check its disk and "
-        "memory; see %s",
-        RUNBOOK,
-        extra={
-            "member": assignment.member_id,
-            "former": former,
-            "aside": str(aside),
-            "why": assignment.doubt,
-        },
-    )
+    """Record the assigned member id in the data directory. Set a former member's data aside."""
+    former, member = directory.identity, assignment.member_id
+    if not assignment.discards_data:
+        if (member, assignment.cluster_id) != (former.member_id, former.cluster_id):
+            directory.adopt(member, assignment.cluster_id)
+        return
+    is_repair = bool(assignment.doubt)
+    if is_repair:
+        directory.record_repair(assignment.doubt, time.time())
+    aside = directory.reinitialize(member, uid, segment_bytes=segment_bytes, is_repair=is_repair)
+    extra = {"member": member, "former": former.member_id, "aside": str(aside)}
+    what = "it rejoins empty, and its old data was set aside"
+    if is_repair:
+        message = f"repairing this node: {what}. Check its disk and memory; see {RUNBOOK}"
+        _log.error(message, extra=extra | {"why": assignment.doubt})
+    else:
+        _log.warning("this node was removed and added again: %s", what, extra=extra)

@@ -448,7 +448,8 @@ class Handshake:
         if rejection.kind is not RejectionKind.RENAMED or rejection.assigned is None:
             return
         if self.own_node.quarantine():
-            self._processes.start_over(rejection.assigned)
+            assignment = Assignment(rejection.assigned, hello.cluster_id, discards_data=True)
+            self.own_node.on_assigned(assignment)
         else:
             self._reply_effects.take_id(rejection.assigned, hello.cluster_id)
 

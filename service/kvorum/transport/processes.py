@@ -20,7 +20,7 @@ from dataclasses import dataclass
 
 from kvorum.mvcc.member_progress import MemberProgress, find_lost_progress
 from kvorum.node.integrity.quarantine import Quarantined
-from kvorum.node.transport_view import Assignment, LocalNodeState
+from kvorum.node.transport_view import LocalNodeState
 from kvorum.raft.types import NodeId
 from kvorum.transport.codec import REASON_CHARACTERS_MAX, MalformedMessage, member_id, shown
 from kvorum.transport.hello import Hello, HelloReply, Rejection, RejectionKind
@@ -56,7 +56,12 @@ class ProcessRules:
         node.integrity.quarantine.has_peers = True
         records = hello.receiver_progress if sought == own.member_id else ()
         lost = node.integrity.progress.lost_progress(records)
-        if is_replaced and hello.receiver_progress and self._has_same_uid(hello):
+        # An earlier cluster can have the same id, and members at these addresses that seem later.
+        if (
+            is_replaced
+            and hello.receiver_progress
+            and "" != hello.cluster_uid == node.cluster_uid()
+        ):
             lost = f"it runs on an old or cloned copy of its data: {sought} has taken its place"
         is_sound = not hello.quarantine and self._check_start(hello) is None
         if lost and is_sound:
@@ -84,17 +89,6 @@ class ProcessRules:
     def _other_history(self, peer: NodeId) -> Rejection:
         text = f"{self._options.member_id} and {peer} disagree about what was acknowledged"
         return Rejection(RejectionKind.OTHER_DATA, f"{text}: one runs on a copy of its data")
-
-    def _has_same_uid(self, hello: Hello) -> bool:
-        """Return whether the caller is certainly not left over from an earlier cluster.
-
-        That cluster can have the same id, and members at these addresses that seem to be later.
-        """
-        return hello.cluster_uid != "" and hello.cluster_uid == self._own_node.cluster_uid()
-
-    def start_over(self, member: NodeId) -> None:
-        """Restart this quarantined node without its data, as the ``member`` that replaces it."""
-        self._own_node.on_assigned(Assignment(member, self._options.cluster_id, discards_data=True))
 
     def check_self_by_reply(self, peer: NodeId, reply: HelloReply) -> Rejection | None:
         """Check this node against the records of a peer that it has dialled."""
@@ -152,15 +146,13 @@ class ProcessRules:
         As for a lost disk, only a reply counts: a copy at another address must not get the member
         replaced. The node may run on the data of an earlier member at that address.
         """
-        is_member = reply.member == peer and self._own_node.uid_of(peer) in (None, reply.uid)
-        is_copy = is_member or (_is_predecessor(reply.member, peer) and self._has_run(peer))
+        uid = self._own_node.uid_of(peer)
+        is_member = reply.member == peer and uid in (None, reply.uid)
+        is_copy = is_member or (_is_predecessor(reply.member, peer) and uid is not None)
         if is_copy and self._known.knows(peer):
             self._own_node.on_peer_quarantined(
                 peer, _report(reply), wants_repair=reply.wants_repair
             )
-
-    def _has_run(self, member: NodeId) -> bool:
-        return self._own_node.uid_of(member) is not None
 
 
 def _report(peer: Hello | HelloReply) -> Quarantined:

@@ -35,7 +35,7 @@ COPIES = (
         "a node that learns that the cluster has lost its writes is repaired like any other",
         ("correlated",),
         (
-            Edit(Quarantine, "_own_obstacle", "self._fence.has(Cause.LOST_WRITES)", "False"),
+            Edit(Quarantine, "_plan_repair", "fence.has(Cause.LOST_WRITES)", "False"),
             Edit(Quarantine, "lost_writes", "if names else", "if False else"),
         ),
     ),

@@ -232,19 +232,16 @@ class Quarantine:
             self._since_s = self._now_s()
         may_end = fence.cause in (Cause.DIRECTORY_LOST, Cause.OUTDATED)
         is_early = may_end and self._now_s() - self._since_s < DOUBT_S
-        obstacle = self._own_obstacle()
+        obstacle = "it has no data directory" if self._store is None else self._store.obstacle()
+        if fence.has(Cause.DIRECTORY_LOST):
+            obstacle = ""  # There is nothing to set aside.
+        if fence.has(Cause.LOST_WRITES):
+            obstacle, is_stranded = "it may have the last copy of those writes", False
         # This node's membership may be as outdated as its data, so it asks even if it sees no
         # majority. The leader makes the change only if there is one.
         self.wants_repair = not obstacle and (fence.is_known_outdated or not is_early)
-        if is_stranded and not fence.has(Cause.LOST_WRITES):
+        if is_stranded:
             obstacle = "there is no majority of voters without it"
         if obstacle and not self._obstacle:
             _log.error("not repairing this node, because %s; see %s", obstacle, RUNBOOK)
         self._obstacle = obstacle
-
-    def _own_obstacle(self) -> str:
-        if self._fence.has(Cause.LOST_WRITES):
-            return "it may have the last copy of those writes"
-        if self._fence.has(Cause.DIRECTORY_LOST):
-            return ""  # There is nothing to set aside.
-        return "it has no data directory" if self._store is None else self._store.obstacle()
