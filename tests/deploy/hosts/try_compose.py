@@ -4,14 +4,15 @@ import json
 import shutil
 import subprocess
 from collections.abc import Iterator
+from functools import partial
 from pathlib import Path
-from typing import Any
 
 import httpx
 import pytest
 
 from kvorum.client import Client
 from tests.deploy.image.real.engine import run
+from tests.support.plain_http import NO_TLS
 from tests.support.wait import eventually
 
 DEPLOY = Path(__file__).resolve().parents[3] / "deploy"
@@ -33,8 +34,9 @@ class Compose:
         return subprocess.run(command, capture_output=True, check=False).returncode == 0
 
     def await_healthy(self) -> None:
-        for node in URLS:
-            eventually(f"{node} is healthy", lambda node=node: self.is_healthy(node), within_s=300)
+        for node, url in URLS.items():
+            eventually(f"{node} serves", partial(get, f"{url}/readyz"), within_s=180)
+            eventually(f"{node} is healthy", partial(self.is_healthy, node))
 
 
 @pytest.fixture
@@ -54,13 +56,13 @@ def compose(tmp_path: Path) -> Iterator[Compose]:
                 api.terminate()
 
 
-def get(url: str) -> Any:
-    """Return the JSON at ``url``, or None if it is not served yet."""
+def get(url: str) -> httpx.Response | None:
+    """Return the response, or None if ``url`` is not served yet."""
     try:
-        response = httpx.get(url, timeout=10, trust_env=False)
+        response = httpx.get(url, timeout=10, trust_env=False, verify=NO_TLS)
     except httpx.TransportError:
         return None
-    return response.json() if response.is_success else None
+    return response if response.is_success else None
 
 
 def test_writes_survive_a_killed_leader_and_down_and_up(compose: Compose) -> None:
@@ -69,7 +71,7 @@ def test_writes_survive_a_killed_leader_and_down_and_up(compose: Compose) -> Non
     assert "3 of 3 voters healthy" in compose("exec", "node1", "kvorum", "status", "--once")
     with Client(",".join(URLS.values())) as client:
         client.put("first", "all nodes")
-        leader = get(f"{URLS['node1']}/key/first")["leaderId"]
+        leader = get(f"{URLS['node1']}/key/first").json()["leaderId"]
         compose("kill", leader)
         client.put("second", "two nodes")
 
@@ -85,7 +87,7 @@ def test_writes_survive_a_killed_leader_and_down_and_up(compose: Compose) -> Non
         compose.await_healthy()
         client.put("third", "new containers")
     for url in URLS.values():
-        values = [get(f"{url}/key/{key}")["value"] for key in ("first", "second", "third")]
+        values = [get(f"{url}/key/{key}").json()["value"] for key in ("first", "second", "third")]
         assert values == ["all nodes", "two nodes", "new containers"]
 
 
@@ -105,10 +107,11 @@ def test_the_monitoring_profile_loads_the_shipped_files(compose: Compose) -> Non
 
     def nodes_with_a_leader() -> int:
         found = get(f"{api}/query?query=kvorum_has_leader==1")
-        return len(found["data"]["result"]) if found else 0
+        return len(found.json()["data"]["result"]) if found else 0
 
     eventually("all nodes are scraped", lambda: nodes_with_a_leader() == 3, within_s=300)
-    rules = [rule for group in get(f"{api}/rules")["data"]["groups"] for rule in group["rules"]]
+    groups = get(f"{api}/rules").json()["data"]["groups"]
+    rules = [rule for group in groups for rule in group["rules"]]
     assert "KvorumNoLeader" in {rule["name"] for rule in rules}
     assert [rule["name"] for rule in rules if rule["health"] == "err"] == []
 
