@@ -44,6 +44,13 @@ def test_the_files_that_compose_mounts_exist() -> None:
     assert [path for path in paths if not path.exists()] == []
 
 
+def test_compose_builds_the_image_of_all_nodes_once() -> None:
+    (builder,) = (service for service in NODES.values() if "build" in service)
+    assert {service["image"] for service in NODES.values()} == {builder["image"]}
+    dockerfile = (COMPOSE / builder["build"]["context"] / "Dockerfile").read_text()
+    assert all(f"ARG {name}=" in dockerfile for name in builder["build"]["args"])
+
+
 def test_compose_and_kind_use_the_same_monitoring_images() -> None:
     kind = (ROOT / "deploy/kind/monitoring/monitoring.yaml").read_text()
     images = {SERVICES[name]["image"] for name in SERVICES.keys() - NODES.keys()}
