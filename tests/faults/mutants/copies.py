@@ -3,10 +3,9 @@
 from kvorum.mvcc import member_progress
 from kvorum.node.consensus.driver import Driver
 from kvorum.node.consensus.membership import MembershipChanges
-from kvorum.node.fence import Fence
 from kvorum.node.integrity.progress import ProgressTracker
 from kvorum.node.integrity.quarantine import Quarantine
-from kvorum.node.integrity.scrub import Scrubber
+from kvorum.node.integrity.scrub import DiskScrub, Scrubber
 from kvorum.node.integrity.state_check import StateComparison
 from kvorum.node.transport_view import LocalNodeState
 from kvorum.transport import processes
@@ -25,10 +24,10 @@ COPIES = (
         (Edit(Scrubber, "_watch_directory", "not self.is_replaced", "not fence.is_quarantined"),),
     ),
     Mutant(
-        "doubt-never-ends",
-        "the word of a stray copy stands after that copy has stopped",
+        "spare-snapshot-needed",
+        "a node stops serving for the loss of a snapshot that no restart needs",
         ("correlated",),
-        (Edit(Fence, "review", "elif not self.is_known_outdated:", "elif False:"),),
+        (Edit(DiskScrub, "_replace_snapshot", " or files.has_all_entries()", ""),),
     ),
     Mutant(
         "lost-writes-not-kept",

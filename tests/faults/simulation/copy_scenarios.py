@@ -135,7 +135,9 @@ async def clone_of_the_leader(scene):
 
 async def clone_that_restarts_alone(scene):
     clone = scene.clone(take_image(scene.followers[0]))
-    await scene.until(lambda: is_quarantined(clone), "the clone learns that it is one")
+    await scene.until(
+        lambda: clone.node and clone.node.member.fence.is_known_outdated, "a majority confirms it"
+    )
     await scene.rest(0.1)
     for machine in (*scene.cluster.machines, clone):
         machine.crash(power=True)
@@ -438,7 +440,7 @@ async def _play(scenario, new_scene, trace):
 
 
 async def _cancel_all():
-    tasks = asyncio.all_tasks() - {asyncio.current_task()}
-    for task in tasks:
-        task.cancel()
-    await asyncio.gather(*tasks, return_exceptions=True)
+    while tasks := asyncio.all_tasks() - {asyncio.current_task()}:  # A node may be starting.
+        for task in tasks:
+            task.cancel()
+        await asyncio.gather(*tasks, return_exceptions=True)

@@ -21,7 +21,7 @@ from msgspec.structs import replace
 
 from kvorum.errors import KvorumError
 from kvorum.raft.membership import majority
-from kvorum.testing.checks import require
+from kvorum.testing.checks import InvariantBroken, require
 from kvorum.testing.memory_fs import no_fault
 from kvorum.testing.sim_boot import DATA, SNAPSHOTS, WAL
 from kvorum.testing.sim_cluster import NODE_OPTIONS, ClusterOptions, SimulatedCluster
@@ -47,6 +47,10 @@ class SupervisedCluster(SimulatedCluster):
             machine.crash(power=False)
             if not machine.disk.fs.exists(DATA):
                 machine._forget()
+            try:
+                self.after_exit()
+            except InvariantBroken as failure:
+                self._failure = self._failure or failure
             asyncio.get_running_loop().call_later(RESTART_S, self.start, machine)
 
 
@@ -58,6 +62,7 @@ class Accident(Scene):
         self.random = cluster.random
         self.machines = cluster.machines
         self.acknowledged = []
+        cluster.after_exit = self.check_a_copy_is_left
 
     def toss(self):
         return self.random.random() < 0.5

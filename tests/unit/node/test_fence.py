@@ -1,11 +1,14 @@
 """The transitions of the state machine that takes a node out of service."""
 
+from pathlib import Path
+
 import pytest
 
 from kvorum.errors import Stopped
 from kvorum.node import fence as module
 from kvorum.node.fence import Cause, Fence
 
+SOURCE = Path(module.__file__).with_name("fence.py").read_text()  # Compiling drops docstrings.
 VOTERS = ("self", "a", "b")
 EFFECTS = {  # whether the node serves, votes and leads
     "quarantine": (False, False, False),
@@ -21,7 +24,7 @@ def effects(fence):
 
 @pytest.mark.parametrize("cause", Cause)
 def test_each_cause_has_the_effect_in_the_table_until_it_ends(cause):
-    (row,) = (line for line in module.__doc__.splitlines() if line.startswith(f"{cause.name} "))
+    (row,) = (line for line in SOURCE.splitlines() if line.startswith(f"{cause.name} "))
     fence = Fence()
     fence.raise_for(cause, "why")
     assert effects(fence) == EFFECTS[row[16:27].strip()]
