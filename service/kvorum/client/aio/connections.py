@@ -107,10 +107,6 @@ class Background:
         self._is_notifying = False
         self._task: asyncio.Task[None] | None = None
 
-    def check_unused(self, owner: str) -> None:
-        if self._task is not None or self.stopped.is_set():
-            raise RuntimeError(f"this {owner} was already used: create a new one")
-
     def start(self, work: Callable[[], Coroutine[None, None, None]], name: str) -> None:
         self._task = asyncio.create_task(work(), name=name)
 

@@ -96,14 +96,8 @@ class Background:
 
     def __init__(self) -> None:
         self.stopped = threading.Event()
-        self._is_started = False
-
-    def check_unused(self, owner: str) -> None:
-        if self._is_started or self.stopped.is_set():
-            raise RuntimeError(f"this {owner} was already used: create a new one")
 
     def start(self, work: Callable[[], None], name: str) -> None:
-        self._is_started = True
         spawn(work, name)
 
     def pause(self, seconds: float) -> bool:
