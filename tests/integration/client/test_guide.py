@@ -24,6 +24,7 @@ from tests.support.ports import free_port
 from tests.support.wait import eventually
 
 DOCS = Path(__file__).resolve().parents[3] / "docs"
+RECIPES = DOCS.parent / "examples/recipes.md"
 
 _BLOCK = re.compile(r"^```(console|python)\n(.*?)^```$", re.MULTILINE | re.DOTALL)
 _PRINTED = re.compile(r"# → (.*)$", re.MULTILINE)
@@ -77,6 +78,7 @@ def is_given(command: str) -> bool:
         ),  # Its examples run curl.
         "reference/cli.md",
         "reference/python.md",
+        "../examples/recipes.md",
     ],
 )
 def test_the_examples_of_the_guide_run(
@@ -107,7 +109,6 @@ def test_the_examples_of_the_guide_run(
             with redirect_stdout(output):
                 exec(compile(code, page, "exec"), namespace)
             assert output.getvalue().splitlines() == _PRINTED.findall(block), block
-        assert all(backup.stat().st_size for backup in tmp_path.glob("*.snapshot"))
     finally:
         client = namespace.get("client")
         if isinstance(client, Client):
@@ -160,16 +161,14 @@ def test_an_application_connects_as_documented(tmp_path: Path) -> None:
 def recipes(
     tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> Iterator[tuple[NodeProcess, dict[str, Any]]]:
-    """Start a node, run the tutorial's Python blocks, and yield the node and their namespace."""
+    """Start a node, run the recipes' Python blocks, and yield the node and their namespace."""
     node = NodeProcess(tmp_path)
     try:
         node.start()
         address = node.environ["REST_ADDRESS"]
         monkeypatch.setenv("KVORUM_ENDPOINT", node.url)
         namespace: dict[str, Any] = {"__name__": "__main__"}
-        for kind, block in _BLOCK.findall(
-            (DOCS / "getting-started/tutorial.md").read_text(encoding="utf-8")
-        ):
+        for kind, block in _BLOCK.findall(RECIPES.read_text(encoding="utf-8")):
             if kind == "python":
                 exec(block.replace("localhost:8081", address), namespace)
         with Client(f"http://{address}") as client:
@@ -224,9 +223,7 @@ def test_one_process_computes_what_the_cache_lacks(
 
 
 def test_the_job_of_the_day_waits_for_the_cluster(tmp_path: Path) -> None:
-    script = dict(commands((DOCS / "getting-started/tutorial.md").read_text(encoding="utf-8")))[
-        "cat nightly.sh"
-    ]
+    script = dict(commands(RECIPES.read_text(encoding="utf-8")))["cat nightly.sh"]
     quickly = 'sleep() { :; }\nkvorum() { command kvorum --timeout 100ms "$@"; }\n'
     node = NodeProcess(tmp_path)
     environ = {

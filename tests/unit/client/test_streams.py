@@ -179,7 +179,7 @@ async def test_a_watch_can_start_at_a_past_revision(kind: str) -> None:
 
 
 def test_a_watch_can_start_at_the_revision_of_a_range_without_a_none_check() -> None:
-    """The recipe in docs/getting-started/tutorial.md must also pass the type checker."""
+    """The usual way to list and then watch must also pass the type checker."""
     log = in_turn(ok(items=[], more=False, revision=4), streamed(opened(4), change(5)))
     with Client("http://a:1", transport=httpx.MockTransport(log)) as client:
         items = client.range(prefix="app/")
