@@ -177,7 +177,7 @@ class CorruptLog(DataDirectoryError):
             f"{file}: damaged at byte {offset}: {reason}. "
             "Nothing was changed. If a majority of the members is healthy, move the data directory "
             "away and start with an empty one to replace this node. For other options, see "
-            "docs/how-to/troubleshooting.md under 'Corrupt data'."
+            "docs/runbooks/quarantined.md."
         )
         self.file = file
         self.offset = offset

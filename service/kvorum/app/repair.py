@@ -35,7 +35,8 @@ ALONE_S = 3.0
 @contextmanager
 def scratch_directory(directory: DataDirectory, damage: CorruptLog) -> Iterator[DataDirectory]:
     """Provide an empty, temporary stand-in for a damaged directory, or else raise ``damage``."""
-    _log.error("the log is damaged", extra={"file": damage.file, "offset": damage.offset})
+    extra = {"file": damage.file, "offset": damage.offset, "why": damage.reason}
+    _log.error("the log is damaged", extra=extra)
     with ExitStack() as stack:
         try:
             path = Path(stack.enter_context(TemporaryDirectory(prefix="kvorum-")))

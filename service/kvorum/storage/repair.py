@@ -107,10 +107,8 @@ class RepairFiles:
         self._last = read_repairs(fs, path, now_s())
         self.outdated = read_outdated(fs, path, member_id)
         self.wrong_at = read_diverged_index(fs, path, member_id)
-        self.damage = ""
-        if damage is not None:  # Unauthenticated clients see this, so it omits the directory.
-            text = f"its log file {damage.file} is damaged at byte {damage.offset}: {damage.reason}"
-            self.damage = text.replace(f"{path}/", "")
+        # Unauthenticated clients see this text, so only the node's log names the file.
+        self.damage = "" if damage is None else "its log is damaged"
 
     def last_repair(self) -> Repair | None:
         last = self._last

@@ -137,7 +137,9 @@ def test_a_damaged_log_is_repaired_once_a_day_and_only_with_a_majority(cluster):
 
     eventually("the damage is reported", lambda: "damaged" in issues(leader).get("not-serving", ""))
     status = kvorum("status", "--once", "--endpoint", member.url)
-    assert "is damaged at byte" in status.stdout
+    assert "its log is damaged" in status.stdout
+    assert segment.name not in status.stdout
+    assert segment.name in member.log
     assert "docs/runbooks/quarantined.md" in member.request("GET", "/readyz").text
     assert member.request("GET", "/key/order-0", params={"consistency": "stale"}).status_code == 503
     assert segment.read_bytes() == damaged
@@ -146,6 +148,8 @@ def test_a_damaged_log_is_repaired_once_a_day_and_only_with_a_majority(cluster):
     archive = await_repair(member)
     assert (archive / "wal" / segment.name).read_bytes() == damaged
     assert member.request("GET", "/key/order-2").json()["value"] == 2
+    [notice] = member.request("GET", "/cluster/status").json()["notices"]
+    assert (notice["kind"], notice["member"]) == ("repaired", member.environ["SELF_ID"])
 
     member.stop()
     damage_log(member)
