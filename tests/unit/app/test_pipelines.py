@@ -11,6 +11,7 @@ from tests.support.net.http1_wire import MemoryTransport, connected
 from tests.support.rest.connections import GET, Counting, Requests, framework_app, put
 from tests.support.rest.fake_auth import auth_disabled
 from tests.support.rest.fake_service import OPTIONS, FakeService
+from tests.support.virtual_time import in_virtual_time
 from tests.support.wait import soon
 
 WATCH = b"GET /watch?prefix=a HTTP/1.1\r\nHost: x\r\n\r\n"
@@ -23,6 +24,7 @@ def client_of(service: FakeService) -> tuple[HttpProtocol, MemoryTransport]:
     return connected(framework_app(service), direct)
 
 
+@in_virtual_time
 async def test_earlier_pipelined_requests_do_not_count_toward_the_head_limit() -> None:
     protocol, transport = client_of(FakeService())
     count = HEAD_BYTES_MAX // len(GET) + 2
@@ -33,6 +35,7 @@ async def test_earlier_pipelined_requests_do_not_count_toward_the_head_limit() -
     protocol.connection_lost(None)
 
 
+@in_virtual_time
 async def test_many_requests_in_one_read_get_responses_in_order() -> None:
     protocol, transport = client_of(FakeService())
     value = b'"%s"' % (b"v" * 900)
@@ -47,6 +50,7 @@ async def test_many_requests_in_one_read_get_responses_in_order() -> None:
 
 
 @pytest.mark.parametrize("request_sent", [GET, put(b"1")])
+@in_virtual_time
 async def test_few_requests_are_parsed_ahead_and_no_more_is_read(request_sent: bytes) -> None:
     """A client that sends many requests and reads no responses must not exhaust memory."""
     service = FakeService()

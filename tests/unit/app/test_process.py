@@ -80,10 +80,11 @@ def test_a_stop_signal_cancels_the_restart(
 def test_frozen_objects_are_released_before_a_restart(monkeypatch: pytest.MonkeyPatch) -> None:
     """Objects that exist when a node becomes ready are frozen, and must be unfrozen."""
     codes = [None, 0]
-    frozen: list[int] = []
+    frozen: list[bool] = []
 
     def run_once(_settings: Settings, _agent: RestoreAgent) -> int | None:
-        frozen.append(gc.get_freeze_count())
+        # Python 3.12 counts immortal objects as frozen, so gc.get_freeze_count() is never 0.
+        frozen.append(not any(one is codes for one in gc.get_objects()))
         gc.freeze()
         return codes.pop(0)
 
@@ -94,7 +95,7 @@ def test_frozen_objects_are_released_before_a_restart(monkeypatch: pytest.Monkey
         assert process.run(load_settings(None, {"SELF_ID": "Node-1", "OTHER_NODES": ""})) == 0
     finally:
         gc.unfreeze()
-    assert frozen == [0, 0]
+    assert frozen == [False, False]
 
 
 # --- Shutdown order -------------------------------------------------------------------------------
