@@ -4,6 +4,7 @@ import hashlib
 import os
 from collections.abc import Sequence
 from pathlib import Path
+from typing import TypeVar
 
 import msgspec
 from msgspec import Struct
@@ -153,8 +154,7 @@ def check_not_restoring(path: Path, identity: Identity) -> None:
 
 def write_identity(fs: FileSystem, path: Path, identity: Identity) -> None:
     """Replace ``identity.json`` atomically and durably."""
-    content = msgspec.json.format(msgspec.json.encode(identity)) + b"\n"
-    write_file(fs, path / IDENTITY, content)
+    write_record(fs, path / IDENTITY, identity)
 
 
 def remove_leftover(fs: FileSystem, path: Path) -> None:
@@ -169,6 +169,9 @@ def remove_leftover(fs: FileSystem, path: Path) -> None:
 # --- mismatch.json ------------------------------------------------------------------------
 
 
+_Record = TypeVar("_Record", bound=Struct)
+
+
 class _Mismatch(Struct, frozen=True, gc=False, omit_defaults=True):
     member_id: str
     index: Index
@@ -178,18 +181,28 @@ class _Mismatch(Struct, frozen=True, gc=False, omit_defaults=True):
 def write_diverged_index(fs: FileSystem, path: Path, member_id: str, index: Index | None) -> None:
     """Durably record that the member's state diverged at ``index``, or clear that with None."""
     if index is not None:
-        write_file(fs, path / MISMATCH, msgspec.json.encode(_Mismatch(member_id, index)) + b"\n")
+        write_record(fs, path / MISMATCH, _Mismatch(member_id, index))
     elif fs.exists(path / MISMATCH):
         fs.remove(path / MISMATCH)
         fs.sync_directory(path)
 
 
 def read_diverged_index(fs: FileSystem, path: Path, member_id: str) -> Index | None:
-    """Return the log index at which the member's state diverged, or None if none is recorded."""
+    """Return the log index at which the member's state diverged. An unreadable mark gives 0."""
+    mark = read_record(fs, path / MISMATCH, _Mismatch(member_id, Index(0)))
+    return mark.index if mark and mark.member_id == member_id and not mark.damage else None
+
+
+def read_record(fs: FileSystem, file: Path, if_damaged: _Record) -> _Record | None:
+    """Read a small JSON file of the type of ``if_damaged``, or return None if there is none."""
     try:
-        mismatch = msgspec.json.decode(fs.read(path / MISMATCH), type=_Mismatch)
-    except FileNotFoundError:  # a running node may remove it at any time
+        return msgspec.json.decode(fs.read(file), type=type(if_damaged))
+    except FileNotFoundError:  # A running node may remove it at any time.
         return None
     except (msgspec.DecodeError, UnicodeDecodeError):
-        return Index(0)  # An unreadable mark still means a mismatch.
-    return mismatch.index if mismatch.member_id == member_id and not mismatch.damage else None
+        return if_damaged
+
+
+def write_record(fs: FileSystem, file: Path, record: Struct) -> None:
+    """Replace a small JSON file atomically and durably."""
+    write_file(fs, file, msgspec.json.format(msgspec.json.encode(record)) + b"\n")

@@ -9,17 +9,21 @@ from asyncio import Future
 from collections.abc import Callable
 from functools import partial
 from pathlib import Path
-from typing import Final, TypeVar
+from typing import Final
 
-import msgspec
 from msgspec import Struct
 from msgspec.structs import replace
 
 from kvorum.errors import CorruptLog
 from kvorum.node.ports import OutdatedMark, Repair
 from kvorum.raft.types import Index
-from kvorum.storage.fs import FileSystem, write_file
-from kvorum.storage.layout import read_diverged_index, write_diverged_index
+from kvorum.storage.fs import FileSystem
+from kvorum.storage.layout import (
+    read_diverged_index,
+    read_record,
+    write_diverged_index,
+    write_record,
+)
 from kvorum.storage.worker import Worker
 from kvorum.util.sizes import duration_text, size_text
 
@@ -27,8 +31,6 @@ OUTDATED: Final = "outdated.json"
 REPAIRS: Final = "repairs.json"
 REPAIR_INTERVAL_S: Final = 24 * 3600
 """A second fault within this time suggests failing hardware, which a repair would only hide."""
-
-_Record = TypeVar("_Record", bound=Struct)
 
 
 class Space(Struct, frozen=True):
@@ -62,20 +64,20 @@ def repair_obstacle(last: Repair, *, is_enabled: bool, now_s: float, space: Spac
 def read_outdated(fs: FileSystem, path: Path, member_id: str) -> OutdatedMark | None:
     """Return the member's mark, if it has one. A damaged one is taken to hold lost writes."""
     unreadable = OutdatedMark(member_id, f"its data directory has a damaged {OUTDATED}", True)
-    mark = _read(fs, path / OUTDATED, OutdatedMark, unreadable)
+    mark = read_record(fs, path / OUTDATED, unreadable)
     return mark if mark is not None and mark.member_id == member_id else None
 
 
 def read_repairs(fs: FileSystem, path: Path, now_s: float) -> Repair:
     """Return the record of repairs. A damaged one counts as a repair at ``now_s``."""
-    return _read(fs, path / REPAIRS, Repair, Repair(1, now_s)) or Repair()
+    return read_record(fs, path / REPAIRS, Repair(1, now_s)) or Repair()
 
 
 def record_repair(fs: FileSystem, path: Path, member_id: str, reason: str, now_s: float) -> None:
     """Count the repair of a member, once even if it is interrupted. Raises OSError."""
     last = read_repairs(fs, path, now_s)
     count = last.count + (last.member_id != member_id)
-    _write(fs, path / REPAIRS, Repair(count, now_s, member_id, reason))
+    write_record(fs, path / REPAIRS, Repair(count, now_s, member_id, reason))
 
 
 class RepairFiles:
@@ -116,7 +118,7 @@ class RepairFiles:
 
     def mark_outdated(self, reason: str, *, has_lost_writes: bool) -> "Future[None]":
         mark = OutdatedMark(self._member_id, reason, has_lost_writes)
-        return self._worker.submit(partial(_write, self._fs, self._path / OUTDATED, mark))
+        return self._worker.submit(partial(write_record, self._fs, self._path / OUTDATED, mark))
 
     def mark_diverged(self, wrong_at: Index | None) -> "Future[None]":
         write = partial(write_diverged_index, self._fs, self._path, self._member_id, wrong_at)
@@ -126,16 +128,3 @@ class RepairFiles:
         return repair_obstacle(
             self._last, is_enabled=self._is_enabled, now_s=self._now_s(), space=self._space()
         )
-
-
-def _read(fs: FileSystem, file: Path, kind: type[_Record], if_damaged: _Record) -> _Record | None:
-    if not fs.exists(file):
-        return None
-    try:
-        return msgspec.json.decode(fs.read(file), type=kind)
-    except (msgspec.DecodeError, UnicodeDecodeError):
-        return if_damaged
-
-
-def _write(fs: FileSystem, file: Path, record: Struct) -> None:
-    write_file(fs, file, msgspec.json.format(msgspec.json.encode(record)) + b"\n")

@@ -472,13 +472,13 @@ class MemberRules:
         )
 
 
-def is_successor(member: str, of: NodeId) -> bool:
-    """Return whether the unvalidated id ``member`` is a later member at the address of ``of``."""
+def is_successor(member: str, of: str) -> bool:
+    """Return whether ``member`` is a later member at the address of ``of``. Both may be invalid."""
     try:
-        later = member_id(member)
+        later, earlier = member_id(member), member_id(of)
     except MalformedMessage:
         return False
-    return address_of(later) == address_of(of) and generation(later) > generation(of)
+    return address_of(later) == address_of(earlier) and generation(later) > generation(earlier)
 
 
 def name(hello: Hello) -> str:

@@ -22,7 +22,7 @@ from kvorum.mvcc.member_progress import MemberProgress, find_lost_progress
 from kvorum.node.integrity.quarantine import Quarantined
 from kvorum.node.transport_view import LocalNodeState
 from kvorum.raft.types import NodeId
-from kvorum.transport.codec import REASON_CHARACTERS_MAX, MalformedMessage, member_id, shown
+from kvorum.transport.codec import REASON_CHARACTERS_MAX, shown
 from kvorum.transport.hello import Hello, HelloReply, Rejection, RejectionKind
 from kvorum.transport.members import KnownMembers, is_successor, name
 from kvorum.transport.options import TransportOptions
@@ -57,17 +57,16 @@ class ProcessRules:
         records = hello.receiver_progress if sought == own.member_id else ()
         lost = node.integrity.progress.lost_progress(records)
         # An earlier cluster can have the same id, and members at these addresses that seem later.
-        if (
-            is_replaced
-            and hello.receiver_progress
-            and "" != hello.cluster_uid == node.cluster_uid()
-        ):
+        has_same_uid = hello.cluster_uid != "" and hello.cluster_uid == node.cluster_uid()
+        if is_replaced and hello.receiver_progress and has_same_uid:
             lost = f"it runs on an old or cloned copy of its data: {sought} has taken its place"
         is_sound = not hello.quarantine and self._check_start(hello) is None
         if lost and is_sound:
             node.integrity.quarantine.on_accused(hello.member, lost, is_dialled=False)
         if hello.quarantine and (self._known.knows(hello.member) or not self._known.members):
-            node.on_peer_quarantined(hello.member, _report(hello), wants_repair=False)
+            node.on_peer_quarantined(
+                hello.member, _report(hello, hello.quarantine), wants_repair=False
+            )
         if not node.quarantine():
             return self._dispute(hello) if lost and not is_replaced else None
         if is_sound and is_replaced and hello.receiver_vacant:
@@ -119,13 +118,17 @@ class ProcessRules:
             reason = shown(hello.quarantine, REASON_CHARACTERS_MAX)
             who = f"a second process of {name(hello)}" if is_second else name(hello)
             return Rejection(RejectionKind.CALLER_QUARANTINED, f"{who} is quarantined: {reason}")
-        return _second_process(hello) if is_second else self._check_start(hello)
+        return self.recheck(hello, linked_to)
 
     def recheck(self, hello: Hello, linked_to: int) -> Rejection | None:
         """Check an open stream against what this node has learned since its handshake."""
-        if rejection := self._check_quarantine():
-            return rejection
-        return _second_process(hello) if _is_second(hello, linked_to) else self._check_start(hello)
+        if _is_second(hello, linked_to):
+            return Rejection(
+                RejectionKind.SECOND_PROCESS,
+                f"another process of {name(hello)} is still connected. After a restart this passes "
+                "within seconds; otherwise one of the two runs on a copy of the data directory",
+            )
+        return self._check_quarantine() or self._check_start(hello)
 
     def _check_start(self, hello: Hello) -> Rejection | None:
         """Reject a caller that started behind another process. The reply lets it see that too."""
@@ -148,35 +151,16 @@ class ProcessRules:
         """
         uid = self._own_node.uid_of(peer)
         is_member = reply.member == peer and uid in (None, reply.uid)
-        is_copy = is_member or (_is_predecessor(reply.member, peer) and uid is not None)
+        is_copy = is_member or (is_successor(peer, reply.member) and uid is not None)
         if is_copy and self._known.knows(peer):
-            self._own_node.on_peer_quarantined(
-                peer, _report(reply), wants_repair=reply.wants_repair
-            )
+            report = _report(reply, reply.reason)
+            self._own_node.on_peer_quarantined(peer, report, wants_repair=reply.wants_repair)
 
 
-def _report(peer: Hello | HelloReply) -> Quarantined:
-    reason = shown(
-        peer.quarantine if isinstance(peer, Hello) else peer.reason, REASON_CHARACTERS_MAX
-    )
+def _report(peer: Hello | HelloReply, reason: str) -> Quarantined:
+    reason = shown(reason, REASON_CHARACTERS_MAX)
     return Quarantined(shown(peer.node_id), shown(peer.quarantine_cause), reason, peer.last_entry)
-
-
-def _is_predecessor(member: str, of: NodeId) -> bool:
-    """Return whether the unvalidated id ``member`` is an earlier one at the address of ``of``."""
-    try:
-        return is_successor(of, member_id(member))
-    except MalformedMessage:
-        return False
 
 
 def _is_second(hello: Hello, linked_to: int) -> bool:
     return bool(hello.incarnation) and linked_to not in (0, hello.incarnation)
-
-
-def _second_process(hello: Hello) -> Rejection:
-    return Rejection(
-        RejectionKind.SECOND_PROCESS,
-        f"another process of {name(hello)} is still connected. After a restart this passes within "
-        "seconds; otherwise one of the two runs on a copy of the data directory",
-    )
