@@ -204,6 +204,7 @@ class ClaimPlan:
         if wait_s is not None:
             self._over_s = self._clock() + (max(wait_s, _CALL_S_MIN) if wait_s else _TRY_S)
         while True:
+            tried_s = self._clock()
             try:
                 self._check_wanted()
                 yield from self._ready_lease()
@@ -214,7 +215,8 @@ class ClaimPlan:
                     raise
                 self.keeper = None
             except ClientError as error:
-                yield from self._pause_or_raise(error, math.inf if give_up_s is None else give_up_s)
+                until_s = math.inf if give_up_s is None else give_up_s
+                yield from self._pause_or_raise(error, tried_s, until_s)
             else:
                 if claim.held:
                     return claim
@@ -249,17 +251,20 @@ class ClaimPlan:
         """Return whether acquiring the lock failed before any lease or queue entry was created."""
         return self.owns_lease and self.keeper is None and isinstance(error, Unavailable)
 
-    def _pause_or_raise(self, error: ClientError, give_up_s: float) -> Flow[None]:
+    def _pause_or_raise(self, error: ClientError, tried_s: float, give_up_s: float) -> Flow[None]:
         """Pause before a retry, or raise ``error`` if it is permanent or time is up."""
-        is_outage = isinstance(error, errors.DeadlineExceeded)  # It has already waited.
+        is_outage = isinstance(error, errors.DeadlineExceeded)
         if not is_outage:
             self._failing_s = min(self._failing_s, self._clock())
             give_up_s = min(give_up_s, self._failing_s + self.ttl_s)
         left_s = give_up_s - self._clock()
         if left_s <= 0 or isinstance(error, errors.ClientClosed) or not is_transient(error):
             raise error
-        if not is_outage:
-            yield Pause(min(self.ttl_s / 20, left_s))
+        pause_s = self.ttl_s / 20
+        if is_outage:  # The call has waited, unless its timeout was shorter than the backoff.
+            pause_s = min(pause_s, _CALL_S_MIN) - (self._clock() - tried_s)
+        if pause_s > 0:
+            yield Pause(min(pause_s, left_s))
 
     def _timeout_s(self, poll_s: float = 0.0) -> float:
         """Return the time that is left for a request, in addition to its long poll."""

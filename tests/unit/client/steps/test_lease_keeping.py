@@ -289,7 +289,9 @@ def test_a_delayed_acquire_is_withdrawn_under_its_own_request_id() -> None:
     """The node then treats the late request as a retry and acquires nothing."""
     wanted = plan(ScriptedCluster(), "mine")
     flow = wanted.acquire(None, None)
-    asked = [asked_by(next(flow)), asked_by(flow.throw(WriteUnconfirmed("silence")))]
+    asked = [asked_by(next(flow))]
+    assert isinstance(flow.throw(WriteUnconfirmed("silence")), Pause)
+    asked.append(asked_by(next(flow)))
     first, second, last = calls_of(wanted.withdrawal())
     assert {call.operation for call in (first, second, last)} == {"lock_release"}
     assert [first.request_id, second.request_id] == [call.request_id for call in asked]
@@ -339,6 +341,15 @@ def time_of(step: CallStep | Pause) -> float:
     """Return the longest time that the client allows for the step."""
     assert isinstance(step, CallStep)
     return min(15.0, step.timeout_s) + step.call.long_poll_s
+
+
+def test_calls_that_fail_at_once_are_retried_with_pauses() -> None:
+    cluster = ScriptedCluster(Unavailable("nobody"))
+    cluster.may_wait = False
+    with pytest.raises(Unavailable):
+        cluster.run(plan(cluster, "mine"), 5.0)
+    assert len(cluster.asked) < 15
+    assert cluster.now_s == pytest.approx(5.0, abs=0.1)
 
 
 def test_a_node_that_does_not_long_poll_is_polled_with_pauses() -> None:
