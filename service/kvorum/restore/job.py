@@ -115,7 +115,9 @@ class RestoreJob:
         """
         while not isinstance(step := self._next_step(), Finished):
             if isinstance(step, Abort):
-                raise self._close(step.why)
+                hint = self._close(step.why).hint
+                # A node can learn that the request is closed before it learns why.
+                raise RestoreError(self._survey.failure or step.why, hint=hint)
             self._wait(step.why if isinstance(step, Wait) else "the restore is in progress")
         self._report(step.message)
 
@@ -140,10 +142,11 @@ class RestoreJob:
             except RestoreError as error:
                 self._report(f"could not record the failure: {error}")
         try:
-            survey = self._take_survey(silent)
+            self._survey = self._take_survey(silent)
         except RestoreError as error:
-            survey = Survey(self._options.voters, {}, dict.fromkeys(self._nodes, str(error)))
-        return RestoreError(why, hint=consequences(self._options.request, survey, self._switched))
+            self._survey = Survey(self._options.voters, {}, dict.fromkeys(self._nodes, str(error)))
+        hint = consequences(self._options.request, self._survey, self._switched)
+        return RestoreError(why, hint=hint)
 
     def _take_survey(self, absent: dict[str, str]) -> Survey:
         """Ask all nodes for their state, except those that are known to be ``absent``."""

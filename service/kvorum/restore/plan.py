@@ -37,6 +37,11 @@ class Survey(Struct, frozen=True):
         return {record for state in self.states.values() for record in state.history}
 
     @property
+    def failure(self) -> str:
+        """The reason for which the request was closed, if a node still has it."""
+        return next((state.failure for state in self.states.values() if state.failure), "")
+
+    @property
     def clusters(self) -> set[str]:
         """The IDs of the clusters that have a leader or, if none has, of all that have data."""
         holders = [one for one in self.states.values() if one.cluster_id and not one.is_empty]
@@ -81,8 +86,8 @@ def next_step(request: RestoreRequest, survey: Survey, *, loaded: str, survivor:
     states = survey.states
     if restored := _restored(request, survey):
         return _after_commit(request, survey, restored.values())
-    if failure := _failure(survey):
-        return Abort(failure)
+    if survey.failure:
+        return Abort(survey.failure)
     for node in (*survey.voters, survivor):
         if node in survey.absent:
             return Wait(f"{node}: {survey.absent[node]}")
@@ -101,10 +106,6 @@ def _restored(request: RestoreRequest, survey: Survey) -> dict[str, NodeState]:
         for node, state in survey.states.items()
         if not state.is_empty and any(map(request.created, state.history))
     }
-
-
-def _failure(survey: Survey) -> str:
-    return max((state.failure for state in survey.states.values()), default="")
 
 
 def _objection(request: RestoreRequest, survey: Survey) -> str:
@@ -143,7 +144,7 @@ def _after_commit(request: RestoreRequest, survey: Survey, restored: Collection[
     if not newest.has_leader:
         is_old_serving = any(others[node].has_leader for node in others.keys() & survey.voters)
         if is_old_serving and request.closed in survey.history:
-            return Abort(_failure(survey) or f"restore {request.id} was stopped midway")
+            return Abort(survey.failure or f"restore {request.id} was stopped midway")
         return Wait(f"the restored cluster {cluster_id} has no leader")
     for node, state in others.items():
         if not state.is_empty:
@@ -174,7 +175,7 @@ def consequences(request: RestoreRequest, survey: Survey, switched: Collection[s
         facts.append(f"It is unknown whether the data of {', '.join(unknown)} was replaced.")
     done = " ".join(facts) or "No data was changed."
     clusters = survey.clusters
-    replaces = f' and restore.replaces="{min(clusters)}"' if len(clusters) == 1 else ""
+    replaces = f" and restore.replaces={min(clusters)}" if len(clusters) == 1 else ""
     return (
         f"{done} To restore, set a new restore.id{replaces}; otherwise remove the restore values."
     )

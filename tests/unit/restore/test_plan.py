@@ -97,7 +97,7 @@ def test_a_request_applies_only_to_the_cluster_that_it_names() -> None:
 def test_a_failure_prints_the_value_that_names_the_cluster() -> None:
     survey = Survey(("a",), {"a": OLD})
 
-    assert 'restore.replaces="old"' in consequences(REQUEST, survey, ())
+    assert "restore.replaces=old" in consequences(REQUEST, survey, ())
 
 
 @pytest.mark.parametrize(

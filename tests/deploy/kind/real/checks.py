@@ -1,6 +1,7 @@
 """The checks. Each starts without a release, and yields lines that report what it found."""
 
 import json
+import re
 from datetime import datetime
 
 import pyrage
@@ -255,7 +256,7 @@ def old_restores(image):
 
     kubectl("delete", "secret", "kvorum-key")
     old_id = wait_until_healthy()["clusterId"]
-    assert f'restore.replaces="{old_id}"' in error, error
+    assert re.search(rf"restore\.replaces=\W*{old_id}", error), error
     yield from _undo_a_delete(release, shop, key, id="retry", replaces=old_id)
     new_id = wait_until_healthy()["clusterId"]
 
