@@ -36,6 +36,7 @@ PROGRAMS = {
     "shellcheck": "shellcheck",
     "systemd-analyze": "systemd",
     "tini": "tini",
+    "uwsgi_python3": "uwsgi-plugin-python3",
     "zstd": "zstd",
 }
 
