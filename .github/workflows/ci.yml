@@ -17,9 +17,10 @@ jobs:
     name: Checks and tests
     runs-on: ubuntu-24.04
     timeout-minutes: 60
+    # The image has the newest supported Python in /usr/local, and Debian 12 has the oldest.
     # The tests install Debian packages, and create network namespaces and mounts as root.
     container:
-      image: buildpack-deps:bookworm
+      image: python:3.15-bookworm
       options: --privileged --init
     env: # The checkout belongs to the runner's user, and Git runs as root.
       GIT_CONFIG_COUNT: 1
@@ -29,7 +30,7 @@ jobs:
       - uses: actions/checkout@3d3c42e5aac5ba805825da76410c181273ba90b1 # v7.0.1
         with:
           persist-credentials: false
-      - run: make ci
+      - run: PATH="/usr/bin:$PATH" make ci
 
   release:
     name: Release files and workflows

@@ -1,0 +1,58 @@
+"""The manual, both packages, the set-up and CI agree on the supported versions of Python."""
+
+import re
+import tomllib
+from pathlib import Path
+from typing import Any
+
+import pytest
+import yaml
+
+from tools import bootstrap, lock
+
+ROOT = Path(__file__).resolve().parents[2]
+
+
+def project(file: str) -> dict[str, Any]:
+    found: dict[str, Any] = tomllib.loads((ROOT / file).read_text())["project"]
+    return found
+
+
+def classified(file: str) -> list[str]:
+    return re.findall(r"Python :: (3\.\d+)", " ".join(project(file)["classifiers"]))
+
+
+SUPPORTED = classified("pyproject.toml")
+OLDEST, NEWEST = SUPPORTED[0], SUPPORTED[-1]
+
+
+@pytest.mark.parametrize("file", ["pyproject.toml", "client/pyproject.toml"])
+def test_a_package_names_every_version_from_the_oldest_to_the_newest(file: str) -> None:
+    first, last = (int(version.partition(".")[2]) for version in (OLDEST, NEWEST))
+    assert classified(file) == [f"3.{minor}" for minor in range(first, last + 1)]
+    assert project(file)["requires-python"] == f">={OLDEST}"
+
+
+@pytest.mark.parametrize(
+    "page", ["README.md", "CONTRIBUTING.md", "docs/getting-started/install.md"]
+)
+def test_the_manual_names_the_same_range(page: str) -> None:
+    text = " ".join((ROOT / page).read_text().split())
+    ranges = re.findall(r"Python (3\.\d+) (?:to|or) (3\.\d+|newer|later)", text)
+    assert set(ranges) == {(OLDEST, NEWEST)}
+
+
+def test_the_setup_and_the_locks_start_at_the_oldest() -> None:
+    assert "{}.{}".format(*bootstrap.PYTHON_MIN) == OLDEST
+    assert lock.COMPILE[lock.COMPILE.index("--python-version") + 1] == OLDEST
+
+
+def test_ci_runs_the_oldest_and_the_newest() -> None:
+    assert f"pythons=({OLDEST} {NEWEST})" in (ROOT / ".ci/run").read_text().splitlines()
+
+
+def test_the_workflow_runs_ci_in_an_image_with_both() -> None:
+    debian = {"3.11": "bookworm", "3.13": "trixie"}[OLDEST]  # whose own Python is the oldest
+    job = yaml.safe_load((ROOT / ".github/workflows/ci.yml").read_text())["jobs"]["tests"]
+    assert job["container"]["image"] == f"python:{NEWEST}-{debian}"
+    assert job["steps"][-1]["run"] == 'PATH="/usr/bin:$PATH" make ci'
