@@ -81,6 +81,7 @@ class FileImport:
         folder, name = os.path.split(source.path)
         self._state_file = Path(folder, with_ending(name, SUFFIX))
         self._skipped = Skipped()
+        self._invalid = 0
         self._saved_position = 0
         self._has_warned_of_state_file = False
 
@@ -99,7 +100,8 @@ class FileImport:
         if options.replace:
             return self._replace()
         if options.dry_run:
-            return self._check()
+            valid = sum(1 for _ in self._valid_entries())
+            return ImportResult(valid, self._skipped, self._invalid)
         if source.is_stream and source.form != "jsonl":
             source.keep()
         # Read the whole file first, so that nothing is written if it has a fatal error.
@@ -144,16 +146,9 @@ class FileImport:
 
     def _complete_entries(self) -> Entries:
         """Read the file for --replace, which would delete the key of any line that is lost."""
-        entries: dict[str, Entry] = {}
-        invalid = 0
-        for entry in self._source.entries():
-            if isinstance(entry, InvalidEntry):
-                invalid += 1
-                self._report_failure(Failure(entry.line, entry.reason))
-            elif not self._should_skip(entry):
-                entries[entry.key] = entry
+        entries = {entry.key: entry for entry in self._valid_entries()}
         name = printable(self._source.name)
-        if invalid:
+        if self._invalid:
             hint = self._source.format_hint(all_invalid=not entries)
             raise BulkError(f"{name} has invalid entries; nothing was changed", hint=hint)
         if not entries:
@@ -161,15 +156,14 @@ class FileImport:
             raise BulkError(f"{name} has no keys; nothing was changed", hint=hint)
         return entries
 
-    def _check(self) -> ImportResult:
-        good = failed = 0
+    def _valid_entries(self) -> Iterator[Entry]:
+        """Yield the entries to write. Count and report the invalid ones."""
         for entry in self._source.entries():
             if isinstance(entry, InvalidEntry):
-                failed += 1
-                self._report_failure(Failure(entry.line, entry.reason))
+                self._invalid += 1
+                self._reporter.failure("", entry.reason, entry.line)
             elif not self._should_skip(entry):
-                good += 1
-        return ImportResult(good, self._skipped, failed)
+                yield entry
 
     def _load(self, client: Client, total: int | None) -> ImportResult:
         state = self._state(client)
