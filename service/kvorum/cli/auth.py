@@ -133,138 +133,139 @@ _CURRENT_FIRST = (
 
 
 @with_client
-def run_enable(client: Client, arguments: Namespace, console: Console) -> int:
+def run_enable(client: Client, arguments: Namespace, console: Console) -> None:
     if arguments.optional:
         text = (
             "authentication is optional; `kvorum auth status` lists the clients that would "
             "be rejected"
         )
-        return _done(client.users.set_mode("optional"), arguments, console, text)
+        _show(client.users.set_mode("optional"), arguments, console, text)
+        return
     if not arguments.open_peers and client.users.mode().has_open_peers:
         raise failed(_OPEN_PEERS)
     password = arguments.password if arguments.as_user == "root" else None
     password = password or _password(arguments, console, "root")
     done = client.users.set_mode("on", root_password=password)
-    return _done(done, arguments, console, "authentication enabled")
+    _show(done, arguments, console, "authentication enabled")
 
 
 @with_client
-def run_disable(client: Client, arguments: Namespace, console: Console) -> int:
+def run_disable(client: Client, arguments: Namespace, console: Console) -> None:
     text = "authentication disabled: all clients have full access"
-    return _done(client.users.set_mode("off"), arguments, console, text)
+    _show(client.users.set_mode("off"), arguments, console, text)
 
 
 @with_client
-def run_status(client: Client, arguments: Namespace, console: Console) -> int:
+def run_status(client: Client, arguments: Namespace, console: Console) -> None:
     found = client.users.mode()
-    return _done(found, arguments, console, status_text(found), raw=found.mode)
+    _show(found, arguments, console, status_text(found), raw=found.mode)
 
 
 @with_client
-def run_whoami(client: Client, arguments: Namespace, console: Console) -> int:
+def run_whoami(client: Client, arguments: Namespace, console: Console) -> None:
     me = client.users.me()
-    return _done(me, arguments, console, caller_text(me), raw=me.user)
+    _show(me, arguments, console, caller_text(me), raw=me.user)
 
 
 # --- user ------------------------------------------------------------------------------------
 
 
 @with_client
-def run_add_user(client: Client, arguments: Namespace, console: Console) -> int:
+def run_add_user(client: Client, arguments: Namespace, console: Console) -> None:
     password = None if arguments.no_password else _new_password(arguments, console)
     added = client.users.add(arguments.name, password, roles=arguments.role)
-    return _done(added, arguments, console, f"added user {arguments.name}")
+    _show(added, arguments, console, f"added user {arguments.name}")
 
 
 @with_client
-def run_delete_user(client: Client, arguments: Namespace, console: Console) -> int:
+def run_delete_user(client: Client, arguments: Namespace, console: Console) -> None:
     deleted = client.users.delete(arguments.name)
-    return _done(deleted, arguments, console, f"deleted user {arguments.name}")
+    _show(deleted, arguments, console, f"deleted user {arguments.name}")
 
 
 @with_client
-def run_set_password(client: Client, arguments: Namespace, console: Console) -> int:
+def run_set_password(client: Client, arguments: Namespace, console: Console) -> None:
     name = arguments.name = _named_user(client, arguments)
     current = None
     if _needs_current_password(client, arguments):
         current = _password(arguments, console, name)
     password = _new_password(arguments, console, _CURRENT_FIRST if current else "")
     done = client.users.set_password(name, password, current_password=current)
-    return _done(done, arguments, console, f"changed the password of {name}, who must log in again")
+    _show(done, arguments, console, f"changed the password of {name}, who must log in again")
 
 
 @with_client
-def run_list_users(client: Client, arguments: Namespace, console: Console) -> int:
+def run_list_users(client: Client, arguments: Namespace, console: Console) -> None:
     me = _restricted(client)
     users = [client.users.show(me.user)] if me else client.users.list()
     names = "\n".join(user.name for user in users)
-    return _done({"users": users}, arguments, console, user_table(users), raw=names)
+    _show({"users": users}, arguments, console, user_table(users), raw=names)
 
 
 @with_client
-def run_show_user(client: Client, arguments: Namespace, console: Console) -> int:
+def run_show_user(client: Client, arguments: Namespace, console: Console) -> None:
     user = client.users.show(_named_user(client, arguments))
-    return _done(user, arguments, console, user_table([user]), raw="\n".join(user.roles))
+    _show(user, arguments, console, user_table([user]), raw="\n".join(user.roles))
 
 
 @with_client
-def run_grant_role(client: Client, arguments: Namespace, console: Console) -> int:
+def run_grant_role(client: Client, arguments: Namespace, console: Console) -> None:
     done = client.users.grant(arguments.name, arguments.role)
-    return _done(done, arguments, console, f"granted role {arguments.role} to {arguments.name}")
+    _show(done, arguments, console, f"granted role {arguments.role} to {arguments.name}")
 
 
 @with_client
-def run_revoke_role(client: Client, arguments: Namespace, console: Console) -> int:
+def run_revoke_role(client: Client, arguments: Namespace, console: Console) -> None:
     done = client.users.revoke(arguments.name, arguments.role)
-    return _done(done, arguments, console, f"revoked role {arguments.role} from {arguments.name}")
+    _show(done, arguments, console, f"revoked role {arguments.role} from {arguments.name}")
 
 
 # --- role ------------------------------------------------------------------------------------
 
 
 @with_client
-def run_add_role(client: Client, arguments: Namespace, console: Console) -> int:
+def run_add_role(client: Client, arguments: Namespace, console: Console) -> None:
     added = client.users.roles.add(arguments.name)
-    return _done(added, arguments, console, f"added role {arguments.name}")
+    _show(added, arguments, console, f"added role {arguments.name}")
 
 
 @with_client
-def run_delete_role(client: Client, arguments: Namespace, console: Console) -> int:
+def run_delete_role(client: Client, arguments: Namespace, console: Console) -> None:
     deleted = client.users.roles.delete(arguments.name)
-    return _done(deleted, arguments, console, f"deleted role {arguments.name}")
+    _show(deleted, arguments, console, f"deleted role {arguments.name}")
 
 
 @with_client
-def run_list_roles(client: Client, arguments: Namespace, console: Console) -> int:
+def run_list_roles(client: Client, arguments: Namespace, console: Console) -> None:
     me = _restricted(client)
     roles = [*map(client.users.roles.show, me.roles)] if me else client.users.roles.list()
     names = "\n".join(role.name for role in roles)
-    return _done({"roles": roles}, arguments, console, role_table(roles), raw=names)
+    _show({"roles": roles}, arguments, console, role_table(roles), raw=names)
 
 
 @with_client
-def run_show_role(client: Client, arguments: Namespace, console: Console) -> int:
+def run_show_role(client: Client, arguments: Namespace, console: Console) -> None:
     role = client.users.roles.show(arguments.name)
-    return _done(role, arguments, console, role_text(role))
+    _show(role, arguments, console, role_text(role))
 
 
 @with_client
-def run_grant_permission(client: Client, arguments: Namespace, console: Console) -> int:
+def run_grant_permission(client: Client, arguments: Namespace, console: Console) -> None:
     prefixes = _lock_prefixes(arguments)
     role = client.users.roles.grant(arguments.name, arguments.access, **_keys(arguments))
     for prefix in prefixes:
         role = client.users.roles.grant(arguments.name, arguments.access, prefix=prefix)
-    return _done(role, arguments, console, role_text(role))
+    _show(role, arguments, console, role_text(role))
 
 
 @with_client
-def run_revoke_permission(client: Client, arguments: Namespace, console: Console) -> int:
+def run_revoke_permission(client: Client, arguments: Namespace, console: Console) -> None:
     for prefix in _lock_prefixes(arguments):  # first, so that a failed command can be repeated
         held = client.users.roles.show(arguments.name).permissions
         if any(one.prefix == prefix for one in held):
             client.users.roles.revoke(arguments.name, prefix=prefix)
     role = client.users.roles.revoke(arguments.name, **_keys(arguments))
-    return _done(role, arguments, console, role_text(role))
+    _show(role, arguments, console, role_text(role))
 
 
 def _lock_prefixes(arguments: Namespace) -> list[str]:
@@ -287,15 +288,15 @@ def _keys(arguments: Namespace) -> dict[str, Any]:
 
 
 @with_client
-def run_create_token(client: Client, arguments: Namespace, console: Console) -> int:
+def run_create_token(client: Client, arguments: Namespace, console: Console) -> None:
     lasts_s = _whole_seconds(arguments.lasts)
     made = client.users.tokens.create(arguments.name, user=arguments.owner or "", lasts_s=lasts_s)
     _warn_of_early_expiry(made, lasts_s or _LASTS_S, console)
-    return _done(made, arguments, console, made.text)
+    _show(made, arguments, console, made.text)
 
 
 @with_client
-def run_rotate_token(client: Client, arguments: Namespace, console: Console) -> int:
+def run_rotate_token(client: Client, arguments: Namespace, console: Console) -> None:
     former = next((token for token in _tokens(client) if token.id == arguments.id), None)
     lasts_s = _whole_seconds(arguments.lasts)
     overlap_s = round(arguments.overlap or 0)
@@ -304,30 +305,31 @@ def run_rotate_token(client: Client, arguments: Namespace, console: Console) -> 
         if former.has_two_secrets and overlap_s:
             console.warn(f"kvorum: {_ONE_FORMER}")
         _warn_of_early_expiry(made, lasts_s or former.ends_in_s or inf, console)
-    return _done(made, arguments, console, made.text)
+    _show(made, arguments, console, made.text)
 
 
 @with_client
-def run_list_tokens(client: Client, arguments: Namespace, console: Console) -> int:
+def run_list_tokens(client: Client, arguments: Namespace, console: Console) -> None:
     tokens = _tokens(client, arguments.owner)
     ids = "\n".join(token.id for token in tokens)
-    return _done({"tokens": tokens}, arguments, console, token_table(tokens), raw=ids)
+    _show({"tokens": tokens}, arguments, console, token_table(tokens), raw=ids)
 
 
 @with_client
-def run_revoke_token(client: Client, arguments: Namespace, console: Console) -> int:
+def run_revoke_token(client: Client, arguments: Namespace, console: Console) -> None:
     if sum(map(bool, (arguments.id, arguments.owner, arguments.all))) != 1:
         raise usage_error("give exactly one of: a token ID, --for USER, or --all")
     tokens = client.users.tokens
     if not arguments.id:
         done = tokens.revoke_all(arguments.owner or "", everybody=arguments.all)
-        return _done(done, arguments, console, "revoked")
+        _show(done, arguments, console, "revoked")
+        return
     done = tokens.revoke(arguments.id)
     if done.ended == 0:
         hint = "Run `kvorum token list` to see the existing tokens."
         raise CommandFailed(Exit.NOT_FOUND, f"token not found: {arguments.id}", hint=hint)
     text = "revoked" if done.ended else "the token no longer exists"
-    return _done(done, arguments, console, text)
+    _show(done, arguments, console, text)
 
 
 def _whole_seconds(seconds: float | None) -> int | None:
@@ -353,13 +355,12 @@ def _warn_of_early_expiry(made: NewToken, asked_s: float, console: Console) -> N
 # --- Helpers ---------------------------------------------------------------------------------
 
 
-def _done(
+def _show(
     result: object, arguments: Namespace, console: Console, text: str, *, raw: str | None = None
-) -> int:
-    """Print a command's result in the format that ``-o`` selects, and return exit code 0."""
+) -> None:
+    """Print a command's result in the format that ``-o`` selects."""
     raw = text if raw is None else raw
     console.print_result(arguments.output, json=json_block(result), raw=raw, text=text)
-    return Exit.DONE
 
 
 def _restricted(client: Client) -> Me | None:
@@ -430,7 +431,7 @@ def _first_line(console: Console) -> str:
 
 
 @reports_errors
-def run_login(arguments: Namespace, console: Console) -> int:
+def run_login(arguments: Namespace, console: Console) -> None:
     """Exchange a password for a token, and save the token for later commands."""
     user = arguments.name or arguments.as_user
     if not user:
@@ -443,7 +444,6 @@ def run_login(arguments: Namespace, console: Console) -> int:
     other = arguments.password_owner
     if other not in (None, "", user) and not arguments.token_file:
         console.warn(f"kvorum: commands will run as {other} until you unset KVORUM_USER")
-    return Exit.DONE
 
 
 def _login_password(user: str, arguments: Namespace, console: Console) -> str:
@@ -454,7 +454,7 @@ def _login_password(user: str, arguments: Namespace, console: Console) -> str:
 
 
 @reports_errors
-def run_logout(arguments: Namespace, console: Console) -> int:
+def run_logout(arguments: Namespace, console: Console) -> None:
     """Revoke and delete the saved token. Succeed even if it has already expired."""
     logins = Logins()
     token = logins.token(arguments.endpoint)
@@ -463,7 +463,6 @@ def run_logout(arguments: Namespace, console: Console) -> int:
             client.users.tokens.logout()
         logins.keep(arguments.endpoint, "")
     console.say("logged out" if token else "not logged in")
-    return Exit.DONE
 
 
 def _client(arguments: Namespace, token: str = "") -> Client:

@@ -17,7 +17,7 @@ from typing import NamedTuple
 
 from kvorum.cli.applications import Application, parse_applications
 from kvorum.cli.auth import UNENFORCED, permission_text
-from kvorum.cli.console import Console, Exit
+from kvorum.cli.console import Console
 from kvorum.cli.credentials import first_line
 from kvorum.cli.errors import failed, usage_error
 from kvorum.cli.output import counted, json_block, printable
@@ -176,7 +176,7 @@ class Planner:
 
 
 @with_client
-def run_apply(client: Client, arguments: Namespace, console: Console) -> int:
+def run_apply(client: Client, arguments: Namespace, console: Console) -> None:
     file = Path(arguments.file)
     file_name, wanted = parse_applications(_read(arguments.file, console), file)
     for name, application in wanted.items():
@@ -206,7 +206,6 @@ def run_apply(client: Client, arguments: Namespace, console: Console) -> int:
         )
     if mode != "on":
         console.warn(f"kvorum: {UNENFORCED[mode]}")
-    return Exit.DONE
 
 
 def _read(file: str, console: Console) -> bytes:

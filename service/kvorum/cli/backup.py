@@ -9,7 +9,7 @@ from kvorum.backup.location import Names
 from kvorum.backup.single import BackupOptions, back_up
 from kvorum.backup.source import open_target
 from kvorum.cli.backup_output import ConsoleReporter, translating_errors
-from kvorum.cli.console import Console, Exit
+from kvorum.cli.console import Console
 from kvorum.cli.errors import usage_error
 from kvorum.cli.output import json_block
 from kvorum.cli.session import with_client
@@ -20,7 +20,7 @@ from kvorum.util.sizes import size_text
 
 @with_client
 @translating_errors()
-def run_backup(client: Client, arguments: Namespace, console: Console) -> int:
+def run_backup(client: Client, arguments: Namespace, console: Console) -> None:
     if arguments.max_lag or arguments.full_every or arguments.probe_port:
         raise usage_error("--max-lag, --full-every and --probe-port require --follow")
     options = BackupOptions(
@@ -45,4 +45,3 @@ def run_backup(client: Client, arguments: Namespace, console: Console) -> int:
     )
     text = "\n".join([kept, *(f"removed {name}" for name in report.removed)])
     console.print_result(arguments.output, json=json_block(report), raw=report.location, text=text)
-    return Exit.DONE

@@ -16,18 +16,17 @@ from kvorum.backup.ports import SystemClock
 from kvorum.backup.process import FollowProcess, serving_probes
 from kvorum.backup.source import open_target
 from kvorum.cli.backup_output import ConsoleReporter, translating_errors
-from kvorum.cli.console import Console, Exit
+from kvorum.cli.console import Console
 from kvorum.cli.credentials import password_file_of
 from kvorum.cli.parsers.node import FULL_EVERY_S, MAX_LAG_S
-from kvorum.cli.session import UNREACHED_S, access_of, reports_errors, timeout_of
+from kvorum.cli.session import access_of, connect, reports_errors
 from kvorum.cli.signals import ENDING, Interrupted, handling
-from kvorum.client import Client
 from kvorum.client.environment import reread_token
 
 
 @reports_errors
 @translating_errors()
-def run_follow(arguments: Namespace, console: Console) -> int:
+def run_follow(arguments: Namespace, console: Console) -> None:
     options = FollowOptions(
         max_lag_ms=int(1000 * (arguments.max_lag or MAX_LAG_S)),
         full_every_ms=int(1000 * (arguments.full_every or FULL_EVERY_S)),
@@ -57,7 +56,6 @@ def run_follow(arguments: Namespace, console: Console) -> int:
         with handling((SIGINT, *ENDING), lambda number, _: process.interrupt(Interrupted(number))):
             last = process.run()
     reporter.event("stopped", f"stopped at revision {last.revision}", last)
-    return Exit.DONE
 
 
 def _cluster_of(arguments: Namespace) -> RemoteCluster:
@@ -70,10 +68,4 @@ def _cluster_of(arguments: Namespace) -> RemoteCluster:
             access["password"] = current
         return access.get("password")
 
-    def connect() -> Client:
-        client = Client(arguments.endpoint, timeout_s=timeout_of(arguments), **access)
-        if arguments.timeout is None:
-            client._shell.limits = replace(client._shell.limits, unreached_s=UNREACHED_S)
-        return client
-
-    return RemoteCluster(connect, password, arguments.timeout)
+    return RemoteCluster(lambda: connect(arguments, access), password, arguments.timeout)

@@ -59,7 +59,7 @@ def prefix_hint(key: str) -> str:
 
 
 @with_client
-def run_put(client: Client, arguments: Namespace, console: Console) -> int:
+def run_put(client: Client, arguments: Namespace, console: Console) -> None:
     value = given(arguments, console)
     written = client.put(
         arguments.key,
@@ -72,11 +72,11 @@ def run_put(client: Client, arguments: Namespace, console: Console) -> int:
         previous=arguments.previous,
         request_id=arguments.request_id,
     )
-    return _show_written("put", arguments.key, written, arguments, console)
+    _show_written("put", arguments.key, written, arguments, console)
 
 
 @with_client
-def run_cas(client: Client, arguments: Namespace, console: Console) -> int:
+def run_cas(client: Client, arguments: Namespace, console: Console) -> None:
     if (arguments.value is None) == (arguments.file is None):
         raise usage_error("give exactly one of NEW or --file FILE")
     expected = Raw(from_word(arguments.expected, arguments))
@@ -93,22 +93,21 @@ def run_cas(client: Client, arguments: Namespace, console: Console) -> int:
     except ValueMismatch as error:
         text = f"{printable(arguments.key)} does not have the expected value"
         raise CommandFailed(Exit.CONFLICT, text, key=arguments.key) from error
-    return _show_written("put", arguments.key, written, arguments, console)
+    _show_written("put", arguments.key, written, arguments, console)
 
 
 @with_client
-def run_increment(client: Client, arguments: Namespace, console: Console) -> int:
+def run_increment(client: Client, arguments: Namespace, console: Console) -> None:
     value = client.increment(
         arguments.key, arguments.by, ttl_s=arguments.ttl, request_id=arguments.request_id
     )
     is_json = arguments.output == "json"
     console.say(json_block({"key": arguments.key, "value": value}) if is_json else str(value))
-    return Exit.DONE
 
 
 def _show_written(
     verb: str, key: str, written: Written, arguments: Namespace, console: Console
-) -> int:
+) -> None:
     warn_of_replay(written, arguments, console)
     before, wants_previous = None, getattr(arguments, "previous", False)
     try:
@@ -128,7 +127,6 @@ def _show_written(
             console.say(f"{verb} {printable(key)} at revision {written.revision}")
             if wants_previous:
                 console.say(f"before: {_before(before)}")
-    return Exit.DONE
 
 
 def _before(item: KeyValue | None) -> str:
@@ -262,7 +260,7 @@ class _Level(Struct):
     cursor: str = ""
 
 
-def show_level(client: Client, arguments: Namespace, console: Console) -> int:
+def show_level(client: Client, arguments: Namespace, console: Console) -> None:
     chosen = (arguments.start, arguments.end, arguments.revision)
     if chosen != (None, None, None) or arguments.reverse:
         raise usage_error("--folders can be combined only with PREFIX, --limit and --stale")
@@ -271,7 +269,6 @@ def show_level(client: Client, arguments: Namespace, console: Console) -> int:
             console.say(json_line(fields))
         else:
             say_key(name, arguments, console)
-    return Exit.DONE
 
 
 def say_key(key: str, arguments: Namespace, console: Console) -> None:
@@ -331,11 +328,12 @@ _HEADINGS = ("KEY", "VERSION", "CREATED", "CHANGED", "LEASE", "VALUE")
 
 
 @with_client
-def run_get(client: Client, arguments: Namespace, console: Console) -> int:
+def run_get(client: Client, arguments: Namespace, console: Console) -> None:
     if (arguments.key is None) == (arguments.prefix is None):
         raise usage_error("give either a KEY or --prefix PREFIX")
     if arguments.prefix is not None:
-        return _get_range(client, arguments, console)
+        _get_range(client, arguments, console)
+        return
     try:
         item = client.get(arguments.key, revision=arguments.revision or 0, stale=arguments.stale)
     except NotFound as error:
@@ -349,10 +347,9 @@ def run_get(client: Client, arguments: Namespace, console: Console) -> int:
             console.write(item.raw)
         case _:
             _show_value(item, console)
-    return Exit.DONE
 
 
-def _get_range(client: Client, arguments: Namespace, console: Console) -> int:
+def _get_range(client: Client, arguments: Namespace, console: Console) -> None:
     """Print all keys with a prefix, read at one revision. An empty result is not an error."""
     if arguments.output == "raw":
         raise usage_error("-o raw requires a single KEY")
@@ -361,13 +358,12 @@ def _get_range(client: Client, arguments: Namespace, console: Console) -> int:
     )
     if arguments.output == "table":
         _show_table(items, console)
-        return Exit.DONE
+        return
     for item in items:
         if arguments.output == "json":
             console.say(json_line(as_fields(item)))
         else:
             console.say(f"{printable(item.key)} = {printable(value_text(item))}")
-    return Exit.DONE
 
 
 def _show_value(item: KeyValue, console: Console) -> None:
@@ -389,7 +385,7 @@ def _show_value(item: KeyValue, console: Console) -> None:
 
 
 @with_client
-def run_ls(client: Client, arguments: Namespace, console: Console) -> int:
+def run_ls(client: Client, arguments: Namespace, console: Console) -> None:
     if arguments.same_prefix is not None:
         if arguments.prefix is not None:
             raise usage_error("give PREFIX as an argument or with --prefix, not both")
@@ -397,14 +393,15 @@ def run_ls(client: Client, arguments: Namespace, console: Console) -> int:
     if arguments.prefix is not None and (arguments.start, arguments.end) != (None, None):
         raise usage_error("give either a PREFIX or --start and --end, not both")
     if arguments.folders:
-        return show_level(client, arguments, console)
+        show_level(client, arguments, console)
+        return
     chosen = (arguments.prefix, arguments.start, arguments.end)
     try:
-        return _list(client, [chosen], arguments, console)
+        _list(client, [chosen], arguments, console)
     except PermissionDenied as denied:
         if chosen != (None, None, None):
             raise
-        return _list(client, own_ranges(client, denied, arguments, console), arguments, console)
+        _list(client, own_ranges(client, denied, arguments, console), arguments, console)
 
 
 def own_ranges(
@@ -442,7 +439,7 @@ def end_of_prefix(prefix: str) -> str:
     return prefix[:-1] + chr(ord(prefix[-1]) + 1) if prefix else _AFTER_ALL
 
 
-def _list(client: Client, ranges: list[KeySpan], arguments: Namespace, console: Console) -> int:
+def _list(client: Client, ranges: list[KeySpan], arguments: Namespace, console: Console) -> None:
     revision, stale = arguments.revision or 0, arguments.stale
     if arguments.count:
         found = sum(
@@ -450,7 +447,7 @@ def _list(client: Client, ranges: list[KeySpan], arguments: Namespace, console: 
             for prefix, start, end in ranges
         )
         console.say(json_line({"count": found}) if arguments.output == "json" else str(found))
-        return Exit.DONE
+        return
     parts = (
         client.range(
             prefix=prefix,
@@ -473,7 +470,6 @@ def _list(client: Client, ranges: list[KeySpan], arguments: Namespace, console: 
             say_key(item.key, arguments, console)
     else:
         _show_table(items, console)
-    return Exit.DONE
 
 
 def _row(item: KeyValue) -> tuple[str, ...]:
@@ -508,7 +504,7 @@ def _measured(rows: list[tuple[str, ...]], before: tuple[int, ...]) -> tuple[int
 
 
 @with_client
-def run_watch(client: Client, arguments: Namespace, console: Console) -> int:
+def run_watch(client: Client, arguments: Namespace, console: Console) -> None:
     choices = (arguments.key, arguments.prefix, arguments.start or arguments.end)
     if sum(choice is not None for choice in choices) != 1:
         raise usage_error("give exactly one of: KEY, --prefix, or --start and --end")
@@ -518,7 +514,6 @@ def run_watch(client: Client, arguments: Namespace, console: Console) -> int:
         for revision, event in islice(_events(client, arguments), arguments.changes):
             _show(revision, event, arguments, console)
             console.flush()
-    return Exit.DONE
 
 
 def _warn_if_missing(client: Client, key: str, hint: str, console: Console) -> None:
@@ -568,7 +563,7 @@ def _show(revision: int, event: Event, arguments: Namespace, console: Console) -
 
 
 @with_client
-def run_compact(client: Client, arguments: Namespace, console: Console) -> int:
+def run_compact(client: Client, arguments: Namespace, console: Console) -> None:
     oldest = client.cluster.compact(
         arguments.revision, keep_revisions=arguments.keep, request_id=arguments.request_id
     )
@@ -578,4 +573,3 @@ def run_compact(client: Client, arguments: Namespace, console: Console) -> int:
         raw=str(oldest),
         text=f"compacted; the oldest available revision is {oldest}",
     )
-    return Exit.DONE

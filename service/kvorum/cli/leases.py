@@ -38,7 +38,7 @@ def reason_of(lost: Lost) -> str:
 
 
 @with_client
-def run_elect(client: Client, arguments: Namespace, console: Console) -> int:
+def run_elect(client: Client, arguments: Namespace, console: Console) -> None:
     if arguments.value is not None and (arguments.observe or arguments.leader):
         raise usage_error("VALUE cannot be combined with --leader or --observe")
     if arguments.leader:
@@ -56,7 +56,6 @@ def run_elect(client: Client, arguments: Namespace, console: Console) -> int:
                 _show(observation.leader, arguments, console)
     else:
         _lead(client, arguments, console)
-    return Exit.DONE
 
 
 def _show(leader: Claim | None, arguments: Namespace, console: Console) -> None:
@@ -103,7 +102,7 @@ _OVERDUE_S = 1.0
 
 
 @with_client
-def run_grant(client: Client, arguments: Namespace, console: Console) -> int:
+def run_grant(client: Client, arguments: Namespace, console: Console) -> None:
     lease = client.leases.grant(
         arguments.ttl, lease_id=arguments.id, request_id=arguments.request_id
     )
@@ -113,21 +112,19 @@ def run_grant(client: Client, arguments: Namespace, console: Console) -> int:
         raw=lease.id,
         text=f"lease {lease.id} expires in {_seconds(lease.ttl_s)}",
     )
-    return Exit.DONE
 
 
 @with_client
-def run_keepalive(client: Client, arguments: Namespace, console: Console) -> int:
+def run_keepalive(client: Client, arguments: Namespace, console: Console) -> None:
     if not arguments.forever:
         _show_renewed(client.leases.keep_alive(arguments.id), arguments, console)
-        return Exit.DONE
+        return
     with signals.graceful_termination():
         try:
             _keep_alive(client, arguments, console)
         finally:
             if arguments.revoke:
                 _revoke_last(client, arguments, console)
-    return Exit.DONE
 
 
 def _revoke_last(client: Client, arguments: Namespace, console: Console) -> None:
@@ -177,7 +174,7 @@ def _show_renewed(lease: LeaseInfo, arguments: Namespace, console: Console) -> N
 
 
 @with_client
-def run_revoke(client: Client, arguments: Namespace, console: Console) -> int:
+def run_revoke(client: Client, arguments: Namespace, console: Console) -> None:
     deleted = client.leases.revoke(arguments.id, request_id=arguments.request_id)
     console.print_result(
         arguments.output,
@@ -185,11 +182,10 @@ def run_revoke(client: Client, arguments: Namespace, console: Console) -> int:
         raw=str(deleted),
         text=f"revoked lease {arguments.id}; deleted {counted(deleted, 'key')}",
     )
-    return Exit.DONE
 
 
 @with_client
-def run_list(client: Client, arguments: Namespace, console: Console) -> int:
+def run_list(client: Client, arguments: Namespace, console: Console) -> None:
     leases = _visible_leases(client, arguments, console)
     match arguments.output:
         case "json":
@@ -200,7 +196,6 @@ def run_list(client: Client, arguments: Namespace, console: Console) -> int:
                 console.say(lease.id)
         case _:
             console.say("\n".join(columns([_HEADINGS, *map(_row, leases)])))
-    return Exit.DONE
 
 
 def _visible_leases(client: Client, arguments: Namespace, console: Console) -> Iterator[LeaseInfo]:
@@ -222,7 +217,7 @@ def _visible_leases(client: Client, arguments: Namespace, console: Console) -> I
 
 
 @with_client
-def run_show(client: Client, arguments: Namespace, console: Console) -> int:
+def run_show(client: Client, arguments: Namespace, console: Console) -> None:
     lease = client.leases.show(arguments.id, keys=True)
     match arguments.output:
         case "json":
@@ -233,7 +228,6 @@ def run_show(client: Client, arguments: Namespace, console: Console) -> int:
         case _:
             keys = [f"  {printable(key)}" for key in lease.keys]
             console.say("\n".join([*columns([_HEADINGS, _row(lease)]), *keys]))
-    return Exit.DONE
 
 
 def _row(lease: LeaseInfo) -> tuple[str, ...]:

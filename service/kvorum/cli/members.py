@@ -27,10 +27,10 @@ from kvorum.client.errors import ClientError, DeadlineExceeded, OutcomeUnknown
 from kvorum.client.model import Member, Members
 from kvorum.client.request import Call, Response, decoded
 from kvorum.client.retry import Cause, causes_of, single_endpoint_router
+from kvorum.rollout.plan import voters_of
 from kvorum.schemas.health_issues import HealthIssue
 from kvorum.schemas.member_status import MemberStatusItem
 from kvorum.util.addresses import split_address
-from kvorum.util.text import counted_voters
 
 # --- Requests --------------------------------------------------------------------------------
 #
@@ -165,11 +165,6 @@ def _notes(response: Members) -> list[str]:
     return remarks
 
 
-def voters_of(response: Members) -> str:
-    """Describe the number of voters and how many of them can fail."""
-    return counted_voters(sum(member.role == "voter" for member in response.members))
-
-
 def learner_instructions(member: Member, response: Members) -> str:
     """Return the instructions to print after adding a learner."""
     return (
@@ -210,12 +205,11 @@ def _member_command(work: Work) -> Run:
     """Decorate a command so that it receives a :class:`Cluster` and its result is printed."""
 
     @reports_errors
-    def run(arguments: Namespace, console: Console) -> int:
+    def run(arguments: Namespace, console: Console) -> None:
         cluster = Cluster(arguments.endpoint, access_of(arguments), arguments.timeout)
         body, text = work(cluster, arguments, console)
         indented = msgspec.json.format(body, indent=2).decode()
         console.print_result(arguments.output, json=indented, raw=body.decode(), text=text)
-        return Exit.DONE
 
     return run
 

@@ -5,7 +5,7 @@ from argparse import Namespace
 
 from kvorum.backup.archive import Users
 from kvorum.cli.backup_output import translating_errors
-from kvorum.cli.console import Console, Exit
+from kvorum.cli.console import Console
 from kvorum.cli.errors import CommandFailed, usage_error
 from kvorum.cli.node_setup import node_settings
 from kvorum.cli.parsers.node import BUMP
@@ -37,7 +37,7 @@ _VALUES = {
 
 @reports_errors
 @translating_errors()
-def run_restore(arguments: Namespace, console: Console) -> int:
+def run_restore(arguments: Namespace, console: Console) -> None:
     try:
         settings = node_settings(None, os.environ)
     except ConfigurationError as error:
@@ -50,7 +50,6 @@ def run_restore(arguments: Namespace, console: Console) -> int:
         job.run(lambda: _load(arguments, settings, console))
         if arguments.identity_dir is not None:
             progress.report("note", "the private key is no longer needed, and can be deleted")
-    return Exit.DONE
 
 
 def _options(arguments: Namespace) -> RestoreOptions:

@@ -161,7 +161,7 @@ _READ_MEMBERS = "KVORUM_ROLLOUT_READ_MEMBERS"
 
 @reports_errors
 @_as_exit_codes()
-def run_before(arguments: Namespace, console: Console) -> int:
+def run_before(arguments: Namespace, console: Console) -> None:
     """Prepare the cluster for a change of pods. Exit code 0 means that they can be changed."""
     options, wanted = rollout_options(arguments), os.environ.get(_WANTED)
     is_applied = os.environ.get(_APPLIED) == wanted
@@ -171,17 +171,15 @@ def run_before(arguments: Namespace, console: Console) -> int:
         _phases(options, arguments, console).before(
             may_move_lead=not arguments.no_lead, force=arguments.force, drain_s=arguments.drain
         )
-    return Exit.DONE
 
 
 @reports_errors
 @_as_exit_codes()
-def run_after(arguments: Namespace, console: Console) -> int:
+def run_after(arguments: Namespace, console: Console) -> None:
     options = rollout_options(arguments)
     if options.readers is None and (pattern := os.environ.get(_READ_MEMBERS)):
         options = replace(options, readers=_node_set(_READ_MEMBERS, pattern, 0))
     _phases(options, arguments, console).after(removes=_WANTED in os.environ)
-    return Exit.DONE
 
 
 def _phases(options: RolloutOptions, arguments: Namespace, console: Console) -> Phases:

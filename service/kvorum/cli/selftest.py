@@ -150,7 +150,7 @@ async def _next(changes: Watch) -> object:
 
 
 @reports_errors
-def run_selftest(arguments: Namespace, console: Console) -> int:
+def run_selftest(arguments: Namespace, console: Console) -> None:
     as_json = arguments.output == "json"
     begun = perf_counter()
 
@@ -163,7 +163,6 @@ def run_selftest(arguments: Namespace, console: Console) -> int:
     with graceful_termination():  # revoke the lease on SIGTERM too
         asyncio.run(_try(arguments, on_step))
     on_step("passed", "all steps succeeded", perf_counter() - begun)
-    return Exit.DONE
 
 
 async def _try(arguments: Namespace, on_step: OnStep) -> None:

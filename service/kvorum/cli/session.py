@@ -6,7 +6,7 @@ from functools import wraps
 
 from msgspec.structs import replace
 
-from kvorum.cli.console import Console
+from kvorum.cli.console import Console, Exit
 from kvorum.cli.credentials import Credentials, credentials_of
 from kvorum.cli.errors import CommandFailed, report, usage_error
 from kvorum.client import Client
@@ -22,28 +22,36 @@ UNREACHED_S = 3.0
 Run = Callable[[Namespace, Console], int]
 
 
-def with_client(work: Callable[[Client, Namespace, Console], int]) -> Run:
+def connect(arguments: Namespace, access: "Access") -> Client:
+    """Create a client that, without --timeout, gives up early if no endpoint is reachable."""
+    client = Client(arguments.endpoint, timeout_s=timeout_of(arguments), **access)
+    if arguments.timeout is None:
+        client._shell.limits = replace(client._shell.limits, unreached_s=UNREACHED_S)
+    return client
+
+
+def with_client(work: Callable[[Client, Namespace, Console], int | None]) -> Run:
     """Decorate a command so that it receives a connected client and its errors are reported."""
 
     @wraps(work)
-    def run(arguments: Namespace, console: Console) -> int:
-        timeout_s, access = timeout_of(arguments), access_of(arguments)
-        with Client(arguments.endpoint, timeout_s=timeout_s, **access) as client:
-            if arguments.timeout is None:
-                client._shell.limits = replace(client._shell.limits, unreached_s=UNREACHED_S)
+    def run(arguments: Namespace, console: Console) -> int | None:
+        with connect(arguments, access_of(arguments)) as client:
             return work(client, arguments, console)
 
     return reports_errors(run)
 
 
-def reports_errors(work: Run) -> Run:
-    """Decorate a command so that ClientError and CommandFailed are printed, not raised."""
+def reports_errors(work: Callable[[Namespace, Console], int | None]) -> Run:
+    """Decorate a command so that ClientError and CommandFailed are printed, not raised.
+
+    A command that returns no exit code has succeeded.
+    """
 
     @wraps(work)
     def run(arguments: Namespace, console: Console) -> int:
         as_json = arguments.output == "json"
         try:
-            return work(arguments, console)
+            return work(arguments, console) or Exit.DONE
         except (ClientError, CommandFailed) as error:
             cause = error if isinstance(error, ClientError) else error.__cause__
             if isinstance(cause, ClientError):

@@ -15,7 +15,6 @@ from kvorum.backup.targets import Directory, store_download
 from kvorum.cli.backup_output import ConsoleReporter, translating_errors
 from kvorum.cli.console import Console, Exit
 from kvorum.cli.errors import CommandFailed, failed, is_unreachable, no_directory
-from kvorum.cli.new_file import cannot_write, resolve_links, written
 from kvorum.cli.output import Progress, columns, json_block, opening_backup, progress
 from kvorum.cli.session import with_client
 from kvorum.cli.signals import graceful_termination
@@ -28,6 +27,7 @@ from kvorum.errors import SnapshotDamaged
 from kvorum.mvcc.snapshot import decode_head
 from kvorum.restore.load import Backup, reporting
 from kvorum.storage.fs import FileSystem, OsFileSystem
+from kvorum.storage.new_file import resolve_links, write_advice, written
 from kvorum.storage.snapshot_file import SnapshotScan
 from kvorum.util.sizes import size_text
 
@@ -51,7 +51,7 @@ class Saved(Struct, frozen=True, rename="camel"):
 
 @with_client
 @translating_errors()
-def run_save(client: Client, arguments: Namespace, console: Console) -> int:
+def run_save(client: Client, arguments: Namespace, console: Console) -> None:
     given = Path(arguments.file)
     if arguments.file.endswith("/") and not given.is_dir():
         raise no_directory(given)
@@ -76,7 +76,8 @@ def run_save(client: Client, arguments: Namespace, console: Console) -> int:
                 with progress(console, "downloading", backup.head.size_bytes) as on_progress:
                     saved = save(OsFileSystem(), file, backup, on_progress)
         except OSError as error:
-            raise cannot_write(path, error) from error
+            text = f"{path} cannot be written: {error.strerror or error}"
+            raise failed(text, hint=write_advice(path, error)) from error
         except SnapshotDamaged as damage:
             raise failed(f"the backup from {backup.head.endpoint} is damaged: {damage}") from damage
     console.say(
@@ -85,7 +86,6 @@ def run_save(client: Client, arguments: Namespace, console: Console) -> int:
         else f"{path}: {size_text(saved.size_bytes)}, {saved.keys} keys at revision "
         f"{saved.revision} of cluster {saved.cluster_id}; verified"
     )
-    return Exit.DONE
 
 
 @contextmanager

@@ -9,7 +9,7 @@ from typing import NoReturn
 
 from msgspec import to_builtins
 
-from kvorum.cli.console import Console, Exit
+from kvorum.cli.console import Console
 from kvorum.cli.errors import failed
 from kvorum.cli.live import BOLD, PLAIN, Line, show_live
 from kvorum.cli.output import columns, json_block, printable, shortened, width_of
@@ -156,7 +156,7 @@ def render(load: ClusterLoad, by: str | None, size: tuple[int, int] | None = Non
 
 
 @with_client
-def run_top(client: Client, arguments: Namespace, console: Console) -> int:
+def run_top(client: Client, arguments: Namespace, console: Console) -> None:
     load = _fetch(client, arguments)
     if console.stdout.isatty() and not arguments.once and arguments.output in (None, "table"):
         _follow(client, load, arguments, console)
@@ -164,7 +164,6 @@ def run_top(client: Client, arguments: Namespace, console: Console) -> int:
         console.say(json_block(load))
     else:
         console.say("\n".join(render(load, arguments.by)))
-    return Exit.DONE
 
 
 def _follow(client: Client, load: ClusterLoad, arguments: Namespace, console: Console) -> None:

@@ -8,7 +8,7 @@ from typing import NoReturn
 
 from msgspec import Struct, to_builtins
 
-from kvorum.cli.console import Console, Exit
+from kvorum.cli.console import Console
 from kvorum.cli.errors import failed
 from kvorum.cli.keys import end_of_prefix, own_ranges
 from kvorum.cli.output import columns, printable
@@ -37,7 +37,7 @@ class _Usage(Struct):
 
 
 @with_client
-def run_du(client: Client, arguments: Namespace, console: Console) -> int:
+def run_du(client: Client, arguments: Namespace, console: Console) -> None:
     try:
         usage = _measure(client, arguments, prefix=arguments.prefix)
     except PermissionDenied as denied:
@@ -51,13 +51,12 @@ def run_du(client: Client, arguments: Namespace, console: Console) -> int:
         console.warn(f"kvorum: to see inside {printable(folder)}, pass it with the final slash")
     if arguments.output == "json":
         console.say(json.dumps(to_builtins(usage)))  # Unlike msgspec, it escapes C1 controls.
-        return Exit.DONE
+        return
     table = [("SIZE", "HISTORY", "KEYS", "NAME"), *(_cells(row, row.name) for row in usage.items)]
     if usage.more:
         table.append(("", "", "", "(smaller ones are not shown; see --limit)"))
     for line in columns([*table, _cells(usage.total, "(total)")]):
         console.say(line)
-    return Exit.DONE
 
 
 def _measure(client: Client, arguments: Namespace, **selection: str | None) -> _Usage:

@@ -367,6 +367,7 @@ _PODS_SHOWN_MAX = 3
 
 
 def voters_of(members: Members) -> str:
+    """Describe the number of voters and how many of them can fail."""
     return counted_voters(sum(member.role == "voter" for member in members.members))
 
 

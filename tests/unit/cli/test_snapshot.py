@@ -12,11 +12,11 @@ from pathlib import Path
 import pytest
 
 from kvorum.cli.arguments import parse
-from kvorum.cli.new_file import UNFINISHED
 from kvorum.cli.snapshot import save
 from kvorum.errors import SnapshotDamaged
 from kvorum.mvcc.commands import Mode, SetMode
 from kvorum.storage.fs import OsFileSystem
+from kvorum.storage.new_file import UNFINISHED
 from tests.support.backup.fake_node import FakeNode, serving
 from tests.support.backup.sample_state import a_machine
 from tests.support.cli.snapshot_commands import kvorum, write_backup

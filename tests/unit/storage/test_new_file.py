@@ -8,14 +8,14 @@ from pathlib import Path
 
 import pytest
 
-from kvorum.cli.new_file import (
+from kvorum.storage.fs import OsFileSystem
+from kvorum.storage.new_file import (
     UNFINISHED,
-    cannot_write,
     resolve_links,
     unfinished_name,
+    write_advice,
     written,
 )
-from kvorum.storage.fs import OsFileSystem
 from kvorum.testing.memory_fs import MemoryFileSystem
 
 PLACE = Path("/place")
@@ -122,7 +122,6 @@ def test_a_link_is_followed_even_to_what_is_not_there_yet(tmp_path: Path) -> Non
     ],
 )
 def test_write_errors_come_with_advice(number: int, hint: str) -> None:
-    failed = cannot_write(FILE, OSError(number, os.strerror(number)))
-    assert str(failed) == f"{FILE} cannot be written: {os.strerror(number)}"
-    assert hint in failed.hint
-    assert bool(hint) == bool(failed.hint)
+    advice = write_advice(FILE, OSError(number, os.strerror(number)))
+    assert hint in advice
+    assert bool(hint) == bool(advice)
