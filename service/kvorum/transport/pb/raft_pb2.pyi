@@ -815,8 +815,8 @@ class Hello(_message.Message):
 
     @_builtins.property
     def receiverProgress(self) -> _containers.RepeatedCompositeFieldContainer[Global___MemberProgress]:
-        """The caller's records about receiverMember. A receiver that cannot account for them runs on
-        an old or cloned copy of its data, and quarantines itself.
+        """The caller's records about receiverMember. If the receiver cannot account for them, one of
+        the two runs on an old or cloned copy of its data.
         """
 
     @_builtins.property
