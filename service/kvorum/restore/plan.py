@@ -151,7 +151,8 @@ def _after_commit(request: RestoreRequest, survey: Survey, restored: Collection[
             return Switch(node, "")
     message = f"restore {request.id} is complete: the cluster is {cluster_id}"
     if survey.absent:
-        message += f". Not responding, and joining it when they do: {', '.join(survey.absent)}"
+        pending = ", ".join(survey.absent)
+        message += f". These nodes have not confirmed it, and join it automatically: {pending}"
     return Finished(message)
 
 

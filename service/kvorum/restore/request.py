@@ -2,7 +2,7 @@
 
 Values come back, by a rollback, a revert or a retry, so a request must not be run merely because
 it is there. It is *open* from when a node first sees it until it fails or is withdrawn, and is then
-*closed* for good. A request can also name the cluster that it replaces, which protects even a
+*closed* permanently. A request can also name the cluster that it replaces, which protects even a
 cluster that has never seen it.
 
 A node's *history* is a set of records that only grows:
