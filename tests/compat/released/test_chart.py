@@ -22,9 +22,11 @@ def released(request: pytest.FixtureRequest, tmp_path_factory: pytest.TempPathFa
 
 
 def render(chart: Path, values: Path) -> dict[str, Manifest]:
-    """Render a chart. Hooks keep their released names only without the random suffix."""
+    """Render a chart. Hooks keep their released names only without a suffix."""
     options = [f"--namespace={NAMESPACE}", f"--values={values}"]
-    text = helm("template", "prod", str(chart), *options, *["--set=hookSuffix="] * (chart == CHART))
+    if "hookSuffix" in (chart / "values.yaml").read_text():
+        options.append("--set=hookSuffix=")
+    text = helm("template", "prod", str(chart), *options)
     return {f"{one['kind']}/{one['metadata']['name']}": one for one in manifests(text)}
 
 
