@@ -124,6 +124,14 @@ def test_a_pattern_may_gain_an_alternative_but_not_lose_one() -> None:
     assert list(Comparison(both, one).no_longer_taken(both, one, "value"))
 
 
+def test_a_string_may_grow_longer_and_gain_a_bounded_integer() -> None:
+    short = {"type": "string", "pattern": "^[a-z]{0,8}$"}
+    long = {"type": ["string", "integer"], "pattern": "^[a-z]{0,64}$", "minimum": 0}
+    assert not list(Comparison(short, long).no_longer_taken(short, long, "value"))
+    for change in ({"pattern": short["pattern"]}, {"minimum": 1}):
+        assert list(Comparison(long, long | change).no_longer_taken(long, long | change, "value"))
+
+
 def test_a_narrower_exclusion_pattern_is_compatible() -> None:
     both, one = ({"not": {"pattern": f"^({texts})$"}} for texts in ("a|b", "b"))
     assert not Comparison(both, one).no_longer_taken(both, one, "body")

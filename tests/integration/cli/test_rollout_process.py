@@ -68,7 +68,7 @@ def keys_at(nodes: PodCluster, number: int) -> int:
 
 def has_reset_data(nodes: PodCluster, number: int, former: str) -> bool:
     aside = nodes.data(number) / f"former-{former}"
-    message = "data was moved aside" in nodes[number].full_log
+    message = "old data was set aside" in nodes[number].full_log
     return message and (aside / "identity.json").exists()
 
 

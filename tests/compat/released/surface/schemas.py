@@ -4,6 +4,7 @@ An input schema may become wider, and an output schema may gain fields. Each fun
 message for everything that was removed or narrowed.
 """
 
+import re
 from collections.abc import Callable, Iterator, Mapping
 from functools import reduce
 from operator import getitem
@@ -11,6 +12,8 @@ from typing import Any, cast
 
 Schema = Mapping[str, Any] | bool
 
+_UP_TO = re.compile(r"(\^\[[\w-]+\]\{\d+,)(\d+)\}\$")
+"""A pattern of one character class with a maximum length."""
 ANYTHING: dict[str, Any] = {}
 NOTHING: dict[str, Any] = {"not": {}}
 
@@ -131,6 +134,8 @@ def _is_as_open(then: Any, now: Any) -> bool:
     """Return whether the constraint ``now`` is unchanged or excludes no more than ``then``."""
     if isinstance(then, str) and now.startswith(f"{then}|"):
         return True  # The pattern has gained an alternative.
+    if isinstance(then, str) and (old := _UP_TO.fullmatch(then)) and (new := _UP_TO.fullmatch(now)):
+        return old[1] == new[1] and int(old[2]) <= int(new[2])
     return then == now or (isinstance(then, Mapping) and _refused(now) <= _refused(then))
 
 
@@ -149,7 +154,8 @@ def _narrower_value(then: Mapping[str, Any], now: Mapping[str, Any], at: str) ->
         yield f"{at} took {sorted(_types(then))}, and takes {sorted(_types(now))}"
     if "enum" in now and not all(value in now["enum"] for value in then.get("enum", [at])):
         yield f"{at} takes only {now['enum']}, not {then.get('enum', 'anything')}"
-    for word in LOWEST:
+    took_numbers = "integer" in _types(then)
+    for word in LOWEST if took_numbers else set(LOWEST) - {"minimum"}:
         if word in now and now[word] > then.get(word, float("-inf")):
             yield f"{at}: {word} is {now[word]}, was {then.get(word, 'none')}"
     for word in HIGHEST:
