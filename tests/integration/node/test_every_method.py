@@ -31,7 +31,6 @@ from kvorum.node.types import Action, KeyQuery, RangeQuery
 from kvorum.raft.membership import AddLearner
 from kvorum.raft.types import NodeId
 from tests.integration.node.users_bench import Bench, bench_of
-from tests.support.compiled import skip_if_compiled
 from tests.support.virtual_time import in_virtual_time
 
 Call = Callable[[KvService], Any]
@@ -96,6 +95,7 @@ RULES: dict[str, tuple[Access | str | None, Call]] = {
     "check_renewal": (None, lambda s: s.check_renewal("none")),
     "revoke_lease": (None, lambda s: s.revoke_lease("l", "none")),
     "catch_up": (None, lambda s: s.catch_up()),
+    "try_catch_up": (None, lambda s: s.try_catch_up()),
 }
 """The access or role that each method needs for the key ``k``, or None for any user."""
 OF_ANY_USER = frozenset(
@@ -104,6 +104,7 @@ OF_ANY_USER = frozenset(
             "cluster_info",
             "compaction_horizon",
             "find_command",
+            "has_caught_up",
             "is_leaderless",
             "is_ready",
             "leadership",
@@ -133,12 +134,12 @@ async def is_refused(call: Call, service: KvService) -> bool:
     return False
 
 
-def test_there_is_a_rule_for_every_method() -> None:
-    skip_if_compiled(KvService.__module__)
-    offered = inspect.getsource(KvService._offer)
-    methods = {name for name in dir(KvService) if callable(getattr(KvService, name))}
-    methods |= {line.split(" = ")[0].strip()[5:] for line in offered.splitlines() if " = " in line}
-    public = {name for name in methods if not name.startswith("_")} - {"locks", "elections"}
+@in_virtual_time
+async def test_there_is_a_rule_for_every_method() -> None:
+    async with bench_of(1) as bench:
+        service = await user(bench, "ann", None)
+        names = [name for name in dir(service) if not name.startswith("_")]
+        public = {name for name in names if inspect.isroutine(getattr(service, name))}
     assert public == {name.split()[0] for name in RULES} | OF_ANY_USER | ELSEWHERE
 
 
