@@ -137,7 +137,7 @@ async def is_refused(call: Call, service: KvService) -> bool:
 @in_virtual_time
 async def test_there_is_a_rule_for_every_method() -> None:
     async with bench_of(1) as bench:
-        service = await user(bench, "ann", None)
+        service = await user(bench, "nobody", None)
         names = [name for name in dir(service) if not name.startswith("_")]
         public = {name for name in names if inspect.isroutine(getattr(service, name))}
     assert public == {name.split()[0] for name in RULES} | OF_ANY_USER | ELSEWHERE
