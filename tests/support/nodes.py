@@ -123,7 +123,7 @@ class NodeProcess:
 
     def request(self, method: str, path: str, **options: Any) -> httpx.Response:
         options.setdefault("verify", self.tls or NO_TLS)
-        return httpx.request(method, f"{self.url}{path}", timeout=10, **options)
+        return httpx.request(method, f"{self.url}{path}", timeout=10, trust_env=False, **options)
 
     def put(self, key: str, value: object) -> httpx.Response:
         return self.request("PUT", f"/key/{key}", json={"value": value})

@@ -10,16 +10,20 @@ T = TypeVar("T")
 
 
 def eventually(what: str, condition: Callable[[], T | None], *, within_s: float = 60.0) -> T:
-    """Poll ``condition`` and return its first true value. Fail after ``within_s``."""
+    """Poll ``condition`` and return its first true value. Fail after ``within_s``.
+
+    The polls slow down, so that they do not take CPU time from the processes that are awaited.
+    """
     deadline_s = time.monotonic() + within_s
-    pause = threading.Event()
+    pause, pause_s = threading.Event(), 0.02
     while True:
         value = condition()
         if value:
             return value
         if time.monotonic() > deadline_s:
             raise AssertionError(f"not within {within_s} s: {what}; last seen: {value!r}")
-        pause.wait(0.02)
+        pause.wait(pause_s)
+        pause_s = min(1.2 * pause_s, 0.2)
 
 
 async def soon(condition: Callable[[], object], *, within_s: float = 60.0) -> None:
