@@ -227,8 +227,15 @@ def pip_install(venv: Path, *options: str, progress: Progress | None = None) -> 
 
 
 def install_lock(lock: str) -> None:
-    """Install a lock file, then compile bytecode on all cores, because pip would use only one."""
     pip_install(VENV, *LOCKED, lock, progress=Progress(lock))
+
+
+def compile_bytecode() -> None:
+    """Compile the runtime dependencies on all cores, so that the first nodes start quickly.
+
+    The test dependencies are left to Python's import: they are several times as large, and most of
+    their modules are never used.
+    """
     say("compiling bytecode")
     # Ignore failures: some packages ship files with outdated syntax that are never imported.
     compiler = (str(VENV / "bin" / "python"), "-m", "compileall", "-qq", "-j", "0")
@@ -255,6 +262,7 @@ def make_runtime() -> None:
     say(f"creating {VENV.name} with {sys.executable} (once, about a minute)")
     create_venv(VENV)
     install_lock(RUNTIME)
+    compile_bytecode()
     install_project()
     RUNTIME_STAMP.write_text(fingerprint(RUNTIME))
 

@@ -52,6 +52,7 @@ def steps(bootstrap: ModuleType, monkeypatch: pytest.MonkeyPatch) -> list[str]:
 
     monkeypatch.setattr(bootstrap, "create_venv", create)
     monkeypatch.setattr(bootstrap, "install_lock", done.append)
+    monkeypatch.setattr(bootstrap, "compile_bytecode", lambda: None)
     monkeypatch.setattr(bootstrap, "install_project", lambda: done.append("project"))
     return done
 
