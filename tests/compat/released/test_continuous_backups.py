@@ -7,6 +7,7 @@ from typing import Any
 import pytest
 
 from kvorum.backup.files import time_text
+from kvorum.cli.console import Exit
 from kvorum.client import Client
 from tests.compat.released.answers import all_keys
 from tests.compat.released.kept import AFTER_0_5, HERE, V_0_6, read, unpack
@@ -110,3 +111,17 @@ def test_format_2_with_gaps_merges_and_restores_is_read(tmp_path: Path) -> None:
         ):
             assert exported(target, until, "--prefix", "k") == {"k": point["value"]}
     assert exported(target, "--prefix", "k") == {"k": "after a restore"}
+
+
+def test_a_supplement_makes_a_restore_supersede_a_late_segment(tmp_path: Path) -> None:
+    target = unpack(HERE / "backup-2" / "supplement.tar.xz", tmp_path) / "continuous"
+    status = offline("snapshot", "status", str(target), "-o", "json").json
+    assert (status["verified"], status["problems"]) == (True, [])
+    old, new = status["ranges"]
+    assert new["restoredFrom"] == old["timeline"]
+    assert exported(target, "--prefix", "k") == {"k": "restored"}
+    assert exported(target, "--chain", old["timeline"], "--prefix", "k") == {"k": "stored late"}
+
+    for supplement in target.glob("*-timeline-*-*.origin"):
+        supplement.unlink()
+    offline("export", "--from", str(target), code=Exit.USAGE)  # It now requires --chain.
