@@ -26,19 +26,11 @@ from tests.faults.chaos.processes import Processes
 
 PICTURE = Path(__file__).resolve().parent.parent / "docs" / "images" / "dashboards.png"
 SHOWN = {
-    "Overview": ("Roles", "Writes and reads", "Latency", "CPU"),
-    "Raft": (
-        "Term",
-        "Entries committed",
-        "Commit latency",
-        "Lag by follower",
-        "Round trip by follower (p99)",
-        "Elections by cause",
-    ),
-    "Storage": ("WAL fsync (p99)", "WAL write rate", "Log in memory"),
-    "API": ("Requests by status", "Event-loop lag (p99)", "Memory"),
+    "Overview": ("Roles", "Writes and reads", "Latency"),
+    "Raft": ("Term", "Lag by follower"),
+    "Storage": ("WAL fsync (p99)",),
 }
-COLUMNS = 4
+COLUMNS = 3
 WARM_UP_S = 12
 VALUES = {"__rate_interval": "5s", "namespace": ".*", "job": "kvorum", "node": ".*"}
 UNITS = {"s": ("ms", 1e3), "bytes": ("MiB", 2.0**-20), "Bps": ("KiB/s", 2.0**-10)}
@@ -142,7 +134,7 @@ async def draw(axes: Axes, panel: Json, watcher: Prometheus, story: Story) -> No
         axes.axvline(story.since(time_s), color="grey", linestyle=":", linewidth=1)
     axes.grid(alpha=0.25)
     if panel["title"] == "Roles" or not {label for label, _ in found} <= NODE_COLOURS.keys():
-        axes.legend(fontsize=6.5, loc="upper right", framealpha=0.7)
+        axes.legend(fontsize=8, loc="upper right", framealpha=0.7)
 
 
 def _filled(expr: str) -> str:
@@ -152,7 +144,7 @@ def _filled(expr: str) -> str:
 
 
 async def picture(watcher: Prometheus, story: Story, path: Path) -> None:
-    """Draw the panels in ``SHOWN``, four per row, and save the image to ``path``."""
+    """Draw the panels in ``SHOWN``, three per row, and save the image to ``path``."""
     documents = {load(path)["title"].removeprefix("kvorum / "): load(path) for path in FILES}
     chosen = [
         panel
@@ -163,15 +155,15 @@ async def picture(watcher: Prometheus, story: Story, path: Path) -> None:
     ]
     assert len(chosen) == sum(map(len, SHOWN.values())), "every panel is found once"
     rows = len(chosen) // COLUMNS
-    figure = Figure(figsize=(17, 3.1 * rows), layout="constrained")
+    figure = Figure(figsize=(10, 2.8 * rows), layout="constrained")
     for number, panel in enumerate(chosen, start=1):
         await draw(figure.add_subplot(rows, COLUMNS, number), panel, watcher, story)
     killed, started = (round(story.since(t)) for t in (story.killed_s, story.started_s))
     figure.suptitle(f"The leader is killed after {killed} s and started again after {started} s")
     nodes = [Line2D([], [], color=colour, label=name) for name, colour in NODE_COLOURS.items()]
-    figure.legend(handles=nodes, loc="outside upper right", ncols=len(nodes), fontsize=8)
+    figure.legend(handles=nodes, loc="outside lower center", ncols=len(nodes), fontsize=9)
     path.parent.mkdir(parents=True, exist_ok=True)
-    figure.savefig(path, dpi=90)
+    figure.savefig(path, dpi=160)
 
 
 async def run(seconds: float) -> None:

@@ -26,8 +26,9 @@ _INTRODUCTION = """\
 This page lists the signatures of `kvorum.client`. See [Python client](python.md) for examples, and
 `help()` on any class or method for its arguments and exceptions. `AsyncClient` has the same methods
 as `Client`, for use with `await`, `async with` and `async for`. Signatures omit `self`.
-A `Duration` is a number of seconds or a `timedelta`. Every type can be imported from
-`kvorum.client`; those of `AsyncClient` start with `Async`, such as `AsyncMirror`.
+A `Duration` is a number of seconds or a `timedelta`. `timeout_s=None` is an optional `Duration`
+that overrides the client's timeout. Every type can be imported from `kvorum.client`; those of
+`AsyncClient` start with `Async`, such as `AsyncMirror`.
 
 Generated from the source by `make generate`; do not edit.
 """
@@ -62,9 +63,17 @@ _WIDTH = 100
 def render() -> str:
     """Return the whole page."""
     parts = [_INTRODUCTION]
+    shown_in: dict[ast.FunctionDef, str] = {}
     for title, kind in _CLASSES.items():
         methods = [node for node in _methods(kind) if node.name != "__init__" or kind is Client]
-        parts += [f"## `{title}`\n", f"{_summary(_definition(kind))}\n", _stubs(methods)]
+        own = [node for node in methods if shown_in.setdefault(node, title) == title]
+        shared = [node for node in methods if node not in own]
+        parts += [f"## `{title}`\n", f"{_summary(_definition(kind))}\n"]
+        if shared:
+            names = ", ".join(f"`{node.name}`" for node in shared)
+            parts.append(f"Same as in `{shown_in[shared[0]]}`: {names}.\n")
+        if own:
+            parts.append(_stubs(own))
     builders = [node for node in _public(txn) if isinstance(node, ast.FunctionDef)]
     parts += ["## Transaction builders\n", "Import these from `kvorum.client.txn`.\n"]
     parts += [_stubs(builders), "The result of `key()` and `keys()` has these properties:\n"]
@@ -146,7 +155,8 @@ def _arguments(node: ast.arguments) -> list[str]:
 
 def _argument(node: ast.arg, default: ast.expr | None) -> str:
     annotation = ": " + _source(node.annotation).strip('"') if node.annotation else ""
-    return node.arg + annotation + (f" = {_source(default)}" if default else "")
+    text = node.arg + annotation + (f" = {_source(default)}" if default else "")
+    return "timeout_s=None" if text == "timeout_s: Duration | None = None" else text
 
 
 def _source(node: ast.expr) -> str:
@@ -176,8 +186,9 @@ def _attributes(node: ast.ClassDef) -> Iterator[str]:
                 yield f"{name}: {_source(member.returns)}" if member.returns else name
             case ast.FunctionDef("__init__"):
                 for part in ast.walk(member):
-                    if isinstance(part, ast.Attribute) and isinstance(part.ctx, ast.Store):
-                        yield part.attr
+                    match part:
+                        case ast.Attribute(attr=name, ctx=ast.Store()) if _is_public(name):
+                            yield name
 
 
 if __name__ == "__main__":

@@ -10,6 +10,13 @@
 # Each `for` is longer than the expected disruption: an election takes about 0.5 s, a restart about
 # 10 s, and an upgrade restarts one node at a time. Count thresholds end in .5 (6.5 for "more than 6")
 # because `increase` extrapolates. Each alert has a page in docs/runbooks and a test in tests/deploy/rules.
+#
+# These have no alert:
+#   - Clock offset: a running cluster does not depend on wall clocks.
+#   - No backup at all: a cluster may be new or need none. Backup age is monitored after the first one.
+#   - Memory without a cgroup limit: use the host's metrics. QUOTA_BYTES limits the store and has alerts.
+#   - Predicted disk usage: the log grows in steps, so predictions are unreliable. Free space has alerts.
+#   - Dropped spans: only traces are lost. See "Spans" on the API dashboard.
 
 groups:
   - name: kvorum-availability
@@ -478,6 +485,8 @@ groups:
             that the quota is exceeded.
           runbook_url: docs/runbooks/failing-requests.md
 
+      # Ignores normal results: CANCELLED, UNAVAILABLE of closed streams, and UNKNOWN from etcd's locks and
+      # elections ("election: no leader").
       - alert: KvorumGrpcErrors
         expr: |
           sum by (namespace, job, method) (
