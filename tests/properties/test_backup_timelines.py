@@ -13,8 +13,8 @@ from hypothesis.stateful import RuleBasedStateMachine, initialize, precondition,
 
 from kvorum.backup.archive import Archive, Point, Users
 from kvorum.backup.choice import TOLERANCE_MS, Request
-from kvorum.backup.errors import BackupError
 from kvorum.backup.files import File
+from kvorum.util.reporting import ToolError
 from tests.support.backup.world import RecordingCluster, World
 
 ADDRESSES = st.sampled_from([0, 0, 0, 1])
@@ -130,7 +130,7 @@ class Backups(RuleBasedStateMachine):
     def restore(self, number: int, address: int) -> None:
         world = self.world
         file, highest = pick(world.target.files, number), world.archive().highest_revision
-        with suppress(BackupError):
+        with suppress(ToolError):
             world.restore(Request(file.revision, chain=f"kvorum-{file.timeline}"), address)
             assert world.addresses[address].cluster.machine.revision > highest
         self.run()
@@ -169,7 +169,7 @@ class Backups(RuleBasedStateMachine):
         """Restore a point, and require the keys that its cluster had at that revision."""
         try:
             point = archive.restore(request, users)
-        except BackupError:
+        except ToolError:
             return None
         machine, states = point.backup.machine, self.world.source_of(point).states
         expected = next(one.records for one in states if one.revision == machine.revision)

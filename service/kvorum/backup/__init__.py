@@ -9,6 +9,6 @@ of changes, and its decisions are functions of the target's file names, without 
 - ``retention``: which files to delete or merge.
 
 ``feed``, ``follower`` and ``archive`` carry the decisions out. They reach the world only through a
-``Cluster``, a ``Target``, a ``Clock`` and a ``Reporter``, which tests replace. ``process`` runs the
+``Cluster``, a ``Target``, a ``Clock`` and a ``Log``, which tests replace. ``process`` runs the
 follower's steps on threads.
 """

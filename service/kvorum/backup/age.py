@@ -10,10 +10,10 @@ from queue import Empty, Queue
 from threading import Thread
 from typing import Any
 
-from kvorum.backup.errors import BackupError, FileDamaged, InvalidOption
+from kvorum.backup.files import FileDamaged
+from kvorum.util.reporting import InvalidOption, ToolError
 
 MAGIC = b"age-encryption.org/"
-SUFFIX = ".age"
 
 _UNSUPPORTED = re.compile(
     r"age1[a-z0-9.+_-]{1,20}1(?=[a-z0-9]{8})|(?:ecdsa-|sk-|ssh-(?!ed25519\s|rsa\s))[\w@.-]+(?=\s)"
@@ -30,11 +30,11 @@ def _pyrage() -> Any:
         return import_module("pyrage")
     except ModuleNotFoundError as missing:
         text = "encrypted backups require the pyrage library: pip install pyrage"
-        raise BackupError(text) from missing
+        raise ToolError(text) from missing
 
 
 def recipients_of(texts: Iterable[str]) -> Keys:
-    """Parse age or SSH public keys. Raises BackupError, without quoting what may be a secret."""
+    """Parse age or SSH public keys. Raises ToolError, without quoting what may be a secret."""
     recipients = []
     for text in map(str.strip, texts):
         age = _pyrage()
@@ -60,7 +60,7 @@ def recipients_of(texts: Iterable[str]) -> Keys:
 
 
 def identities_of(paths: Iterable[Path]) -> Keys:
-    """Read files of age-keygen, or SSH private keys without a passphrase. Raises BackupError."""
+    """Read files of age-keygen, or SSH private keys without a passphrase. Raises ToolError."""
     identities = []
     for path in paths:
         age = _pyrage()
@@ -79,7 +79,7 @@ def identities_of(paths: Iterable[Path]) -> Keys:
                     age.x25519.Identity.from_str(one) for one in lines if one and one[0] != "#"
                 ]
         except OSError as error:
-            raise BackupError(f"{path} cannot be read: {error.strerror}") from error
+            raise ToolError(f"{path} cannot be read: {error.strerror}") from error
         except age.IdentityError as error:
             raise InvalidOption(f"{path} is not a private key for age: {error}") from None
         if not found:
@@ -97,7 +97,7 @@ def encrypted(parts: Iterable[bytes], recipients: Keys) -> Generator[bytes]:
 
 
 def decrypted(parts: Iterable[bytes], identities: Keys, shown: str) -> Generator[bytes]:
-    """Decrypt the file ``shown``. Raises BackupError and the errors of ``parts``."""
+    """Decrypt the file ``shown``. Raises ToolError and the errors of ``parts``."""
     if not identities:
         raise InvalidOption(f"{shown} is encrypted; pass its private key with --identity FILE")
     age, pipe = _pyrage(), _Pipe(parts)
@@ -108,7 +108,7 @@ def decrypted(parts: Iterable[bytes], identities: Keys, shown: str) -> Generator
             raise
         if "No matching keys" in str(error):
             text = f"{shown} cannot be decrypted: it was encrypted for another key"
-            raise BackupError(text, hint="Pass --identity once for each key.") from error
+            raise ToolError(text, hint="Pass --identity once for each key.") from error
         raise FileDamaged(f"{shown} cannot be decrypted: it is damaged ({error})") from error
 
 

@@ -33,16 +33,17 @@ from kvorum.backup.choice import (
     selected,
     uncertain,
 )
-from kvorum.backup.errors import BackupError, FileDamaged, FileLost, FileMissing, InvalidOption
 from kvorum.backup.files import (
     File,
+    FileDamaged,
+    FileLost,
+    FileMissing,
     Origin,
     decode_merged,
     decode_segment,
     files_of,
     time_text,
 )
-from kvorum.backup.ports import Reporter
 from kvorum.backup.targets import Target
 from kvorum.backup.timelines import Run, Timeline, route, timelines_of, tips_of
 from kvorum.errors import SnapshotDamaged
@@ -59,6 +60,7 @@ from kvorum.mvcc.snapshot import UsersBlock, decode_block
 from kvorum.mvcc.state_machine import StateMachine
 from kvorum.raft.types import EntryId, Index
 from kvorum.restore.load import Backup, BackupLoader, Download
+from kvorum.util.reporting import InvalidOption, Reporter, ToolError
 
 _UNLIMITED = 1 << 64
 _READ_AHEAD = 4
@@ -89,11 +91,11 @@ class _Contents(Struct, frozen=True):
     """The intact segments in a file, and what is wrong with the others."""
 
     segments: list[tuple[File, memoryview]]
-    errors: list[BackupError]
+    errors: list[ToolError]
 
 
 class Archive:
-    """The continuous backups in a target. Methods raise BackupError."""
+    """The continuous backups in a target. Methods raise ToolError."""
 
     def __init__(self, target: Target, identities: Keys, reporter: Reporter) -> None:
         self._target, self._identities, self._reporter = target, identities, reporter
@@ -198,7 +200,7 @@ class Archive:
                     found.errors.append(FileDamaged(f"{shown}: {error}"))
         except ValueError as error:
             found.errors.append(FileDamaged(f"{shown}: {error}"))
-        except BackupError as error:
+        except ToolError as error:
             found.errors.append(error)
         if not found.errors:
             self._intact.add(file)
@@ -230,9 +232,9 @@ class Archive:
                 ahead.extend(pool.submit(self._read, one) for one in islice(later, 1))
                 yield file, ahead.popleft().result()
 
-    def _replay(self, replay: Replay, full: File, plan: Plan) -> tuple[int, list[BackupError]]:
+    def _replay(self, replay: Replay, full: File, plan: Plan) -> tuple[int, list[ToolError]]:
         """Apply segments as far as possible. Return the index reached, and the failed reads."""
-        index, errors = full.index, dict[str, BackupError]()
+        index, errors = full.index, dict[str, ToolError]()
         usable = dict.fromkeys(plan.segments, -1)  # with the index at which each one last failed
         with self._reporter.progress("replaying log entries", plan.goal - index) as on_progress:
             while not replay.is_done:
@@ -256,7 +258,7 @@ class Archive:
                 try:
                     replay.add(batches, is_misdated=segment.series in plan.misdated)
                 except ValueError as error:
-                    raise BackupError(f"{self._target.shown(segment.name)}: {error}") from error
+                    raise ToolError(f"{self._target.shown(segment.name)}: {error}") from error
                 index = max(index, segment.index)
         return index
 
@@ -265,7 +267,7 @@ class Archive:
             replay.verify()
         except ValueError as error:
             text = f"the segments after {self._target.shown(full.name)} do not belong to it"
-            raise BackupError(f"{text}: {error}") from error
+            raise ToolError(f"{text}: {error}") from error
 
     # --- Users -------------------------------------------------------------------------------
 
@@ -275,12 +277,12 @@ class Archive:
         try:
             index, latest, doubt = self._latest_users(timeline)
             if doubt and use_latest:
-                raise BackupError(doubt)  # noqa: TRY301 - reported like a failed read
-        except BackupError as error:
+                raise ToolError(doubt)  # noqa: TRY301 - reported like a failed read
+        except ToolError as error:
             if use_latest or not is_secured:
                 text = f"the latest users are unknown: {error}"
                 hint = "To restore without any users, pass --without-users."
-                raise BackupError(text, hint=f"{error.hint} {hint}".strip()) from error
+                raise ToolError(text, hint=f"{error.hint} {hint}".strip()) from error
             self._reporter.warn(f"cannot check whether credentials were revoked later: {error}")
             return
         if doubt and latest.users:
@@ -292,11 +294,11 @@ class Archive:
             "shortly before or after this point" if replay.users_may_differ else "after this point"
         )
         if use_latest and is_secured and not is_secured_later:
-            raise BackupError(f"authentication was disabled {when}; omit --latest-users")
+            raise ToolError(f"authentication was disabled {when}; omit --latest-users")
         if use_latest:
             replay.use_users(index, latest)
         elif is_secured_later and not is_secured:
-            raise BackupError(
+            raise ToolError(
                 f"authentication was enabled {when}, so the restored cluster would be open",
                 hint="Pass --latest-users to keep it secured, or --without-users to accept that.",
             )
@@ -327,7 +329,7 @@ class Archive:
 
     def _users_at_end(self, run: Run) -> tuple[int, UsersBlock] | None:
         """Read a run's last auth table from any file that has it. Return None if none does."""
-        errors: list[BackupError] = []
+        errors: list[ToolError] = []
         usable = list(run.segments)
         for start in (*reversed(run.fulls), *run.segments[:1]):
             while True:
@@ -337,7 +339,7 @@ class Archive:
                     break
                 try:
                     return self._users_in_full(file) if file.is_full else self._users_in(file)
-                except BackupError as error:
+                except ToolError as error:
                     errors.append(error)
                 if file is start:
                     break
@@ -378,7 +380,7 @@ class Archive:
         for prefix in sorted({one.end.prefix for one in timelines}):
             try:
                 choose([one for one in timelines if one.end.prefix == prefix], Request(chain=chain))
-            except BackupError as error:
+            except ToolError as error:
                 separator = ":\n  " if isinstance(error, InvalidOption) else ". "
                 problems.append(f"{error}{separator}{error.hint}".removesuffix(". "))
         for timeline in timelines if reads_files else ():
@@ -396,7 +398,7 @@ class Archive:
             for full, following in zip(fulls, [*fulls[1:], run.end], strict=True):
                 try:
                     self._check_chain(Plan(timeline, [full], run.segments, following.index))
-                except BackupError as error:
+                except ToolError as error:
                     if full in self._listed():
                         reported.add(str(error))
                         yield f"{error}. {error.hint}".removesuffix(". ")
@@ -427,7 +429,7 @@ class Archive:
                         yield f"the full backup {full.name} is missing"
 
 
-def _incomplete(errors: Sequence[BackupError], revision: int) -> BackupError:
+def _incomplete(errors: Sequence[ToolError], revision: int) -> ToolError:
     """Return the error of a replay that ended early. It gives up writes only if they are lost."""
     for error in errors:
         if not isinstance(error, FileLost):

@@ -3,9 +3,9 @@
 from collections.abc import Iterable
 from threading import Lock
 
-from kvorum.backup.errors import BackupError, FileDamaged
 from kvorum.backup.files import (
     File,
+    FileDamaged,
     Origin,
     dated,
     decode_origin,
@@ -14,9 +14,10 @@ from kvorum.backup.files import (
     origin_name,
     origin_owner,
 )
-from kvorum.backup.ports import Clock, Reporter
+from kvorum.backup.ports import Clock
 from kvorum.backup.targets import Target, Upload
 from kvorum.backup.timelines import Timeline, timelines_of
+from kvorum.util.reporting import Reporter, ToolError
 
 LIST_MS = 300_000
 """The interval of listings per 1,000 files, which is one request to an object store."""
@@ -40,7 +41,7 @@ def origins_among(names: Iterable[str], files: Iterable[File]) -> set[str]:
 class Catalog:
     """The files with one prefix: a listing, plus what this process has changed since.
 
-    It is thread-safe. Methods raise BackupError.
+    It is thread-safe. Methods raise ToolError.
     """
 
     def __init__(self, target: Target, prefix: str, clock: Clock, reporter: Reporter) -> None:
@@ -76,7 +77,7 @@ class Catalog:
             for name in sorted(stored - self._origins.keys()):
                 try:
                     self._origins[name] = read_origin(self._target, name)
-                except BackupError as error:  # Its timeline then seems unrelated, which is safe.
+                except ToolError as error:  # Its timeline then seems unrelated, which is safe.
                     self._reporter.warn(f"cannot read what a restored cluster continues: {error}")
                     if isinstance(error, FileDamaged):
                         stored.remove(name)

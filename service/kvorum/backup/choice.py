@@ -12,9 +12,9 @@ from itertools import pairwise
 
 from msgspec import Struct
 
-from kvorum.backup.errors import BackupError, InvalidOption
 from kvorum.backup.files import File, Start, position, time_text
 from kvorum.backup.timelines import Run, Timeline, tips_of
+from kvorum.util.reporting import InvalidOption, ToolError
 
 TOLERANCE_MS = 1000
 """Clocks and the bounds of a time may differ by this much before a time counts as uncertain."""
@@ -46,7 +46,7 @@ class Plan(Struct, frozen=True):
     misdated: Collection[str] = ()  # series to replay without regard to their times
 
 
-class OutOfRange(BackupError):
+class OutOfRange(ToolError):
     """No chain has the requested point. ``is_later`` is set if all of them end before it."""
 
     def __init__(self, request: Request, *, is_later: bool = False) -> None:
@@ -64,7 +64,7 @@ def _matches(timeline: Timeline, file: File, chain: str) -> bool:
 
 
 def choose(timelines: Sequence[Timeline], request: Request) -> Plan:
-    """Plan a restore. Raises BackupError if no state, or more than one, fits the request."""
+    """Plan a restore. Raises ToolError if no state, or more than one, fits the request."""
     timelines, revision, time_ms = (
         selected(timelines, request.chain),
         request.revision,
@@ -115,13 +115,13 @@ def _to_end(timeline: Timeline, request: Request) -> Plan:
     runs = timeline.runs
     usable = [at for at, run in enumerate(runs) if _fulls(timeline, run, request)]
     if not usable:
-        raise BackupError(f"{timeline.label} has no full backup")
+        raise ToolError(f"{timeline.label} has no full backup")
     run, following = runs[usable[-1]], runs[usable[-1] + 1 :]
     fulls = _fulls(timeline, run, request)
     # --chain may name a full backup from before a gap, and then means the state at that gap.
     is_chosen = not _matches(timeline, timeline.end, request.chain)
     if following and (not is_chosen or timeline.is_lost_before(following[0])):
-        raise BackupError(
+        raise ToolError(
             f"the newest changes cannot be restored: a segment or full backup before "
             f"{following[0].first.name} is missing",
             hint=f"To restore the state of {time_text(run.end.time_ms)}, pass --chain "
@@ -222,8 +222,8 @@ def _doubts(
     ]
 
 
-def uncertain(request: Request, reason: str, revisions: Collection[int]) -> BackupError:
-    return BackupError(
+def uncertain(request: Request, reason: str, revisions: Collection[int]) -> ToolError:
+    return ToolError(
         f"the state at {request} is uncertain, because {reason}. It was between revisions "
         f"{min(revisions)} and {max(revisions)}",
         hint="Choose a revision with --until-revision.",

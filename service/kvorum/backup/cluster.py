@@ -7,7 +7,6 @@ from typing import Protocol
 import msgspec
 from msgspec import Struct
 
-from kvorum.backup.errors import BackupError
 from kvorum.backup.single import LAST_KEY, recent_backup
 from kvorum.backup.targets import Offer
 from kvorum.backup.timelines import Mark, Marks
@@ -16,6 +15,7 @@ from kvorum.client.errors import ClientError, Compacted, WrongCluster
 from kvorum.client.feeds import StreamInterrupted
 from kvorum.client.request import Call
 from kvorum.mvcc.changes import END, BatchHead, decode_frame
+from kvorum.util.reporting import ToolError
 
 RESTORABLE_KEY = "_backups/continuous"
 """The key with the newest restorable time and revision, which nodes export as a metric."""
@@ -27,7 +27,7 @@ _WRITE_TIMEOUT_S = 2.0
 
 
 class Cluster(Protocol):
-    """Methods raise ClientError or BackupError."""
+    """Methods raise ClientError or ToolError."""
 
     def changes(self, after: int | None, users_index: int | None) -> tuple[BatchHead, memoryview]:
         """Return the head and the other frames of the batch after a revision, or after the newest.
@@ -140,8 +140,8 @@ class RemoteCluster:
             head, rest = decode_frame(memoryview(content))
         except (StreamInterrupted, ValueError) as error:
             text = f"the response of {stream.head.endpoint} is incomplete: {error}"
-            raise BackupError(text) from error
+            raise ToolError(text) from error
         if not (isinstance(head, BatchHead) and content.endswith(END)):
-            raise BackupError(f"{stream.head.endpoint} did not send a batch of changes")
+            raise ToolError(f"{stream.head.endpoint} did not send a batch of changes")
         self._endpoint = stream.head.endpoint
         return head, rest

@@ -14,12 +14,12 @@ from msgspec.structs import replace
 from kvorum.backup.catalog import Catalog
 from kvorum.backup.choice import TOLERANCE_MS
 from kvorum.backup.cluster import MARKS, Cluster, read_marks
-from kvorum.backup.errors import BackupError
 from kvorum.backup.files import File, Origin, Start, series_name, time_text
-from kvorum.backup.ports import Clock, Reporter
+from kvorum.backup.ports import Clock, Log
 from kvorum.backup.timelines import Timeline, identify, origin_of
 from kvorum.client.errors import ClientError, Compacted, FutureRevision
 from kvorum.mvcc.changes import BatchHead, Frame, Received, decode_frame, encode_frame
+from kvorum.util.reporting import ToolError
 
 _UNINTERRUPTED_MS = 1000
 """No cluster is replaced by another one between two polls that are this close."""
@@ -66,7 +66,7 @@ class Feed:
         template: File,
         *,
         clock: Clock,
-        reporter: Reporter,
+        reporter: Log,
         new_token: Callable[[], str],
     ) -> None:
         self.position: Position | None = None
@@ -78,7 +78,7 @@ class Feed:
     def poll(self) -> tuple[File, bytes]:
         """Return the next batch, which is empty if nothing has changed, and its description.
 
-        Raises ClientError or BackupError, after which the feed is where it was.
+        Raises ClientError or ToolError, after which the feed is where it was.
         """
         position = self.position
         if position is None:
@@ -172,7 +172,7 @@ class Feed:
         fetched = self._fetch(None, None)
         now = fetched.head
         if now.cluster_id != head.cluster_id or now.index < head.index:
-            raise BackupError("the cluster was replaced while the backup started")
+            raise ToolError("the cluster was replaced while the backup started")
         if known is not None:
             self._reporter.warn(
                 f"cannot continue after revision {known.end.revision}: the history is compacted. "

@@ -15,7 +15,10 @@ from enum import Enum
 import msgspec
 from msgspec import Struct
 
-from kvorum.backup.age import SUFFIX
+from kvorum.util.reporting import ToolError
+
+SUFFIX = ".age"
+"""The ending of an encrypted file's name."""
 
 _EPOCH = datetime(1970, 1, 1, tzinfo=UTC)
 _MILLISECOND = timedelta(milliseconds=1)
@@ -25,6 +28,18 @@ _NAME = re.compile(
     re.ASCII,
 )
 _ORIGIN_NAME = re.compile(r"(.+)-timeline-(\w+\.[^\W_]+)(?:-\w+)?\.origin", re.ASCII)
+
+
+class FileLost(ToolError):
+    """A file cannot be read, and repeating the read will not help."""
+
+
+class FileMissing(FileLost):
+    pass
+
+
+class FileDamaged(FileLost):
+    pass
 
 
 def time_text(time_ms: int) -> str:

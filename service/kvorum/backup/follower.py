@@ -20,11 +20,10 @@ from kvorum.backup.age import Keys
 from kvorum.backup.catalog import Catalog
 from kvorum.backup.choice import described
 from kvorum.backup.cluster import RESTORABLE_KEY, Cluster
-from kvorum.backup.errors import BackupError
 from kvorum.backup.feed import Feed, Position, touches_mark
 from kvorum.backup.files import File
 from kvorum.backup.location import PREFIX, Names
-from kvorum.backup.ports import Clock, Reporter
+from kvorum.backup.ports import Clock, Log
 from kvorum.backup.retention import MERGED_SEGMENTS, expired, mergeable
 from kvorum.backup.single import LAST_KEY, record_of
 from kvorum.backup.targets import Target, VerifyingStream, store_download
@@ -32,6 +31,7 @@ from kvorum.backup.timelines import Timeline, tips_of
 from kvorum.backup.writer import IDLE_MS, Writer
 from kvorum.client.errors import ClientError
 from kvorum.util.logs import Throttle
+from kvorum.util.reporting import ToolError
 from kvorum.util.sizes import size_text
 
 _REPEAT_WARNING_S = 60
@@ -70,7 +70,7 @@ class Follower:
         options: FollowOptions,
         *,
         clock: Clock,
-        reporter: Reporter,
+        reporter: Log,
         new_token: Callable[[], str],
     ) -> None:
         """``new_token`` returns a few random letters and digits."""
@@ -115,7 +115,7 @@ class Follower:
     # --- Changes -----------------------------------------------------------------------------
 
     def start(self) -> None:
-        """Fetch and queue a batch, such as the first. Raises ClientError or BackupError."""
+        """Fetch and queue a batch, such as the first. Raises ClientError or ToolError."""
         file, batch = self._feed.poll()
         self.writer.add(file, batch)
         if file.series != self._marked_series or touches_mark(file, batch):
@@ -215,7 +215,7 @@ class Follower:
             )
             is_other = stream.cluster_id != before.last.cluster_id
             if is_behind or is_other or now.last.timeline != before.last.timeline:
-                raise BackupError("it is not from the cluster whose changes are being stored")
+                raise ToolError("it is not from the cluster whose changes are being stored")
             time_ms = self._clock.monotonic_ms() + now.offset_ms + 2  # on the series' clock
             full = replace(
                 full,
@@ -291,7 +291,7 @@ class Follower:
         """Run a step and return whether it succeeded. Report a lasting failure once a minute."""
         try:
             work()
-        except (ClientError, BackupError) as error:
+        except (ClientError, ToolError) as error:
             if self._warnings.allows(step):
                 self._reporter.warn(f"{step} failed, and will be retried: {error}")
             return False

@@ -8,12 +8,12 @@ from http import HTTPStatus
 from http.server import BaseHTTPRequestHandler, ThreadingHTTPServer
 from threading import Event, Thread
 
-from kvorum.backup.errors import BackupError
 from kvorum.backup.files import File
 from kvorum.backup.follower import Follower, FollowOptions
-from kvorum.backup.ports import Clock, Reporter
+from kvorum.backup.ports import Clock
 from kvorum.backup.writer import IDLE_MS
 from kvorum.client.errors import ClientError, Refused
+from kvorum.util.reporting import Reporter, ToolError
 
 POLL_S = 0.1
 MAINTAIN_MS = 60_000
@@ -62,7 +62,7 @@ class FollowProcess:
     def run(self) -> File:
         """Follow until interrupted, store what is queued, and return the last segment.
 
-        Raises BackupError, or ClientError if the cluster rejects the first request.
+        Raises ToolError, or ClientError if the cluster rejects the first request.
         """
         self._await_cluster()
         threads = [self._start(self._keep_polling), self._start(self._keep_writing)]
@@ -80,7 +80,7 @@ class FollowProcess:
         if follower.writer.stored is None or not (
             follower.writer.is_empty and follower.is_restorable
         ):
-            raise BackupError("stopped before the latest changes could be restored from the target")
+            raise ToolError("stopped before the latest changes could be restored from the target")
         return follower.writer.stored
 
     def _await_cluster(self) -> None:
@@ -91,7 +91,7 @@ class FollowProcess:
             except ClientError as error:
                 if error.problem is not None and error.problem.status == HTTPStatus.NOT_FOUND:
                     text = "the node's release is too old for --follow; upgrade it"
-                    raise BackupError(text) from error
+                    raise ToolError(text) from error
                 if isinstance(error, Refused):
                     raise
                 self._reporter.warn(f"waiting for the cluster: {error}")
@@ -143,7 +143,7 @@ class FollowProcess:
 
 @contextmanager
 def serving_probes(process: FollowProcess, port: int) -> Iterator[None]:
-    """Serve ``/livez`` and ``/readyz`` on all addresses. Raises BackupError."""
+    """Serve ``/livez`` and ``/readyz`` on all addresses. Raises ToolError."""
 
     class Probes(BaseHTTPRequestHandler):
         timeout = 5
@@ -162,7 +162,7 @@ def serving_probes(process: FollowProcess, port: int) -> Iterator[None]:
         family = socket.AF_INET6 if is_dual else socket.AF_INET
         listener = socket.create_server(("", port), family=family, dualstack_ipv6=is_dual)
     except OSError as error:
-        raise BackupError(f"cannot listen on --probe-port {port}: {error.strerror}") from error
+        raise ToolError(f"cannot listen on --probe-port {port}: {error.strerror}") from error
     with ThreadingHTTPServer(("", port), Probes, bind_and_activate=False) as server:
         server.socket.close()
         server.socket = listener

@@ -27,9 +27,10 @@ from urllib3.exceptions import HTTPError
 from urllib3.util import Retry, make_headers, parse_url
 from urllib3.util.ssl_ import create_urllib3_context
 
-from kvorum.backup.errors import BackupError, FileMissing
+from kvorum.backup.files import FileMissing
 from kvorum.backup.location import Access, S3Location
 from kvorum.net.proxies import proxy_for
+from kvorum.util.reporting import ToolError
 
 # --- Credentials -----------------------------------------------------------------------------
 #
@@ -111,7 +112,7 @@ _BROKEN: tuple[tuple[type[Exception], str], ...] = (
 _MESSAGE_MAX = 200
 
 
-class ObjectStoreError(BackupError):
+class ObjectStoreError(ToolError):
     """An object store error. ``store_code`` is the S3 error code, or "" if there is none."""
 
     def __init__(self, text: str, code: str = "") -> None:

@@ -13,11 +13,11 @@ from functools import partial
 from threading import current_thread, main_thread
 from types import FrameType
 
-from kvorum.backup.errors import BackupError, FileMissing
+from kvorum.backup.files import FileMissing
 from kvorum.backup.location import Names
-from kvorum.backup.ports import Progress
 from kvorum.backup.s3 import PART_BYTES, Bucket, ObjectStoreError
 from kvorum.backup.targets import Checksum, Upload, VerifyingStream, verify_bytes
+from kvorum.util.reporting import Progress, ToolError
 
 _SIGNALS = (signal.SIGINT, signal.SIGTERM, signal.SIGHUP)
 _CHECKSUM = re.compile(r"[0-9a-f]{32}(-\d+)?")
@@ -80,7 +80,7 @@ class S3Target:
         """Verify an upload by its ETag, which needs no read permission, or else by its size."""
         if _CHECKSUM.fullmatch(etag):
             if etag != expected:
-                raise BackupError(
+                raise ToolError(
                     f"{self.shown(name)} has checksum {etag}, but {expected} was stored"
                 )
             return
@@ -93,7 +93,7 @@ class S3Target:
             return
         if size_bytes != content.size_bytes:
             found = "is missing" if size_bytes is None else f"has {size_bytes} bytes"
-            raise BackupError(
+            raise ToolError(
                 f"{self.shown(name)} {found}, but {content.size_bytes} bytes were stored"
             )
 
@@ -102,7 +102,7 @@ class S3Target:
         try:
             self._bucket.remove(name)
         except ObjectStoreError as error:
-            raise BackupError(
+            raise ToolError(
                 f"{str(reason) or 'interrupted'}. An unverified object may remain, because "
                 f"deleting it also failed: {error}"
             ) from reason
@@ -123,7 +123,7 @@ class _Upload:
 
     def read(self, size_bytes: int, /) -> bytes:
         if self._deferred is not None:
-            raise BackupError("the upload was interrupted")
+            raise ToolError("the upload was interrupted")
         part = self._stream.read(size_bytes)
         if self.etag is not None:
             self.etag.add(part)

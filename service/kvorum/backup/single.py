@@ -7,15 +7,15 @@ from datetime import datetime
 from msgspec import Struct
 from msgspec.structs import asdict
 
-from kvorum.backup.age import SUFFIX, Keys
-from kvorum.backup.errors import BackupError, NodesLagging
+from kvorum.backup.age import Keys
+from kvorum.backup.files import SUFFIX
 from kvorum.backup.location import PREFIX, Names
-from kvorum.backup.ports import Reporter
 from kvorum.backup.targets import Content, Target, VerifyingStream, store_download
 from kvorum.client import Client
 from kvorum.client.calls import Range
 from kvorum.client.errors import ClientError
 from kvorum.client.sync.backup import Backup
+from kvorum.util.reporting import Reporter, ToolError, Unavailable
 
 LAST_KEY = "_backups/last"
 """The key with the last backup's time, revision, size and name, which nodes export as metrics."""
@@ -30,7 +30,7 @@ def recent_backup(client: Client, timeout_s: float | None) -> Iterator[Backup]:
     """Open the download of a backup that contains every write acknowledged so far.
 
     Any node can serve a backup, including one that lags. So read the current revision linearizably
-    first (thesis §6.4), and reject older backups. Raises ClientError, or NodesLagging if every
+    first (thesis §6.4), and reject older backups. Raises ClientError, or Unavailable if every
     node tried is lagging.
     """
     present = client._shell.run(Range(prefix="_backups/", keys_only=True).page("", 1)).revision
@@ -42,7 +42,7 @@ def recent_backup(client: Client, timeout_s: float | None) -> Iterator[Backup]:
                 yield backup
                 return
         client._shell.router.failed(endpoint, client._shell.clock(), _REST_S)
-    raise NodesLagging(
+    raise Unavailable(
         f"{endpoint} offers a backup at revision {revision}, but the cluster was at {present} "
         "when the backup started: the node is lagging (see `kvorum status`). To accept such a "
         "backup, use `kvorum snapshot save`",
@@ -83,7 +83,7 @@ class Report(Struct, rename="camel"):
 def back_up(
     client: Client, target: Target, options: BackupOptions, started: datetime, reporter: Reporter
 ) -> Report:
-    """Store one backup. Raises ClientError or BackupError only if none was stored."""
+    """Store one backup. Raises ClientError or ToolError only if none was stored."""
     names, keep = Names(options.prefix), options.keep
 
     def name_of(stream: VerifyingStream) -> str:
@@ -125,7 +125,7 @@ def _remove_surplus(
     """
     try:
         found = target.names(names.beginning)
-    except BackupError as failure:
+    except ToolError as failure:
         report.warn(f"old backups were not removed: {failure}")
         return
     old = [name for name in found if name in earlier]
@@ -140,6 +140,6 @@ def _remove_surplus(
         try:
             target.remove(name)
             report.removed.append(name)
-        except BackupError as failure:
+        except ToolError as failure:
             report.warn(f"an old backup was not removed: {failure}")
     report.kept = names.count(found) - len(report.removed)

@@ -8,13 +8,12 @@ from typing import TYPE_CHECKING
 from msgspec import Struct
 
 from kvorum.backup.age import MAGIC, Keys, decrypted
-from kvorum.backup.errors import BackupError, InvalidOption
 from kvorum.backup.location import S3Location, access_of
-from kvorum.backup.ports import Reporter
 from kvorum.backup.targets import Directory, Target
 from kvorum.errors import DataDirectoryError, SnapshotDamaged
 from kvorum.restore.load import Backup, Download, chunks_of, load_backup
 from kvorum.storage.fs import Opener, OsFileSystem
+from kvorum.util.reporting import InvalidOption, Reporter, ToolError
 
 if TYPE_CHECKING:
     from kvorum.backup.s3 import Bucket
@@ -25,7 +24,7 @@ _LIBRARIES = ("minio", "urllib3", "certifi")
 
 
 def open_bucket(location: S3Location, environ: Mapping[str, str]) -> "Bucket":
-    """Create an S3 client without connecting. Raise BackupError if it cannot be configured."""
+    """Create an S3 client without connecting. Raise ToolError if it cannot be configured."""
     try:
         access = access_of(environ)
         from kvorum.backup.s3 import Bucket  # noqa: PLC0415  # needs the s3 extra
@@ -35,7 +34,7 @@ def open_bucket(location: S3Location, environ: Mapping[str, str]) -> "Bucket":
         if (missing.name or "").partition(".")[0] not in _LIBRARIES:
             raise
         advice = "pip install 'minio>=7.2,<8'"
-        raise BackupError(f"{location} requires the minio library: {advice}") from missing
+        raise ToolError(f"{location} requires the minio library: {advice}") from missing
     except ValueError as error:
         raise InvalidOption(str(error)) from error
 
@@ -86,18 +85,18 @@ class Source(Struct, frozen=True):
 
     @contextmanager
     def reading(self) -> Iterator[None]:
-        """Convert errors from reading or restoring the backup to BackupError."""
+        """Convert errors from reading or restoring the backup to ToolError."""
         try:
             yield
         except (DataDirectoryError, SnapshotDamaged) as error:
-            raise BackupError(str(error)) from error
+            raise ToolError(str(error)) from error
         except OSError as error:
-            raise BackupError(f"{self.shown} cannot be read: {error.strerror}") from error
+            raise ToolError(f"{self.shown} cannot be read: {error.strerror}") from error
 
     def load(
         self, reporter: Reporter, *, scratch: Path | None = None, check_hash: bool = True
     ) -> Backup:
-        """Load the backup with :func:`load_backup`, showing progress. Raises BackupError."""
+        """Load the backup with :func:`load_backup`, showing progress. Raises ToolError."""
         with self.reading(), reporter.progress("loading", 100) as on_progress:
             backup = load_backup(
                 self._decrypted(),
@@ -122,12 +121,12 @@ class Source(Struct, frozen=True):
 
 
 def source_of(file: Path | S3Location, environ: Mapping[str, str], identities: Keys = ()) -> Source:
-    """Open a backup file or S3 object. Raise BackupError if the object is unavailable."""
+    """Open a backup file or S3 object. Raise ToolError if the object is unavailable."""
     if isinstance(file, Path):
         return Source(str(file), file, OsFileSystem(), identities)
     bucket = open_bucket(S3Location(file.bucket), environ)
     size_bytes = bucket.size_bytes(file.path)
     if size_bytes is None:
-        raise BackupError(f"object not found: {file}")
+        raise ToolError(f"object not found: {file}")
     download = Download(bucket.read(file.path), size_bytes)
     return Source(str(file), Path(file.path.rpartition("/")[2]), download, identities)

@@ -13,15 +13,15 @@ from msgspec import Struct
 from msgspec.structs import asdict, replace
 
 from kvorum.backup.age import Keys, encrypted
-from kvorum.backup.errors import BackupError, FileMissing, InProgress
+from kvorum.backup.files import FileMissing
 from kvorum.backup.location import Names
-from kvorum.backup.ports import Progress, Reporter
 from kvorum.client.feeds import BackupHead
 from kvorum.errors import SnapshotDamaged
 from kvorum.mvcc.snapshot import decode_head
 from kvorum.restore.load import BackupLoader, Download, chunks_of
 from kvorum.storage.fs import FileSystem
 from kvorum.storage.new_file import unfinished_name, write_advice, written
+from kvorum.util.reporting import InProgress, Progress, Reporter, ToolError
 
 _CHUNK_BYTES = 1 << 20
 
@@ -139,7 +139,7 @@ class VerifyingStream:
 
 
 class Target(Protocol):
-    """A backup target: a directory, or a path in a bucket. Methods raise BackupError."""
+    """A backup target: a directory, or a path in a bucket. Methods raise ToolError."""
 
     doubt: str
     """What could not be verified about the last stored backup and why, or ""."""
@@ -176,7 +176,7 @@ def store_download(
     """Verify, encrypt and store a download. Return the name, and a summary of the stored file."""
     endpoint, size_bytes = backup.head.endpoint, backup.head.size_bytes
     if size_bytes is None:
-        raise BackupError(
+        raise ToolError(
             f"{endpoint} did not send the backup's length; connect to a node directly, not "
             "through a proxy that removes Content-Length"
         )
@@ -189,21 +189,21 @@ def store_download(
                 upload = Upload(parts) if recipients else stream
                 target.keep(upload, name, lambda done: report(size_bytes + done))
     except SnapshotDamaged as damage:
-        raise BackupError(f"the backup from {endpoint} is damaged: {damage}") from damage
+        raise ToolError(f"the backup from {endpoint} is damaged: {damage}") from damage
     return name, replace(stream.content, **asdict(upload.content))
 
 
 def verify_bytes(
     where: str, content: Checksum, parts: Iterable[bytes], on_progress: Progress
 ) -> None:
-    """Raise BackupError unless the bytes read back from ``where`` match the verified backup."""
+    """Raise ToolError unless the bytes read back from ``where`` match the verified backup."""
     digest, size_bytes = hashlib.sha256(), 0
     for part in parts:
         digest.update(part)
         size_bytes += len(part)
         on_progress(size_bytes)
     if (size_bytes, digest.hexdigest()) != (content.size_bytes, content.sha256):
-        raise BackupError(
+        raise ToolError(
             f"{where} differs from what was written: read back {size_bytes} bytes with a "
             f"different checksum, but wrote {content.size_bytes}; the storage or network is "
             "corrupting data"
@@ -227,7 +227,7 @@ class Directory:
                 found = self.fs.names(self.path)
             except (FileNotFoundError, NotADirectoryError):
                 text = f"{self.path} is not a directory: create it, or mount a volume there"
-                raise BackupError(text) from None
+                raise ToolError(text) from None
         with self._translate_errors("changed"):
             for name in names.abandoned(found, datetime.now(UTC)):
                 self.fs.remove(self.path / name)
@@ -271,8 +271,8 @@ class Directory:
         except OSError as error:
             if done == "written":
                 text = f"{self.path} cannot be written: {error.strerror or error}"
-                raise BackupError(text, hint=write_advice(self.path, error)) from error
+                raise ToolError(text, hint=write_advice(self.path, error)) from error
             where = error.filename or self.path
             is_missing = done == "read" and isinstance(error, FileNotFoundError)
-            kind = FileMissing if is_missing else BackupError
+            kind = FileMissing if is_missing else ToolError
             raise kind(f"{where} cannot be {done}: {error.strerror}") from error

@@ -10,10 +10,10 @@ from msgspec.structs import replace
 
 from kvorum.backup.age import Keys, encrypted
 from kvorum.backup.catalog import Catalog
-from kvorum.backup.errors import BackupError, FileMissing
-from kvorum.backup.files import File, encode_merged, encode_segment
+from kvorum.backup.files import File, FileMissing, encode_merged, encode_segment
 from kvorum.backup.ports import Clock
 from kvorum.backup.targets import Target, Upload
+from kvorum.util.reporting import ToolError
 
 IDLE_MS = 30_000
 """The interval of segments while nothing changes."""
@@ -90,7 +90,7 @@ class Writer:
                 self._queued_bytes += len(batch)
 
     def store(self) -> None:
-        """Store the oldest segment, which stays queued if that raises BackupError."""
+        """Store the oldest segment, which stays queued if that raises ToolError."""
         with self._lock:
             segment = self._queue[0]
             segment.is_open = False
@@ -141,5 +141,5 @@ class Writer:
             self._catalog.refresh()
             raise
         if content != again:
-            raise BackupError(f"two reads of {self._target.shown(file.name)} differ")
+            raise ToolError(f"two reads of {self._target.shown(file.name)} differ")
         return content

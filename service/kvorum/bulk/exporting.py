@@ -12,14 +12,13 @@ from typing import NamedTuple
 
 from msgspec.structs import replace
 
-from kvorum.bulk.errors import BulkError
-from kvorum.bulk.ports import Progress, Reporter
 from kvorum.bulk.readers import INTERNAL_PREFIXES, LOCK_PREFIXES, Skipped
 from kvorum.bulk.writers import lines_of
 from kvorum.client import Client
 from kvorum.client.model import KeyValue
 from kvorum.storage.fs import OsFileSystem
 from kvorum.storage.new_file import resolve_links, write_advice, written
+from kvorum.util.reporting import Progress, Reporter, ToolError
 
 _ETCD_LEASE = re.compile("[0-9a-f]{16}")
 
@@ -106,7 +105,7 @@ def _is_lock_key(item: KeyValue) -> bool:
 
 
 def write_file(path: Path, parts: Iterable[bytes]) -> None:
-    """Replace a file atomically, or write to a pipe. Raises :class:`BulkError`."""
+    """Replace a file atomically, or write to a pipe. Raises :class:`ToolError`."""
     try:
         if path.exists() and not path.is_file():  # a pipe or terminal cannot be replaced
             with path.open("wb") as out:
@@ -117,7 +116,7 @@ def write_file(path: Path, parts: Iterable[bytes]) -> None:
             _copy_owner_and_mode(unfinished, target)
     except OSError as error:
         text = f"{path} cannot be written: {error.strerror or error}"
-        raise BulkError(text, hint=write_advice(path, error)) from error
+        raise ToolError(text, hint=write_advice(path, error)) from error
 
 
 def _copy_owner_and_mode(new: Path, old: Path) -> None:

@@ -14,14 +14,13 @@ import msgspec
 from msgspec import Struct
 
 from kvorum.bulk.batching import Batch
-from kvorum.bulk.errors import BulkError
-from kvorum.bulk.ports import Progress
 from kvorum.bulk.readers import Entry
 from kvorum.client import Client
 from kvorum.client.errors import Full, NotSignedIn, Refused
 from kvorum.client.txn import put
 from kvorum.storage.fs import OsFileSystem
 from kvorum.storage.new_file import written
+from kvorum.util.reporting import Progress, ToolError
 
 # --- Saved position --------------------------------------------------------------------------
 
@@ -65,7 +64,7 @@ def job_of(path: Path, *, prefix: str, form: str, cluster_id: str) -> Job:
 def load_state(path: Path, job: Job) -> ImportState:
     """Load the saved position, or return a fresh one if there is no state file.
 
-    Raise :class:`BulkError` if the file belongs to another import, whose position would skip
+    Raise :class:`ToolError` if the file belongs to another import, whose position would skip
     keys.
     """
     try:
@@ -73,13 +72,13 @@ def load_state(path: Path, job: Job) -> ImportState:
     except FileNotFoundError:
         return ImportState(job)
     except (OSError, msgspec.DecodeError) as error:
-        raise BulkError(f"{path} cannot be read: {error}. Use --again to start over") from error
+        raise ToolError(f"{path} cannot be read: {error}. Use --again to start over") from error
     if state.job != job:
         other = "cluster"
         if state.job.cluster_id == job.cluster_id:
             is_same = (state.job.prefix, state.job.form) == (job.prefix, job.form)
             other = "file" if is_same else "prefix or format"
-        raise BulkError(
+        raise ToolError(
             f"{path} belongs to an interrupted import of another {other}. Use --again to start over"
         )
     return state

@@ -10,7 +10,6 @@ from pathlib import Path
 from typing import NamedTuple
 
 from kvorum.bulk.batching import OPERATIONS_MAX, batches
-from kvorum.bulk.errors import BulkError, InvalidOption
 from kvorum.bulk.importer import (
     SUFFIX,
     Failure,
@@ -21,7 +20,6 @@ from kvorum.bulk.importer import (
     load_state,
     save_state,
 )
-from kvorum.bulk.ports import Reporter
 from kvorum.bulk.readers import Entry, InvalidEntry, Skipped
 from kvorum.bulk.replacing import Entries, Replacement, difference, overlaps
 from kvorum.bulk.source import Source
@@ -29,6 +27,7 @@ from kvorum.client import Client
 from kvorum.client.errors import ClientError, InvalidRequest, PermissionDenied, Refused
 from kvorum.client.txn import key
 from kvorum.storage.new_file import with_ending
+from kvorum.util.reporting import InvalidOption, Reporter, ToolError
 from kvorum.util.text import printable
 
 PARALLEL_MAX = 64
@@ -86,7 +85,7 @@ class FileImport:
         self._has_warned_of_state_file = False
 
     def run(self) -> ImportResult:
-        """Import the file. Raises :class:`BulkError` or the client's errors."""
+        """Import the file. Raises :class:`ToolError` or the client's errors."""
         source, options = self._source, self._options
         if options.replace and (not source.prefix or source.prefix[-1].isalnum()):
             raise InvalidOption(
@@ -129,7 +128,7 @@ class FileImport:
         )
         hint = "Delete the key, or use --replace to make the --prefix equal to the file."
         if self._source.flattens:
-            raise BulkError(f"{text}. Nothing was imported", hint=hint)
+            raise ToolError(f"{text}. Nothing was imported", hint=hint)
         self._source.warnings.add((entries[found.imported].line, f"{text}. {hint}"))
 
     def _replace(self) -> ImportResult:
@@ -150,10 +149,10 @@ class FileImport:
         name = printable(self._source.name)
         if self._invalid:
             hint = self._source.format_hint(all_invalid=not entries)
-            raise BulkError(f"{name} has invalid entries; nothing was changed", hint=hint)
+            raise ToolError(f"{name} has invalid entries; nothing was changed", hint=hint)
         if not entries:
             hint = "To delete all keys of a prefix, use `kvorum del --prefix`."
-            raise BulkError(f"{name} has no keys; nothing was changed", hint=hint)
+            raise ToolError(f"{name} has no keys; nothing was changed", hint=hint)
         return entries
 
     def _valid_entries(self) -> Iterator[Entry]:

@@ -21,9 +21,9 @@ from typing import Any, NamedTuple, TextIO
 import msgspec
 from msgspec import UNSET, Raw, Struct, UnsetType
 
-from kvorum.bulk.errors import BulkError
 from kvorum.client.model import JSON_TYPE
 from kvorum.client.request import RAW_TYPE
+from kvorum.util.reporting import ToolError
 from kvorum.util.saved_text import assignments
 from kvorum.util.text import json_text
 
@@ -651,7 +651,7 @@ class _YamlReader:
         try:
             import yaml  # noqa: PLC0415  # not in kvorum-client
         except ModuleNotFoundError as error:
-            raise BulkError("reading YAML requires PyYAML: run `pip install pyyaml`") from error
+            raise ToolError("reading YAML requires PyYAML: run `pip install pyyaml`") from error
         parse = partial(yaml.parse, Loader=getattr(yaml, "CSafeLoader", yaml.SafeLoader))
         self._resolvers = yaml.SafeLoader.yaml_implicit_resolvers
         try:

@@ -6,11 +6,11 @@ from dataclasses import dataclass, field
 from typing import NamedTuple
 
 from kvorum.bulk.batching import OPERATIONS_MAX, batches
-from kvorum.bulk.errors import BulkError, PartlyApplied
 from kvorum.bulk.readers import LOCK_PREFIXES, Entry
 from kvorum.client import Client
 from kvorum.client.errors import ClientError, TooLarge
 from kvorum.client.txn import Write, delete, keys, put
+from kvorum.util.reporting import ToolError
 from kvorum.util.text import counted, printable, shortened
 
 ATTEMPTS_MAX = 5
@@ -60,6 +60,14 @@ def _is_section(client: Client, key: str) -> bool:
 # --- --replace -------------------------------------------------------------------------------
 
 
+class PartlyApplied(ToolError):
+    """A request failed with ``error`` after others were applied. The text describes those."""
+
+    def __init__(self, text: str, error: ClientError, *, hint: str) -> None:
+        super().__init__(text, hint=hint)
+        self.error = error
+
+
 class Difference(NamedTuple):
     """The keys to write and to delete, as of ``revision``. ``lock_keys`` are left alone."""
 
@@ -76,7 +84,7 @@ def difference(client: Client, prefix: str, entries: Entries) -> Difference:
     for item in items:
         entry = entries.get(item.key)
         if item.key_bytes is not None:
-            raise BulkError(
+            raise ToolError(
                 f"the key {printable(item.key)} is not UTF-8; delete it with etcdctl, or delete "
                 "the whole prefix with `kvorum del --prefix`"
             )
@@ -101,7 +109,7 @@ class Replacement:
     """The revisions of its writes."""
 
     def run(self) -> int:
-        """Return a revision at which the keys equal the entries. Raises ``BulkError``."""
+        """Return a revision at which the keys equal the entries. Raises ``ToolError``."""
         hint = "Run the same command again to finish."
         try:
             for _ in range(ATTEMPTS_MAX):
@@ -112,7 +120,7 @@ class Replacement:
                 raise
             done = f"{self.prefix} was partly replaced, in {counted(len(self.revisions), 'write')}"
             raise PartlyApplied(done, error, hint=hint) from error
-        raise BulkError(f"another client keeps changing the keys below {self.prefix}", hint=hint)
+        raise ToolError(f"another client keeps changing the keys below {self.prefix}", hint=hint)
 
     def _attempt(self) -> int | None:
         """Write the difference. Return None if another client has interfered."""
@@ -132,7 +140,7 @@ class Replacement:
             if position := _POSITION.match(str(error)):
                 entry = changes[int(position[1])]
                 reason = f"{shortened(printable(entry.key), 80)}: the {position[2]}"
-                raise BulkError(f"line {entry.line}: {reason}; nothing was changed") from error
+                raise ToolError(f"line {entry.line}: {reason}; nothing was changed") from error
             self._write_batches(changes)
             return self._confirmed()
         if not result.succeeded:

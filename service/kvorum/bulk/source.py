@@ -11,8 +11,6 @@ from typing import TextIO
 
 import msgspec
 
-from kvorum.bulk.errors import BulkError, InvalidOption
-from kvorum.bulk.ports import STANDARD_INPUT
 from kvorum.bulk.readers import (
     API_RESPONSE_ERROR,
     INTERNAL_PREFIXES,
@@ -31,7 +29,8 @@ from kvorum.bulk.readers import (
 )
 from kvorum.client.model import JSON_TYPE
 from kvorum.client.request import RAW_TYPE
-from kvorum.util.saved_text import encoding_of
+from kvorum.util.reporting import InvalidOption, ToolError
+from kvorum.util.saved_text import STANDARD_INPUT, encoding_of
 
 READ_BYTES = 1 << 20
 """The read size. It is large because each read makes this thread wait for the writer threads."""
@@ -89,7 +88,7 @@ class Source:
         self._stdin = stdin
 
     def entries(self) -> Iterator[Entry | InvalidEntry]:
-        """Return the entries with the prefix applied. Raises :class:`BulkError`."""
+        """Return the entries with the prefix applied. Raises :class:`ToolError`."""
         return self._parse() if self._kept is None else iter(self._kept)
 
     def keep(self) -> None:
@@ -112,7 +111,7 @@ class Source:
             except (Unreadable, UnicodeError) as error:
                 is_syntax = isinstance(error, Unreadable)
                 reason = error if is_syntax else "it is not UTF-8: save it as UTF-8"
-                raise BulkError(f"{self.name} cannot be read as {self.form}: {reason}") from error
+                raise ToolError(f"{self.name} cannot be read as {self.form}: {reason}") from error
 
     @property
     def conversion(self) -> str:
@@ -183,13 +182,13 @@ class Source:
     def _check_format(self, start: bytes) -> None:
         """Reject a file that is compressed, or in a format that is recognized but unsupported."""
         if start.startswith(b"KVORUMS1") or start[16:20] == b"\xed\xda\x0c\xed":  # ours or etcd's
-            raise BulkError(f"{self.name} is a snapshot; use `kvorum snapshot restore`")
+            raise ToolError(f"{self.name} is a snapshot; use `kvorum snapshot restore`")
         signed = next((name for mark, name in _SIGNATURES.items() if start.startswith(mark)), None)
         other = signed or UNSUPPORTED.get(self.path.suffix.lower())
         if self._is_guessed and _EXPORTED.match(start.decode(encoding_of(start), "ignore")):
             self.form = "jsonl" if self.form in ("yaml", "toml") else self.form
         elif self._is_guessed and other:
-            raise BulkError(
+            raise ToolError(
                 f"{self.name}: the {other} format is not supported. Convert the file to JSON, "
                 f"YAML, TOML or NAME=value lines, or {_FORMAT_HINT}"
             )
@@ -198,7 +197,7 @@ class Source:
                 unpacked = format_of(self.path.stem)
                 form = "" if unpacked == "jsonl" else f" --format {unpacked}"
                 name = "FILE" if self.name == STANDARD_INPUT else quote(self.name)
-                raise BulkError(
+                raise ToolError(
                     f"{self.name} is compressed. Put `{program} {name} |` before this command, "
                     f"and replace the file name with `-{form}`"
                 )
@@ -212,7 +211,7 @@ class Source:
         try:
             raw = self.path.open("rb")
         except OSError as error:
-            raise BulkError(f"{self.name} cannot be read: {error.strerror}") from error
+            raise ToolError(f"{self.name} cannot be read: {error.strerror}") from error
         with raw:
             yield raw
 

@@ -5,8 +5,8 @@ from collections.abc import Iterable, Iterator
 
 import msgspec
 
-from kvorum.bulk.errors import BulkError
 from kvorum.client.model import KeyValue
+from kvorum.util.reporting import ToolError
 from kvorum.util.text import json_line, printable
 
 _NAME = re.compile(r"[A-Za-z_][A-Za-z0-9_]*")
@@ -17,7 +17,7 @@ _PLAIN = re.compile(r"[A-Za-z0-9_./:@%+,-]+")
 
 
 def lines_of(items: Iterable[KeyValue], form: str) -> Iterator[str]:
-    """Serialize keys to lines. Raise BulkError for a key that the format cannot represent."""
+    """Serialize keys to lines. Raise ToolError for a key that the format cannot represent."""
     if form == "json":
         return _object(items)
     return map(_assignment if form == "env" else _entry, items)
@@ -79,7 +79,7 @@ def _quoted(text: str) -> str:
     return f"'{escaped}'"
 
 
-def _unrepresentable(item: KeyValue, form: str, why: str) -> BulkError:
-    return BulkError(
+def _unrepresentable(item: KeyValue, form: str, why: str) -> ToolError:
+    return ToolError(
         f"{printable(item.key)} cannot be written as {form}: {why}. Use --format jsonl"
     )

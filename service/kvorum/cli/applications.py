@@ -9,9 +9,9 @@ from urllib.parse import quote
 import msgspec
 from msgspec import Struct
 
-from kvorum.cli.errors import failed, usage_error
 from kvorum.client.model import Access
 from kvorum.schemas.role_names import OIDC, SUBJECT_CHARACTERS_MAX
+from kvorum.util.reporting import InvalidOption, ToolError
 from kvorum.util.saved_text import decoded
 
 _NAME = re.compile(r"[A-Za-z0-9][A-Za-z0-9._-]{0,62}")
@@ -71,16 +71,16 @@ class _File(Struct, forbid_unknown_fields=True):
 
 
 def parse_applications(raw: bytes, source: Path) -> tuple[str, dict[str, Application]]:
-    """Return a file's name, or "", and its applications. Raise ``CommandFailed`` if invalid."""
+    """Return a file's name, or "", and its applications. Raise ``ToolError`` if invalid."""
     try:
         file = msgspec.convert(_parse_yaml(raw, source), _File)
     except msgspec.ValidationError as error:
-        raise usage_error(
+        raise InvalidOption(
             f"{source}: {error}. The file must have `applications`, and may have a `name`. To "
             "remove all its applications, write `applications: {}`"
         ) from error
     if isinstance(file.name, str) and not _FILE_NAME.fullmatch(file.name):
-        raise usage_error(
+        raise InvalidOption(
             f"{source}: name has 1 to 48 letters, digits, dots, underscores or dashes"
         )
     found: dict[str, Application] = {}
@@ -88,9 +88,9 @@ def parse_applications(raw: bytes, source: Path) -> tuple[str, dict[str, Applica
         try:
             application = msgspec.convert(entry, Application)
         except msgspec.ValidationError as error:
-            raise usage_error(f"{source}: application {name!r}: {error}") from error
+            raise InvalidOption(f"{source}: application {name!r}: {error}") from error
         if problem := next(_problems(name, application, found), ""):
-            raise usage_error(f"{source}: application {name!r}: {problem}")
+            raise InvalidOption(f"{source}: application {name!r}: {problem}")
         found[name] = application
     return file.name or "", found
 
@@ -123,7 +123,7 @@ def _parse_yaml(raw: bytes, source: Path) -> object:
     try:
         import yaml  # noqa: PLC0415  # not in kvorum-client
     except ModuleNotFoundError as error:
-        raise failed("reading YAML requires PyYAML: run `pip install pyyaml`") from error
+        raise ToolError("reading YAML requires PyYAML: run `pip install pyyaml`") from error
 
     class Loader(yaml.SafeLoader):
         def compose_mapping_node(self, anchor: Any) -> yaml.MappingNode:
@@ -139,10 +139,10 @@ def _parse_yaml(raw: bytes, source: Path) -> object:
     try:
         return Loader(decoded(raw)).get_single_data()
     except UnicodeDecodeError as error:
-        raise usage_error(f"{source} is not UTF-8; save it as UTF-8") from error
+        raise InvalidOption(f"{source} is not UTF-8; save it as UTF-8") from error
     except yaml.MarkedYAMLError as error:
         line = f", line {error.problem_mark.line + 1}" if error.problem_mark else ""
         reason = ", ".join(filter(None, (error.context, error.problem)))
-        raise usage_error(f"{source}{line}: {reason}") from error
+        raise InvalidOption(f"{source}{line}: {reason}") from error
     except (yaml.YAMLError, ValueError, RecursionError) as error:
-        raise usage_error(f"{source} is not valid YAML: {error}") from error
+        raise InvalidOption(f"{source} is not valid YAML: {error}") from error

@@ -15,12 +15,13 @@ from kvorum.cli.credentials import (
     password_of,
     prompt_password,
 )
-from kvorum.cli.errors import CommandFailed, failed, usage_error
+from kvorum.cli.errors import CommandFailed
 from kvorum.cli.output import columns, counted, json_block, printable
 from kvorum.cli.session import reports_errors, timeout_of, with_client
 from kvorum.client import Client
 from kvorum.client.errors import Refused
 from kvorum.client.model import Me, NewToken, Permission, Role, Token, User, UsersMode
+from kvorum.util.reporting import InvalidOption, ToolError
 
 # --- Text output -----------------------------------------------------------------------------
 
@@ -142,7 +143,7 @@ def run_enable(client: Client, arguments: Namespace, console: Console) -> None:
         _show(client.users.set_mode("optional"), arguments, console, text)
         return
     if not arguments.open_peers and client.users.mode().has_open_peers:
-        raise failed(_OPEN_PEERS)
+        raise ToolError(_OPEN_PEERS)
     password = arguments.password if arguments.as_user == "root" else None
     password = password or _password(arguments, console, "root")
     done = client.users.set_mode("on", root_password=password)
@@ -273,14 +274,14 @@ def _lock_prefixes(arguments: Namespace) -> list[str]:
     if not arguments.with_locks:
         return []
     if arguments.prefix is None:
-        raise usage_error("--with-locks requires --prefix")
+        raise InvalidOption("--with-locks requires --prefix")
     return lock_prefixes(arguments.prefix)
 
 
 def _keys(arguments: Namespace) -> dict[str, Any]:
     """Return the keyword arguments that select the keys of a permission."""
     if arguments.end is not None and arguments.start is None:
-        raise usage_error("--end requires --start")
+        raise InvalidOption("--end requires --start")
     return {name: getattr(arguments, name) for name in ("key", "prefix", "start", "end")}
 
 
@@ -318,7 +319,7 @@ def run_list_tokens(client: Client, arguments: Namespace, console: Console) -> N
 @with_client
 def run_revoke_token(client: Client, arguments: Namespace, console: Console) -> None:
     if sum(map(bool, (arguments.id, arguments.owner, arguments.all))) != 1:
-        raise usage_error("give exactly one of: a token ID, --for USER, or --all")
+        raise InvalidOption("give exactly one of: a token ID, --for USER, or --all")
     tokens = client.users.tokens
     if not arguments.id:
         done = tokens.revoke_all(arguments.owner or "", everybody=arguments.all)
@@ -372,7 +373,7 @@ def _restricted(client: Client) -> Me | None:
 def _named_user(client: Client, arguments: Namespace) -> str:
     name: str | None = client.users.me().user or None if arguments.name is None else arguments.name
     if name is None:
-        raise usage_error("give a user NAME: this command is not authenticated as a user")
+        raise InvalidOption("give a user NAME: this command is not authenticated as a user")
     return name
 
 
@@ -387,7 +388,7 @@ def _needs_current_password(client: Client, arguments: Namespace) -> bool:
     if own.user != arguments.name or "root" in own.roles:
         return False
     if not client.users.show(own.user).has_password:
-        raise failed(f"{own.user} has no password yet; only root can set the first one")
+        raise ToolError(f"{own.user} has no password yet; only root can set the first one")
     return True
 
 
@@ -409,13 +410,13 @@ def _new_password(arguments: Namespace, console: Console, advice: str = "") -> s
         return _line(console, advice)
     password = prompt_password(f"New password for {arguments.name}: ")
     if prompt_password("Repeat the password: ") != password:
-        raise usage_error("the passwords do not match; nothing was changed")
+        raise InvalidOption("the passwords do not match; nothing was changed")
     return password
 
 
 def _line(console: Console, advice: str = "") -> str:
     if not (password := _first_line(console)):
-        raise usage_error(f"no password on standard input{advice}; nothing was changed")
+        raise InvalidOption(f"no password on standard input{advice}; nothing was changed")
     return password
 
 
@@ -424,7 +425,7 @@ def _first_line(console: Console) -> str:
     try:
         return console.stdin.buffer.readline().decode("utf-8-sig").rstrip("\r\n")
     except UnicodeDecodeError as error:
-        raise usage_error("the password is not UTF-8; nothing was changed") from error
+        raise InvalidOption("the password is not UTF-8; nothing was changed") from error
 
 
 # --- login and logout ------------------------------------------------------------------------
@@ -435,7 +436,7 @@ def run_login(arguments: Namespace, console: Console) -> None:
     """Exchange a password for a token, and save the token for later commands."""
     user = arguments.name or arguments.as_user
     if not user:
-        raise usage_error("a user name is required: kvorum login NAME")
+        raise InvalidOption("a user name is required: kvorum login NAME")
     password = _login_password(user, arguments, console)
     with _client(arguments) as client:
         token = client.users.tokens.login(user, password, name="kvorum login")

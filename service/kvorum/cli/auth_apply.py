@@ -19,13 +19,13 @@ from kvorum.cli.applications import Application, parse_applications
 from kvorum.cli.auth import UNENFORCED, permission_text
 from kvorum.cli.console import Console
 from kvorum.cli.credentials import first_line
-from kvorum.cli.errors import failed, usage_error
 from kvorum.cli.output import counted, json_block, printable
 from kvorum.cli.session import with_client
 from kvorum.client import Client, Users
 from kvorum.client.errors import NotSignedIn
 from kvorum.client.model import Permission, User
 from kvorum.schemas.role_names import OIDC, applied_role, is_applied_role
+from kvorum.util.reporting import InvalidOption, ToolError
 
 _PASSWORD_CHARACTERS_MIN = 12
 
@@ -51,7 +51,7 @@ class Planner:
         }
 
     def plan(self, wanted: Mapping[str, Application], passwords: Mapping[str, str]) -> list[Step]:
-        """Return the changes in order. Raise ``CommandFailed`` if one would not be safe."""
+        """Return the changes in order. Raise ``ToolError`` if one would not be safe."""
         self._check(wanted)
         steps = list(self._removals(wanted))  # first, because a subject may move to another user
         for name, application in wanted.items():
@@ -72,14 +72,14 @@ class Planner:
 
     def _check(self, wanted: Mapping[str, Application]) -> None:
         if "root" not in self._users:  # A node ignores AUTH_SETUP_DIR once any user exists.
-            raise failed(
+            raise ToolError(
                 "the cluster has no user root yet; nothing was changed",
                 hint="Wait until the nodes have created it from AUTH_SETUP_DIR, or run: "
                 "kvorum user add root --role root",
             )
         for name, user in self._owned.items():
             if "root" in user.roles:
-                raise failed(
+                raise ToolError(
                     f"user {name} is an administrator, so a file cannot manage it; nothing was "
                     "changed",
                     hint=f"Revoke its role root or its role {self._prefix}{name}.",
@@ -87,13 +87,13 @@ class Planner:
         for name, application in wanted.items():
             if name in self._users and name not in self._owned:
                 role = self._prefix + name
-                raise failed(
+                raise ToolError(
                     f"user {name} exists, but this file did not create it; nothing was changed",
                     hint="Choose another name, or let this file manage this user: "
                     f"kvorum role add {role}; kvorum user grant {name} {role}",
                 )
             if holders := self._other_holders(application.oidc_role):
-                raise failed(
+                raise ToolError(
                     f"application {name} needs the role {application.oidc_role}, but user "
                     f"{holders[0]} has it; nothing was changed",
                     hint="A subject can log in as only one user. Revoke that role first.",
@@ -212,7 +212,7 @@ def _read(file: str, console: Console) -> bytes:
     try:
         return console.stdin.buffer.read() if file == "-" else Path(file).read_bytes()
     except OSError as error:
-        raise usage_error(f"{file} cannot be read: {error.strerror}") from error
+        raise InvalidOption(f"{file} cannot be read: {error.strerror}") from error
 
 
 def _confirm_removals(steps: list[Step], console: Console) -> None:
@@ -220,13 +220,13 @@ def _confirm_removals(steps: list[Step], console: Console) -> None:
     question = f"Remove {printable(removed)}, not listed in this file, with all tokens? [y/N]"
     if removed and console.ask(question).lower() not in ("y", "yes"):
         hint = "Give the file a `name`, so that it removes only the users that it created."
-        raise failed("nothing was changed", hint=hint)
+        raise ToolError("nothing was changed", hint=hint)
 
 
 def _read_password(file: Path) -> str:
     password = first_line(file)
     if len(password) < _PASSWORD_CHARACTERS_MIN:
-        raise usage_error(
+        raise InvalidOption(
             f"the password in {file} has fewer than {_PASSWORD_CHARACTERS_MIN} characters"
         )
     return password

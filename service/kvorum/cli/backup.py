@@ -8,21 +8,19 @@ from kvorum.backup.age import recipients_of
 from kvorum.backup.location import Names
 from kvorum.backup.single import BackupOptions, back_up
 from kvorum.backup.source import open_target
-from kvorum.cli.backup_output import ConsoleReporter, translating_errors
 from kvorum.cli.console import Console
-from kvorum.cli.errors import usage_error
-from kvorum.cli.output import json_block
+from kvorum.cli.output import ConsoleReporter, json_block
 from kvorum.cli.session import with_client
 from kvorum.cli.signals import graceful_termination
 from kvorum.client import Client
+from kvorum.util.reporting import InvalidOption
 from kvorum.util.sizes import size_text
 
 
 @with_client
-@translating_errors()
 def run_backup(client: Client, arguments: Namespace, console: Console) -> None:
     if arguments.max_lag or arguments.full_every or arguments.probe_port:
-        raise usage_error("--max-lag, --full-every and --probe-port require --follow")
+        raise InvalidOption("--max-lag, --full-every and --probe-port require --follow")
     options = BackupOptions(
         prefix=arguments.prefix,
         keep=arguments.keep,

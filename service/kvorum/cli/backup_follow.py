@@ -10,22 +10,34 @@ from msgspec.structs import replace
 
 from kvorum.backup.age import recipients_of
 from kvorum.backup.cluster import RemoteCluster
+from kvorum.backup.files import File, time_text
 from kvorum.backup.follower import Follower, FollowOptions
 from kvorum.backup.location import Names
-from kvorum.backup.ports import SystemClock
+from kvorum.backup.ports import Clock
 from kvorum.backup.process import FollowProcess, serving_probes
 from kvorum.backup.source import open_target
-from kvorum.cli.backup_output import ConsoleReporter, translating_errors
 from kvorum.cli.console import Console
 from kvorum.cli.credentials import password_file_of
+from kvorum.cli.output import ConsoleReporter, json_line
 from kvorum.cli.parsers.node import FULL_EVERY_S, MAX_LAG_S
 from kvorum.cli.session import access_of, connect, reports_errors
 from kvorum.cli.signals import ENDING, Interrupted, handling
 from kvorum.client.environment import reread_token
 
 
+class ConsoleLog(ConsoleReporter):
+    """A reporter that starts each line with the time."""
+
+    def warn(self, text: str) -> None:
+        super().warn(f"{time_text(Clock().unix_ms())} {text}")
+
+    def event(self, kind: str, text: str, file: File) -> None:
+        time = time_text(Clock().unix_ms())
+        fields = {"time": time, "event": kind, "name": file.name, "revision": file.revision}
+        self.console.log(json_line(fields) if self.as_json else f"{time} {text}")
+
+
 @reports_errors
-@translating_errors()
 def run_follow(arguments: Namespace, console: Console) -> None:
     options = FollowOptions(
         max_lag_ms=int(1000 * (arguments.max_lag or MAX_LAG_S)),
@@ -37,8 +49,7 @@ def run_follow(arguments: Namespace, console: Console) -> None:
     if not arguments.read_back:  # Segments are deleted only after their copy was read back.
         options = replace(options, merged_segments=0)
     target = open_target(arguments.destination, os.environ, reads_back=arguments.read_back)
-    clock = SystemClock()
-    reporter = ConsoleReporter(console, clock, as_json=arguments.output == "json")
+    clock, reporter = Clock(), ConsoleLog(console, as_json=arguments.output == "json")
     with ExitStack() as stack:
         cluster = stack.enter_context(closing(_cluster_of(arguments)))
         target.check_usable(Names(options.prefix), needs_names=True)

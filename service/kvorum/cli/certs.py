@@ -28,9 +28,10 @@ from cryptography.hazmat.primitives.serialization import (
 )
 from cryptography.x509.oid import ExtendedKeyUsageOID, NameOID
 
-from kvorum.cli.console import Console, Exit
-from kvorum.cli.errors import CommandFailed, failed, report_failure, usage_error
+from kvorum.cli.console import Console
 from kvorum.cli.output import printable
+from kvorum.cli.session import reports_errors
+from kvorum.util.reporting import InvalidOption, ToolError
 
 # --- Issuing certificates --------------------------------------------------------------------
 
@@ -160,29 +161,26 @@ _HOST: Final = re.compile(r"(\*\.)?[A-Za-z0-9_-]+(\.[A-Za-z0-9_-]+)*|[0-9a-fA-F:
 _PUBLIC, _SECRET = 0o644, 0o600
 
 
-def run_certs(arguments: Namespace, console: Console) -> int:
-    directory: Path = Path(arguments.directory)
+@reports_errors
+def run_certs(arguments: Namespace, console: Console) -> None:
+    if arguments.user and arguments.host:
+        raise InvalidOption("--host cannot be combined with --user")
+    directory: Path = arguments.directory
     try:
-        if arguments.user and arguments.host:
-            raise usage_error("--host cannot be combined with --user")
         if arguments.user:
             made = _make_users(directory, arguments.user, arguments.days)
         else:
             made = [make_node(directory, _split(arguments.host), arguments.days)]
     except OSError as error:
-        what = f"{error.filename or directory} cannot be written: {error.strerror}"
-        return report_failure(failed(what), console, as_json=False)
-    except CommandFailed as error:
-        return report_failure(error, console, as_json=False)
-    for line in made:
-        console.say(line)
-    return Exit.DONE
+        where = error.filename or directory
+        raise ToolError(f"{where} cannot be written: {error.strerror}") from error
+    console.say("\n".join(made))
 
 
 def make_node(directory: Path, hosts: Sequence[str], days: int) -> str:
     """Write a node certificate, creating the CA if necessary, and return a summary line.
 
-    Raises OSError or CommandFailed.
+    Raises OSError or ToolError.
     """
     ca = _load_or_create_ca(directory, NODES, "kvorum authority")
     names = tuple(hosts) or _former_hosts(directory)
@@ -194,7 +192,7 @@ def make_node(directory: Path, hosts: Sequence[str], days: int) -> str:
 def _make_users(directory: Path, users: Sequence[str], days: int) -> list[str]:
     for user in users:
         if not _USER.fullmatch(user) or user in (NODES, USERS, NODE, ".", ".."):
-            raise usage_error(f"{user!r} cannot be used as a certificate file name")
+            raise InvalidOption(f"{user!r} cannot be used as a certificate file name")
     ca = _load_or_create_ca(directory, USERS, "kvorum users")
     made = [(user, _write(directory, user, for_user(ca, user, days))) for user in users]
     return [f"{printable(str(path))}: for the user {printable(user)}" for user, path in made]
@@ -204,7 +202,7 @@ def _split(texts: Sequence[str]) -> list[str]:
     hosts = [part.strip() for text in texts for part in text.split(",") if part.strip()]
     for host in hosts:
         if not _HOST.fullmatch(host):
-            raise usage_error(
+            raise InvalidOption(
                 f"{host!r} is not a valid host: give a name or IP address without a port"
             )
     return hosts
@@ -230,10 +228,12 @@ def _load_or_create_ca(directory: Path, name: str, title: str) -> Pair:
         return read_pair(certificate.read_bytes(), key.read_bytes())
     except FileNotFoundError as error:
         what = f"{error.filename} is missing, so the CA cannot sign certificates"
-        raise failed(what, hint="Use another directory, or delete the CA's other file.") from error
+        raise ToolError(
+            what, hint="Use another directory, or delete the CA's other file."
+        ) from error
     except (ValueError, TypeError) as error:
         what = f"{certificate} and {key} are not a CA created by `kvorum certs`"
-        raise failed(what, hint="Use another directory, or restore both files.") from error
+        raise ToolError(what, hint="Use another directory, or restore both files.") from error
 
 
 def _write(directory: Path, name: str, pair: Pair) -> Path:

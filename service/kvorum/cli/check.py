@@ -18,7 +18,6 @@ from time import perf_counter, process_time
 from msgspec import Struct
 
 from kvorum.cli.console import Console, Exit
-from kvorum.cli.errors import failed, usage_error
 from kvorum.cli.node_metrics import FSYNC, LOOP_LAG, Histogram, NodeSample, sample_metrics
 from kvorum.cli.output import columns, json_block, printable
 from kvorum.cli.session import access_of, reports_errors, timeout_of
@@ -27,6 +26,7 @@ from kvorum.client import AsyncClient, Client
 from kvorum.client.errors import ClientError
 from kvorum.storage.fs import File, FileSystem, OsFileSystem
 from kvorum.storage.segment import HEADER_BYTES, RECORDS_OFFSET, SEGMENT_BYTES
+from kvorum.util.reporting import InvalidOption, ToolError
 from kvorum.util.sizes import milliseconds_text
 
 # --- Thresholds ------------------------------------------------------------------------------
@@ -477,13 +477,13 @@ _MOUNTS = Path("/proc/self/mounts")
 def run_check(arguments: Namespace, console: Console) -> int:
     as_json = arguments.output == "json"
     if arguments.seconds > _SECONDS_MAX:
-        raise usage_error(f"--seconds must be at most {_SECONDS_MAX}")
+        raise InvalidOption(f"--seconds must be at most {_SECONDS_MAX}")
     if arguments.disk is not None:
         report = _disk(arguments.disk, arguments.seconds)
         console.say(json_block(disk_fields(report)) if as_json else disk_text(report))
         return exit_of(report.ratings)
     if not 1 <= arguments.value_bytes <= _VALUE_BYTES_MAX:
-        raise usage_error(f"--value-bytes must be 1 to {_VALUE_BYTES_MAX}")
+        raise InvalidOption(f"--value-bytes must be 1 to {_VALUE_BYTES_MAX}")
     plan = Plan(arguments.seconds, _writers(arguments.writers), arguments.value_bytes)
     measured = asyncio.run(_cluster(arguments, plan, console))
     ratings = ratings_of(measured)
@@ -502,7 +502,7 @@ def exit_of(ratings: Sequence[Rating]) -> Exit:
 def _writers(text: str) -> tuple[int, ...]:
     numbers = [part.strip() for part in text.split(",")]
     if not all(part.isdecimal() and 0 < int(part) <= _WRITERS_MAX for part in numbers):
-        raise usage_error(
+        raise InvalidOption(
             f"--writers {text!r} is not a list of numbers from 1 to {_WRITERS_MAX}, such as 1,16"
         )
     return tuple(dict.fromkeys(map(int, numbers)))
@@ -511,7 +511,7 @@ def _writers(text: str) -> tuple[int, ...]:
 def _disk(directory: Path, seconds: float) -> DiskReport:
     resolved = directory.resolve()
     if not resolved.is_dir():
-        raise failed(f"{directory} is not a directory")
+        raise ToolError(f"{directory} is not a directory")
     mounts = _MOUNTS.read_text(errors="replace") if _MOUNTS.exists() else ""
     kind = file_system_of(resolved, mounts)
     try:
@@ -519,7 +519,7 @@ def _disk(directory: Path, seconds: float) -> DiskReport:
             return measure_disk(OsFileSystem(), resolved, seconds, file_system=kind)
     except OSError as error:
         where = error.filename or directory
-        raise failed(f"{where} cannot be measured: {error.strerror}") from error
+        raise ToolError(f"{where} cannot be measured: {error.strerror}") from error
 
 
 async def _cluster(arguments: Namespace, plan: Plan, console: Console) -> ClusterReport:

@@ -14,11 +14,11 @@ from pathlib import Path
 from typing import TypedDict
 from urllib.parse import urlsplit
 
-from kvorum.cli.errors import usage_error
 from kvorum.client.environment import Environment, read_secret, reread_token
 from kvorum.client.errors import InvalidRequest
 from kvorum.client.http import RenewToken
 from kvorum.util.addresses import ADMIN_SOCKET, socket_path
+from kvorum.util.reporting import InvalidOption
 from kvorum.util.saved_text import with_home
 
 _SIGNING_IN = frozenset(("login", "logout"))
@@ -106,12 +106,12 @@ def password_of(user: str, arguments: Namespace) -> str:
 
 
 def prompt_password(question: str) -> str:
-    """Prompt for a password without echo. Raise CommandFailed if there is no terminal."""
+    """Prompt for a password without echo. Raise ToolError if there is no terminal."""
     try:
         with Path("/dev/tty").open(encoding="utf-8"):
             return getpass(question)
     except (OSError, EOFError):
-        raise usage_error(
+        raise InvalidOption(
             "cannot prompt for a password without a terminal: set KVORUM_PASSWORD_FILE or "
             "KVORUM_TOKEN_FILE (if KVORUM_USER is set, the password file applies only to that "
             "user)"
@@ -127,7 +127,7 @@ def first_line(file: str | Path) -> str:
             ": the shell truncated it because this command's output is redirected to it. "
             "Redirect to another file, then rename that"
         )
-        raise usage_error(f"{error}{emptied if _is_output(Path(file)) else ''}") from error
+        raise InvalidOption(f"{error}{emptied if _is_output(Path(file)) else ''}") from error
 
 
 def _is_output(file: Path) -> bool:
@@ -177,7 +177,7 @@ class Logins:
             unfinished.write_text(text, encoding="utf-8")
             unfinished.replace(self._file)
         except OSError as error:
-            raise usage_error(f"{self._file} cannot be written: {error.strerror}") from error
+            raise InvalidOption(f"{self._file} cannot be written: {error.strerror}") from error
 
     def _read(self) -> dict[str, str]:
         try:

@@ -1,7 +1,6 @@
 """Command errors: their exit codes, hints, and rendering as text or JSON."""
 
 import re
-from pathlib import Path
 
 import msgspec
 
@@ -20,49 +19,37 @@ from kvorum.client.errors import (
     WrongCluster,
 )
 from kvorum.client.retry import Cause, causes_of
+from kvorum.util.reporting import InProgress, InvalidOption, ToolError, Unavailable, UnknownOutcome
+
+_TOOL_CODES: dict[type[ToolError], Exit] = {
+    InvalidOption: Exit.USAGE,
+    InProgress: Exit.CONFLICT,
+    Unavailable: Exit.UNAVAILABLE,
+    UnknownOutcome: Exit.UNKNOWN,
+}
 
 
-class CommandFailed(Exception):
+class CommandFailed(ToolError):
     """An error that ends a command with the exit code ``code``.
 
-    ``hint`` is printed as a second line in text output. ``fields`` are added to JSON output, and
-    can override its ``kind``.
+    ``fields`` are added to JSON output, and can override its ``kind``.
     """
 
     def __init__(self, code: int, text: str, *, hint: str = "", **fields: object) -> None:
-        super().__init__(text)
+        super().__init__(text, hint=hint)
         self.code = code
-        self.hint = hint
         self.fields = fields
 
-    @property
-    def kind(self) -> str:
-        """The name of the exit code in JSON output, such as "not-found"."""
-        if isinstance(self.code, Exit):
-            return self.code.name.lower().replace("_", "-")
-        return "other"
 
-
-def failed(text: str, *, hint: str = "") -> CommandFailed:
-    return CommandFailed(Exit.FAILED, text, hint=hint)
-
-
-def no_directory(path: Path) -> CommandFailed:
-    """Return the error for a missing directory.
-
-    Commands do not create it, because it may be a volume that is not mounted.
-    """
-    return failed(f"{path} is not a directory: create it, or mount a volume there")
-
-
-def usage_error(text: str) -> CommandFailed:
-    return CommandFailed(Exit.USAGE, text)
-
-
-def report_failure(error: CommandFailed, console: Console, *, as_json: bool) -> int:
-    """Print a command error to stderr, as text or as one JSON line, and return its exit code."""
+def report_failure(error: ToolError, console: Console, *, as_json: bool) -> int:
+    """Print an error to stderr, as text or as one JSON line, and return its exit code."""
+    if not isinstance(error, CommandFailed):
+        code = _TOOL_CODES.get(type(error), Exit.FAILED)
+        error = CommandFailed(code, str(error), hint=error.hint)
     if as_json:
-        payload = {"error": str(error), "kind": error.kind, "exitCode": int(error.code)}
+        name = error.code.name if isinstance(error.code, Exit) else "other"
+        kind = name.lower().replace("_", "-")  # such as "not-found"
+        payload = {"error": str(error), "kind": kind, "exitCode": int(error.code)}
         console.warn(msgspec.json.encode(payload | error.fields).decode())
     else:
         console.warn(f"kvorum: {error}")
@@ -117,7 +104,7 @@ def exit_of(error: ClientError) -> Exit:
 
 
 def report(
-    error: ClientError | CommandFailed,
+    error: ClientError | ToolError,
     console: Console,
     *,
     as_json: bool,
@@ -127,7 +114,7 @@ def report(
 
     ``takes_request_id`` is true if the command has --request-id, which the hint can then suggest.
     """
-    if isinstance(error, CommandFailed):
+    if isinstance(error, ToolError):
         return report_failure(error, console, as_json=as_json)
     hint = hint_of(error)
     if isinstance(error, DeadlineExceeded) and not (

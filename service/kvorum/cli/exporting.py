@@ -14,11 +14,9 @@ from kvorum.bulk.exporting import (
     write_file,
 )
 from kvorum.bulk.readers import UNSUPPORTED, format_of
-from kvorum.cli.bulk_output import ConsoleReporter, translating_errors
 from kvorum.cli.console import Console, Exit
-from kvorum.cli.errors import usage_error
 from kvorum.cli.keys import own_ranges
-from kvorum.cli.output import counted, json_block, printable
+from kvorum.cli.output import ConsoleReporter, counted, json_block, printable
 from kvorum.cli.parsers.common import load
 from kvorum.cli.parsers.data import Everything
 from kvorum.cli.session import with_client
@@ -26,6 +24,7 @@ from kvorum.cli.signals import graceful_termination
 from kvorum.client import Client
 from kvorum.client.errors import PermissionDenied
 from kvorum.storage.new_file import gathered
+from kvorum.util.reporting import InvalidOption
 
 _OTHERS = {*UNSUPPORTED, ".yaml", ".yml", ".toml", ".gz", ".bz2", ".xz", ".zst", ".lz4", ".zip"}
 """File extensions of unsupported formats, which cause a warning."""
@@ -36,22 +35,21 @@ PAGE_S = 60.0
 
 
 @with_client
-@translating_errors()
 def run_export(client: Client, arguments: Namespace, console: Console) -> int:
     """Export keys. Exit with code 1 if any were skipped because they are not valid UTF-8."""
     chosen = arguments.until, arguments.until_revision, arguments.chain, *arguments.identity
     if arguments.source is None and any(one is not None for one in chosen):
-        raise usage_error("--until, --until-revision, --chain and --identity require --from")
+        raise InvalidOption("--until, --until-revision, --chain and --identity require --from")
     if arguments.source is not None and (arguments.etcd or arguments.revision):
-        raise usage_error("--from takes --until-revision instead of --revision, and no --to-etcd")
+        raise InvalidOption("--from takes --until-revision instead of --revision, and no --to-etcd")
     if arguments.etcd:
         if not (arguments.prefix or isinstance(arguments.prefix, Everything)):
-            raise usage_error("--prefix is empty; omit it to copy all keys")
+            raise InvalidOption("--prefix is empty; omit it to copy all keys")
         return load(".migration:run_to_etcd")(arguments, console)
     if arguments.once or arguments.replace:
-        raise usage_error("--once and --replace require --to-etcd")
+        raise InvalidOption("--once and --replace require --to-etcd")
     if arguments.strip and not arguments.prefix:
-        raise usage_error("--strip requires --prefix")
+        raise InvalidOption("--strip requires --prefix")
     form = arguments.format or format_of(arguments.file)
     if not arguments.format and Path(arguments.file).suffix.lower() in _OTHERS:
         console.warn(

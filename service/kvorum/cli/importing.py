@@ -6,29 +6,31 @@ from contextlib import contextmanager
 from functools import partial
 
 from kvorum.bulk.importing import FileImport, ImportOptions, ImportResult, Replaced
+from kvorum.bulk.replacing import PartlyApplied
 from kvorum.bulk.source import Source, SourceOptions
-from kvorum.cli.bulk_output import ConsoleReporter, translating_errors
 from kvorum.cli.console import Console, Exit
-from kvorum.cli.errors import usage_error
-from kvorum.cli.output import FailureReporter, counted, json_block, printable
+from kvorum.cli.errors import partial_failure
+from kvorum.cli.output import ConsoleReporter, counted, json_block, printable
 from kvorum.cli.parsers.common import load
 from kvorum.cli.session import access_of, reports_errors, timeout_of
 from kvorum.cli.signals import graceful_termination
 from kvorum.client import Client
+from kvorum.util.reporting import InvalidOption
 
 
 @reports_errors
-@translating_errors()
 def run_import(arguments: Namespace, console: Console) -> int:
     """Import keys. Exit with code 1 if any entry failed."""
     if arguments.etcd:
         if arguments.flatten or arguments.document:
-            raise usage_error(f"--{'flatten' if arguments.flatten else 'document'} requires a FILE")
+            raise InvalidOption(
+                f"--{'flatten' if arguments.flatten else 'document'} requires a FILE"
+            )
         return load(".migration:run_from_etcd")(arguments, console)
     if not arguments.file:
-        raise usage_error("give a FILE, - for standard input, or --from-etcd HOST:PORT")
+        raise InvalidOption("give a FILE, - for standard input, or --from-etcd HOST:PORT")
     if arguments.only is not None or arguments.once:
-        raise usage_error("--only and --once require --from-etcd")
+        raise InvalidOption("--only and --once require --from-etcd")
     reading = SourceOptions(
         form=arguments.format,
         prefix=arguments.prefix,
@@ -48,9 +50,11 @@ def run_import(arguments: Namespace, console: Console) -> int:
     reporter = ConsoleReporter(console, as_json=as_json)
     try:
         result = FileImport(source, options, partial(_connect, arguments), reporter).run()
+    except PartlyApplied as partly:
+        raise partial_failure(partly.error, str(partly), hint=partly.hint) from partly.error
     finally:
         reporter.finish()
-    _print_warnings(source, FailureReporter(console, as_json=as_json))
+    _print_warnings(source, ConsoleReporter(console, as_json=as_json))
     if as_json:
         console.say(_as_json(result, dry_run=options.dry_run))
     else:
@@ -67,7 +71,7 @@ def _connect(arguments: Namespace) -> Iterator[Client]:
         yield client
 
 
-def _print_warnings(source: Source, warnings: FailureReporter) -> None:
+def _print_warnings(source: Source, warnings: ConsoleReporter) -> None:
     if (prefix := source.prefix) and not prefix.endswith("/"):
         text = f"--prefix does not end in /, so a key such as port is stored as {prefix}port"
         warnings.add({"warning": text}, printable(text))

@@ -13,7 +13,7 @@ import msgspec
 from msgspec import Raw, Struct
 
 from kvorum.cli.console import Console, Exit, Unprintable
-from kvorum.cli.errors import CommandFailed, partial_failure, report, usage_error
+from kvorum.cli.errors import CommandFailed, partial_failure, report
 from kvorum.cli.output import (
     as_fields,
     columns,
@@ -40,6 +40,7 @@ from kvorum.client.errors import (
 )
 from kvorum.client.model import Event, KeyValue, Written
 from kvorum.client.request import WireKeyValue, decoded
+from kvorum.util.reporting import InvalidOption
 
 # --- put, cas and del ------------------------------------------------------------------------
 
@@ -78,7 +79,7 @@ def run_put(client: Client, arguments: Namespace, console: Console) -> None:
 @with_client
 def run_cas(client: Client, arguments: Namespace, console: Console) -> None:
     if (arguments.value is None) == (arguments.file is None):
-        raise usage_error("give exactly one of NEW or --file FILE")
+        raise InvalidOption("give exactly one of NEW or --file FILE")
     expected = Raw(from_word(arguments.expected, arguments))
     if not arguments.string:
         warn_of_file(arguments.expected, "--string", console.warn)
@@ -137,21 +138,23 @@ def _before(item: KeyValue | None) -> str:
 def run_del(client: Client, arguments: Namespace, console: Console) -> int:
     is_range = (arguments.prefix, arguments.start, arguments.end) != (None, None, None)
     if (bool(arguments.keys) + is_range + arguments.all) != 1:
-        raise usage_error(
+        raise InvalidOption(
             "give exactly one of: KEY arguments, a range (--prefix, or --start and --end), or --all"
         )
     if arguments.prefix == "":
-        raise usage_error("an empty --prefix would delete every key; use --all if you intend that")
+        raise InvalidOption(
+            "an empty --prefix would delete every key; use --all if you intend that"
+        )
     if arguments.if_revision is not None and len(arguments.keys) > 1:
-        raise usage_error("--if-revision requires a single KEY")
+        raise InvalidOption("--if-revision requires a single KEY")
     if arguments.request_id and len(arguments.keys) > 1:
-        raise usage_error(
+        raise InvalidOption(
             "--request-id requires a single KEY, because each key is a separate request"
         )
     if arguments.keys:
         return _delete_each(client, arguments, console)
     if arguments.if_revision is not None or arguments.previous:
-        raise usage_error("--if-revision and --previous cannot be used with a range")
+        raise InvalidOption("--if-revision and --previous cannot be used with a range")
     return _delete_range(client, arguments, console)
 
 
@@ -263,7 +266,7 @@ class _Level(Struct):
 def show_level(client: Client, arguments: Namespace, console: Console) -> None:
     chosen = (arguments.start, arguments.end, arguments.revision)
     if chosen != (None, None, None) or arguments.reverse:
-        raise usage_error("--folders can be combined only with PREFIX, --limit and --stale")
+        raise InvalidOption("--folders can be combined only with PREFIX, --limit and --stale")
     for name, fields in islice(_visible_names(client, arguments, console), arguments.limit):
         if arguments.output == "json":
             console.say(json_line(fields))
@@ -330,7 +333,7 @@ _HEADINGS = ("KEY", "VERSION", "CREATED", "CHANGED", "LEASE", "VALUE")
 @with_client
 def run_get(client: Client, arguments: Namespace, console: Console) -> None:
     if (arguments.key is None) == (arguments.prefix is None):
-        raise usage_error("give either a KEY or --prefix PREFIX")
+        raise InvalidOption("give either a KEY or --prefix PREFIX")
     if arguments.prefix is not None:
         _get_range(client, arguments, console)
         return
@@ -352,7 +355,7 @@ def run_get(client: Client, arguments: Namespace, console: Console) -> None:
 def _get_range(client: Client, arguments: Namespace, console: Console) -> None:
     """Print all keys with a prefix, read at one revision. An empty result is not an error."""
     if arguments.output == "raw":
-        raise usage_error("-o raw requires a single KEY")
+        raise InvalidOption("-o raw requires a single KEY")
     items = client.range(
         prefix=arguments.prefix, revision=arguments.revision or 0, stale=arguments.stale
     )
@@ -388,10 +391,10 @@ def _show_value(item: KeyValue, console: Console) -> None:
 def run_ls(client: Client, arguments: Namespace, console: Console) -> None:
     if arguments.same_prefix is not None:
         if arguments.prefix is not None:
-            raise usage_error("give PREFIX as an argument or with --prefix, not both")
+            raise InvalidOption("give PREFIX as an argument or with --prefix, not both")
         arguments.prefix = arguments.same_prefix
     if arguments.prefix is not None and (arguments.start, arguments.end) != (None, None):
-        raise usage_error("give either a PREFIX or --start and --end, not both")
+        raise InvalidOption("give either a PREFIX or --start and --end, not both")
     if arguments.folders:
         show_level(client, arguments, console)
         return
@@ -507,7 +510,7 @@ def _measured(rows: list[tuple[str, ...]], before: tuple[int, ...]) -> tuple[int
 def run_watch(client: Client, arguments: Namespace, console: Console) -> None:
     choices = (arguments.key, arguments.prefix, arguments.start or arguments.end)
     if sum(choice is not None for choice in choices) != 1:
-        raise usage_error("give exactly one of: KEY, --prefix, or --start and --end")
+        raise InvalidOption("give exactly one of: KEY, --prefix, or --start and --end")
     with graceful_termination():
         if hint := prefix_hint(arguments.key or ""):
             _warn_if_missing(client, arguments.key, hint, console)

@@ -15,7 +15,7 @@ from msgspec import Raw
 
 from kvorum.cli import signals
 from kvorum.cli.console import Console, Exit
-from kvorum.cli.errors import CommandFailed, failed, usage_error
+from kvorum.cli.errors import CommandFailed
 from kvorum.cli.keys import own_ranges
 from kvorum.cli.output import InterruptibleEvent, columns, counted, json_block, json_line, printable
 from kvorum.cli.session import with_client
@@ -26,6 +26,7 @@ from kvorum.client.errors import ClientError, DeadlineExceeded, LeaseNotFound, P
 from kvorum.client.leasing import Keeper, is_transient, lease_clock, process_name, semaphore_queue
 from kvorum.client.model import Claim, LeaseInfo
 from kvorum.client.sync.connections import Lost
+from kvorum.util.reporting import InvalidOption, ToolError
 
 
 def reason_of(lost: Lost) -> str:
@@ -40,7 +41,7 @@ def reason_of(lost: Lost) -> str:
 @with_client
 def run_elect(client: Client, arguments: Namespace, console: Console) -> None:
     if arguments.value is not None and (arguments.observe or arguments.leader):
-        raise usage_error("VALUE cannot be combined with --leader or --observe")
+        raise InvalidOption("VALUE cannot be combined with --leader or --observe")
     if arguments.leader:
         leader = client.elections.show(arguments.name).holder
         if leader is None:
@@ -90,7 +91,7 @@ def _lead(client: Client, arguments: Namespace, console: Console) -> NoReturn:
             text=f"leads {printable(arguments.name)} with token {leader.token}; Ctrl-C resigns",
         )
         lost.wait()
-    raise failed(f"lost leadership of {printable(arguments.name)}: {reason_of(leadership.lost)}")
+    raise ToolError(f"lost leadership of {printable(arguments.name)}: {reason_of(leadership.lost)}")
 
 
 # --- lease -----------------------------------------------------------------------------------
@@ -264,7 +265,7 @@ def run_lock(client: Client, arguments: Namespace, console: Console) -> int:
 
 def _show_holder(client: Client, arguments: Namespace, console: Console) -> int:
     if arguments.command_line:
-        raise usage_error("--show cannot be combined with a COMMAND")
+        raise InvalidOption("--show cannot be combined with a COMMAND")
     queue = client.locks.show(arguments.name)
     holder, waiting = queue.holder, len(queue.queue)
     permits = _semaphore_entries(client, arguments.name)
@@ -402,8 +403,8 @@ class LockRun:
         kill.daemon = True
         kill.start()
 
-    def _loss(self) -> CommandFailed:
-        return failed(f"lost the lock {printable(self.lock.name)}: {reason_of(self.lock.lost)}")
+    def _loss(self) -> ToolError:
+        return ToolError(f"lost the lock {printable(self.lock.name)}: {reason_of(self.lock.lost)}")
 
 
 def _send_signal(child: "subprocess.Popen[bytes]", number: int) -> None:

@@ -59,8 +59,9 @@ def _run(argv: Sequence[str] | None, console: "Console") -> int:
 
         install_early_sighup_handler()
     from kvorum.cli.arguments import parse
-    from kvorum.cli.errors import failed, report_failure
+    from kvorum.cli.errors import report_failure
     from kvorum.cli.parsers.common import JsonParser, load, parser_class
+    from kvorum.util.reporting import ToolError
 
     try:
         arguments = parse(argv, os.environ)
@@ -70,7 +71,7 @@ def _run(argv: Sequence[str] | None, console: "Console") -> int:
             raise
         as_json = parser_class(words) is JsonParser
         code = report_failure(
-            failed(f"{error.filename}: {error.strerror}"), console, as_json=as_json
+            ToolError(f"{error.filename}: {error.strerror}"), console, as_json=as_json
         )
     finally:
         with suppress(BrokenPipeError):  # the reader has exited

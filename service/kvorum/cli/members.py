@@ -10,15 +10,8 @@ from typing import Any, TypeVar
 import msgspec
 from msgspec import Struct, structs
 
-from kvorum.cli.console import Console, Exit
-from kvorum.cli.errors import (
-    CACERT_HINT,
-    CommandFailed,
-    endpoint_failure,
-    failed,
-    has_unknown_ca,
-    hint_of,
-)
+from kvorum.cli.console import Console
+from kvorum.cli.errors import CACERT_HINT, endpoint_failure, has_unknown_ca, hint_of
 from kvorum.cli.output import columns
 from kvorum.cli.session import Access, Run, access_of, reports_errors
 from kvorum.client import Client, calls
@@ -31,6 +24,7 @@ from kvorum.rollout.plan import voters_of
 from kvorum.schemas.health_issues import HealthIssue
 from kvorum.schemas.member_status import MemberStatusItem
 from kvorum.util.addresses import split_address
+from kvorum.util.reporting import ToolError, Unavailable, UnknownOutcome
 
 # --- Requests --------------------------------------------------------------------------------
 #
@@ -53,7 +47,7 @@ _HINT = (
 
 @dataclass
 class Cluster:
-    """A client for membership requests that raises :class:`CommandFailed` for every error.
+    """A client for membership requests that raises :class:`ToolError` for every error.
 
     Each request uses new connections, so behind a Service it may reach a different node. All of
     them go to the cluster that the first one reached.
@@ -117,11 +111,9 @@ def _with_body(call: Call[T]) -> Call[tuple[bytes, T]]:
     return replace(call, read=read, on_error=on_error)  # type: ignore[arg-type, return-value]  # it changes T
 
 
-def _failure(error: ClientError) -> CommandFailed:
+def _failure(error: ClientError) -> ToolError:
     if isinstance(error, OutcomeUnknown):
-        return CommandFailed(
-            Exit.UNKNOWN, f"{error.detail}. Check the result with `kvorum member list`."
-        )
+        return UnknownOutcome(f"{error.detail}. Check the result with `kvorum member list`.")
     if isinstance(error, DeadlineExceeded):
         causes = causes_of(error)
         lines = [endpoint_failure(url, error.reasons[url], cause) for url, cause in causes.items()]
@@ -129,9 +121,9 @@ def _failure(error: ClientError) -> CommandFailed:
             lines.append(CACERT_HINT)
         elif not all(cause is Cause.BUSY for cause in causes.values()):
             lines.append(_HINT)
-        return CommandFailed(Exit.UNAVAILABLE, "\n  ".join(lines))
+        return Unavailable("\n  ".join(lines))
     text = error.problem.detail if error.problem else error.detail
-    return failed(text, hint=hint_of(error))
+    return ToolError(text, hint=hint_of(error))
 
 
 # --- Text output -----------------------------------------------------------------------------
@@ -243,7 +235,7 @@ def run_remove(cluster: Cluster, arguments: Namespace, console: Console) -> tupl
         console.warn(member_table(cluster.members()[1]))
         question = f"Permanently remove {arguments.id}? Its ID cannot be reused. [y/N]"
         if console.ask(question).lower() not in ("y", "yes"):
-            raise failed("nothing was removed")
+            raise ToolError("nothing was removed")
     body, members = cluster.ask(calls.remove_member(arguments.id))
     return body, f"removed {arguments.id}: {voters_of(members)}"
 

@@ -5,11 +5,10 @@ import ssl
 from argparse import Namespace
 from typing import Final
 
-from kvorum.cli.bulk_output import ConsoleReporter
 from kvorum.cli.console import Console, Exit
 from kvorum.cli.credentials import first_line, prompt_password
-from kvorum.cli.errors import CommandFailed, usage_error
-from kvorum.cli.output import counted, json_block
+from kvorum.cli.errors import CommandFailed
+from kvorum.cli.output import ConsoleReporter, counted, json_block
 from kvorum.cli.session import access_of, timeout_of
 from kvorum.cli.signals import ENDING, Interrupted, handling
 from kvorum.client import AsyncClient, errors
@@ -17,6 +16,7 @@ from kvorum.client.http import tls_context
 from kvorum.etcd.remote import StoreFailed, Unreachable, WriteRejected
 from kvorum.migration.migrator import Migrator
 from kvorum.migration.session import Migration, MigrationOptions, key_text
+from kvorum.util.reporting import InvalidOption, ToolError
 
 FAILURES_LISTED: Final = 1000
 
@@ -24,7 +24,7 @@ FAILURES_LISTED: Final = 1000
 def run_from_etcd(arguments: Namespace, console: Console) -> int:
     others = (arguments.file, arguments.format, arguments.prefix, arguments.dry_run)
     if any(others) or arguments.again:
-        raise usage_error(
+        raise InvalidOption(
             "--from-etcd accepts --only PREFIX, --once and --replace, but no file options"
         )
     return _run(arguments, console, arguments.only or "", is_import=True)
@@ -33,7 +33,7 @@ def run_from_etcd(arguments: Namespace, console: Console) -> int:
 def run_to_etcd(arguments: Namespace, console: Console) -> int:
     others = (arguments.format, arguments.strip, arguments.leased, arguments.revision)
     if any(others) or arguments.file != "-":
-        raise usage_error(
+        raise InvalidOption(
             "--to-etcd accepts --prefix PREFIX, --once and --replace, but no file options"
         )
     return _run(arguments, console, arguments.prefix, is_import=False)
@@ -135,7 +135,7 @@ def _tls_of(arguments: Namespace) -> ssl.SSLContext | None:
     if arguments.etcd.by_tls:
         return tls_context(("https://",), *files)
     if any(files):
-        raise usage_error("the etcd certificate options require an https:// address")
+        raise InvalidOption("the etcd certificate options require an https:// address")
     return None
 
 
@@ -144,7 +144,7 @@ def _credentials_of(arguments: Namespace) -> tuple[str, str] | None:
     user, file = arguments.etcd_user, arguments.etcd_password_file
     if not user:
         if file:
-            raise usage_error("--etcd-password-file requires --etcd-user")
+            raise InvalidOption("--etcd-password-file requires --etcd-user")
         return None
     if file:
         return user, first_line(file)
@@ -152,8 +152,8 @@ def _credentials_of(arguments: Namespace) -> tuple[str, str] | None:
     if not colon:
         try:
             password = prompt_password(f"Password for {name} on etcd: ")
-        except CommandFailed:
-            raise usage_error(
+        except ToolError:
+            raise InvalidOption(
                 "without a terminal, --etcd-user needs --etcd-password-file"
             ) from None
     return name, password

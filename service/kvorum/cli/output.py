@@ -5,19 +5,20 @@ Control characters in stored text are escaped before they reach a terminal.
 # ruff: noqa: PLC0414  # Commands import all formatting helpers from here.
 
 from collections.abc import Callable, Iterable, Iterator, Sequence
-from contextlib import AbstractContextManager, ExitStack, contextmanager
+from contextlib import AbstractContextManager, contextmanager
+from dataclasses import dataclass
 from importlib.util import find_spec
 from math import inf
 from queue import Empty, SimpleQueue
 from time import monotonic
-from typing import Final, TypeVar
+from typing import Final
 
 import msgspec
 
-from kvorum.bulk.ports import Progress as Progress
 from kvorum.bulk.writers import value_fields as value_fields
 from kvorum.cli.console import Console
 from kvorum.client.model import KeyValue
+from kvorum.util.reporting import Progress
 from kvorum.util.text import counted as counted
 from kvorum.util.text import json_line as json_line
 from kvorum.util.text import on_one_line
@@ -114,8 +115,6 @@ class InterruptibleEvent:
 LINES_EVERY_S = 5.0
 FAILURES_SHOWN_MAX = 100
 
-T = TypeVar("T")
-
 
 @contextmanager
 def progress(console: Console, what: str, total: int | None) -> Iterator[Progress]:
@@ -129,15 +128,6 @@ def progress(console: Console, what: str, total: int | None) -> Iterator[Progres
     with RichProgress(console=RichConsole(file=console.stderr), transient=True) as bar:
         task = bar.add_task(what, total=total)
         yield lambda done: bar.update(task, completed=done)
-
-
-@contextmanager
-def opening_backup(console: Console, backup: AbstractContextManager[T]) -> Iterator[T]:
-    """Enter a backup download, showing a progress bar while the node takes its snapshot."""
-    with ExitStack() as stack:
-        with progress(console, "taking a snapshot", None):
-            inner = stack.enter_context(backup)
-        yield inner
 
 
 class _Lines:
@@ -157,21 +147,34 @@ class _Lines:
             self._console.warn(f"kvorum: {self._what}: {done}{self._of}")
 
 
-class FailureReporter:
-    """A reporter that prints one line per failure, up to a limit."""
+@dataclass
+class ConsoleReporter:
+    """The reporter that prints to stderr. It prints one line per failure, up to a limit."""
 
-    def __init__(self, console: Console, *, as_json: bool) -> None:
-        self._console = console
-        self._as_json = as_json
-        self._count = 0
+    console: Console
+    as_json: bool = False
+    _count = 0
+
+    def warn(self, text: str) -> None:
+        self.console.warn(f"kvorum: {printable(text)}")
+
+    def progress(self, what: str, total: int | None) -> AbstractContextManager[Progress]:
+        return progress(self.console, what, total)
+
+    def failure(self, key: str, reason: str, line: int = 0) -> None:
+        fields = {"line": line, "key": key, "error": reason}
+        parts = (f"line {line}" if line else "", shortened(printable(key), 80), printable(reason))
+        self.add(
+            {name: value for name, value in fields.items() if value}, ": ".join(filter(None, parts))
+        )
 
     def add(self, fields: object, text: str) -> None:
         """Print a failure: ``fields`` in JSON mode, otherwise ``text``."""
         self._count += 1
         if self._count <= FAILURES_SHOWN_MAX:
-            self._console.warn(json_line(fields) if self._as_json else f"kvorum: {text}")
+            self.console.warn(json_line(fields) if self.as_json else f"kvorum: {text}")
 
     def finish(self) -> None:
         """Print how many failures were not shown."""
-        if self._count > FAILURES_SHOWN_MAX and not self._as_json:
-            self._console.warn(f"kvorum: and {self._count - FAILURES_SHOWN_MAX} more")
+        if self._count > FAILURES_SHOWN_MAX and not self.as_json:
+            self.warn(f"and {self._count - FAILURES_SHOWN_MAX} more")

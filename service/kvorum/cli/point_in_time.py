@@ -21,15 +21,14 @@ from kvorum.backup.choice import (
 from kvorum.backup.files import time_text
 from kvorum.backup.location import S3Location
 from kvorum.backup.source import is_target, open_target, source_of
-from kvorum.cli.backup_output import ConsoleReporter, translating_errors
 from kvorum.cli.console import Console, Exit
-from kvorum.cli.errors import failed, usage_error
-from kvorum.cli.output import columns, counted, json_block
+from kvorum.cli.output import ConsoleReporter, columns, counted, json_block
 from kvorum.cli.session import reports_errors
 from kvorum.cli.snapshot import show_status
 from kvorum.client.model import JSON_TYPE, KeyValue
 from kvorum.mvcc.changes import UNKNOWN_TTL_MS
 from kvorum.restore.load import Backup
+from kvorum.util.reporting import InvalidOption, ToolError
 
 
 class Loaded(Struct, frozen=True):
@@ -46,17 +45,16 @@ def _archive(arguments: Namespace, console: Console) -> Archive:
     identities = identities_of(arguments.identity)
     archive = Archive(open_target(where, os.environ), identities, ConsoleReporter(console))
     if isinstance(where, S3Location) and not archive.files:
-        raise failed(f"object not found: {where}")
+        raise ToolError(f"object not found: {where}")
     if not any(timeline.fulls for timeline in selected(archive.timelines, chain)):
         which = f" whose name starts with {chain}" if chain else ""
-        raise failed(
+        raise ToolError(
             f"{where} has no full backup of `kvorum backup --follow`{which}",
             hint="To use a single backup, give the path of its file.",
         )
     return archive
 
 
-@translating_errors()
 def load(
     arguments: Namespace,
     console: Console,
@@ -65,7 +63,7 @@ def load(
     scratch: Path | None = None,
     default_revision: int | None = None,
 ) -> Loaded:
-    """Load a backup file, or the requested point of a continuous backup. Raises CommandFailed."""
+    """Load a backup file, or the requested point of a continuous backup. Raises ToolError."""
     where, revision, time_ms = arguments.source, arguments.until_revision, arguments.until
     if is_target(where, os.environ):
         if time_ms is None and revision is None:
@@ -74,8 +72,8 @@ def load(
         return _load_point(arguments, console, request, users)
     if (revision, time_ms) != (None, None) or arguments.chain or users is Users.LATEST:
         if isinstance(where, Path) and not where.exists():
-            raise failed(f"{where} does not exist")
-        raise usage_error(
+            raise ToolError(f"{where} does not exist")
+        raise InvalidOption(
             f"{where} is not a directory or S3 path of `kvorum backup --follow`, which --until, "
             "--until-revision, --chain and --latest-users require"
         )
@@ -94,7 +92,7 @@ def _load_point(arguments: Namespace, console: Console, request: Request, users:
         if error.is_later and not missing:
             lines.append("For the newest state, omit --until and --until-revision.")
         text = f"{error} from {arguments.source}, which has:"
-        raise failed(text, hint="\n  ".join(lines)) from error
+        raise ToolError(text, hint="\n  ".join(lines)) from error
     revision, time = point.backup.machine.revision, time_text(point.time_ms)
     options = ["--chain", point.full.name, *["--latest-users"] * (users is Users.LATEST)]
     if request.time_ms is None:
@@ -137,7 +135,6 @@ def keys_of(arguments: Namespace, console: Console) -> tuple[int, int, Iterator[
 
 
 @reports_errors
-@translating_errors()
 def run_status(arguments: Namespace, console: Console) -> int:
     if not is_target(arguments.source, os.environ):
         return show_status(arguments, console)

@@ -9,9 +9,7 @@ from collections.abc import Iterable, Mapping
 from pathlib import Path
 
 from kvorum.backup.archive import Users
-from kvorum.cli.backup_output import translating_errors
 from kvorum.cli.console import Console, Exit
-from kvorum.cli.errors import failed, usage_error
 from kvorum.cli.node_setup import node_settings
 from kvorum.cli.output import counted, json_block, progress
 from kvorum.cli.parsers.node import BUMP
@@ -31,6 +29,7 @@ from kvorum.restore.load import (
 from kvorum.settings import Settings
 from kvorum.storage.fs import ChownFileSystem, FileSystem
 from kvorum.storage.recover_cluster import RecoveryReport, force_new_cluster
+from kvorum.util.reporting import InvalidOption, ToolError
 
 # --- snapshot restore ------------------------------------------------------------------------
 
@@ -41,14 +40,13 @@ Once the cluster is running, you can revoke all tokens with `kvorum token revoke
 
 
 @reports_errors
-@translating_errors()
 def run_restore(arguments: Namespace, console: Console) -> int:
     now_us = time.time_ns() // 1000
     try:
         settings = node_settings(arguments.env_file, _environ(arguments, os.environ))
         restore_id: RestoreId = arguments.restore_id or new_restore_id(now_us, secrets.randbits(32))
     except (ConfigurationError, ValueError) as error:
-        raise usage_error(str(error)) from error
+        raise InvalidOption(str(error)) from error
     _warn(console, checks.age_warnings(restore_id, now_us))
     scratch = checks.check_data_dir(settings.data_dir)
     users = Users.LATEST if arguments.latest_users else Users.AT_POINT
@@ -112,7 +110,7 @@ def _restored(
                 on_written=on_written,
             )
     except DataDirectoryError as error:
-        raise failed(str(error)) from error
+        raise ToolError(str(error)) from error
 
 
 def _command(loaded: Loaded, arguments: Namespace, restore_id: RestoreId) -> str:

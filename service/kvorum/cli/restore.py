@@ -4,9 +4,7 @@ import os
 from argparse import Namespace
 
 from kvorum.backup.archive import Users
-from kvorum.cli.backup_output import translating_errors
 from kvorum.cli.console import Console
-from kvorum.cli.errors import CommandFailed, usage_error
 from kvorum.cli.node_setup import node_settings
 from kvorum.cli.parsers.node import BUMP
 from kvorum.cli.point_in_time import load
@@ -14,12 +12,12 @@ from kvorum.cli.rollout import ProgressLines, rollout_options
 from kvorum.cli.session import reports_errors
 from kvorum.errors import ConfigurationError
 from kvorum.restore.checks import limit_warnings
-from kvorum.restore.errors import RestoreError
 from kvorum.restore.job import RestoreJob, RestoreOptions
 from kvorum.restore.load import Backup
 from kvorum.restore.request import RestoreRequest
 from kvorum.rollout.plan import short_name
 from kvorum.settings import Settings
+from kvorum.util.reporting import InvalidOption, ToolError
 
 _USERS = {"backup": Users.AT_POINT, "latest": Users.LATEST, "none": Users.NONE}
 _VALUES = {
@@ -36,12 +34,11 @@ _VALUES = {
 
 
 @reports_errors
-@translating_errors()
 def run_restore(arguments: Namespace, console: Console) -> None:
     try:
         settings = node_settings(None, os.environ)
     except ConfigurationError as error:
-        raise usage_error(str(error)) from error
+        raise InvalidOption(str(error)) from error
     progress = ProgressLines(console, as_json=False)
     job = RestoreJob(_options(arguments), settings, lambda text: progress.report("restore", text))
     if arguments.wait:
@@ -57,7 +54,7 @@ def _options(arguments: Namespace) -> RestoreOptions:
     voters, replicas = nodes.voters.addresses, nodes.readers.addresses if nodes.readers else ()
     by_name = {short_name(node): node for node in (*voters, *replicas)}
     if arguments.from_node and arguments.from_node not in by_name:
-        raise usage_error(f"--from-node {arguments.from_node} is none of {', '.join(by_name)}")
+        raise InvalidOption(f"--from-node {arguments.from_node} is none of {', '.join(by_name)}")
     return RestoreOptions(
         request=RestoreRequest(arguments.request),
         voters=voters,
@@ -77,8 +74,8 @@ def _load(arguments: Namespace, settings: Settings, console: Console) -> tuple[B
         loaded = load(
             arguments, _ChartConsole(*console), _USERS[arguments.users], scratch=settings.data_dir
         )
-    except CommandFailed as error:
-        raise RestoreError(_in_values(str(error)), hint=_in_values(error.hint)) from error
+    except ToolError as error:
+        raise ToolError(_in_values(str(error)), hint=_in_values(error.hint)) from error
     for warning in limit_warnings(loaded.backup, settings):
         console.warn(f"kvorum: {warning}")
     return loaded.backup, loaded.revisions[1] if loaded.revisions else 0

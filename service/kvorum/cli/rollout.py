@@ -2,8 +2,7 @@
 
 import os
 from argparse import Namespace
-from collections.abc import Callable, Iterator, Mapping, Sequence
-from contextlib import contextmanager
+from collections.abc import Callable, Mapping, Sequence
 from dataclasses import dataclass, field
 from datetime import UTC, datetime
 from time import monotonic
@@ -11,44 +10,21 @@ from typing import TypeVar
 
 from msgspec.structs import replace
 
-from kvorum.cli.console import Console, Exit
-from kvorum.cli.errors import CommandFailed, failed, usage_error
+from kvorum.cli.console import Console
 from kvorum.cli.members import Cluster, status_call
 from kvorum.cli.output import InterruptibleEvent
 from kvorum.cli.session import Access, access_of, reports_errors
 from kvorum.client import calls
 from kvorum.client.model import Members
 from kvorum.client.request import Call
-from kvorum.rollout.errors import RolloutError, Unavailable, UnknownOutcome
 from kvorum.rollout.phases import NodeSet, Phases, RolloutOptions, may_exist, nothing_to_prepare
 from kvorum.rollout.plan import REPLICAS_MAX, Ordinals, short_name
+from kvorum.util.reporting import InvalidOption, ToolError, Unavailable
 from kvorum.util.text import json_line, printable
 
 T = TypeVar("T")
 
 _DIRECT_S = 2.0
-_CODES: dict[type[RolloutError], int] = {
-    Unavailable: Exit.UNAVAILABLE,
-    UnknownOutcome: Exit.UNKNOWN,
-}
-
-
-@contextmanager
-def _as_rollout_errors() -> Iterator[None]:
-    try:
-        yield
-    except CommandFailed as error:
-        kind = next((kind for kind, code in _CODES.items() if code == error.code), RolloutError)
-        raise kind(str(error), hint=error.hint) from error
-
-
-@contextmanager
-def _as_exit_codes() -> Iterator[None]:
-    try:
-        yield
-    except RolloutError as error:
-        code = _CODES.get(type(error), Exit.FAILED)
-        raise CommandFailed(code, str(error), hint=error.hint) from error
 
 
 class LeaderView:
@@ -64,31 +40,28 @@ class LeaderView:
         self._schemes = dict.fromkeys(endpoint.partition(":")[0] for endpoint in endpoints)
         self._access = access
 
-    @_as_rollout_errors()
     def change(self, call: Call[T]) -> T:
         return self._cluster.ask(call)[1]
 
-    @_as_rollout_errors()
     def read_members(self) -> Members:
         _, members = self._cluster.members()
         if members.is_leader:
             return members
         leader = next((member for member in members.members if member.is_leader), None)
         if leader is None:
-            raise CommandFailed(Exit.UNAVAILABLE, "no leader: a majority of the voters is down")
+            raise Unavailable("no leader: a majority of the voters is down")
         if "socket_file" in self._access:
             raise _admin_socket_error(f"{short_name(leader.address)} is the leader")
         endpoints = self._endpoints_of(leader.address)
         try:
             _, own = Cluster(endpoints, self._access, _DIRECT_S, self._cluster.known).members()
-        except CommandFailed as error:
+        except ToolError as error:
             message = f"the leader is not responding: {error}"
-            raise CommandFailed(Exit.UNAVAILABLE, message) from error
+            raise Unavailable(message) from error
         if own.cluster_id != members.cluster_id or not own.is_leader:
-            raise CommandFailed(Exit.UNAVAILABLE, f"{endpoints[0]} is not the leader")
+            raise Unavailable(f"{endpoints[0]} is not the leader")
         return own
 
-    @_as_rollout_errors()
     def problems(self) -> Mapping[str, str]:
         """Releases without ``/cluster/status`` report none."""
         _, status = self._cluster.ask(status_call())
@@ -100,13 +73,11 @@ class LeaderView:
                 found[member.id] = "has a stalled disk"
         return found
 
-    @_as_rollout_errors()
     def format_level(self) -> int:
         _, status = self._cluster.ask(status_call())
         level = status.store.get("formatLevel") if status else None
         return level if isinstance(level, int) else 0
 
-    @_as_rollout_errors()
     def drain(self, address: str, member: str, seconds: float) -> None:
         if "socket_file" in self._access:
             raise _admin_socket_error(f"{short_name(address)} must be drained")
@@ -118,8 +89,8 @@ class LeaderView:
         return tuple(f"{scheme}://{where}" for scheme in self._schemes)
 
 
-def _admin_socket_error(why: str) -> CommandFailed:
-    return failed(
+def _admin_socket_error(why: str) -> ToolError:
+    return ToolError(
         f"{why}, but the admin socket in DATA_DIR reaches only the local node. Pass --user NAME "
         "to contact other nodes"
     )
@@ -160,7 +131,6 @@ _READ_MEMBERS = "KVORUM_ROLLOUT_READ_MEMBERS"
 
 
 @reports_errors
-@_as_exit_codes()
 def run_before(arguments: Namespace, console: Console) -> None:
     """Prepare the cluster for a change of pods. Exit code 0 means that they can be changed."""
     options, wanted = rollout_options(arguments), os.environ.get(_WANTED)
@@ -174,7 +144,6 @@ def run_before(arguments: Namespace, console: Console) -> None:
 
 
 @reports_errors
-@_as_exit_codes()
 def run_after(arguments: Namespace, console: Console) -> None:
     options = rollout_options(arguments)
     if options.readers is None and (pattern := os.environ.get(_READ_MEMBERS)):
@@ -189,9 +158,9 @@ def _phases(options: RolloutOptions, arguments: Namespace, console: Console) -> 
 
 
 def rollout_options(arguments: Namespace) -> RolloutOptions:
-    """Validate the options that describe the nodes. Raises CommandFailed."""
+    """Validate the options that describe the nodes. Raises ToolError."""
     if not 1 <= arguments.replicas <= REPLICAS_MAX:
-        raise usage_error(
+        raise InvalidOption(
             f"--replicas {arguments.replicas}: give a number from 1 to {REPLICAS_MAX}; to delete "
             "a cluster, uninstall it without removing its members"
         )
@@ -201,11 +170,11 @@ def rollout_options(arguments: Namespace) -> RolloutOptions:
 
 def _readers(arguments: Namespace) -> NodeSet | None:
     if (arguments.read_members is None) != (arguments.read_replicas is None):
-        raise usage_error("--read-replicas and --read-members must be given together")
+        raise InvalidOption("--read-replicas and --read-members must be given together")
     if arguments.read_members is None:
         return None
     if not 0 <= arguments.read_replicas <= REPLICAS_MAX:
-        raise usage_error(
+        raise InvalidOption(
             f"--read-replicas {arguments.read_replicas}: give a number from 0 to {REPLICAS_MAX}"
         )
     return _node_set("--read-members", arguments.read_members, arguments.read_replicas)
@@ -216,7 +185,7 @@ def _node_set(option: str, pattern: str, replicas: int) -> NodeSet:
         ordinals = Ordinals.of(pattern)
         ordinals.address(max(replicas - 1, 0))  # may be invalid even if node 0's is valid
     except ValueError as error:
-        raise usage_error(
+        raise InvalidOption(
             f"{option} {error}; an example: 'kv-{{}}.kv-headless.default.svc.cluster.local:8001'"
         ) from error
     return NodeSet(ordinals, replicas)

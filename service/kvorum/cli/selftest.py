@@ -10,13 +10,14 @@ from secrets import token_hex
 from time import perf_counter
 
 from kvorum.cli.console import Console, Exit
-from kvorum.cli.errors import CommandFailed, failed
+from kvorum.cli.errors import CommandFailed
 from kvorum.cli.output import json_line, printable
 from kvorum.cli.session import access_of, reports_errors, timeout_of
 from kvorum.cli.signals import graceful_termination
 from kvorum.client import AsyncClient
 from kvorum.client.aio.streams import Watch
 from kvorum.client.errors import ClientError, NotFound, ValueMismatch
+from kvorum.util.reporting import ToolError
 from kvorum.util.sizes import milliseconds_text
 
 PREFIX = "_selftest"
@@ -41,7 +42,7 @@ class SmokeTest:
         self._begun = 0  # revision of the first put
 
     async def run(self) -> None:
-        """Run all steps. Raise ClientError or CommandFailed at the first failure."""
+        """Run all steps. Raise ClientError or ToolError at the first failure."""
         steps: tuple[tuple[str, Callable[[], Awaitable[str]]], ...] = (
             ("lease", self._grant),
             ("put", self._put),
@@ -84,25 +85,25 @@ class SmokeTest:
     async def _get(self) -> str:
         found = await self._client.get(self._key)
         if found.value != _FIRST:
-            raise failed(f"get: read {found.value!r}, expected {_FIRST!r}")
+            raise ToolError(f"get: read {found.value!r}, expected {_FIRST!r}")
         if found.mod_revision != self._begun:
-            raise failed(f"get: read at revision {found.mod_revision}, put at {self._begun}")
+            raise ToolError(f"get: read at revision {found.mod_revision}, put at {self._begun}")
         return "linearizable read returned the value"
 
     async def _swap(self) -> str:
         revision = (await self._client.cas(self._key, _FIRST, _SECOND)).revision
         if revision <= self._begun:
-            raise failed(f"compare-and-set: revision {revision} does not follow {self._begun}")
+            raise ToolError(f"compare-and-set: revision {revision} does not follow {self._begun}")
         try:
             await self._client.cas(self._key, _FIRST, _THIRD)
         except ValueMismatch:
             return "accepted the correct old value, rejected a wrong one"
-        raise failed("compare-and-set: succeeded although the old value was wrong")
+        raise ToolError("compare-and-set: succeeded although the old value was wrong")
 
     async def _list(self) -> str:
         found = [(item.key, item.value) async for item in self._client.range(prefix=self._prefix)]
         if found != [(self._key, _SECOND)]:
-            raise failed(f"list: got {found}, expected only the test key")
+            raise ToolError(f"list: got {found}, expected only the test key")
         return "returned the key and its value"
 
     async def _watch(self) -> str:
@@ -110,10 +111,10 @@ class SmokeTest:
         async with self._client.watch(prefix=self._prefix, from_revision=self._begun) as changes:
             past = [await _next(changes) for _ in range(2)]
             if past != [_FIRST, _SECOND]:
-                raise failed(f"watch: got {past}, expected the two earlier values")
+                raise ToolError(f"watch: got {past}, expected the two earlier values")
             await self._client.put(self._key, _THIRD, lease=self._lease)
             if (now := await _next(changes)) != _THIRD:
-                raise failed(f"watch: got {now!r}, expected the value just written")
+                raise ToolError(f"watch: got {now!r}, expected the value just written")
         return "received all three writes in order"
 
     async def _delete(self) -> str:
@@ -122,7 +123,7 @@ class SmokeTest:
             await self._client.get(self._key)
         except NotFound:
             return "deleted the key"
-        raise failed("delete: the key can still be read")
+        raise ToolError("delete: the key can still be read")
 
     async def _end(self) -> str:
         lease, self._lease = self._lease, ""

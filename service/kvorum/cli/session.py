@@ -8,10 +8,11 @@ from msgspec.structs import replace
 
 from kvorum.cli.console import Console, Exit
 from kvorum.cli.credentials import Credentials, credentials_of
-from kvorum.cli.errors import CommandFailed, report, usage_error
+from kvorum.cli.errors import report
 from kvorum.client import Client
 from kvorum.client.errors import ClientError
 from kvorum.client.model import RangeDeleted, TxnResult, Written
+from kvorum.util.reporting import InvalidOption, ToolError
 
 TIMEOUT_S = 10.0
 """The default timeout of a request, including retries."""
@@ -42,7 +43,7 @@ def with_client(work: Callable[[Client, Namespace, Console], int | None]) -> Run
 
 
 def reports_errors(work: Callable[[Namespace, Console], int | None]) -> Run:
-    """Decorate a command so that ClientError and CommandFailed are printed, not raised.
+    """Decorate a command so that ClientError and ToolError are printed, not raised.
 
     A command that returns no exit code has succeeded.
     """
@@ -52,14 +53,14 @@ def reports_errors(work: Callable[[Namespace, Console], int | None]) -> Run:
         as_json = arguments.output == "json"
         try:
             return work(arguments, console) or Exit.DONE
-        except (ClientError, CommandFailed) as error:
+        except (ClientError, ToolError) as error:
             cause = error if isinstance(error, ClientError) else error.__cause__
             if isinstance(cause, ClientError):
                 warn_of_replay(cause, arguments, console)
             has_id = hasattr(arguments, "request_id")
             return report(error, console, as_json=as_json, takes_request_id=has_id)
         except UnicodeEncodeError:  # raised when a non-UTF-8 argument is put into a request
-            unreadable = usage_error("keys, names and IDs must be valid UTF-8")
+            unreadable = InvalidOption("keys, names and IDs must be valid UTF-8")
             return report(unreadable, console, as_json=as_json)
 
     return run

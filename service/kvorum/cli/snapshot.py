@@ -9,13 +9,13 @@ from pathlib import Path
 
 from msgspec import Struct, structs
 
-from kvorum.backup.age import SUFFIX, identities_of, recipients_of
+from kvorum.backup.age import identities_of, recipients_of
+from kvorum.backup.files import SUFFIX
 from kvorum.backup.source import source_of
 from kvorum.backup.targets import Directory, store_download
-from kvorum.cli.backup_output import ConsoleReporter, translating_errors
 from kvorum.cli.console import Console, Exit
-from kvorum.cli.errors import CommandFailed, failed, is_unreachable, no_directory
-from kvorum.cli.output import Progress, columns, json_block, opening_backup, progress
+from kvorum.cli.errors import CommandFailed, is_unreachable
+from kvorum.cli.output import ConsoleReporter, columns, json_block, progress
 from kvorum.cli.session import with_client
 from kvorum.cli.signals import graceful_termination
 from kvorum.client import Client, calls
@@ -29,6 +29,7 @@ from kvorum.restore.load import Backup, reporting
 from kvorum.storage.fs import FileSystem, OsFileSystem
 from kvorum.storage.new_file import resolve_links, write_advice, written
 from kvorum.storage.snapshot_file import SnapshotScan
+from kvorum.util.reporting import Progress, ToolError
 from kvorum.util.sizes import size_text
 
 # --- snapshot save ---------------------------------------------------------------------------
@@ -50,11 +51,10 @@ class Saved(Struct, frozen=True, rename="camel"):
 
 
 @with_client
-@translating_errors()
 def run_save(client: Client, arguments: Namespace, console: Console) -> None:
     given = Path(arguments.file)
     if arguments.file.endswith("/") and not given.is_dir():
-        raise no_directory(given)
+        raise ToolError(f"{given} is not a directory: create it, or mount a volume there")
     recipients = recipients_of(arguments.encrypt_to)
     _check_destination(given, force=arguments.force)
     with graceful_termination(), _download(client, arguments.timeout, console) as backup:
@@ -77,9 +77,11 @@ def run_save(client: Client, arguments: Namespace, console: Console) -> None:
                     saved = save(OsFileSystem(), file, backup, on_progress)
         except OSError as error:
             text = f"{path} cannot be written: {error.strerror or error}"
-            raise failed(text, hint=write_advice(path, error)) from error
+            raise ToolError(text, hint=write_advice(path, error)) from error
         except SnapshotDamaged as damage:
-            raise failed(f"the backup from {backup.head.endpoint} is damaged: {damage}") from damage
+            raise ToolError(
+                f"the backup from {backup.head.endpoint} is damaged: {damage}"
+            ) from damage
     console.say(
         json_block(saved)
         if arguments.output == "json"
@@ -93,14 +95,19 @@ def _download(client: Client, timeout_s: float | None, console: Console) -> Iter
     """Open a backup download. Without a leader, fall back to a node's possibly stale state."""
     _avoid_unresponsive(client, timeout_s or BACKUP_START_TIMEOUT_S)
     with ExitStack() as stack:
-        newest = client.cluster.snapshot(timeout_s=timeout_s)
+
+        def start(*, stale: bool) -> SavedBackup:
+            with progress(console, "taking a snapshot", None):
+                return stack.enter_context(
+                    client.cluster.snapshot(timeout_s=timeout_s, stale=stale)
+                )
+
         try:
-            backup = stack.enter_context(opening_backup(console, newest))
+            backup = start(stale=False)
         except DeadlineExceeded as error:
             if is_unreachable(error):
                 raise
-            there = client.cluster.snapshot(timeout_s=timeout_s, stale=True)
-            backup = stack.enter_context(opening_backup(console, there))
+            backup = start(stale=True)
             console.warn(
                 f"kvorum: could not confirm the latest revision ({error}). Saving the local state "
                 f"of {backup.head.endpoint}; other nodes may have later changes"
@@ -148,9 +155,9 @@ def _check_destination(path: Path, *, force: bool) -> None:
     if path.is_dir():
         return
     if path.exists() and not path.is_file():
-        raise failed(f"{path} is not a regular file: the backup could not be read back from it")
+        raise ToolError(f"{path} is not a regular file: the backup could not be read back from it")
     if not path.parent.is_dir():
-        raise failed(f"{path.parent} is not a directory")
+        raise ToolError(f"{path.parent} is not a directory")
 
 
 def save(fs: FileSystem, path: Path, parts: Iterable[bytes], on_progress: Progress) -> Saved:

@@ -10,7 +10,6 @@ from typing import NoReturn
 from msgspec import to_builtins
 
 from kvorum.cli.console import Console
-from kvorum.cli.errors import failed
 from kvorum.cli.live import BOLD, PLAIN, Line, show_live
 from kvorum.cli.output import columns, json_block, printable, shortened, width_of
 from kvorum.cli.session import with_client
@@ -18,6 +17,7 @@ from kvorum.client import Client
 from kvorum.client.errors import ClientError
 from kvorum.client.request import Call, decoded
 from kvorum.schemas.load_report import ROWS_MAX, ClusterLoad, LoadItem, LoadRates
+from kvorum.util.reporting import ToolError
 from kvorum.util.sizes import size_text
 
 _ORDERS: Mapping[str, Callable[[LoadRates], float]] = {
@@ -41,7 +41,7 @@ _OTHER_LINES = 5
 def _fetch(client: Client, arguments: Namespace) -> ClusterLoad:
     def on_error(error: ClientError) -> NoReturn:
         if error.status == 404:
-            raise failed("this node's release does not report load; upgrade it, or use another")
+            raise ToolError("this node's release does not report load; upgrade it, or use another")
         raise error
 
     read = partial(decoded, shape=ClusterLoad)

@@ -12,9 +12,7 @@ from typing import Any
 import msgspec
 from msgspec import Raw
 
-from kvorum.bulk.ports import STANDARD_INPUT
 from kvorum.cli.console import Console, Exit
-from kvorum.cli.errors import usage_error
 from kvorum.cli.output import as_fields, json_block, printable, value_text
 from kvorum.cli.parsers.common import duration_s
 from kvorum.cli.session import warn_of_replay, with_client
@@ -23,7 +21,8 @@ from kvorum.client import Client
 from kvorum.client.errors import ClientError
 from kvorum.client.model import OpResult, TxnResult
 from kvorum.client.txn import Comparison, Delete, Get, Operation, Put
-from kvorum.util.saved_text import decoded, with_home
+from kvorum.util.reporting import InvalidOption
+from kvorum.util.saved_text import STANDARD_INPUT, decoded, with_home
 from kvorum.util.text import json_text
 
 # --- Line-based syntax -----------------------------------------------------------------------
@@ -284,7 +283,7 @@ def _text(arguments: Namespace, console: Console) -> str:
             return decoded(console.stdin.buffer.read())
         return decoded(read_file(arguments.file))
     except UnicodeDecodeError as error:
-        raise usage_error(f"byte {error.start} of the transaction is not UTF-8") from error
+        raise InvalidOption(f"byte {error.start} of the transaction is not UTF-8") from error
 
 
 def _parse(text: str, console: Console) -> Mapping[str, Any]:
@@ -294,7 +293,7 @@ def _parse(text: str, console: Console) -> Mapping[str, Any]:
             return parse_txn(text, console.warn)
         wire = msgspec.json.decode(text.encode(), type=_Wire)
     except (TxnSyntaxError, msgspec.DecodeError) as error:
-        raise usage_error(f"invalid transaction: {error}") from error
+        raise InvalidOption(f"invalid transaction: {error}") from error
     return {"compare": wire.compare, "then": wire.then, "else": wire.otherwise}
 
 
@@ -302,7 +301,9 @@ def _operations(given: Sequence[Mapping[str, Mapping[str, object]]]) -> list[Ope
     for fields in given:
         if len(fields) != 1 or not fields.keys() <= _KINDS.keys():
             named = " and ".join(fields) or "nothing"
-            raise usage_error(f"invalid operation: expected one of put, delete or get, not {named}")
+            raise InvalidOption(
+                f"invalid operation: expected one of put, delete or get, not {named}"
+            )
     return [_KINDS[kind](inner) for fields in given for kind, inner in fields.items()]
 
 

@@ -9,7 +9,6 @@ from typing import NoReturn
 from msgspec import Struct, to_builtins
 
 from kvorum.cli.console import Console
-from kvorum.cli.errors import failed
 from kvorum.cli.keys import end_of_prefix, own_ranges
 from kvorum.cli.output import columns, printable
 from kvorum.cli.session import with_client
@@ -17,6 +16,7 @@ from kvorum.client import Client
 from kvorum.client.calls import read_call
 from kvorum.client.errors import ClientError, PermissionDenied
 from kvorum.client.request import decoded
+from kvorum.util.reporting import ToolError
 from kvorum.util.sizes import size_text
 
 SCAN_S = 300.0
@@ -70,7 +70,9 @@ def _measure(client: Client, arguments: Namespace, **selection: str | None) -> _
 
 def _explain(error: ClientError) -> NoReturn:
     if error.status == 404:
-        raise failed("this node's release does not report storage use; upgrade it, or use another")
+        raise ToolError(
+            "this node's release does not report storage use; upgrade it, or use another"
+        )
     raise error
 
 

@@ -11,12 +11,11 @@ from typing import NamedTuple
 
 import msgspec
 
-from kvorum.bulk.ports import STANDARD_INPUT
 from kvorum.cli.console import Console
-from kvorum.cli.errors import CommandFailed, failed, usage_error
 from kvorum.client.model import JSON_TYPE
 from kvorum.client.request import RAW_TYPE
-from kvorum.util.saved_text import decoded, with_home
+from kvorum.util.reporting import InvalidOption, ToolError
+from kvorum.util.saved_text import STANDARD_INPUT, decoded, with_home
 from kvorum.util.text import json_text
 
 
@@ -45,8 +44,8 @@ def as_string(text: str) -> bytes:
         raise _no_unicode(error) from error
 
 
-def _no_unicode(error: UnicodeEncodeError) -> CommandFailed:
-    return usage_error(
+def _no_unicode(error: UnicodeEncodeError) -> ToolError:
+    return InvalidOption(
         f"the value is not valid UTF-8 at character {error.start}; use --raw or --file"
     )
 
@@ -56,7 +55,7 @@ def strict(text: str) -> bytes:
     try:
         return json_text(text)
     except ValueError as error:
-        raise usage_error(f"the value is not JSON: {error}") from error
+        raise InvalidOption(f"the value is not JSON: {error}") from error
 
 
 def from_word(word: str, arguments: Namespace) -> bytes:
@@ -69,7 +68,7 @@ def from_word(word: str, arguments: Namespace) -> bytes:
 def given(arguments: Namespace, console: Console) -> Value:
     """Return the value for `kvorum put` from its argument, standard input or --file."""
     if (arguments.value is None) == (arguments.file is None):
-        raise usage_error("give exactly one of VALUE, - for standard input, or --file FILE")
+        raise InvalidOption("give exactly one of VALUE, - for standard input, or --file FILE")
     if arguments.file is not None:
         return _from_bytes(read_file(arguments.file), arguments)
     if arguments.value == STANDARD_INPUT:
@@ -109,14 +108,14 @@ def read_file(path: Path) -> bytes:
     try:
         return path.read_bytes()
     except OSError as error:
-        raise failed(f"{path} cannot be read: {error.strerror or error}") from error
+        raise ToolError(f"{path} cannot be read: {error.strerror or error}") from error
 
 
 def text_of(raw: bytes) -> str:
     try:
         return decoded(raw)
     except UnicodeDecodeError as error:
-        raise usage_error(f"byte {error.start} is not UTF-8") from error
+        raise InvalidOption(f"byte {error.start} is not UTF-8") from error
 
 
 def _from_bytes(raw: bytes, arguments: Namespace) -> Value:
@@ -125,7 +124,7 @@ def _from_bytes(raw: bytes, arguments: Namespace) -> Value:
     if not arguments.string and not is_json:
         return Value(raw, arguments.content_type or RAW_TYPE)
     if arguments.content_type not in (None, JSON_TYPE):
-        raise usage_error(
+        raise InvalidOption(
             "--content-type applies to bytes and cannot be combined with --string or --json"
         )
     text = text_of(raw)

@@ -17,7 +17,6 @@ from uuid import uuid4
 
 from msgspec import Struct
 
-from kvorum.bulk.ports import Progress
 from kvorum.bulk.readers import INTERNAL_PREFIXES, LOCK_PREFIXES
 from kvorum.etcd.remote import (
     Change,
@@ -31,6 +30,7 @@ from kvorum.etcd.remote import (
     Unreachable,
     WriteRejected,
 )
+from kvorum.util.reporting import Progress
 
 # --- Planning writes -------------------------------------------------------------------------
 

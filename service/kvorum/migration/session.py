@@ -9,13 +9,13 @@ from dataclasses import dataclass, field
 from functools import partial
 from typing import Final
 
-from kvorum.bulk.ports import Reporter
 from kvorum.client import AsyncClient
 from kvorum.etcd.remote import EtcdStore, FailoverClient, Store, StoreFailed, Unreachable
 from kvorum.etcd.remote_auth import EtcdAuth
 from kvorum.migration.handover import Handover, revision_advice, users_left_in
 from kvorum.migration.kvorum_store import KvorumStore
 from kvorum.migration.migrator import MARKER_PREFIX, Callbacks, Migrator
+from kvorum.util.reporting import Reporter
 from kvorum.util.text import counted
 
 REPORT_EVERY_S: Final = 5.0

@@ -6,7 +6,6 @@ from pathlib import Path
 from msgspec.structs import replace
 
 from kvorum.errors import DataDirectoryError, StartError
-from kvorum.restore.errors import RestoreError
 from kvorum.restore.load import Backup, Restored, RestoreId
 from kvorum.settings import Settings
 from kvorum.storage.datadir import check_empty
@@ -20,6 +19,7 @@ from kvorum.storage.layout import (
     read_identity,
 )
 from kvorum.storage.repair import read_outdated
+from kvorum.util.reporting import ToolError
 
 _SAME_RESTORE_US = 3600 * 1_000_000
 """The age above which a restore ID is probably being reused by mistake."""
@@ -34,9 +34,9 @@ def check_data_dir(data_dir: Path) -> Path:
         check_empty(ChownFileSystem(), data_dir)
         return next(path for path in (data_dir, *data_dir.absolute().parents) if path.exists())
     except DataDirectoryError as error:
-        raise RestoreError(str(error)) from error
+        raise ToolError(str(error)) from error
     except OSError as error:
-        raise RestoreError(f"{data_dir}: {error.strerror}") from error
+        raise ToolError(f"{data_dir}: {error.strerror}") from error
 
 
 def check_pin(restore_id: RestoreId, fingerprint: str, point: tuple[int, int] | None) -> RestoreId:
@@ -45,7 +45,7 @@ def check_pin(restore_id: RestoreId, fingerprint: str, point: tuple[int, int] | 
         return replace(restore_id, highest_revision=point[1] if point else 0)
     if restore_id.fingerprint != fingerprint:
         its = "" if restore_id.revision is None else f" It restored revision {restore_id.revision}."
-        raise RestoreError(
+        raise ToolError(
             f"restore ID {restore_id.text} is for another backup, another point in it, or other "
             "options. Nothing was restored",
             hint=f"Run the command that the first node's restore printed.{its}",

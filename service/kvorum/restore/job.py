@@ -22,7 +22,6 @@ from kvorum.mvcc.members import CLUSTER, RECORD, Introduction, Introductions
 from kvorum.raft.membership import Membership
 from kvorum.raft.types import EntryId, Index, NodeId
 from kvorum.restore.agent import WARNINGS_HEADER
-from kvorum.restore.errors import RestoreError
 from kvorum.restore.load import (
     Backup,
     first_revision,
@@ -49,6 +48,7 @@ from kvorum.settings.credentials import peer_access, read_users
 from kvorum.storage.fs import OsFileSystem
 from kvorum.storage.snapshot_file import Head
 from kvorum.util.addresses import split_address
+from kvorum.util.reporting import ToolError
 
 _PAUSE_S = 0.5
 _CALL_S = 5.0
@@ -95,7 +95,7 @@ class RestoreJob:
         self._reported = ""
 
     def run(self, load: Callable[[], tuple[Backup, int]]) -> None:
-        """Restore the cluster, unless that was done before. Raises RestoreError.
+        """Restore the cluster, unless that was done before. Raises ToolError.
 
         ``load`` returns the backup and the highest revision in its target. It is called only if the
         restore is still to be done, and there is no survivor.
@@ -109,7 +109,7 @@ class RestoreJob:
         self._report(step.message)
 
     def wait(self) -> None:
-        """Return when the restore is complete. Raises RestoreError if it fails, or takes too long.
+        """Return when the restore is complete. Raises ToolError if it fails, or takes too long.
 
         A timeout does not close the request, because the coordinator may still be working on it.
         """
@@ -117,7 +117,7 @@ class RestoreJob:
             if isinstance(step, Abort):
                 hint = self._close(step.why).hint
                 # A node can learn that the request is closed before it learns why.
-                raise RestoreError(self._survey.failure or step.why, hint=hint)
+                raise ToolError(self._survey.failure or step.why, hint=hint)
             self._wait(step.why if isinstance(step, Wait) else "the restore is in progress")
         self._report(step.message)
 
@@ -125,12 +125,12 @@ class RestoreJob:
     def _closing_on_failure(self) -> Iterator[None]:
         try:
             yield
-        except RestoreError as error:
+        except ToolError as error:
             raise self._close(f"{error}\n  {error.hint}".strip()) from error
         except (OSError, KvorumError, AuthChangeRejected) as error:
             raise self._close(str(error)) from error
 
-    def _close(self, why: str) -> RestoreError:
+    def _close(self, why: str) -> ToolError:
         """Close the request on all nodes that respond, and return the error to report."""
         query, silent = {"why": why[:_FAILURE_CHARACTERS_MAX]}, {}
         for node in self._nodes:
@@ -139,14 +139,14 @@ class RestoreJob:
                     pass
             except _Unreachable as error:
                 silent[node] = str(error)
-            except RestoreError as error:
+            except ToolError as error:
                 self._report(f"could not record the failure: {error}")
         try:
             self._survey = self._take_survey(silent)
-        except RestoreError as error:
+        except ToolError as error:
             self._survey = Survey(self._options.voters, {}, dict.fromkeys(self._nodes, str(error)))
         hint = consequences(self._options.request, self._survey, self._switched)
-        return RestoreError(why, hint=hint)
+        return ToolError(why, hint=hint)
 
     def _take_survey(self, absent: dict[str, str]) -> Survey:
         """Ask all nodes for their state, except those that are known to be ``absent``."""
@@ -172,7 +172,7 @@ class RestoreJob:
     ) -> None:
         match step:
             case Abort(why):
-                raise RestoreError(why)
+                raise ToolError(why)
             case Wait(why):
                 self._wait(why)
             case Load():
@@ -196,7 +196,7 @@ class RestoreJob:
 
     def _wait(self, why: str) -> None:
         if time.monotonic() >= self._end_s:
-            raise RestoreError(f"the restore did not finish in time: {why}")
+            raise ToolError(f"the restore did not finish in time: {why}")
         if why != self._reported:
             self._reported = why
             self._report(f"waiting: {why}")
@@ -228,7 +228,7 @@ class RestoreJob:
         if (directory := self._settings.auth_setup_dir) is not None:
             asyncio.run(reset_initial_users(machine, read_users(directory)))
         elif machine.users.mode is Mode.ON:
-            raise RestoreError(
+            raise ToolError(
                 "the backup requires authentication, so the chart's Jobs could not log in",
                 hint="Set auth.enabled=true, or restore.users=none to drop the users.",
             )
@@ -250,11 +250,11 @@ class RestoreJob:
         query: dict[str, str] | None = None,
         content: BinaryIO | None = None,
     ) -> Iterator[httpx.Response]:
-        """Call a node's agent. Raises _Unreachable, or RestoreError if repeating would not help."""
+        """Call a node's agent. Raises _Unreachable, or ToolError if repeating would not help."""
         try:
             tls, authenticator = peer_access(self._settings)
         except KvorumError as error:
-            raise RestoreError(str(error)) from error
+            raise ToolError(str(error)) from error
         host, port = split_address(node)[0], self._settings.restore_port
         is_long = path in ("/backup", "/staged")
         try:
@@ -276,4 +276,4 @@ class RestoreJob:
             raise _Unreachable(f"it is down, or has not seen the request yet ({error})") from error
         if response.status_code == HTTPStatus.SERVICE_UNAVAILABLE:
             raise _Unreachable(why)
-        raise RestoreError(f"{node}: {why}")
+        raise ToolError(f"{node}: {why}")

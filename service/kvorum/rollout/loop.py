@@ -15,7 +15,6 @@ from msgspec import Struct
 from kvorum.client import calls
 from kvorum.client.model import Members
 from kvorum.client.request import Call
-from kvorum.rollout.errors import RolloutError, Unavailable
 from kvorum.rollout.plan import (
     Abort,
     AddMember,
@@ -34,6 +33,7 @@ from kvorum.rollout.plan import (
     short_name,
     voters_of,
 )
+from kvorum.util.reporting import ToolError, Unavailable
 from kvorum.util.text import shortened
 
 T = TypeVar("T")
@@ -57,7 +57,7 @@ Action = TransferLeadership | RemoveMember | AddMember | PromoteMember
 
 
 class Leader(Protocol):
-    """The cluster's leader, whichever node that is. Methods raise RolloutError."""
+    """The cluster's leader, whichever node that is. Methods raise ToolError."""
 
     def read_members(self) -> Members:
         """Return the leader's own member list, which shows who is active and how far they lag."""
@@ -131,7 +131,7 @@ class Rollout:
     def execute_plan(self, plan: Plan, *, removes: bool) -> None:
         """Make the changes that ``plan`` derives from the member list until it is finished.
 
-        Raises RolloutError if the plan aborts or a time limit is reached.
+        Raises ToolError if the plan aborts or a time limit is reached.
         """
         view = self._read_view()
         self.progress.report("begin", beginning(view))
@@ -142,7 +142,7 @@ class Rollout:
                 self._blocker = None  # resolved, so the next problem gets its own timeout
             match step:
                 case Abort():
-                    raise RolloutError(step.why)
+                    raise ToolError(step.why)
                 case Wait():
                     self._settle(self.limits.steady_s)
                     self._wait(step)
@@ -191,9 +191,9 @@ class Rollout:
             self.limits.way_out,
         )
         wait_s = self.limits.timeout_s if step.may_wait else self.limits.wait_s
-        self._hold("waiting", step.why, wait_s, RolloutError(message))
+        self._hold("waiting", step.why, wait_s, ToolError(message))
 
-    def _hold(self, kind: str, why: str, wait_s: float, failure: RolloutError) -> None:
+    def _hold(self, kind: str, why: str, wait_s: float, failure: ToolError) -> None:
         """Sleep briefly while the rollout is blocked, and periodically print the reason ``why``.
 
         Raises ``failure`` if the same ``kind`` of problem lasts ``wait_s``, or the rollout times
@@ -221,7 +221,7 @@ class Rollout:
         """Make one membership or leadership change and report it. On failure, pause for a retry."""
         try:
             kind, message, member = self._change(step)
-        except RolloutError as error:
+        except ToolError as error:
             failure = type(error)(paragraphs(str(error), self._changes_summary()))
             self._hold(REJECTED, str(error), self.limits.timeout_s, failure)
             return
@@ -263,7 +263,7 @@ class Rollout:
             self._drained.add(member.id)
             try:
                 self.cluster.drain(member.address, member.id, self.limits.drain_s + _DRAINED_FOR_S)
-            except RolloutError as error:
+            except ToolError as error:
                 why = _on_one_line(str(error))
                 self.progress.report("note", f"{replica.name} could not be drained: {why}")
             else:

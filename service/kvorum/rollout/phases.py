@@ -52,7 +52,7 @@ class RolloutOptions(Struct, frozen=True, kw_only=True):
 
 @dataclass(frozen=True)
 class Phases:
-    """Runs a phase for the voters, and then for the read replicas. Methods raise RolloutError."""
+    """Runs a phase for the voters, and then for the read replicas. Methods raise ToolError."""
 
     leader: Leader
     options: RolloutOptions

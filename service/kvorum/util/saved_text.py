@@ -90,6 +90,8 @@ def assignments(text: str) -> Iterator[Assignment]:
 
 # --- Paths -----------------------------------------------------------------------------------
 
+STANDARD_INPUT = "-"
+
 _EXPANDED = re.compile(r"^~[^/]*|\$(?:([A-Za-z_]\w*)|\{([^}]*)\})")
 
 

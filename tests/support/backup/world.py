@@ -16,8 +16,7 @@ from kvorum.backup.age import Keys
 from kvorum.backup.archive import Archive, Point, Users
 from kvorum.backup.choice import Request
 from kvorum.backup.cluster import MARKS
-from kvorum.backup.errors import BackupError, FileMissing
-from kvorum.backup.files import File, files_of
+from kvorum.backup.files import File, FileMissing, files_of
 from kvorum.backup.follower import Follower, FollowOptions
 from kvorum.backup.location import Names
 from kvorum.backup.targets import Upload, VerifyingStream
@@ -33,6 +32,7 @@ from kvorum.raft.types import EntryId, Index, NodeId, Term
 from kvorum.restore.load import first_revision, new_restore_id
 from kvorum.storage.snapshot_file import Head, SnapshotWriter
 from kvorum.testing.memory_fs import MemoryFileSystem
+from kvorum.util.reporting import ToolError
 
 EPOCH_MS = 1_800_000_000_000
 BUMP = 10**9
@@ -88,7 +88,7 @@ class Target:
 
     def keep(self, stream: Upload | VerifyingStream, name: str, _progress: object) -> None:
         if name.endswith(self.too_large):
-            raise BackupError(f"{name} cannot be written: the target is full")
+            raise ToolError(f"{name} cannot be written: the target is full")
         self.contents[name] = b"".join(iter(lambda: stream.read(1 << 20), b""))
 
     def names(self, prefix: str, after: str = "") -> list[str]:
@@ -99,14 +99,14 @@ class Target:
     def read(self, name: str) -> Iterator[bytes]:
         self.reads += 1
         if name in self.unreadable:
-            raise BackupError(f"{name} cannot be read: status 429")
+            raise ToolError(f"{name} cannot be read: status 429")
         if name not in self.contents:
             raise FileMissing(f"{name} does not exist")
         yield self.contents[name]
 
     def remove(self, name: str) -> None:
         if not self.allows_deletes:
-            raise BackupError(f"{name} cannot be removed: access denied")
+            raise ToolError(f"{name} cannot be removed: access denied")
         self.contents.pop(name, None)
 
     def shown(self, name: str) -> str:

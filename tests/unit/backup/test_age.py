@@ -9,7 +9,7 @@ import pyrage
 import pytest
 
 from kvorum.backup.age import decrypted, encrypted, identities_of, recipients_of
-from kvorum.backup.errors import BackupError
+from kvorum.util.reporting import ToolError
 from tests.support.storage.logs import flipped
 from tests.support.wait import eventually
 
@@ -34,7 +34,7 @@ def test_failures_to_decrypt_name_their_cause() -> None:
         (content[:-1], [KEY], "damaged"),
         (flipped(content, 1000), [KEY], "damaged"),
     ):
-        with pytest.raises(BackupError, match=cause):
+        with pytest.raises(ToolError, match=cause):
             list(decrypted([data], keys, "f"))
 
 
@@ -56,11 +56,11 @@ def test_closing_the_stream_ends_its_thread() -> None:
 
 
 def test_swapped_keys_are_rejected_without_printing_the_secret(tmp_path: Path) -> None:
-    with pytest.raises(BackupError, match=r"takes a public key.* not a file name") as caught:
+    with pytest.raises(ToolError, match=r"takes a public key.* not a file name") as caught:
         recipients_of([str(KEY)])
     assert str(KEY)[20:].lower() not in str(caught.value).lower()
     (tmp_path / "key").write_text(str(KEY.to_public()))
-    with pytest.raises(BackupError, match="is not a private key for age: it is a public key"):
+    with pytest.raises(ToolError, match="is not a private key for age: it is a public key"):
         identities_of([tmp_path / "key"])
 
 
@@ -77,11 +77,11 @@ def test_swapped_keys_are_rejected_without_printing_the_secret(tmp_path: Path) -
     ],
 )
 def test_an_unusable_public_key_is_rejected_with_its_cause(key: str, cause: str) -> None:
-    with pytest.raises(BackupError, match=cause):
+    with pytest.raises(ToolError, match=cause):
         recipients_of([key])
 
 
 def test_a_private_key_of_a_plugin_is_rejected_with_its_type(tmp_path: Path) -> None:
     (tmp_path / "key").write_text("# a hardware key\nAGE-PLUGIN-YUBIKEY-1QWERTY\n")
-    with pytest.raises(BackupError, match="type AGE-PLUGIN-YUBIKEY, which is not supported"):
+    with pytest.raises(ToolError, match="type AGE-PLUGIN-YUBIKEY, which is not supported"):
         identities_of([tmp_path / "key"])

@@ -4,8 +4,8 @@ import pytest
 
 from kvorum.backup.archive import Users
 from kvorum.backup.choice import Request
-from kvorum.backup.errors import BackupError
 from kvorum.backup.files import File
+from kvorum.util.reporting import ToolError
 from tests.support.backup.world import World
 from tests.unit.backup.followers import HOUR_MS, make_gap, started
 
@@ -52,7 +52,7 @@ def test_a_briefly_wrong_clock_spoils_only_its_own_period(skew_ms: int, *, resta
     world.write("newest")
     assert [world.read(time_ms=one) for one in (before_ms, wanted_ms)] == ["before", "wanted"]
     assert world.read() == "newest"
-    with pytest.raises(BackupError, match=r"clock stepped\. It was between revisions"):
+    with pytest.raises(ToolError, match=r"clock stepped\. It was between revisions"):
         world.read(time_ms=during_ms)
 
 
@@ -63,7 +63,7 @@ def test_a_time_that_the_clock_showed_twice_is_rejected() -> None:
     world.clock.step(-8000)
     for value in range(3):
         once_ms = write_and_note_time(world, value)
-    with pytest.raises(BackupError, match="is uncertain"):
+    with pytest.raises(ToolError, match="is uncertain"):
         world.read(time_ms=twice_ms)
     assert world.read(time_ms=once_ms) == 2
 
@@ -74,7 +74,7 @@ def test_a_write_around_an_outage_is_reported_with_its_bounds() -> None:
     revision, written_ms = world.cluster.write("k", "new"), world.clock.unix_ms()
     world.cluster.stall(HOUR_MS)
     world.run()
-    with pytest.raises(BackupError, match=f"between revisions {revision - 1} and {revision}"):
+    with pytest.raises(ToolError, match=f"between revisions {revision - 1} and {revision}"):
         world.read(time_ms=written_ms + HOUR_MS // 2)
     point = world.archive().restore(Request(revision), Users.NONE)
     assert point.earliest_ms <= written_ms <= point.time_ms
@@ -122,7 +122,7 @@ def test_a_merged_file_is_used_up_to_its_damage() -> None:
     revisions = [world.write(value) for value in range(8)]
     merged = next(file for file in world.target.files if file.merge_token)
     world.target.damage(merged.name)
-    with pytest.raises(BackupError, match="damaged") as caught:
+    with pytest.raises(ToolError, match="damaged") as caught:
         world.read()
     last = max(revision for revision in revisions if revision < merged.revision)
     assert caught.value.hint.endswith(f"--until-revision {last}.")
@@ -147,7 +147,7 @@ def test_a_file_that_cannot_be_read_now_is_not_reported_as_lost() -> None:
     revision = world.write("a")
     world.write("b")
     world.target.unreadable.add(segments_with(world, revision)[0].name)
-    with pytest.raises(BackupError, match="429") as caught:
+    with pytest.raises(ToolError, match="429") as caught:
         world.read()
     assert "run the command again" in caught.value.hint
     assert "restored up to" not in " ".join(world.archive().problems("", reads_files=True))
@@ -194,5 +194,5 @@ def test_the_latest_users_are_not_guessed_across_a_lost_segment() -> None:
     world.write("c")
     world.write("d")
     world.target.remove([file for file in world.target.files if file.has_users][-1].name)
-    with pytest.raises(BackupError, match="the latest users are unknown"):
+    with pytest.raises(ToolError, match="the latest users are unknown"):
         world.archive().restore(Request(revision), Users.LATEST)

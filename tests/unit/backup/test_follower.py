@@ -11,12 +11,12 @@ from kvorum.backup.archive import Users
 from kvorum.backup.catalog import LIST_MS
 from kvorum.backup.choice import Request
 from kvorum.backup.cluster import MARKS, RESTORABLE_KEY
-from kvorum.backup.errors import BackupError, InvalidOption
 from kvorum.backup.files import File
 from kvorum.backup.process import FollowProcess
 from kvorum.backup.retention import mergeable
 from kvorum.backup.timelines import Timeline, timelines_of, tips_of
 from kvorum.backup.writer import IDLE_MS
+from kvorum.util.reporting import InvalidOption, ToolError
 from tests.support.backup.world import World
 from tests.unit.backup.followers import HOUR_MS, make_gap, started
 
@@ -204,7 +204,7 @@ def test_a_full_backup_that_was_left_unverified_does_not_count() -> None:
 
     def keep_and_fail(*arguments: object) -> None:
         keep(*arguments)
-        raise BackupError("an unverified object may remain")
+        raise ToolError("an unverified object may remain")
 
     world.target.keep = keep_and_fail
     assert not follower.maintain()
@@ -336,7 +336,7 @@ def test_segments_that_cannot_be_deleted_are_merged_only_once() -> None:
 
     def remove(name: str) -> None:
         if name in world.target.contents:
-            raise BackupError("the object is locked")
+            raise ToolError("the object is locked")
 
     world.target.remove = remove
     for value in range(10):

@@ -11,9 +11,9 @@ from msgspec import field
 from urllib3.util.ssl_ import create_urllib3_context
 
 from kvorum.backup import s3
-from kvorum.backup.errors import BackupError, InvalidOption
 from kvorum.backup.location import Keys, S3Location, access_of, parse_location
 from kvorum.backup.source import open_bucket
+from kvorum.util.reporting import InvalidOption, ToolError
 from tests.support.backup.fake_node import FakeNode, serving
 from tests.support.proxy import rejecting_proxy, set_proxy_variables
 
@@ -77,7 +77,7 @@ def test_access_with_a_role() -> None:
     ],
 )
 def test_configuration_errors_contain_no_secrets(environ: dict[str, str], words: str) -> None:
-    with pytest.raises(BackupError) as caught:
+    with pytest.raises(ToolError) as caught:
         open_bucket(S3Location("bucket"), environ)
     assert isinstance(caught.value, InvalidOption)
     assert words in str(caught.value)
@@ -91,7 +91,7 @@ def test_nothing_prints_the_keys() -> None:
 def test_a_missing_minio_library_names_the_install_command(monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.delitem(sys.modules, "kvorum.backup.s3", raising=False)
     monkeypatch.setitem(sys.modules, "minio", None)
-    with pytest.raises(BackupError) as caught:
+    with pytest.raises(ToolError) as caught:
         open_bucket(S3Location("bucket"), KEYS)
     assert (
         str(caught.value) == "s3://bucket requires the minio library: pip install 'minio>=7.2,<8'"

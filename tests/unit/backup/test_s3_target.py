@@ -5,10 +5,10 @@ from typing import cast
 
 import pytest
 
-from kvorum.backup.errors import BackupError
 from kvorum.backup.s3 import Bucket, ObjectStoreError, Reading
 from kvorum.backup.s3_target import S3Target
 from kvorum.backup.targets import VerifyingStream
+from kvorum.util.reporting import ToolError
 
 NAME = "kvorum-20261123T030000Z-r5.snapshot"
 
@@ -72,7 +72,7 @@ def test_a_lost_response_leaves_no_unverified_object(backup: bytes, operation: s
 
 
 def test_a_failed_cleanup_warns_of_an_unverified_object(backup: bytes) -> None:
-    with pytest.raises(BackupError) as caught:
+    with pytest.raises(ToolError) as caught:
         keep(FakeBucket("read", "remove"), backup)
     assert str(caught.value) == (
         "cannot read it: the connection was lost. An unverified object may remain, "
@@ -82,7 +82,7 @@ def test_a_failed_cleanup_warns_of_an_unverified_object(backup: bytes) -> None:
 
 def test_another_checksum_is_rejected(backup: bytes) -> None:
     bucket = FakeBucket(etag="0" * 32)
-    with pytest.raises(BackupError, match=f"has checksum {'0' * 32}, but [0-9a-f]{{32}} was"):
+    with pytest.raises(ToolError, match=f"has checksum {'0' * 32}, but [0-9a-f]{{32}} was"):
         keep(bucket, backup, reads_back=False)
     assert bucket.objects == {}
 
@@ -113,8 +113,8 @@ def test_a_size_that_may_not_be_read_costs_no_backup(
 def test_another_size_is_rejected(backup: bytes, monkeypatch: pytest.MonkeyPatch) -> None:
     bucket = FakeBucket()
     monkeypatch.setattr(bucket, "size_bytes", lambda _name: 7)
-    with pytest.raises(BackupError, match=f"has 7 bytes, but {len(backup)} bytes were stored"):
+    with pytest.raises(ToolError, match=f"has 7 bytes, but {len(backup)} bytes were stored"):
         keep(bucket, backup, reads_back=False)
     monkeypatch.setattr(bucket, "size_bytes", lambda _name: None)
-    with pytest.raises(BackupError, match="is missing"):
+    with pytest.raises(ToolError, match="is missing"):
         keep(bucket, backup, reads_back=False)

@@ -8,11 +8,11 @@ from pathlib import Path
 
 import pytest
 
-from kvorum.backup.errors import BackupError
 from kvorum.backup.location import Names
 from kvorum.backup.targets import Directory, VerifyingStream
 from kvorum.errors import SnapshotDamaged
 from kvorum.testing.memory_fs import MemoryFileSystem
+from kvorum.util.reporting import ToolError
 from tests.support.storage.logs import flipped
 
 # --- Directory target ------------------------------------------------------------------------
@@ -62,7 +62,7 @@ def test_a_crash_at_any_time_leaves_all_of_it_or_none(backup: bytes) -> None:
         fs.fault = cut
         try:
             keep(fs, backup)
-        except BackupError:
+        except ToolError:
             operations += 1
         else:
             break
@@ -80,7 +80,7 @@ def test_a_full_disk(fs: MemoryFileSystem, backup: bytes, operation: str) -> Non
             raise OSError(errno.ENOSPC, "No space left on device", str(path))
 
     fs.fault = full
-    with pytest.raises(BackupError) as caught:
+    with pytest.raises(ToolError) as caught:
         keep(fs, backup)
     assert str(caught.value).endswith("cannot be written: No space left on device")
     assert fs.names(PLACE) == []
@@ -92,7 +92,7 @@ def test_a_read_back_mismatch_fails_the_backup(fs: MemoryFileSystem, backup: byt
             fs.replace(path, flipped(backup, 50))
 
     fs.fault = bad
-    with pytest.raises(BackupError, match=f"{NAME} differs from what was written"):
+    with pytest.raises(ToolError, match=f"{NAME} differs from what was written"):
         keep(fs, backup)
     assert fs.names(PLACE) == []
 
@@ -120,7 +120,7 @@ def test_a_concurrent_backup_in_the_same_second_is_rejected(
     fs: MemoryFileSystem, backup: bytes
 ) -> None:
     fs.replace(PLACE / UNFINISHED, b"of another process")
-    with pytest.raises(BackupError) as caught:
+    with pytest.raises(ToolError) as caught:
         keep(fs, backup)
     assert "is another backup running?" in str(caught.value)
     assert fs.read(PLACE / UNFINISHED) == b"of another process"

@@ -10,7 +10,6 @@ import pytest
 from hypothesis import given
 from hypothesis import strategies as st
 
-from kvorum.bulk.errors import BulkError
 from kvorum.bulk.readers import (
     Content,
     Entry,
@@ -22,6 +21,7 @@ from kvorum.bulk.readers import (
 )
 from kvorum.bulk.writers import lines_of
 from kvorum.client.model import KeyValue
+from kvorum.util.reporting import ToolError
 
 
 def read(text: str, form: str) -> list[Entry | InvalidEntry]:
@@ -461,7 +461,7 @@ class TestYaml:
 
     def test_without_pyyaml(self, monkeypatch: pytest.MonkeyPatch) -> None:
         monkeypatch.setitem(sys.modules, "yaml", None)
-        with pytest.raises(BulkError, match="pip install pyyaml"):
+        with pytest.raises(ToolError, match="pip install pyyaml"):
             read("a: 1", "yaml")
 
 
@@ -567,7 +567,7 @@ class TestWhatAFormatCannotSay:
         ],
     )
     def test_the_error_names_the_key(self, one: KeyValue, form: str, words: str) -> None:
-        with pytest.raises(BulkError) as caught:
+        with pytest.raises(ToolError) as caught:
             list(lines_of([one], form))
         assert str(caught.value).startswith(words)
 

@@ -10,7 +10,6 @@ from hypothesis import given
 from hypothesis import strategies as st
 
 from kvorum.bulk.batching import BATCH_BYTES_MAX, Batch, batches
-from kvorum.bulk.errors import BulkError
 from kvorum.bulk.importer import (
     Failure,
     Importer,
@@ -23,6 +22,7 @@ from kvorum.bulk.readers import Entry
 from kvorum.client import Client
 from kvorum.client.errors import ClientError, Full, InvalidRequest, NotSignedIn, Unavailable
 from kvorum.client.txn import Put
+from kvorum.util.reporting import ToolError
 
 JOB = Job(1, 2, "", "jsonl", "c")
 
@@ -202,5 +202,5 @@ class TestState:
         self, tmp_path: Path, other: Job, words: str
     ) -> None:
         save_state(tmp_path / "s", ImportState(JOB, done=3))
-        with pytest.raises(BulkError, match=words):
+        with pytest.raises(ToolError, match=words):
             load_state(tmp_path / "s", other)

@@ -5,7 +5,7 @@ from pathlib import Path
 import pytest
 
 from kvorum.cli.applications import Application, parse_applications
-from kvorum.cli.errors import CommandFailed
+from kvorum.util.reporting import InvalidOption
 
 FILE = Path("apps.yaml")
 
@@ -75,5 +75,5 @@ def test_a_doubtful_prefix_gets_one_warning(prefix: str, warning: str) -> None:
     ],
 )
 def test_an_invalid_file_is_rejected_with_the_cause(text: str, reason: str) -> None:
-    with pytest.raises(CommandFailed, match=reason):
+    with pytest.raises(InvalidOption, match=reason):
         parse_applications(text.encode(errors="surrogateescape"), FILE)

@@ -7,7 +7,7 @@ import pytest
 from kvorum.cli import restore
 from kvorum.cli.arguments import parse
 from kvorum.cli.console import Console
-from kvorum.cli.errors import failed
+from kvorum.util.reporting import ToolError
 
 
 def test_warnings_and_errors_name_values_instead_of_options(
@@ -15,7 +15,7 @@ def test_warnings_and_errors_name_values_instead_of_options(
 ) -> None:
     def load(_arguments: object, console: Console, *_: object, **__: object) -> None:
         console.warn("restore with --latest-users")
-        raise failed("choose one with --chain", hint="Omit --until-revision.")
+        raise ToolError("choose one with --chain", hint="Omit --until-revision.")
 
     monkeypatch.setattr(restore, "load", load)
     monkeypatch.setattr(restore.RestoreJob, "run", lambda _job, load: load())

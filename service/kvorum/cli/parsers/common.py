@@ -24,10 +24,11 @@ from pathlib import Path
 from typing import Any, NamedTuple, NoReturn, cast
 
 from kvorum.cli.console import EXIT_CODES, Console
-from kvorum.cli.errors import report_failure, usage_error
+from kvorum.cli.errors import report_failure
 from kvorum.cli.suggestions import suggestion
 from kvorum.client.environment import DEFAULT_ENDPOINT, endpoints_with_ports
 from kvorum.client.errors import InvalidRequest
+from kvorum.util.reporting import InvalidOption
 from kvorum.util.saved_text import with_home
 from kvorum.util.sizes import parse_duration_ms
 
@@ -232,7 +233,7 @@ class JsonParser(CommandParser):
     def error(self, message: str) -> NoReturn:
         """Print the error as JSON, without the usage text, and exit with code 2."""
         console = Console(sys.stdin, sys.stdout, sys.stderr)
-        self.exit(report_failure(usage_error(message), console, as_json=True))
+        self.exit(report_failure(InvalidOption(message), console, as_json=True))
 
 
 def parser_class(words: Sequence[str]) -> type[CommandParser]:

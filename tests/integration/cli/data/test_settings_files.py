@@ -6,10 +6,10 @@ from typing import Any
 
 import pytest
 
-from kvorum.bulk.errors import BulkError
 from kvorum.bulk.readers import Entry
 from kvorum.bulk.replacing import Replacement
 from kvorum.client import Client
+from kvorum.util.reporting import ToolError
 from tests.support.cli.command_line import CommandLine
 from tests.support.nodes import NodeProcess
 
@@ -154,7 +154,7 @@ class TestReplace:
         monkeypatch.setattr(client, "txn", interfere)
         entries = {own + name: Entry(1, own + name, b"1") for name in ("same", "new")}
         if interference == "put forever":
-            with pytest.raises(BulkError, match="another client keeps changing"):
+            with pytest.raises(ToolError, match="another client keeps changing"):
                 Replacement(client, own, entries).run()
         else:
             Replacement(client, own, entries).run()

@@ -23,10 +23,10 @@ from kvorum.client import Client
 from kvorum.client.model import Members
 from kvorum.client.request import Call, Response
 from kvorum.mvcc.format_level import NEWEST_LEVEL
-from kvorum.rollout.errors import RolloutError, Unavailable, UnknownOutcome
 from kvorum.rollout.loop import Limits, Plan, Rollout
 from kvorum.rollout.phases import NodeSet, may_exist, nothing_to_prepare
 from kvorum.rollout.plan import Step, View, next_after, next_before
+from kvorum.util.reporting import ToolError, Unavailable, UnknownOutcome
 from tests.support.cli.documented_status import documented
 from tests.unit.cli.rollout.clusters import (
     ORDINALS,
@@ -51,7 +51,7 @@ LIMITS = Limits(
 UNREACHED = Unavailable("http://kv:8081 cannot be reached")
 
 T = TypeVar("T")
-Look = Members | RolloutError
+Look = Members | ToolError
 
 
 class FakeCluster:
@@ -65,7 +65,7 @@ class FakeCluster:
         self.states = list(states)
         self.at_first: list[Look] = []
         self.asked: list[str] = []
-        self.refusals: list[RolloutError] = []
+        self.refusals: list[ToolError] = []
         self.happens = False
         self.drained: list[str] = []
         self.undrainable: set[str] = set()
@@ -74,7 +74,7 @@ class FakeCluster:
 
     def read_members(self) -> Members:
         look = self.at_first.pop(0) if self.at_first else self.states[0]
-        if isinstance(look, RolloutError):
+        if isinstance(look, ToolError):
             raise look
         return look
 
@@ -88,7 +88,7 @@ class FakeCluster:
         assert address == member, "members of this test have their first ids"
         assert seconds > LIMITS.drain_s, "ready again before it is removed"
         if member in self.undrainable:
-            raise RolloutError("there is no such route")
+            raise ToolError("there is no such route")
         self.drained.append(member.partition(".")[0])
 
     def change(self, call: Call[T]) -> T:
@@ -144,8 +144,8 @@ class Run:
     def after(self) -> "Run":
         return self._carry_out(next_after, replace(LIMITS, steady_s=0.0), removes=False)
 
-    def fails(self, carry: Callable[[], object]) -> RolloutError:
-        with pytest.raises(RolloutError) as caught:
+    def fails(self, carry: Callable[[], object]) -> ToolError:
+        with pytest.raises(ToolError) as caught:
             carry()
         return caught.value
 
@@ -214,7 +214,7 @@ def test_no_change_is_made_until_all_voters_have_been_healthy_for_a_while() -> N
     assert "Nothing was changed." in str(failed)
     assert "kubectl -n db logs kv-2" in str(failed)
     assert "THE WAY OUT." in str(failed)
-    assert type(failed) is RolloutError
+    assert type(failed) is ToolError
 
 
 def test_leadership_is_not_transferred_to_a_node_that_rejects_requests() -> None:
@@ -237,7 +237,7 @@ def test_only_lasting_waits_are_logged_periodically() -> None:
 def test_each_problem_gets_its_own_timeout() -> None:
     """The leader repeatedly reports a member as unresponsive for a moment."""
     run = Run(THREE)
-    a_moment: list[Members | RolloutError] = [
+    a_moment: list[Members | ToolError] = [
         members_response(*voters(0, 1), silent(2)),
         *[THREE] * 30,
     ]
@@ -259,17 +259,17 @@ def test_a_cluster_that_cannot_be_asked_is_given_up() -> None:
 
 def test_a_permanent_error_fails_at_once() -> None:
     run = Run(THREE)
-    run.cluster.at_first = [RolloutError("this is no answer of a kvorum node")]
-    assert type(run.fails(run.before)) is RolloutError
+    run.cluster.at_first = [ToolError("this is no answer of a kvorum node")]
+    assert type(run.fails(run.before)) is ToolError
     assert run.clock_s == 100
 
 
 GROWN = members_response(*voters(0, 1, 2), to_come(3))
 
 
-@pytest.mark.parametrize("kind", [Unavailable, UnknownOutcome, RolloutError])
+@pytest.mark.parametrize("kind", [Unavailable, UnknownOutcome, ToolError])
 def test_a_failed_change_is_retried_if_it_is_still_due(
-    kind: type[RolloutError],
+    kind: type[ToolError],
 ) -> None:
     run = Run(THREE, GROWN, replicas=4)
     run.cluster.refusals = [kind("the leader changed")] * 3
@@ -288,9 +288,9 @@ def test_an_applied_change_with_unknown_outcome_is_not_repeated() -> None:
 
 def test_a_change_that_is_always_rejected_fails_with_its_reason() -> None:
     run = Run(THREE, GROWN, replicas=4)
-    run.cluster.refusals = [RolloutError("no majority could decide this now")] * 1000
+    run.cluster.refusals = [ToolError("no majority could decide this now")] * 1000
     failed = run.fails(run.before)
-    assert type(failed) is RolloutError
+    assert type(failed) is ToolError
     assert run.clock_s == pytest.approx(160, abs=3)
     assert str(failed).startswith("no majority could decide this now")
 
@@ -380,7 +380,7 @@ def test_a_release_that_cannot_read_the_format_is_rejected(*, force: bool) -> No
     run.cluster.level = NEWEST_LEVEL + 1
     plan = partial(next_before, may_move_lead=True, force=force)
     failure = run.fails(lambda: run._carry_out(plan, LIMITS, removes=True))
-    assert type(failure) is RolloutError
+    assert type(failure) is ToolError
     assert f"uses format level {NEWEST_LEVEL + 1}" in str(failure)
     assert not run.cluster.asked
 
@@ -418,10 +418,10 @@ def test_by_the_socket_only_the_leader_can_be_asked(
     if leads:
         assert view.read_members().is_leader
     else:
-        with pytest.raises(RolloutError, match=r"^kv-2 is the leader, .*--user") as caught:
+        with pytest.raises(ToolError, match=r"^kv-2 is the leader, .*--user") as caught:
             view.read_members()
-        assert type(caught.value) is RolloutError
-        with pytest.raises(RolloutError, match=r"^kv-2.* must be drained, .*--user"):
+        assert type(caught.value) is ToolError
+        with pytest.raises(ToolError, match=r"^kv-2.* must be drained, .*--user"):
             view.drain("kv-2.kv:8001", "m2", 10)
     assert set(asked) == {"localhost"}
 
