@@ -23,8 +23,9 @@ from kvorum.node.transport_view import Assignment
 from kvorum.settings import Settings
 from kvorum.storage.datadir import DataDirectory, open_scratch_directory
 from kvorum.storage.fs import OsFileSystem
-from kvorum.storage.repair import RepairFiles, Space
+from kvorum.storage.repair import RepairFiles
 from kvorum.storage.worker import Worker
+from kvorum.util.sizes import size_text
 
 _log = logging.getLogger("kvorum.node")
 
@@ -59,8 +60,8 @@ def open_repair_files(
             worker,
             is_enabled=settings.auto_repair,
             now_s=time.time,
-            space=partial(_space, directory),
-            damage=damage,
+            disk_obstacle=partial(disk_obstacle, directory),
+            is_log_damaged=damage is not None,
         )
     except OSError as error:
         raise DataDirectoryError(
@@ -69,15 +70,20 @@ def open_repair_files(
         ) from error
 
 
-def _space(directory: DataDirectory) -> Space | None:
-    """Measure the log, the snapshots and the free space, or return None if that fails."""
+def disk_obstacle(directory: DataDirectory) -> str:
+    """Return why the disk cannot take a new copy of the data, or "" if it can or is unreadable."""
     parts = [part for part in (directory.wal_path, directory.snapshots_path) if part.is_dir()]
     try:
-        sizes = [file.stat().st_size for part in parts for file in part.iterdir()]
-        is_writable = all(os.access(each, os.W_OK) for each in (directory.path, *parts))
-        return Space(sum(sizes), shutil.disk_usage(directory.path).free, is_writable)
+        used_bytes = sum(file.stat().st_size for part in parts for file in part.iterdir())
+        free_bytes = shutil.disk_usage(directory.path).free
     except OSError:
-        return None
+        return ""
+    if not all(os.access(each, os.W_OK) for each in (directory.path, *parts)):
+        return "it cannot write to its data directory"
+    if free_bytes >= used_bytes:
+        return ""
+    free, needed = size_text(free_bytes), size_text(used_bytes)
+    return f"its disk has {free} free, but needs {needed} for a new copy beside the old data"
 
 
 async def fail_if_alone(quarantine: Quarantine, damage: CorruptLog) -> None:

@@ -11,10 +11,8 @@ from functools import partial
 from pathlib import Path
 from typing import Final
 
-from msgspec import Struct
 from msgspec.structs import replace
 
-from kvorum.errors import CorruptLog
 from kvorum.node.ports import OutdatedMark, Repair
 from kvorum.raft.types import Index
 from kvorum.storage.fs import FileSystem
@@ -25,40 +23,12 @@ from kvorum.storage.layout import (
     write_record,
 )
 from kvorum.storage.worker import Worker
-from kvorum.util.sizes import duration_text, size_text
+from kvorum.util.sizes import duration_text
 
 OUTDATED: Final = "outdated.json"
 REPAIRS: Final = "repairs.json"
 REPAIR_INTERVAL_S: Final = 24 * 3600
 """A second fault within this time suggests failing hardware, which a repair would only hide."""
-
-
-class Space(Struct, frozen=True):
-    """The size of a node's log and snapshots, and the free space beside them."""
-
-    used_bytes: int
-    free_bytes: int
-    is_writable: bool = True
-
-
-def repair_obstacle(last: Repair, *, is_enabled: bool, now_s: float, space: Space | None) -> str:
-    """Return why a node must not be repaired now, or "" if it may be.
-
-    A last repair in the future counts as recent, so a clock that steps back only delays repairs.
-    """
-    if not is_enabled:
-        return "AUTO_REPAIR is off"
-    if last.count and now_s - last.time_s < REPAIR_INTERVAL_S:
-        wait = duration_text(last.time_s + REPAIR_INTERVAL_S - now_s)
-        return f"it was repaired less than a day ago (the next repair is allowed in {wait})"
-    if space is not None and not space.is_writable:
-        return "it cannot write to its data directory"
-    if space is not None and space.free_bytes < space.used_bytes:
-        return (
-            f"its disk has {size_text(space.free_bytes)} free, but needs "
-            f"{size_text(space.used_bytes)} for a new copy beside the old data"
-        )
-    return ""
 
 
 def read_outdated(fs: FileSystem, path: Path, member_id: str) -> OutdatedMark | None:
@@ -83,8 +53,8 @@ def record_repair(fs: FileSystem, path: Path, member_id: str, reason: str, now_s
 class RepairFiles:
     """The implementation of ``node.ports.RepairStore`` on a data directory.
 
-    ``damage`` is why the node's log could not be recovered, if it could not. ``now_s`` is the
-    wall clock. Creating this reads three small files, and raises OSError.
+    ``now_s`` is the wall clock. ``disk_obstacle`` returns why the disk allows no repair, or "".
+    Creating this reads three small files, and raises OSError.
     """
 
     def __init__(
@@ -96,8 +66,8 @@ class RepairFiles:
         *,
         is_enabled: bool,
         now_s: Callable[[], float],
-        space: Callable[[], Space | None],
-        damage: CorruptLog | None = None,
+        disk_obstacle: Callable[[], str] = str,
+        is_log_damaged: bool = False,
     ) -> None:
         self._fs = fs
         self._path = path
@@ -105,12 +75,12 @@ class RepairFiles:
         self._worker = worker
         self._is_enabled = is_enabled
         self._now_s = now_s
-        self._space = space
+        self._disk_obstacle = disk_obstacle
         self._last = read_repairs(fs, path, now_s())
         self.outdated = read_outdated(fs, path, member_id)
         self.wrong_at = read_diverged_index(fs, path, member_id)
         # Unauthenticated clients see this text, so only the node's log names the file.
-        self.damage = "" if damage is None else "its log is damaged"
+        self.damage = "its log is damaged" if is_log_damaged else ""
 
     def last_repair(self) -> Repair | None:
         last = self._last
@@ -125,6 +95,11 @@ class RepairFiles:
         return self._worker.submit(write)
 
     def obstacle(self) -> str:
-        return repair_obstacle(
-            self._last, is_enabled=self._is_enabled, now_s=self._now_s(), space=self._space()
-        )
+        if not self._is_enabled:
+            return "AUTO_REPAIR is off"
+        # A repair in the future counts as recent, so a clock that steps back only delays the next.
+        wait_s = self._last.time_s + REPAIR_INTERVAL_S - self._now_s()
+        if self._last.count and wait_s > 0:
+            wait = duration_text(wait_s)
+            return f"it was repaired less than a day ago (the next repair is allowed in {wait})"
+        return self._disk_obstacle()

@@ -102,8 +102,7 @@ async def boot(disk: SimulatedDisk, gate: Gate, tenant: Tenant) -> Booted:
         disk.worker(gate),
         is_enabled=tenant.auto_repair,
         now_s=float,
-        space=lambda: None,
-        damage=damage,
+        is_log_damaged=damage is not None,
     )
     recovered, members = storage.recovered, () if damage else identity.members
     origin = origin_of(

@@ -38,7 +38,7 @@ directory in ``processes``.
 
 from dataclasses import dataclass
 
-from msgspec.structs import replace
+from msgspec.structs import asdict, replace
 
 from kvorum.mvcc.member_progress import Position
 from kvorum.node.integrity.quarantine import Quarantined
@@ -46,7 +46,7 @@ from kvorum.node.transport_view import Assignment, LocalNodeState
 from kvorum.raft.membership import address_of
 from kvorum.raft.types import NodeId
 from kvorum.transport.codec import REASON_CHARACTERS_MAX, MalformedMessage, member_id, shown
-from kvorum.transport.hello import Hello, HelloReply, Rejection, RejectionKind
+from kvorum.transport.hello import Hello, HelloReply, Identification, Rejection, RejectionKind
 from kvorum.transport.members import (
     KnownDisks,
     KnownMembers,
@@ -224,9 +224,7 @@ class ReplyEffects:
 
     def _accept_assignment(self, reply: HelloReply) -> None:
         assigned, own = _assigned(reply), self._options
-        if assigned is None:
-            return  # the rejection is still logged
-        if address_of(assigned) == own.self_address and assigned != own.member_id:
+        if assigned and address_of(assigned) == own.self_address and assigned != own.member_id:
             self.take_id(assigned, reply.cluster_id)
 
     def take_id(self, member: NodeId, cluster_id: str) -> None:
@@ -263,7 +261,7 @@ class ReplyEffects:
         """
         if not reply.has_empty_log or self._known.at(address_of(peer)) != peer:
             return False
-        if address_of(NodeId(reply.member)) != address_of(peer):
+        if address_of(reply.member) != address_of(peer):
             return False  # A stale DNS record led to another node that now has the IP address.
         ours = {self._options.self_address, *map(address_of, self._known.members)}
         named = set(map(address_of, map(NodeId, reply.members))) - {address_of(peer)}
@@ -314,63 +312,56 @@ class Handshake:
     def _asks_to_join(self) -> bool:
         return self.options.asks_to_join and not self.own_node.has_heard_leader()
 
-    def hello(self, receiver: NodeId, address: str) -> Hello:
-        """Build the first handshake message for a stream to member ``receiver`` at ``address``."""
-        options, known, progress = self.options, self.known, self.own_node.integrity.progress
-        dialled_at = self.own_node.peer_address(options.member_id)
-        report = self.own_node.quarantine() or _SOUND
-        return Hello(
+    def _identification(self) -> Identification:
+        options, report = self.options, self.own_node.quarantine() or _SOUND
+        return Identification(
             protocol_version=PROTOCOL_VERSION,
             cluster_id=options.cluster_id,
             node_id=options.node_id,
             member=options.member_id,
             uid=options.uid,
             has_empty_log=self.own_node.has_empty_log(),
+            members=self.known.members,
+            membership_index=self.known.index,
+            level_max=options.level_max,
+            incarnation=self.own_node.integrity.progress.incarnation,
+            quarantine_cause=report.cause,
+            last_entry=report.last_entry,
+        )
+
+    def hello(self, receiver: NodeId, address: str) -> Hello:
+        """Build the first handshake message for a stream to member ``receiver`` at ``address``."""
+        options, progress = self.options, self.own_node.integrity.progress
+        dialled_at = self.own_node.peer_address(options.member_id)
+        return Hello(
+            **asdict(self._identification()),
             sender_address=options.self_address,
             receiver_address=address,
             receiver_member=receiver,
             receiver_vacant=self._disks.is_vacant(receiver),
-            members=known.members,
-            membership_index=known.index,
             executed_commands_key=options.executed_commands_key,
-            level_max=options.level_max,
             asks_to_join=self._asks_to_join,
             moved_to="" if dialled_at == options.self_address else dialled_at,
-            incarnation=progress.incarnation,
             started_at=progress.started_at,
             committed=progress.committed(),
             receiver_progress=progress.evidence(receiver),
-            quarantine=report.reason,
-            quarantine_cause=report.cause,
-            last_entry=report.last_entry,
+            quarantine=(self.own_node.quarantine() or _SOUND).reason,
             cluster_uid=self.own_node.cluster_uid(),
         )
 
     def reply(self, rejection: Rejection | None, caller: NodeId | None = None) -> HelloReply:
         """Build the reply to a hello. ``caller`` is its member id, if it is authenticated."""
-        options, known, progress = self.options, self.known, self.own_node.integrity.progress
-        report = self.own_node.quarantine() or _SOUND
+        integrity = self.own_node.integrity
         return HelloReply(
+            **asdict(self._identification()),
             accepted=rejection is None,
             reason="" if rejection is None else rejection.text,
-            protocol_version=PROTOCOL_VERSION,
-            cluster_id=options.cluster_id,
-            node_id=options.node_id,
-            member=options.member_id,
-            uid=options.uid,
-            has_empty_log=self.own_node.has_empty_log(),
-            membership_index=known.index,
-            members=known.members,
             refusal="" if rejection is None else rejection.kind,
             assigned=(rejection.assigned or "") if rejection is not None else "",
-            level_max=options.level_max,
-            etcd_address=options.etcd_address,
-            release=options.release,
-            incarnation=progress.incarnation,
-            caller_progress=() if caller is None else progress.evidence(caller),
-            wants_repair=self.own_node.integrity.quarantine.wants_repair,
-            quarantine_cause=report.cause,
-            last_entry=report.last_entry,
+            etcd_address=self.options.etcd_address,
+            release=self.options.release,
+            caller_progress=() if caller is None else integrity.progress.evidence(caller),
+            wants_repair=integrity.quarantine.wants_repair,
         )
 
     def check_caller(

@@ -4,7 +4,7 @@ The structs have the same fields as ``Hello`` and ``HelloReply`` in ``proto/raft
 documents each field. ``handshake`` explains how they are used.
 """
 
-from collections.abc import Mapping
+from collections.abc import Mapping, MutableSequence
 from enum import StrEnum
 from hmac import compare_digest
 from typing import Any, Final, TypeVar
@@ -21,8 +21,8 @@ from kvorum.transport.pb import raft_pb2 as pb
 from kvorum.util.addresses import split_address
 
 
-class Hello(Struct, frozen=True, kw_only=True, rename="camel"):
-    """The first frame of a peer stream: who is calling, and which member it expects to reach."""
+class Identification(Struct, frozen=True, kw_only=True, rename="camel"):
+    """What each side of a handshake states about itself."""
 
     protocol_version: int
     cluster_id: str
@@ -30,52 +30,45 @@ class Hello(Struct, frozen=True, kw_only=True, rename="camel"):
     member: NodeId
     uid: str
     has_empty_log: bool
+    members: tuple[str, ...]
+    membership_index: Index
+    level_max: int = FIRST_LEVEL
+    incarnation: int = 0
+    quarantine_cause: str = ""
+    last_entry: EntryId | None = None
+
+
+class Hello(Identification, frozen=True, kw_only=True):
+    """The first frame of a peer stream: who is calling, and which member it expects to reach."""
+
     sender_address: str
     receiver_address: str
     receiver_member: NodeId
     receiver_vacant: bool
-    members: tuple[str, ...]
-    membership_index: Index
     executed_commands_key: str
-    level_max: int = FIRST_LEVEL
     asks_to_join: bool = False
     direct_host: str = ""
     moved_to: str = ""
-    incarnation: int = 0
     started_at: Position = Position(0, 0)
     receiver_progress: tuple[MemberProgress, ...] = ()
     quarantine: str = ""
     listens_at: str = ""
     cluster_uid: str = ""
-    quarantine_cause: str = ""
-    last_entry: EntryId | None = None
     committed: Position = Position(0, 0)
 
 
-class HelloReply(Struct, frozen=True, kw_only=True, rename="camel"):
+class HelloReply(Identification, frozen=True, kw_only=True):
     """The receiver's decision on a ``Hello``, and its own identity."""
 
     accepted: bool
     reason: str
-    protocol_version: int
-    cluster_id: str
-    node_id: str
-    member: str
-    uid: str
-    has_empty_log: bool
-    membership_index: Index
-    members: tuple[str, ...]
     refusal: str = ""
     assigned: str = ""
-    level_max: int = FIRST_LEVEL
     etcd_address: str = ""
     release: str = ""
     member_hosts: dict[str, str] = {}
-    incarnation: int = 0
     caller_progress: tuple[MemberProgress, ...] = ()
     wants_repair: bool = False
-    quarantine_cause: str = ""
-    last_entry: EntryId | None = None
 
 
 class RejectionKind(StrEnum):
@@ -160,50 +153,35 @@ def decode_reply(raw: bytes) -> HelloReply:
     return _from_protobuf(HelloReply, reply.hello)
 
 
-def _to_protobuf(message: Hello | HelloReply) -> dict[str, Any]:
-    found = dict(zip(message.__struct_encode_fields__, astuple(message), strict=True))
-    if (last := message.last_entry) is not None:
-        found["lastEntry"] = pb.Position(term=last.term, lastIndex=last.index)
-    if isinstance(message, Hello):
-        found["startedAt"] = _encode_position(message.started_at)
-        found["committed"] = _encode_position(message.committed)
-        found["receiverProgress"] = list(map(_encode_progress, message.receiver_progress))
-    else:
-        found["callerProgress"] = list(map(_encode_progress, message.caller_progress))
-    return found
+def _to_protobuf(message: Identification) -> dict[str, Any]:
+    return dict(zip(message.__struct_encode_fields__, map(_encoded, astuple(message)), strict=True))
+
+
+def _encoded(value: Any) -> Any:
+    match value:
+        case Position(term, index) | EntryId(term, index):
+            return pb.Position(term=term, lastIndex=index)
+        case MemberProgress(uid, incarnation, position):
+            return pb.MemberProgress(uid=uid, incarnation=incarnation, position=_encoded(position))
+    return list(map(_encoded, value)) if isinstance(value, tuple) else value
 
 
 def _from_protobuf(kind: type[_Handshake], wire: pb.Hello | pb.HelloReply) -> _Handshake:
     log_index(wire.membershipIndex)
-    found = {name: getattr(wire, name) for name in kind.__struct_encode_fields__}
-    found |= {"members": tuple(wire.members), "levelMax": wire.levelMax or FIRST_LEVEL}
+    found = {name: _decoded(getattr(wire, name)) for name in kind.__struct_encode_fields__}
+    found["levelMax"] = wire.levelMax or FIRST_LEVEL
     last = EntryId(Term(wire.lastEntry.term), Index(wire.lastEntry.lastIndex))
     found["lastEntry"] = last if wire.HasField("lastEntry") else None
-    if isinstance(wire, pb.HelloReply):
-        found["memberHosts"] = dict(wire.memberHosts)
-        found["callerProgress"] = tuple(map(_decode_progress, wire.callerProgress))
-    else:
-        found["startedAt"] = _decode_position(wire.startedAt)
-        found["committed"] = _decode_position(wire.committed)
-        found["receiverProgress"] = tuple(map(_decode_progress, wire.receiverProgress))
     return convert(found, kind)
 
 
-def _encode_position(position: Position) -> pb.Position:
-    return pb.Position(term=position.term, lastIndex=position.last_index)
-
-
-def _decode_position(wire: pb.Position) -> Position:
-    return Position(wire.term, wire.lastIndex)
-
-
-def _encode_progress(record: MemberProgress) -> pb.MemberProgress:
-    position = _encode_position(record.position)
-    return pb.MemberProgress(uid=record.uid, incarnation=record.incarnation, position=position)
-
-
-def _decode_progress(wire: pb.MemberProgress) -> MemberProgress:
-    return MemberProgress(wire.uid, wire.incarnation, _decode_position(wire.position))
+def _decoded(value: Any) -> Any:
+    match value:
+        case pb.Position():
+            return Position(value.term, value.lastIndex)
+        case pb.MemberProgress():
+            return MemberProgress(value.uid, value.incarnation, _decoded(value.position))
+    return tuple(map(_decoded, value)) if isinstance(value, MutableSequence) else value
 
 
 # --- Authentication -------------------------------------------------------------------------------

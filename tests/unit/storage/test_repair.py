@@ -1,17 +1,19 @@
 """The limits on automatic repairs, their records, and the archive of a repaired member."""
 
+from types import SimpleNamespace
+
 import pytest
 
+from kvorum.app.repair import disk_obstacle
 from kvorum.node.ports import Repair
+from kvorum.storage.datadir import DataDirectory
 from kvorum.storage.repair import (
     OUTDATED,
     REPAIR_INTERVAL_S,
     REPAIRS,
     RepairFiles,
-    Space,
     read_repairs,
     record_repair,
-    repair_obstacle,
 )
 from tests.support.storage.logs import PowerCut, cut_after
 from tests.support.storage.opening import directory
@@ -30,14 +32,16 @@ from tests.unit.storage.former_members import (
 NOW_S = 1_800_000_000.0
 
 
-def obstacle(last=None, *, is_enabled=True, space=None):
-    return repair_obstacle(last or Repair(), is_enabled=is_enabled, now_s=NOW_S, space=space)
+def files_of(fs, member_id, **options):
+    options = {"is_enabled": True, "now_s": lambda: NOW_S} | options
+    return RepairFiles(fs, DATA, member_id, None, **options)
 
 
-def files_of(fs, member_id):
-    return RepairFiles(
-        fs, DATA, member_id, None, is_enabled=True, now_s=lambda: NOW_S, space=lambda: None
-    )
+async def obstacle(repaired_s=None, **options):
+    fs = await former_member()
+    if repaired_s is not None:
+        record_repair(fs, DATA, OLD, "a flipped bit", repaired_s)
+    return files_of(fs, NEW, **options).obstacle()
 
 
 def repair(fs):
@@ -49,27 +53,35 @@ def repair(fs):
         data.close()
 
 
-def test_a_repair_is_allowed_once_a_day():
-    assert not obstacle()
-    assert not obstacle(Repair(1, NOW_S - REPAIR_INTERVAL_S))
-    assert "allowed in 60 min" in obstacle(Repair(1, NOW_S - REPAIR_INTERVAL_S + 3599))
+async def test_a_repair_is_allowed_once_a_day():
+    assert not await obstacle()
+    assert not await obstacle(NOW_S - REPAIR_INTERVAL_S)
+    assert "allowed in 60 min" in await obstacle(NOW_S - REPAIR_INTERVAL_S + 3599)
 
 
-def test_a_clock_that_stepped_back_does_not_allow_a_second_repair():
-    assert "less than a day ago" in obstacle(Repair(1, NOW_S + 7 * REPAIR_INTERVAL_S))
+async def test_a_clock_that_stepped_back_does_not_allow_a_second_repair():
+    assert "less than a day ago" in await obstacle(NOW_S + 7 * REPAIR_INTERVAL_S)
 
 
-def test_a_repair_needs_space_for_a_second_copy():
-    assert not obstacle(space=Space(used_bytes=1 << 20, free_bytes=1 << 20))
-    assert "needs 2.0 MiB" in obstacle(space=Space(used_bytes=2 << 20, free_bytes=1 << 20))
+@pytest.mark.parametrize(
+    ("free_bytes", "is_writable", "expected"),
+    [(2048, True, ""), (2047, True, "needs 2.0 KiB"), (2048, False, "cannot write")],
+)
+async def test_a_repair_needs_a_writable_disk_with_space_for_a_second_copy(
+    tmp_path, monkeypatch, free_bytes, is_writable, expected
+):
+    data = DataDirectory(None, tmp_path, None, None)
+    for part in (data.wal_path, data.snapshots_path):
+        part.mkdir()
+        (part / "file").write_bytes(bytes(1024))
+    monkeypatch.setattr("shutil.disk_usage", lambda _: SimpleNamespace(free=free_bytes))
+    monkeypatch.setattr("os.access", lambda *_: is_writable)
+    found = await obstacle(disk_obstacle=lambda: disk_obstacle(data))
+    assert expected in found if expected else not found
 
 
-def test_a_repair_does_not_start_in_a_read_only_directory():
-    assert obstacle(space=Space(used_bytes=0, free_bytes=1 << 20, is_writable=False))
-
-
-def test_repairs_can_be_disabled():
-    assert obstacle(is_enabled=False) == "AUTO_REPAIR is off"
+async def test_repairs_can_be_disabled():
+    assert await obstacle(is_enabled=False) == "AUTO_REPAIR is off"
 
 
 async def test_an_interrupted_repair_is_counted_once():

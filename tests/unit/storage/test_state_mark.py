@@ -16,9 +16,7 @@ FILE = DATA / "mismatch.json"
 
 
 def mark(fs: MemoryFileSystem, member_id: str = "localhost:8001") -> RepairFiles:
-    return RepairFiles(
-        fs, DATA, member_id, InlineWorker(), is_enabled=True, now_s=float, space=lambda: None
-    )
+    return RepairFiles(fs, DATA, member_id, InlineWorker(), is_enabled=True, now_s=float)
 
 
 async def test_the_mark_is_durable_until_it_is_cleared() -> None:

@@ -9,17 +9,19 @@ A node only ever judges itself, by its present state. A peer could not: what it 
 node may be older than its records.
 """
 
-from collections.abc import Callable, Iterable, Iterator
+from collections.abc import Iterable, Iterator
 from contextlib import suppress
-from functools import partial
 from math import inf
 
 from msgspec import Struct
+from msgspec.structs import astuple
 
 from kvorum.mvcc.commands import Command, RecordProgress, decode_batch
 from kvorum.mvcc.format_level import PROGRESS_LEVEL
 from kvorum.mvcc.member_progress import MemberProgress, Position, find_lost_progress, merge_progress
 from kvorum.node.consensus.context import NodeContext
+from kvorum.node.consensus.driver import Driver
+from kvorum.node.consensus.internal_writes import InternalWrites
 from kvorum.raft.types import EntryKind, Index, NodeId, Role
 
 Records = tuple[MemberProgress, ...]
@@ -38,19 +40,9 @@ class _Process(Struct, frozen=True):
 
 
 class ProgressTracker:
-    """One node's knowledge of how far the members have come. Call ``tick`` on every tick.
+    """One node's knowledge of how far the members have come. Call ``tick`` on every tick."""
 
-    ``write`` proposes the command that its argument builds from a request id. ``discard_messages``
-    must drop the messages from a member that the core has not processed yet.
-    """
-
-    def __init__(
-        self,
-        context: NodeContext,
-        *,
-        write: Callable[[Callable[[str], Command]], None],
-        discard_messages: Callable[[NodeId], None],
-    ) -> None:
+    def __init__(self, context: NodeContext, driver: Driver) -> None:
         self._options = context.options
         self._state = context.raft
         self._machine = context.machine
@@ -58,9 +50,9 @@ class ProgressTracker:
         self._clock = context.clock
         self._leadership = context.leadership
         self._fence = context.fence
-        self._write = write
+        self._write = InternalWrites("progress", context.options, driver.proposals).write
         self._is_sole_voter = context.is_sole_voter
-        self._discard_messages = discard_messages
+        self._discard_messages = driver.discard_messages
         self.incarnation = context.options.incarnation
         self.started_at = self._position()
         self._processes: dict[NodeId, _Process] = {}
@@ -227,18 +219,14 @@ class ProgressTracker:
             for member in tuple(self._observed)
             if self._is_outdated(member, ignored_entries=0)
         }
-        self._write(partial(RecordProgress, progress=news))
+        self._write(RecordProgress, news)
 
     def _is_outdated(self, member: NodeId, *, ignored_entries: int) -> bool:
         """Return whether the observations about a member would change its applied records."""
         known, recorded = self._machine.members.get(member), self._machine.progress_of(member)
         observed = [
-            MemberProgress(
-                each.uid,
-                each.incarnation,
-                Position(each.position.term, each.position.last_index - ignored_entries),
-            )
-            for each in self._observed[member]
-            if known is not None and each.uid == known.uid
+            MemberProgress(uid, incarnation, Position(at.term, at.last_index - ignored_entries))
+            for uid, incarnation, at in map(astuple, self._observed[member])
+            if known is not None and uid == known.uid
         ]
         return merge_progress((*recorded, *observed)) != recorded

@@ -104,17 +104,13 @@ class Quarantine:
     """Passes the evidence of handshakes to the fence, keeps the marks, and asks for repairs."""
 
     def __init__(
-        self,
-        context: NodeContext,
-        progress: ProgressTracker,
-        suspects: SuspectPeers,
-        store: RepairStore | None,
+        self, context: NodeContext, progress: ProgressTracker, store: RepairStore | None
     ) -> None:
         self._context = context
         self._fence = context.fence
         self._now_s = context.clock.monotonic_s
         self._progress = progress
-        self._suspects = suspects
+        self.suspects = SuspectPeers(context)
         self._store = store
         self._started_s = self._next_poll_s = self._now_s()
         self._since_s = self._started_s  # when the quarantine began
@@ -151,7 +147,7 @@ class Quarantine:
 
     def lost_writes(self) -> str:
         """Say which node holds acknowledged writes that the cluster lacks, or return ""."""
-        reports = (self.report(), *self._suspects.quarantined().values())
+        reports = (self.report(), *self.suspects.quarantined().values())
         names = [one.name for one in reports if one and one.cause == Cause.LOST_WRITES]
         if self._now_s() - self._witness[1] < REPORT_S:
             names.append(self._witness[0])
@@ -161,7 +157,7 @@ class Quarantine:
         if self._now_s() < self._next_poll_s:
             return
         self._next_poll_s = self._now_s() + _POLL_INTERVAL_S
-        self._suspects.expire()
+        self.suspects.expire()
         committed = self._context.machine.progress_of(self._context.options.member)
         if lost := self._progress.lost_progress(committed):
             self._fence.confirm_outdated(lost)
@@ -220,7 +216,7 @@ class Quarantine:
 
     def _plan_repair(self) -> None:
         fence, raft = self._fence, self._context.raft
-        peers, voters, last = self._suspects.quarantined(), raft.membership.voters, raft.log.last
+        peers, voters, last = self.suspects.quarantined(), raft.membership.voters, raft.log.last
         others = [voter for voter in voters if voter != raft.node and voter not in peers]
         is_stranded = bool(voters) and len(others) < majority(len(voters))
         is_newest = all((peer.last_entry or last) <= last for peer in peers.values())

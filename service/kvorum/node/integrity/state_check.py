@@ -2,6 +2,7 @@
 
 import logging
 from collections.abc import Callable
+from functools import partial
 
 from kvorum.node.consensus.context import NodeContext
 from kvorum.node.fence import Cause
@@ -15,6 +16,7 @@ _log = logging.getLogger("kvorum.node")
 
 _PROMPT_INTERVAL_S = 1.0
 CHECKS_KEPT_MAX = 8
+_DIFFERS = "its state at index {} differs from the majority's"
 
 
 class StateComparison:
@@ -35,17 +37,14 @@ class StateComparison:
     def __init__(
         self, context: NodeContext, store: RepairStore | None, advance_time: Callable[[], None]
     ) -> None:
+        self._context = context
         self._raft = context.raft
         self._machine = context.machine
-        self._peers = context.peers
         self._fence = context.fence
-        self._clock = context.clock
-        self._leadership = context.leadership
         self._store = store
         self._advance_time = advance_time
         self._wrong_at = None if store is None else store.wrong_at
         self._metrics = context.metrics.state
-        self._name_of = context.name_of
         self._interval_ms = int(context.options.state_check_interval_s * 1000)
         self._period = 0
         self._next_prompt_s = 0.0
@@ -56,7 +55,7 @@ class StateComparison:
     def recall(self) -> None:
         """Stop serving at start-up if an earlier process recorded a mismatch."""
         if self._wrong_at is not None:
-            self._fence.raise_for(Cause.UNVERIFIED, _reason(self._wrong_at))
+            self._fence.raise_for(Cause.UNVERIFIED, _DIFFERS.format(self._wrong_at))
 
     def tick(self) -> None:
         """Advance log time on a follower that awaits the next check, even if no client writes.
@@ -66,8 +65,8 @@ class StateComparison:
         """
         if not (self._interval_ms and (self.mismatches or self._wrong_at is not None)):
             return
-        is_follower = self._leadership.leader is not None and not self._leadership.is_leader
-        if is_follower and (now_s := self._clock.monotonic_s()) >= self._next_prompt_s:
+        leadership, now_s = self._context.leadership, self._context.clock.monotonic_s()
+        if leadership.leader and not leadership.is_leader and now_s >= self._next_prompt_s:
             self._next_prompt_s = now_s + _PROMPT_INTERVAL_S
             self._advance_time()
 
@@ -96,14 +95,10 @@ class StateComparison:
         for earlier in self._hashes:
             if earlier < index:
                 self._compare(earlier, awaits_others=False)
-        state = self._raft
-        value = self._machine.state_hash
-        self._peers.send(
-            [
-                StateHash(to=peer, sender=state.node, term=state.term, index=index, hash=value)
-                for peer in self._raft.membership.peers_of(state.node)
-            ]
-        )
+        state, value = self._raft, self._machine.state_hash
+        message = partial(StateHash, sender=state.node, term=state.term, index=index, hash=value)
+        peers = state.membership.peers_of(state.node)
+        self._context.peers.send([message(to=peer) for peer in peers])
         self._record(index, state.node, value)
 
     def _record(self, index: Index, node: NodeId, value: int) -> None:
@@ -148,10 +143,10 @@ class StateComparison:
         self.mismatches += 1
         _log.critical(
             "replicas differ: a node's state hash does not match the others",
-            extra={"peer": self._name_of(node), "index": index, "majority": has_majority},
+            extra={"peer": self._context.name_of(node), "index": index, "majority": has_majority},
         )
         if has_majority and node == self._raft.node:
-            self._fence.raise_for(Cause.DIVERGED, _reason(index))
+            self._fence.raise_for(Cause.DIVERGED, _DIFFERS.format(index))
             self._mark(index)
 
     def _on_match(self, index: Index) -> None:
@@ -170,7 +165,3 @@ class StateComparison:
             failure = "cannot save the result of the state check: it may be wrong after a restart"
             marked = self._store.mark_diverged(wrong_at)
             marked.add_done_callback(log_failure(_log, logging.ERROR, failure))
-
-
-def _reason(index: Index) -> str:
-    return f"its state at index {index} differs from the majority's"

@@ -15,14 +15,15 @@ from dataclasses import dataclass
 
 import msgspec
 from msgspec import Struct
-from msgspec.structs import replace
+from msgspec.structs import asdict, replace
 
 from kvorum.mvcc.commands import Mode
 from kvorum.mvcc.types import KeyRange, prefix_range, single_key
 from kvorum.node.consensus.context import NodeContext
 from kvorum.node.consensus.latency import StallDetector
 from kvorum.node.fence import RUNBOOK
-from kvorum.node.integrity.wiring import Integrity, IntegrityView
+from kvorum.node.integrity.quarantine import Quarantined
+from kvorum.node.integrity.wiring import Integrity
 from kvorum.node.ports import Clock, HostSample
 from kvorum.node.status.load.exchange import NOTE_START, LoadExchange
 from kvorum.node.status.repairs import check_recovery, check_repair, check_without_log
@@ -133,16 +134,15 @@ class OwnReport:
 
     def __post_init__(self) -> None:
         self._started_s = self._context.clock.monotonic_s()
-        self.name = self._context.options.node_id
 
     def make(self) -> MemberReport:
         """Build this node's status report, querying the host for memory use and free disk space."""
-        context, host = self._context, self._host()
+        context, integrity = self._context, self.integrity
         state, machine, options = context.raft, context.machine, context.options
         applied, committed = machine.applied_index, state.log.commit
         is_secured = options.requires_client_certificate or machine.users.mode is Mode.ON
         usage = machine.key_count, machine.size_bytes, options.quota_bytes, machine.is_full
-        view = self.integrity.view()
+        quarantine = integrity.quarantine.report()
         return MemberReport(
             state=state.role,
             term=state.term,
@@ -154,23 +154,17 @@ class OwnReport:
             recent=self._roles.recent(),
             followers=self._followers(),
             store=MemberStoreItem(*usage),
-            refusal=view.own.reason if view.own else context.fence.reason or "",
-            mismatches=self.integrity.state_check.mismatches,
-            release=host.release,
-            url=host.url,
-            machine=host.machine,
-            zone=host.zone,
-            sync_ms=host.sync_ms,
-            memory_bytes=host.memory_bytes,
-            disk_free_bytes=host.disk_free_bytes,
+            refusal=quarantine.reason if quarantine else context.fence.reason or "",
+            mismatches=integrity.state_check.mismatches,
             has_open_peers=options.has_open_peers and is_secured,
             allows_anonymous=options.has_client_ca and not is_secured,
             is_disk_stalled=self._stall.is_disk_stalled,
-            duplicates=self.integrity.suspects.duplicates(),
+            duplicates=integrity.suspects.duplicates(),
             limits=self._limits(),
             last_term=state.log.last.term,
-            lost_writes=view.lost_writes,
-            repair=(last.age_s, last.reason) if (last := view.last_repair) else None,
+            lost_writes=integrity.quarantine.lost_writes(),
+            repair=(last.age_s, last.reason) if (last := integrity.last_repair()) else None,
+            **asdict(self._host()),
         )
 
     def _followers(self) -> tuple[FollowerReport, ...]:
@@ -303,24 +297,20 @@ class Overview(Struct, frozen=True):
     notices: tuple[HealthIssue, ...] = ()
 
 
+@dataclass(eq=False)
 class Overviews:
     """Builds the cluster status from the membership and the members' reports."""
 
-    def __init__(
-        self,
-        reports: Reports,
-        membership: Callable[[], MembersView],
-        may_read: Callable[[KeyRange], bool],
-    ) -> None:
-        self._may_read_keys = may_read
-        self._reports = reports
-        self._membership = membership
+    _reports: Reports
+    _membership: Callable[[], MembersView]
+    _may_read_keys: Callable[[KeyRange], bool]
 
     async def collect(self) -> Overview:
         """Return the cluster status, after waiting up to ``RESPONSE_TIMEOUT_S`` for reports."""
         await self._reports.refresh()
         membership, own = self._membership(), self._reports.own.make()
-        latest, integrity = self._reports.latest(), self._reports.own.integrity.view()
+        latest, integrity = self._reports.latest(), self._reports.own.integrity
+        quarantine, heard = integrity.quarantine.report(), integrity.suspects.quarantined()
         leader = own  # The newest leader knows the replication status of the followers.
         for report, age_ms in latest.values():
             is_newer = report.term > leader.term or leader.state != Role.LEADER
@@ -328,16 +318,16 @@ class Overviews:
                 leader = report
         followers = {each.member: each for each in leader.followers}
         found = [
-            self._status(view, own, followers.get(view.member), latest.get(view.member), integrity)
+            self._status(view, own, followers.get(view.member), latest.get(view.member), heard)
             for view in membership.members
         ]
         members = tuple(status for status, _ in found)
         reports = [(status, report) for status, report in found if report is not None]
         issues = [
-            *self._integrity_issues(members, reports, integrity),
+            *self._integrity_issues(members, reports, own.lost_writes, quarantine, heard),
             *self._issues(membership, members, reports),
         ]
-        if integrity.own is not None:  # It ignores its peers, so their silence means nothing.
+        if quarantine is not None:  # It ignores its peers, so their silence means nothing.
             issues = [each for each in issues if each.kind is not Kind.SILENT]
         notices = [
             notice
@@ -351,17 +341,18 @@ class Overviews:
         self,
         members: Sequence[MemberStatusItem],
         reports: Sequence[tuple[MemberStatusItem, MemberReport]],
-        integrity: IntegrityView,
+        lost_writes: str,
+        own: Quarantined | None,
+        heard: dict[NodeId, Quarantined],
     ) -> Iterator[HealthIssue]:
-        own, proofs = integrity.own, (report.lost_writes for _, report in reports)
-        for text in sorted({integrity.lost_writes, *proofs} - {""}):
+        for text in sorted({lost_writes, *(report.lost_writes for _, report in reports)} - {""}):
             yield HealthIssue(Kind.LOST_WRITES, f"{text}; see {RUNBOOK}")
         if own is not None and not members:
             yield health_issues.stopped_serving(own.name, own.reason)
-            yield from check_without_log([each.name for each in (own, *integrity.peers.values())])
+            yield from check_without_log([each.name for each in (own, *heard.values())])
         # A member that serves is not quarantined, even if a clone of it is.
         stopped = {each.id for each in members if each.refusal}
-        known = {**integrity.peers, self._reports.node: own}
+        known = {**heard, self._reports.node: own}
         quarantined = {str(key): one for key, one in known.items() if one and key in stopped}
         ends = {each.id: (one.last_term, one.last_index) for each, one in reports if one.last_term}
         for member, one in quarantined.items():
@@ -376,7 +367,7 @@ class Overviews:
         own: MemberReport,
         follower: FollowerReport | None,
         last: tuple[MemberReport, int] | None,
-        integrity: IntegrityView,
+        heard: dict[NodeId, Quarantined],
     ) -> tuple[MemberStatusItem, MemberReport | None]:
         """Return a member's row of the cluster status, and its own report if that is recent."""
         member = NodeId(view.member)
@@ -390,9 +381,9 @@ class Overviews:
         else:
             answers, age_ms = follower.answers, follower.silent_ms
             status = replace(status, answers=answers, age_ms=age_ms, lag=follower.lag)
-        if not status.answers and (heard := integrity.peers.get(member)):
+        if not status.answers and (stopped := heard.get(member)):
             # A quarantined member reports only in handshakes.
-            status = replace(status, name=status.name or heard.name, refusal=heard.reason)
+            status = replace(status, name=status.name or stopped.name, refusal=stopped.reason)
         if last is None:
             return status, None
         report, age_ms = last
