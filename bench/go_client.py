@@ -19,11 +19,12 @@ from bench.programs import go_program
 from bench.results import Measure, Row
 from bench.stage import Effort, Scene, Stage
 from bench.systems import System
-from bench.targets import GO_LOADS, KUBERNETES, clients_of
+from bench.targets import ACROSS_ZONES, GO_LOADS, KUBERNETES, OWN_CORE, clients_of
 
 PODS = Keys("/registry/pods/", count=20_000, value_bytes=2048)
 MANY_PODS = Keys("/registry/pods/", count=150_000, value_bytes=4096)
 ZONES = Scene("etcd's Go client across zones", is_delayed=True)
+SINGLE = Scene("etcd's Go client with one node", nodes=1, has_own_core=True)
 WARM_UP_S = 1
 KUBERNETES_S = 25
 """Long enough for two compactions."""
@@ -126,7 +127,7 @@ class GoClient:
 
     @property
     def at(self) -> str:
-        return clients_of(self.clients, is_delayed=self.scene.is_delayed)
+        return clients_of(self.clients, {ZONES: ACROSS_ZONES, SINGLE: OWN_CORE}.get(self.scene, ""))
 
     @property
     def title(self) -> str:

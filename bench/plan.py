@@ -1,21 +1,21 @@
 """The benchmark plans, which list the workloads and their variations.
 
-The loads of etcd's Go client come first, on loopback and across zones. For HTTP, the baseline is
-three nodes, 1,000 keys of 256 bytes and 64 connections to the leader. Connections, value size, node
-count, key count and the target node are varied one at a time.
+The loads of etcd's Go client come first, on loopback, across zones and with one node. For HTTP, the
+baseline is three nodes, 1,000 keys of 256 bytes and 64 connections to the leader. Connections,
+value size, node count, key count and the target node are varied one at a time.
 """
 
 from collections.abc import Iterator, Sequence
 
 from bench.dialects import Keys
 from bench.failover import Failover
-from bench.go_client import ZONES, GoClient, Kubernetes
+from bench.go_client import SINGLE, ZONES, GoClient, Kubernetes
 from bench.grpc_watching import deliver_by_grpc
 from bench.million import Million, Restart
 from bench.python_client import CALLS, PythonClient
 from bench.secured import Secured
 from bench.stage import Effort, Scene, Step
-from bench.targets import GO_RATIOS, GRPC_WATCH, ZONE_RATIOS
+from bench.targets import GO_RATIOS, GRPC_WATCH, SINGLE_RATIOS, ZONE_RATIOS
 from bench.throughput import Throughput
 from bench.watching import Watching
 
@@ -40,6 +40,7 @@ def full_plan() -> Sequence[Step]:
     return [
         *(GoClient(name, clients) for name, clients, _ in GO_RATIOS),
         *(GoClient(name, clients, "zones", ZONES) for name, clients, _ in ZONE_RATIOS),
+        *(GoClient(name, clients, "single", SINGLE) for name, clients, _ in SINGLE_RATIOS),
         Kubernetes(),
         *_puts_and_gets(),
         *map(PythonClient, CALLS),

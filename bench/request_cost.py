@@ -1,11 +1,13 @@
 """Count the work that one request costs three real nodes, through etcd's gRPC API.
 
-    python -m bench.request_cost [--only put get] [--clients 1] [--requests 300] [--top 0]
+    python -m bench.request_cost [--only put get] [--clients 1] [--requests 100] [--top 0]
 
-Each load runs twice: under ``cProfile`` for the event loops' calls of Python functions and of
-built-ins and for their driver steps, and without it for the peer messages, read and write system
-calls, wake-ups and times. Ticks are not profiled and the work of an idle cluster is subtracted, so
-the counts hardly depend on the machine's load. The times do. ``--top`` lists the most common calls.
+Each load runs three times: under ``cProfile`` for the event loops' calls and driver steps; without
+it for the peer messages, read and write system calls and voluntary context switches; and under
+valgrind's callgrind for the instructions in user space. All counts are sums over the nodes.
+
+The nodes' clocks are stopped once they have a leader, so there is no periodic work and the counts
+hardly depend on the machine's load. ``cProfile`` does not see into compiled modules.
 """
 
 import argparse
@@ -14,8 +16,9 @@ import cProfile
 import json
 import os
 import re
+import shutil
 import signal
-import statistics
+import subprocess
 import sys
 import time
 import urllib.request
@@ -36,16 +39,20 @@ from kvorum.cli.main import main as kvorum
 from kvorum.etcd.pb import etcd_pb2 as pb
 from kvorum.net.http2.client import Client, connect
 from kvorum.net.http2.client_calls import ClientCall
-from kvorum.node.consensus.driver import Driver
 
 VALUE = b"x" * 256
-IDLE_S = 2.0
 SLOW_CLOCK = {
     "BROADCAST_TIME_MS": "1000",
     "MIN_ELECTION_TIMEOUT_MS": "3000",
     "MAX_ELECTION_TIMEOUT_MS": "4000",
 }
 """Timers are ten times slower than by default, so that few expire during a delayed request."""
+_TIMER_STRETCH = 1000
+"""Once the clock is stopped, timers take this much longer. A few loads need one to expire."""
+_SETTLE_S = 3.0
+"""How long a new cluster needs for its first internal writes, and old timers need to expire."""
+_WARM_UP_READS = 300
+"""Enough for load accounting to sample as it does at a thousand requests per second."""
 _PROFILE_FILE = "BENCH_PROFILE_FILE"  # the variable that makes this module run a node
 
 Request = Callable[[], Awaitable[None]]
@@ -56,17 +63,26 @@ Counts = dict[str, float]
 
 
 def serve(path: Path) -> None:
-    """Run a node. SIGUSR1 starts the profiler or stops it, and writes its counts to ``path``."""
-    profile: cProfile.Profile | None = None
-    tick = Driver._tick  # noqa: SLF001 - wrapped below
+    """Run a node. SIGUSR2 stops its clock, and SIGUSR1 starts or stops the profiler.
 
-    def unprofiled_tick(driver: Driver) -> None:
-        """Leave out periodic work: a busy node ticks more often than an idle one."""
-        if profile is not None:
-            profile.disable()
-        tick(driver)
-        if profile is not None:
-            profile.enable()
+    The node responds to both by writing the profiler's counts to ``path``.
+    """
+    profile: cProfile.Profile | None = None
+    clock = time.monotonic = time.perf_counter = partial(time.monotonic)
+
+    def report(calls: Mapping[str, int]) -> None:
+        path.with_suffix(".new").write_text(json.dumps(calls))
+        path.with_suffix(".new").rename(path)
+
+    def stop_clock(*_: object) -> None:
+        # Changing the partial in place reaches all its users, and adds no Python call.
+        clock.__setstate__((float, (clock(),), {}, None))
+        loop = asyncio.get_running_loop()
+        call_later = loop.call_later
+        loop.call_later = lambda delay_s, *rest, context=None: call_later(
+            delay_s * _TIMER_STRETCH, *rest, context=context
+        )
+        report({})
 
     def toggle(*_: object) -> None:
         nonlocal profile
@@ -75,40 +91,68 @@ def serve(path: Path) -> None:
             profile.disable()
             for entry in profile.getstats():
                 code = entry.code
-                name = code if isinstance(code, str) else code.co_qualname
-                calls[name] += entry.callcount
-        path.with_suffix(".new").write_text(json.dumps(calls))
-        path.with_suffix(".new").rename(path)
+                if isinstance(code, str):
+                    calls["built-ins"] += entry.callcount
+                elif code.co_filename != __file__:
+                    calls["calls"] += entry.callcount
+                    calls[f"{Path(code.co_filename).stem}: {code.co_qualname}"] += entry.callcount
+        report(calls)
         profile = cProfile.Profile() if profile is None else None
         if profile is not None:
             profile.enable()
 
-    Driver._tick = unprofiled_tick  # type: ignore[method-assign, assignment]  # noqa: SLF001
     signal.signal(signal.SIGUSR1, toggle)
+    signal.signal(signal.SIGUSR2, stop_clock)
     kvorum(["serve"])
 
 
 class ProfiledCluster(LocalCluster):
     """A cluster whose nodes run :func:`serve`."""
 
+    def leader(self, *, within_s: float = 900.0) -> int:
+        """Wait for a leader. Under valgrind, a node can take minutes to start."""
+        return super().leader(within_s=within_s)
+
+    def agreed_leader(self) -> int | None:
+        for process in self._processes.values():
+            process.check_alive()
+        return super().agreed_leader()
+
+    def wrapper(self, _node: int) -> Sequence[str]:
+        """Return the command that runs a node's interpreter."""
+        return ()
+
     def launch(
         self, node: int, name: str, _command: Sequence[str], environ: Mapping[str, str]
     ) -> None:
         environ = {**environ, _PROFILE_FILE: str(self._directory / f"{node}.json")}
-        super().launch(node, name, [sys.executable, "-m", "bench.request_cost"], environ)
+        command = [*self.wrapper(node), sys.executable, "-m", "bench.request_cost"]
+        super().launch(node, name, command, environ | {"PYTHONHASHSEED": "0"})
 
-    def toggle_profilers(self) -> Counts:
-        """Start or stop the profilers, and return the calls of each function on all nodes."""
+    def signal_all(self, number: signal.Signals) -> Counts:
+        """Signal the nodes, and return the sum of the counts that they report."""
         calls = Counter[str]()
         for node in self.nodes:
+            os.kill(self.pid(node), number)
+        for node in self.nodes:
             path = self._directory / f"{node}.json"
-            os.kill(self.pid(node), signal.SIGUSR1)
             deadline_s = time.monotonic() + 30
             while not path.exists() and time.monotonic() < deadline_s:
                 Event().wait(0.001)
             calls.update(json.loads(path.read_text()))
             path.unlink()
         return dict(calls)
+
+    async def count(self, _title: str, run: Request) -> Counts:
+        """Return the totals for one call of ``run``."""
+        self.signal_all(signal.SIGUSR1)
+        await run()
+        found = self.signal_all(signal.SIGUSR1)
+        before = self.peer_messages() | self.kernel_counts()
+        await run()
+        after = self.kernel_counts() | self.peer_messages()
+        found["steps"] = found.get("driver: Driver._step", 0)
+        return found | {name: after[name] - before[name] for name in after}
 
     def peer_messages(self) -> Counts:
         sent = 0.0
@@ -120,15 +164,42 @@ class ProfiledCluster(LocalCluster):
 
     def kernel_counts(self) -> Counts:
         """Return the kernel's totals for all threads of all nodes."""
-        calls = wake_ups = cpu_ns = 0
+        calls = switches = 0
         for node in self.nodes:
             process = Path(f"/proc/{self.pid(node)}")
             calls += sum(map(int, re.findall(r"sysc[rw]: (\d+)", (process / "io").read_text())))
             for thread in (process / "task").iterdir():
                 status = (thread / "status").read_text()
-                wake_ups += int(status.split("\nvoluntary_ctxt_switches:")[1].split()[0])
-                cpu_ns += int((thread / "schedstat").read_text().split()[0])
-        return {"I/O calls": calls, "wake-ups": wake_ups, "CPU µs": cpu_ns / 1000}
+                switches += int(status.split("\nvoluntary_ctxt_switches:")[1].split()[0])
+        return {"I/O calls": calls, "switches": switches}
+
+
+class CallgrindCluster(ProfiledCluster):
+    """A cluster under callgrind, which starts without instrumentation because that is faster."""
+
+    keep_in: Path | None = None
+
+    def wrapper(self, node: int) -> Sequence[str]:
+        out = f"--callgrind-out-file={self._directory}/callgrind-{node}"
+        return "valgrind", "--tool=callgrind", "--instr-atstart=no", "--fair-sched=try", out
+
+    def _command(self, *words: str) -> None:
+        for node in self.nodes:
+            command = ["vgdb", f"--pid={self.pid(node)}", *words]
+            subprocess.run(command, check=True, capture_output=True)
+
+    async def count(self, title: str, run: Request) -> Counts:
+        self._command("instrumentation", "on")
+        self._command("zero")
+        await run()
+        self._command("dump")
+        instructions = 0
+        for dump in self._directory.glob("callgrind-*.*"):
+            instructions += int(re.findall(r"^totals: (\d+)", dump.read_text(), re.MULTILINE)[0])
+            if self.keep_in is not None:
+                shutil.copy(dump, self.keep_in / f"{title}-{dump.stem}")
+            dump.unlink()
+        return {"instructions": instructions}
 
 
 # --- Loads ----------------------------------------------------------------------------
@@ -244,86 +315,83 @@ async def _watcher(port: int, prefix: bytes) -> AsyncIterator[None]:
 # --- Measuring ------------------------------------------------------------------------
 
 
-async def _run(clients: Sequence[Request], requests: int) -> list[float]:
-    """Make ``requests`` requests per client, or idle without clients. Return their durations."""
-    durations_s: list[float] = []
+async def _run(clients: Sequence[Request], requests: int) -> None:
+    """Make ``requests`` requests per client."""
 
     async def repeat(request: Request) -> None:
         for _ in range(requests):
-            start_s = time.perf_counter()
             await request()
-            durations_s.append(time.perf_counter() - start_s)
 
-    await asyncio.gather(*map(repeat, clients), asyncio.sleep(0 if clients else IDLE_S))
-    return durations_s
+    await asyncio.gather(*map(repeat, clients))
 
 
-async def _sample(
-    cluster: ProfiledCluster, clients: Sequence[Request], requests: int, idle: Counts
-) -> tuple[Counts, float]:
-    """Return the counts per request minus the ``idle`` rates, and the median latency in seconds.
-
-    Without clients, return the rates per second.
-    """
-    found: Counts = {}
-
-    def add(after: Counts, before: Counts, start_s: float) -> None:
-        seconds = time.monotonic() - start_s
-        for name, value in after.items():
-            net = value - before.get(name, 0) - idle.get(name, 0) * seconds
-            found[name] = net / (len(clients) * requests or seconds)
-
-    cluster.toggle_profilers()
-    start_s = time.monotonic()
-    await _run(clients, requests)
-    add(cluster.toggle_profilers(), {}, start_s)
-    messages, messages_s = cluster.peer_messages(), time.monotonic()
-    kernel, start_s = cluster.kernel_counts(), time.monotonic()
-    durations_s = await _run(clients, requests)
-    add(cluster.kernel_counts(), kernel, start_s)
-    add(cluster.peer_messages(), messages, messages_s)
-    return found, statistics.median(durations_s or [0])
-
-
-COLUMNS = ("calls", "built-ins", "steps", "messages", "I/O calls", "wake-ups", "CPU µs", "p50 µs")
-
-
-async def measure(cluster: ProfiledCluster, options: argparse.Namespace) -> None:
+async def _stop_clocks(cluster: ProfiledCluster) -> int:
+    """Warm the nodes up, stop their clocks, and return the leader."""
+    await asyncio.sleep(_SETTLE_S)
+    async with connect("localhost", cluster.etcd_port(cluster.leader())) as client:
+        await _run([await put(client, b"warm")], 20)
+    cluster.signal_all(signal.SIGUSR2)
+    await asyncio.sleep(_SETTLE_S)
     leader = cluster.leader()
-    await asyncio.sleep(IDLE_S)  # The members introduce themselves.
-    idle, _ = await _sample(cluster, (), 0, {})
-    print(f"{'load':<8}{'through':<10}", *(f"{name:>10}" for name in COLUMNS))
+    for node in (leader, leader % 3 + 1):
+        async with connect("localhost", cluster.etcd_port(node)) as client:
+            await _run([await get(client, b"warm")] * 30, _WARM_UP_READS // 30)
+    return leader
+
+
+async def measure(cluster: ProfiledCluster, options: argparse.Namespace) -> dict[str, Counts]:
+    """Return the counts per request of each load, through the leader and through a follower."""
+    leader, rows = await _stop_clocks(cluster), {}
     for load in options.only:
         for through, node in (("leader", leader), ("follower", leader % 3 + 1)):
-            prefix = f"{load}-{through}".encode()
+            title = f"{load}-{through}"
             async with AsyncExitStack() as stack:
                 for each in cluster.nodes if load == "update" else ():
-                    await stack.enter_async_context(_watcher(cluster.etcd_port(each), prefix))
+                    watcher = _watcher(cluster.etcd_port(each), title.encode())
+                    await stack.enter_async_context(watcher)
                 connection = connect("localhost", cluster.etcd_port(node))
                 client = await stack.enter_async_context(connection)
-                keys = (b"%s/%d" % (prefix, number) for number in range(options.clients))
+                keys = (f"{title}/{number}".encode() for number in range(options.clients))
                 clients = [await LOADS[load](client, key) for key in keys]
                 await _run(clients, 20)  # Warm up.
-                found, median_s = await _sample(cluster, clients, options.requests, idle)
-            calls = {name: value for name, value in found.items() if name not in COLUMNS}
-            found["built-ins"] = sum(value for name, value in calls.items() if name[0] == "<")
-            found["calls"] = sum(calls.values()) - found["built-ins"]
-            found["steps"], found["p50 µs"] = calls["Driver._step"], median_s * 1e6
-            print(f"{load:<8}{through:<10}", *(f"{found[name]:10.1f}" for name in COLUMNS))
-            for name in sorted(calls, key=calls.__getitem__, reverse=True)[: options.top]:
-                print(f"{calls[name]:10.1f}  {name}")
+                totals = await cluster.count(title, partial(_run, clients, options.requests))
+            requests = options.clients * options.requests
+            rows[title] = {name: total / requests for name, total in totals.items()}
+    return rows
+
+
+COLUMNS = ("instructions", "calls", "built-ins", "steps", "messages", "I/O calls", "switches")
+
+
+def show(rows: Mapping[str, Counts], top: int) -> None:
+    columns = [name for name in COLUMNS if all(name in row for row in rows.values())]
+    print(f"{'load':<16}", *(f"{name:>12}" for name in columns))
+    for title, row in rows.items():
+        print(
+            f"{title:<16}", *(f"{row[name]:12,.{0 if row[name] > 99 else 1}f}" for name in columns)
+        )
+        for name in sorted(row.keys() - COLUMNS, key=row.__getitem__, reverse=True)[:top]:
+            print(f"{row[name]:10.1f}  {name}")
 
 
 def main() -> None:
     parser = argparse.ArgumentParser(description=__doc__.partition("\n")[0])
     parser.add_argument("--only", nargs="+", choices=LOADS, default=LOADS)
     parser.add_argument("--clients", type=int, default=1)
-    parser.add_argument("--requests", type=int, default=200, help="requests per client")
+    parser.add_argument("--requests", type=int, default=100, help="requests per client")
     parser.add_argument("--top", type=int, default=0, help="functions to list for each row")
+    parser.add_argument("--no-instructions", action="store_true", help="run without valgrind")
+    parser.add_argument("--keep", type=Path, metavar="DIR", help="for callgrind's profiles")
     options = parser.parse_args()
-    make = partial(ProfiledCluster, 3, settings=SLOW_CLOCK)
-    with running(make, prefix="kvorum-bench-") as cluster:
-        uvloop.run(measure(cluster, options))
+    if not options.no_instructions and shutil.which("valgrind") is None:
+        parser.error("valgrind is missing: install it, or pass --no-instructions")
+    CallgrindCluster.keep_in = options.keep
+    rows: dict[str, Counts] = {}
+    for kind in (ProfiledCluster, CallgrindCluster)[: 1 if options.no_instructions else 2]:
+        with running(partial(kind, 3, settings=SLOW_CLOCK), prefix="kvorum-bench-") as cluster:
+            for title, row in uvloop.run(measure(cluster, options)).items():
+                rows[title] = rows.get(title, {}) | row
+    show(rows, options.top)
 
 
 if __name__ == "__main__":

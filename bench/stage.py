@@ -1,5 +1,6 @@
 """The environment of benchmark steps: warmed-up kvorum and etcd clusters with the same data."""
 
+import os
 import tempfile
 from collections.abc import Iterator, Mapping, Sequence
 from contextlib import contextmanager, nullcontext
@@ -45,6 +46,8 @@ class Scene(Struct, frozen=True):
     """Whether peers use TLS and clients can use it."""
     is_delayed: bool = False
     """Whether messages between the nodes are delayed, as between zones."""
+    has_own_core: bool = False
+    """Whether the nodes run on one core, and the load generators on the others."""
 
     @property
     def start_s(self) -> float:
@@ -111,16 +114,31 @@ class Step(Protocol):
 
 
 @contextmanager
+def _on_cores(cores: set[int]) -> Iterator[None]:
+    """Confine this thread, and the processes that it starts, to ``cores``."""
+    before = os.sched_getaffinity(0)
+    os.sched_setaffinity(0, cores)
+    try:
+        yield
+    finally:
+        os.sched_setaffinity(0, before)
+
+
+@contextmanager
 def open_stage(scene: Scene, program: Path, effort: Effort, progress: Progress) -> Iterator[Stage]:
     """Start and warm up both clusters. On exit, kill them and delete their data."""
     nodes, is_delayed = scene.nodes, scene.is_delayed
     peer_ports = [base + node for base in (GRPC_PORT, PEER_PORT) for node in range(1, nodes + 1)]
+    cores = os.sched_getaffinity(0)
+    node_cores = {max(cores)} if scene.has_own_core else cores
     with (
         tempfile.TemporaryDirectory(prefix="bench-") as scratch,
         certificate() if scene.speaks_tls else nullcontext() as files,
         delayed(peer_ports) if is_delayed else nullcontext(),
+        _on_cores(node_cores),
         local_cluster(nodes, settings(files) if files else {}, is_delayed=is_delayed) as ours,
         etcd_cluster(program, nodes, files, is_delayed=is_delayed) as theirs,
+        _on_cores(cores - node_cores or cores),
     ):
         stage = Stage(Kvorum(ours), Etcd(theirs), effort, Path(scratch), progress)
         stage.warm_up()

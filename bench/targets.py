@@ -46,6 +46,12 @@ ZONE_RATIOS = (
     *(("update", 1, 1.25), ("mutex", 32, 1.25), ("mix", 16, 1.0)),
 )
 """The same for the rows with a delay between the nodes (:mod:`bench.zones`)."""
+SINGLE_RATIOS = (
+    *(("put", 1, 1.1), ("put", 64, 1.5), ("get", 1, 1.1)),
+    *(("update", 1, 1.1), ("mutex", 32, 1.5)),
+)
+"""The same for one node that shares its core with neither another node nor the client."""
+ACROSS_ZONES, OWN_CORE = "across zones", "one node on its own core"
 KUBERNETES = "Kubernetes with 5,000 nodes"
 KUBERNETES_MEASURES = (("write", "p99 ms"), ("watch delay", "p99 ms"), ("memory of a node", "MiB"))
 
@@ -91,16 +97,20 @@ class Verdict(Struct, frozen=True):
         return None if self.value is None else self.target.is_met_by(self.value)
 
 
-def clients_of(count: int, *, is_delayed: bool = False) -> str:
+def clients_of(count: int, placement: str = "") -> str:
     clients = "1 client" if count == 1 else f"{count} clients"
-    return f"{clients}, across zones" if is_delayed else clients
+    return f"{clients}, {placement}" if placement else clients
 
 
 def go_rows() -> Iterator[tuple[str, str, float]]:
     """Yield the load, variant and minimum ratio of each of the Go client's rows."""
-    for ratios, is_delayed in ((GO_RATIOS, False), (ZONE_RATIOS, True)):
+    for placement, ratios in {
+        "": GO_RATIOS,
+        ACROSS_ZONES: ZONE_RATIOS,
+        OWN_CORE: SINGLE_RATIOS,
+    }.items():
         for name, clients, least in ratios:
-            yield GO_LOADS[name], clients_of(clients, is_delayed=is_delayed), least
+            yield GO_LOADS[name], clients_of(clients, placement), least
 
 
 def _go_client() -> Iterator[Target]:
