@@ -11,6 +11,7 @@ import gc
 import logging
 import os
 import secrets
+import shutil
 import signal
 import socket
 import sys
@@ -104,10 +105,10 @@ def disk_sample(directory: DataDirectory, storage: Storage[StateMachine]) -> Dis
 def _space(path: Path) -> tuple[int, int] | tuple[None, None]:
     """Return the file system's free bytes for unprivileged users, and its total bytes."""
     try:
-        found = os.statvfs(path)
+        usage = shutil.disk_usage(path)
     except OSError:
         return None, None  # the WAL reports disk failures
-    return found.f_bavail * found.f_frsize, found.f_blocks * found.f_frsize
+    return usage.free, usage.total
 
 
 def host_sample(settings: Settings, directory: DataDirectory, metrics: DiskMetrics) -> HostSample:
@@ -251,7 +252,7 @@ class _Process:
         self._sockets = sockets
         self._registry = EtcdAliasRegistry() if sockets.etcd else CollectorRegistry()
         self._metrics = ServiceMetrics(self._registry, version=_RELEASE)
-        self._metrics.process.set_placement(machine_name(settings), settings.self_zone)
+        self._metrics.process.placement = machine_name(settings), settings.self_zone
         self._tls = NodeTls(settings, self._metrics.tls)
         self._oidc = _open_oidc(settings)
         self._terminal = Terminal()
@@ -268,17 +269,25 @@ class _Process:
         self._tracing = open_tracing(self._settings, _RELEASE, self._metrics.spans)
         self._audit = _open_audit(self._settings, self._metrics)
         log_worker, snapshot_worker = ThreadWorker("log"), ThreadWorker("snapshots")
+        open_in = partial(
+            open_storage,
+            OsFileSystem(),
+            load=load_state,
+            log_worker=log_worker,
+            snapshot_worker=snapshot_worker,
+            segment_bytes=self._settings.wal_segment_bytes,
+            observe=self._metrics.disk.synced,
+        )
         try:
             with _sighup_handler(self._on_sighup), ExitStack() as scratch:
-                open_in = partial(self._open_storage, log_worker, snapshot_worker)
                 try:
-                    storage = await open_in(self._directory)
+                    storage = await open_in(self._directory, reclaimer=SpaceReclaimer())
                 except CorruptLog as damage:
                     if not self._settings.auto_repair:
                         raise
                     self._damage = damage
                     stand_in = scratch.enter_context(scratch_directory(self._directory, damage))
-                    storage = await open_in(stand_in)
+                    storage = await open_in(stand_in, reclaimer=SpaceReclaimer())
                 try:
                     repairs = open_repair_files(
                         self._settings, self._directory, log_worker, self._damage
@@ -297,20 +306,6 @@ class _Process:
                 # gRPC keeps the closed loop, whose handlers would keep this run's store in memory.
                 for number in _STOP_SIGNALS:
                     asyncio.get_running_loop().remove_signal_handler(number)
-
-    async def _open_storage(
-        self, log_worker: ThreadWorker, snapshot_worker: ThreadWorker, directory: DataDirectory
-    ) -> Storage[StateMachine]:
-        return await open_storage(
-            OsFileSystem(),
-            directory,
-            load_state,
-            log_worker=log_worker,
-            snapshot_worker=snapshot_worker,
-            segment_bytes=self._settings.wal_segment_bytes,
-            observe=self._metrics.disk.synced,
-            reclaimer=SpaceReclaimer(),
-        )
 
     async def _run_node(self, storage: Storage[StateMachine], repairs: RepairStore) -> int:
         for warning in storage.warnings:
@@ -409,7 +404,7 @@ class _Process:
         if self._sockets.etcd:
             self._metrics.clients.sample_from("etcd", etcd.sample)
             node.member.limits.add(etcd.shares.limit)
-            self._metrics.grpc.add_call_source(etcd.ended)
+            self._metrics.grpc.etcd_calls = etcd.ended
         web.gate = self._tls.gate("rest", web.free)
         etcd.gate = self._tls.gate("etcd", etcd.free)
         pauses = self._metrics.gc_pauses
@@ -443,7 +438,7 @@ class _Process:
 
     def _web(self, node: Node) -> WebServer:
         auth, tracing, metrics = node.member.auth, self._tracing, self._metrics.rest
-        options = rest_options(self._settings, _RELEASE, has_open_peers=auth.has_open_peers)
+        options = rest_options(self._settings, _RELEASE)
         rest = create_app(auth, options, registry=self._registry, observer=metrics, spans=tracing)
         fast_path = FastPath(auth, options, metrics, asyncio.get_running_loop().call_soon, tracing)
         web = WebServer(

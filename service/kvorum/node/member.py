@@ -82,7 +82,7 @@ class Member:
 
         self.driver = driver = Driver(context, scheduler)
         self.bootstrap = bootstrap = Bootstrap(context, driver)
-        self.limits = LimitMonitor(context, driver, ports.memory)
+        self.limits = LimitMonitor(context, driver)
         self.kv = kv = Kv(context, driver, self.limits, ports.audit)
         self.integrity = Integrity(context, driver, ports.files, ports.repairs)
         self.users = users = Users(context, driver, kv)

@@ -22,8 +22,6 @@ class RestOptions(Struct, frozen=True, kw_only=True):
     unfinished_bytes_max: int = 256 << 20
     """The limit on all incomplete request bodies together."""
     browsers: BrowserRules = BrowserRules()
-    has_open_peers: bool = False
-    """Whether the peer port accepts unauthenticated connections."""
 
 
 class ParsedHead(Struct, frozen=True, gc=False):

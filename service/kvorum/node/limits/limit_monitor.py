@@ -1,6 +1,7 @@
 """Reports shared limits that are nearly used up, and who uses them: in the status and the log."""
 
 import logging
+from collections import defaultdict
 from collections.abc import Callable, Iterator
 from itertools import islice
 from math import inf
@@ -15,7 +16,6 @@ from kvorum.node.limits.admission import LockWaiters, WriteAdmission
 from kvorum.node.limits.memory import MemoryGuard
 from kvorum.node.limits.quota import FullStore
 from kvorum.node.options import QUEUE_LENGTH_MAX
-from kvorum.node.ports import MemoryUse
 from kvorum.schemas.health_issues import Kind, LimitIssue
 from kvorum.telemetry.metrics.limits import LimitSample
 from kvorum.util.logs import Throttle
@@ -36,13 +36,11 @@ _EVENTS_PER_SAMPLE: Final = 16
 class LimitMonitor:
     """The shared limits of one node. Components register theirs with :meth:`add`."""
 
-    def __init__(
-        self, context: NodeContext, driver: Driver, memory_use: Callable[[], MemoryUse | None]
-    ) -> None:
+    def __init__(self, context: NodeContext, driver: Driver) -> None:
         self._context = context
         self._stamps = driver.stamps
         self._full_store = FullStore(context)
-        self.memory = MemoryGuard(context.machine, context.clock, memory_use)
+        self.memory = MemoryGuard(context.machine, context.clock, context.memory)
         self.writes = driver.proposals.writes.admission = WriteAdmission(context, self.memory)
         self.lock_waiters = LockWaiters(context, QUEUE_LENGTH_MAX)
         self._limits = [self.writes.leases.limit, self.lock_waiters.ledger.limit]
@@ -157,7 +155,7 @@ def largest_in_history(store: StoreReads) -> tuple[bytes | None, bytes | None]:
 
     This samples the revisions at evenly spaced sizes, so its cost does not depend on their number.
     """
-    keys: dict[bytes, float] = {}
+    keys, prefixes = defaultdict[bytes, float](float), defaultdict[bytes, float](float)
     for number in range(_SAMPLES):
         kept_bytes = store.history_bytes * (2 * number + 1) // (2 * _SAMPLES)
         revision = store.surplus(store.revision, 0, kept_bytes)
@@ -168,10 +166,8 @@ def largest_in_history(store: StoreReads) -> tuple[bytes | None, bytes | None]:
         ]
         total = sum(size for _, size in sizes)
         for key, size in sizes:
-            keys[key] = keys.get(key, 0) + size / total
-    prefixes: dict[bytes, float] = {}
-    for key, share in keys.items():
-        prefixes[top_prefix(key)] = prefixes.get(top_prefix(key), 0) + share
+            keys[key] += size / total
+            prefixes[top_prefix(key)] += size / total
     return _majority(keys), _majority(prefixes) or None
 
 

@@ -41,16 +41,11 @@ class MemberMetrics:
         self.replication = ReplicationMetrics(registry)
         self.store = StoreMetrics(registry)
         self.watches = WatchMetrics(registry)
-        self.limits = LimitMetrics(registry)
         self.users = UserMetrics(registry)
         self.state = StateMetrics(registry)
         self.scrub = ScrubMetrics(registry)
         self.repairs = RepairMetrics(registry)
-
-    @property
-    def topics(self) -> tuple[Topic, ...]:
-        store = self.store, self.watches, self.users, self.state, self.scrub, self.repairs
-        return self.node, self.raft, self.replication, *store, self.limits
+        self.limits = LimitMetrics(registry)
 
 
 class ServiceMetrics:
@@ -75,7 +70,6 @@ class ServiceMetrics:
 
     @property
     def topics(self) -> tuple[Topic, ...]:
-        """All groups of metrics, in the order in which they are documented."""
-        fronts = self.rest, self.grpc, self.clients, self.tls, self.audit, self.spans
-        process = self.loop_lag, self.gc_pauses, self.process
-        return *self.member.topics, self.disk, self.peers, *fronts, *process
+        """All groups of metrics, in the order of their creation, in which they are documented."""
+        groups = (*vars(self.member).values(), *vars(self).values())
+        return tuple(group for group in groups if isinstance(group, Topic))
