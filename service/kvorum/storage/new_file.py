@@ -9,7 +9,7 @@ import errno
 import os
 import secrets
 from collections.abc import Iterable, Iterator
-from contextlib import contextmanager, suppress
+from contextlib import closing, contextmanager, suppress
 from pathlib import Path
 
 from kvorum.storage.fs import FileSystem, SequentialFile
@@ -42,7 +42,10 @@ def written(
     """
     unfinished = unfinished or path.with_name(unfinished_name(path.name))
     try:
-        _write(fs, unfinished, parts)
+        with closing(SequentialFile(fs.create(unfinished))) as file:
+            for part in gathered(parts):
+                file.append(part)
+            file.sync()
         yield unfinished
         fs.rename(unfinished, path)
     except BaseException:
@@ -72,16 +75,6 @@ def unfinished_name(name: str) -> str:
 def with_ending(name: str, end: str) -> str:
     """Append ``end`` to a file name, which is shortened if the result would be too long."""
     return os.fsdecode(os.fsencode(name)[: _NAME_BYTES_MAX - len(end)]) + end
-
-
-def _write(fs: FileSystem, path: Path, parts: Iterable[bytes]) -> None:
-    file = SequentialFile(fs.create(path))
-    try:
-        for part in gathered(parts):
-            file.append(part)
-        file.sync()
-    finally:
-        file.close()
 
 
 def gathered(parts: Iterable[bytes]) -> Iterator[bytes]:

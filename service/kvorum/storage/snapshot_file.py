@@ -39,14 +39,6 @@ _TOTALS = Layout("<QQ")
 _HEAD_TEXT_BYTES_MAX = 1 << 24
 
 
-class BadSnapshot(ValueError):
-    """A snapshot's bytes are corrupt or malformed."""
-
-
-class ForeignSnapshot(BadSnapshot):
-    """A snapshot may be intact, but is in a format that this node cannot use."""
-
-
 class Head(Struct, frozen=True):
     """The header of a snapshot file: its cluster, last log entry and membership."""
 
@@ -69,7 +61,7 @@ def parse_name(name: str) -> tuple[EntryId, int] | None:
     return EntryId(Term(term), Index(index)), checksum
 
 
-# --- Header -------------------------------------------------------------------------------
+# --- Encoding -----------------------------------------------------------------------------
 
 
 def encode_head(head: Head) -> bytes:
@@ -77,39 +69,6 @@ def encode_head(head: Head) -> bytes:
     fixed = _HEAD.pack(_MAGIC, head.last.term, head.last.index, len(cluster), len(members))
     content = fixed + cluster + members
     return content + _CRC.pack(crc32c(content))
-
-
-def head_size_bytes(fixed: bytes) -> int:
-    """Compute a snapshot header's size from its first 32 bytes. Raises BadSnapshot."""
-    if len(fixed) < HEAD_BYTES:
-        raise BadSnapshot("it ends inside its header")
-    magic, _, _, cluster, members = _HEAD.unpack(fixed)
-    if magic != _MAGIC:
-        if reason := unknown_version(magic, _MAGIC):
-            raise ForeignSnapshot(reason)
-        raise BadSnapshot("it is not a kvorum snapshot")
-    size: int = cluster + members
-    if size > _HEAD_TEXT_BYTES_MAX:
-        raise BadSnapshot("its header declares an impossible size")
-    return HEAD_BYTES + size + _CRC.size
-
-
-def decode_head(head: bytes) -> tuple[Head, int]:
-    """Decode a snapshot file's header and return it with its CRC. Raises BadSnapshot."""
-    content = head[: -_CRC.size]
-    (crc,) = _CRC.unpack(head[-_CRC.size :])
-    if crc != crc32c(content):
-        raise BadSnapshot("the checksum of its header is wrong")
-    _, term, index, cluster_size, _ = _HEAD.unpack_from(content)
-    cluster, members = content[HEAD_BYTES:][:cluster_size], content[HEAD_BYTES + cluster_size :]
-    try:
-        membership = decode_membership(members)
-        return Head(cluster.decode(), EntryId(term, index), membership), crc
-    except ValueError as cause:
-        raise BadSnapshot(f"its header cannot be decoded: {cause}") from cause
-
-
-# --- Blocks -------------------------------------------------------------------------------
 
 
 def chained_crc(chain: int, length: int, content: bytes) -> int:
@@ -139,7 +98,7 @@ class SnapshotEncoder:
         self._blocks = 0
         self._data_bytes = 0
         content = encode_head(head)
-        self._chain = decode_head(content)[1]
+        self._chain = crc32c(content[: -_CRC.size])
         try:
             self._append(content)
         except BaseException:
@@ -208,22 +167,42 @@ class SnapshotScan:
 
     def next_block(self) -> bytes | None:
         """Read and verify the next block. Return None at the end of the file."""
-        try:
-            return self._next_block()
-        except BadSnapshot as bad:
-            raise self._damage(str(bad)) from bad
+        prefix = self._reader.read(self.offset, PREFIX_BYTES)
+        if len(prefix) < PREFIX_BYTES:
+            raise self._damage("it ends before its trailer")
+        length, crc = _PREFIX.unpack(prefix)
+        if length > BLOCK_BYTES_MAX:
+            raise self._damage(f"a block of {length} bytes exceeds the size limit")
+        if not length:  # the trailer
+            self._end()
+            return None
+        block = self._reader.read(self.offset + PREFIX_BYTES, length)
+        if len(block) < length:
+            raise self._damage("it ends inside a block")
+        if chained_crc(self._chain, length, block) != crc:
+            raise self._damage(f"block {self._blocks + 1} is damaged or misplaced")
+        self._chain = crc
+        self._blocks += 1
+        self._data_bytes += length
+        self._passed(prefix)
+        self._passed(block)
+        return block
 
     def close(self) -> None:
         self._reader.close()
 
     def _read_head(self, cluster_ids: Collection[str] | None) -> tuple[Head, int]:
+        """Read and verify the header. Return it and its CRC."""
+        content = self._head_bytes()
+        body, (crc,) = content[: -_CRC.size], _CRC.unpack(content[-_CRC.size :])
+        if crc != crc32c(body):
+            raise self._damage("the checksum of its header is wrong")
+        _, term, index, cluster_size, _ = _HEAD.unpack_from(body)
+        cluster, members = body[HEAD_BYTES:][:cluster_size], body[HEAD_BYTES + cluster_size :]
         try:
-            content = self._head_bytes()
-            head, crc = decode_head(content)
-        except ForeignSnapshot as foreign:
-            raise ForeignFile(f"{self.path}: {foreign}") from foreign
-        except BadSnapshot as bad:
-            raise self._damage(str(bad)) from bad
+            head = Head(cluster.decode(), EntryId(term, index), decode_membership(members))
+        except ValueError as cause:
+            raise self._damage(f"its header cannot be decoded: {cause}") from cause
         if cluster_ids is not None and head.cluster_id not in cluster_ids:
             raise ForeignFile(
                 f"{self.path}: it belongs to cluster {head.cluster_id}, this node to cluster "
@@ -233,10 +212,20 @@ class SnapshotScan:
         return head, crc
 
     def _head_bytes(self) -> bytes:
-        size = head_size_bytes(self._reader.read(0, HEAD_BYTES))
+        fixed = self._reader.read(0, HEAD_BYTES)
+        if len(fixed) < HEAD_BYTES:
+            raise self._damage("it ends inside its header")
+        magic, _, _, cluster, members = _HEAD.unpack(fixed)
+        if magic != _MAGIC:
+            if reason := unknown_version(magic, _MAGIC):
+                raise ForeignFile(f"{self.path}: {reason}")
+            raise self._damage("it is not a kvorum snapshot")
+        if cluster + members > _HEAD_TEXT_BYTES_MAX:
+            raise self._damage("its header declares an impossible size")
+        size = HEAD_BYTES + cluster + members + _CRC.size
         content = self._reader.read(0, size)
         if len(content) < size:
-            raise BadSnapshot("it ends inside its header")
+            raise self._damage("it ends inside its header")
         return content
 
     def _compare_head(self) -> None:
@@ -253,40 +242,18 @@ class SnapshotScan:
         if self.head.membership != expected.membership:
             raise self._damage("its membership is not the expected one")
 
-    def _next_block(self) -> bytes | None:
-        prefix = self._reader.read(self.offset, PREFIX_BYTES)
-        if len(prefix) < PREFIX_BYTES:
-            raise BadSnapshot("it ends before its trailer")
-        length, crc = _PREFIX.unpack(prefix)
-        if length > BLOCK_BYTES_MAX:
-            raise BadSnapshot(f"a block of {length} bytes exceeds the size limit")
-        if not length:  # the trailer
-            self._end()
-            return None
-        block = self._reader.read(self.offset + PREFIX_BYTES, length)
-        if len(block) < length:
-            raise BadSnapshot("it ends inside a block")
-        if chained_crc(self._chain, length, block) != crc:
-            raise BadSnapshot(f"block {self._blocks + 1} is damaged or misplaced")
-        self._chain = crc
-        self._blocks += 1
-        self._data_bytes += length
-        self._passed(prefix)
-        self._passed(block)
-        return block
-
     def _end(self) -> None:
         trailer = self._reader.read(self.offset, TRAILER_BYTES)
         if trailer != encode_trailer(self._chain, self._blocks, self._data_bytes):
-            raise BadSnapshot("its trailer is damaged, or blocks before it are missing")
+            raise self._damage("its trailer is damaged, or blocks before it are missing")
         self._passed(trailer)
         self._check_rest()
         if self._expected is not None and self.checksum != self._expected.checksum:
-            raise BadSnapshot("its blocks are valid, but its checksum is not the expected one")
+            raise self._damage("its blocks are valid, but its checksum is not the expected one")
 
     def _check_rest(self) -> None:
         if self.offset != self.size_bytes:
-            raise BadSnapshot(f"{self.size_bytes - self.offset} bytes follow its trailer")
+            raise self._damage(f"{self.size_bytes - self.offset} bytes follow its trailer")
 
     def _passed(self, content: bytes) -> None:
         self.offset += len(content)
@@ -317,7 +284,7 @@ class BackupScan(SnapshotScan):
         expected = padding + self._sha256.digest()
         rest = self._reader.read(self.offset, len(expected) + 1)
         if rest not in (b"", expected):
-            raise BadSnapshot(
+            raise self._damage(
                 f"at least {len(rest)} bytes follow its trailer, and they are not the padding and "
                 "SHA-256 that `etcdctl snapshot save` adds"
             )
