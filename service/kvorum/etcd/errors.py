@@ -111,13 +111,9 @@ class EtcdError(Enum):
     TIMED_OUT = Status.UNAVAILABLE, "request timed out"
     TRANSFER_TIMED_OUT = Status.UNAVAILABLE, "request timed out, leader transfer took too long"
 
-    @property
-    def status(self) -> Status:
-        return self.value[0]
-
-    @property
-    def text(self) -> str:
-        return _PREFIX + self.value[1]
+    def __init__(self, status: Status, text: str) -> None:
+        self.status = status
+        self.text = _PREFIX + text
 
     def error(self) -> CallFailed:
         """Return this error as an exception to raise."""

@@ -49,6 +49,7 @@ from kvorum.net.asgi import (
     Send,
     cancel_on_disconnect,
     metrics_response,
+    on_start,
 )
 from kvorum.net.http2.calls import CallFailed, Handlers, Status
 from kvorum.net.http2.server import format_peer
@@ -602,16 +603,6 @@ def _path_of(scope: HTTPScope) -> str:
     return path.replace("/v3beta/", "/v3/", 1) if path.startswith("/v3beta/") else path
 
 
-def _with_cors(send: Send, origin: bytes) -> Send:
-    async def send_with_headers(message: Any) -> None:
-        if message["type"] == "http.response.start":
-            allowed = (b"access-control-allow-origin", origin)
-            message = {**message, "headers": [*message["headers"], allowed, *_CORS]}
-        await send(message)
-
-    return send_with_headers
-
-
 class EtcdHttp:
     """The ASGI application of the etcd port.
 
@@ -643,7 +634,8 @@ class EtcdHttp:
             await self._websocket(scope, receive, send)
             return
         if self._allows(origin := dict(scope["headers"]).get(b"origin", b"")):
-            send = _with_cors(send, origin)
+            cors = ((b"access-control-allow-origin", origin), *_CORS)
+            send = on_start(send, lambda _, headers: headers.extend(cors))
         name = ROUTES.get(_path_of(scope))
         if rejection := self._rejection(scope):
             await rejection(scope, receive, send)

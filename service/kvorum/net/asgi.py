@@ -80,6 +80,18 @@ class EncodedResponse(Struct, frozen=True, gc=False):
         await send({"type": "http.response.body", "body": self.body, "more_body": False})
 
 
+def on_start(send: Send, action: Callable[[int, list[tuple[bytes, bytes]]], None]) -> Send:
+    """Wrap ``send`` so that ``action`` gets the status and may change the response headers."""
+
+    async def wrapped(message: Message) -> None:
+        if message["type"] == "http.response.start":
+            headers = message["headers"] = list(message["headers"])
+            action(message["status"], headers)
+        await send(message)
+
+    return wrapped
+
+
 # etcd writes whole numbers without ".0", and scripts compare such lines as text.
 _WHOLE_ETCD_VALUE: Final = re.compile(rb"^((?:etcd|grpc_server)_.*)\.0$", re.MULTILINE)
 

@@ -9,10 +9,11 @@ from base64 import b64decode
 from binascii import b2a_base64
 from codecs import getincrementaldecoder
 from contextlib import suppress
-from typing import Required, TypedDict, cast
+from typing import Any, Required, TypedDict, cast
 
 import msgspec
 from msgspec import UNSET, Raw, UnsetType
+from msgspec.structs import asdict
 
 from kvorum.errors import Compacted, InvalidRequest
 from kvorum.mvcc.commands import Access, Compare, DeleteOp, Field, PutOp, Relation
@@ -196,13 +197,6 @@ class PreviewFields(RecordFields, total=False):
     size_bytes: int
 
 
-class StalenessFields(TypedDict, total=False):
-    last_contact_ms: int | None
-    behind_ms: int | None
-    applied_index: int
-    commit_index: int
-
-
 def record_fields(record: Record, *, with_value: bool = True) -> RecordFields:
     """Return the JSON fields of a record. A value that is not JSON is in base64."""
     fields: RecordFields = {
@@ -234,16 +228,9 @@ def preview_fields(record: Record, characters: int) -> PreviewFields:
     return fields
 
 
-def staleness_fields(staleness: Staleness | None) -> StalenessFields:
+def staleness_fields(staleness: Staleness | None) -> dict[str, Any]:
     """Return the JSON fields that say how far a stale read may lag, or none if linearizable."""
-    if staleness is None:
-        return {}
-    return {
-        "last_contact_ms": staleness.last_contact_ms,
-        "behind_ms": staleness.behind_ms,
-        "applied_index": staleness.applied_index,
-        "commit_index": staleness.commit_index,
-    }
+    return {} if staleness is None else asdict(staleness)
 
 
 def key_value(key: bytes, record: Record, preview: int = 0, *, keys_only: bool = False) -> KeyValue:

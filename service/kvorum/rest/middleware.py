@@ -6,7 +6,6 @@ for unknown routes must be counted too.
 """
 
 from asyncio import CancelledError
-from collections.abc import Callable
 from functools import lru_cache
 from time import perf_counter
 from typing import Any, Final, Protocol
@@ -22,10 +21,10 @@ from kvorum.net.asgi import (
     BodyReader,
     EncodedResponse,
     HTTPScope,
-    Message,
     Receive,
     Scope,
     Send,
+    on_start,
 )
 from kvorum.node.api import (
     Authenticator,
@@ -121,18 +120,6 @@ class HttpApp(Protocol):
     async def __call__(self, scope: HTTPScope, receive: Receive, send: Send, /) -> None: ...
 
 
-def _on_start(send: Send, action: Callable[[int, list[tuple[bytes, bytes]]], None]) -> Send:
-    """Wrap ``send`` so that ``action`` gets the status and may change the response headers."""
-
-    async def wrapped(message: Message) -> None:
-        if message["type"] == "http.response.start":
-            headers = message["headers"] = list(message["headers"])
-            action(message["status"], headers)
-        await send(message)
-
-    return wrapped
-
-
 # --- The cluster's identity ------------------------------------------------------------
 
 
@@ -146,7 +133,7 @@ class ClusterMiddleware(Struct):
 
     async def __call__(self, scope: HTTPScope, receive: Receive, send: Send) -> None:
         tag = context_of(scope).backend.auth.internal.cluster_uid.tag
-        send = _on_start(send, lambda _, sent: sent.insert(0, (CLUSTER, tag())))
+        send = on_start(send, lambda _, sent: sent.insert(0, (CLUSTER, tag())))
         for name, value in scope["headers"]:
             if name == EXPECTED_CLUSTER and value.strip() != tag():
                 error = RequestFailed(
@@ -271,7 +258,7 @@ class BrowserMiddleware(Struct):
                 ),
                 (b"vary", b"origin"),
             )
-            send = _on_start(send, lambda _, sent: sent.extend(cors))
+            send = on_start(send, lambda _, sent: sent.extend(cors))
             if scope["method"] == "OPTIONS" and b"access-control-request-method" in headers:
                 app = _preflight(headers.get(b"access-control-request-headers", b""))
         await app(scope, receive, send)
@@ -324,7 +311,7 @@ class MetricsMiddleware(Struct):
             self.observer.request(context.route, method, status, perf_counter() - start_s)
 
         try:
-            await self.app(scope, receive, _on_start(send, record))
+            await self.app(scope, receive, on_start(send, record))
         except CancelledError:
             if not is_recorded:
                 record(CLIENT_CLOSED_REQUEST)
@@ -436,7 +423,7 @@ class TracingMiddleware(Struct):
 
         try:
             with spans.activate(span):
-                await self.app(scope, receive, _on_start(send, record))
+                await self.app(scope, receive, on_start(send, record))
         except BaseException as failure:
             error = type(failure).__qualname__
             raise

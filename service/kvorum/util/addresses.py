@@ -7,7 +7,7 @@ raise ``ValueError`` with a message for the user.
 
 import os
 import re
-from ipaddress import IPv6Address, ip_address
+from ipaddress import IPv4Address, IPv6Address, ip_address
 from pathlib import Path
 from urllib.parse import urlsplit
 
@@ -50,10 +50,7 @@ def join_address(host: str, port: int) -> str:
 def _host(host: str, address: str) -> str:
     bracketed = host.startswith("[") and host.endswith("]")
     bare = host[1:-1] if bracketed else host.lower()
-    try:
-        ip = ip_address(bare)
-    except ValueError:
-        ip = None
+    ip = parse_ip(bare)
     if isinstance(ip, IPv6Address) != bracketed:
         raise ValueError(f"{address!r}: use brackets for IPv6 addresses only, as in [::1]:8001")
     if ip is None and not _HOST_NAME.fullmatch(bare):
@@ -106,19 +103,20 @@ def is_wildcard(host: str) -> bool:
     return host in ("0.0.0.0", "::")  # noqa: S104 - compared with, not bound to
 
 
-def is_ip_address(host: str) -> bool:
+def parse_ip(host: str) -> IPv4Address | IPv6Address | None:
+    """Parse an IP address, or return None if ``host`` is not one."""
     try:
-        ip_address(host)
+        return ip_address(host)
     except ValueError:
-        return False
-    return True
+        return None
+
+
+def is_ip_address(host: str) -> bool:
+    return parse_ip(host) is not None
 
 
 def is_loopback(host: str) -> bool:
-    try:
-        return ip_address(host).is_loopback
-    except ValueError:
-        return host == "localhost"
+    return host == "localhost" if (ip := parse_ip(host)) is None else ip.is_loopback
 
 
 def rest_url(rest_address: str, *, by_tls: bool = False) -> str:

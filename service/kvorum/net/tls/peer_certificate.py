@@ -8,9 +8,10 @@ import ssl
 import time
 from asyncio import BaseTransport
 from collections.abc import Mapping
-from ipaddress import IPv4Address, IPv6Address, ip_address
 from math import inf
 from typing import Any, Final, NamedTuple, cast
+
+from kvorum.util.addresses import parse_ip
 
 EXTRA: Final = "kvorum.peer_certificate"
 """The certificate's key in a transport's ``get_extra_info`` and an ASGI scope's ``extensions``."""
@@ -34,20 +35,13 @@ class PeerCertificate(NamedTuple):
 
     def is_for(self, host: str) -> bool:
         """Return whether the certificate is valid for a host name or IP address (RFC 9525 §6)."""
-        address = _address(host)
+        address = parse_ip(host)
         if address is not None:
-            return any(_address(name) == address for name in self.names)
+            return any(parse_ip(name) == address for name in self.names)
         wanted = host.lower().removesuffix(".")
         parent = wanted.partition(".")[2]
         found = {name.lower().removesuffix(".") for name in self.names}
         return wanted in found or (bool(parent) and f"*.{parent}" in found)
-
-
-def _address(text: str) -> IPv4Address | IPv6Address | None:
-    try:
-        return ip_address(text)
-    except ValueError:
-        return None
 
 
 def certificate_of(transport: BaseTransport) -> PeerCertificate | None:

@@ -24,7 +24,8 @@ from collections import Counter
 from collections.abc import Awaitable, Callable, Iterator
 from concurrent.futures import ThreadPoolExecutor
 from contextlib import contextmanager
-from ipaddress import IPv6Address, ip_address, ip_network
+from dataclasses import dataclass
+from ipaddress import IPv6Address, ip_network
 from math import inf
 from typing import Final, NamedTuple, TypeVar
 
@@ -54,6 +55,7 @@ from kvorum.node.kv.watches.hub import WatchHub
 from kvorum.node.ports import Clock
 from kvorum.node.types import Identity, OidcToken
 from kvorum.schemas.role_names import OIDC
+from kvorum.util.addresses import parse_ip
 
 _log = logging.getLogger("kvorum.node")
 
@@ -125,11 +127,7 @@ class LoginThrottle:
 
 def network_of(address: str) -> str:
     """Return the throttling key of an address: its /64 for IPv6, otherwise the address itself."""
-    try:
-        parsed = ip_address(address)
-    except ValueError:
-        return address
-    if isinstance(parsed, IPv6Address):
+    if isinstance(parsed := parse_ip(address), IPv6Address):
         return str(parsed.ipv4_mapped or ip_network((parsed, 64), strict=False))
     return address
 
@@ -288,6 +286,7 @@ class _Verified(Struct, frozen=True, gc=False):
     since_s: float
 
 
+@dataclass(eq=False)
 class CredentialVerifier:
     """Verifies credentials against the users table.
 
@@ -296,24 +295,18 @@ class CredentialVerifier:
     every acknowledged write. ``propose`` must submit a change without waiting for it.
     """
 
-    def __init__(
-        self,
-        machine: StateMachine,
-        passwords: Passwords,
-        clock: Clock,
-        catch_up: Callable[[], Awaitable[None]],
-        propose: Callable[[RehashPassword], None],
-    ) -> None:
-        self._machine = machine
-        self._passwords = passwords
-        self._clock = clock
-        self._catch_up = catch_up
-        self._propose = propose
+    _machine: StateMachine
+    _passwords: Passwords
+    _clock: Clock
+    _catch_up: Callable[[], Awaitable[None]]
+    _propose: Callable[[RehashPassword], None]
+
+    def __post_init__(self) -> None:
         self._hmac_key = secrets.token_bytes(32)
         self._valid: dict[bytes, _Verified] = {}
         self._invalid: dict[bytes, int] = {}  # the user's password generation at the time
         self._in_flight: dict[bytes, asyncio.Event] = {}  # set when the check is done
-        self._throttle = LoginThrottle(clock)
+        self._throttle = LoginThrottle(self._clock)
         self._slots = HashSlots()
         self.verify_oidc: VerifyOidc | None = None
 

@@ -10,6 +10,7 @@ from typing import Annotated, ClassVar, TypeVar
 from litestar import Controller, delete, get, post
 from litestar.params import JSONBody
 from msgspec import UNSET, UnsetType, convert
+from msgspec.structs import asdict
 
 from kvorum.errors import Conflict, InvalidRequest, OutcomeUnknown
 from kvorum.node.api import KvService, MembersView, MemberView
@@ -186,21 +187,13 @@ class ClusterController(Controller):
         peers = {peer.address: peer for peer in info.peers}
         # The leader has no progress record for itself.
         progress = [peers.get(member) for member in info.members] if leader["is_leader"] else []
+        same = asdict(info)
+        same["peers"] = convert(info.peers, list[Peer], from_attributes=True)
         node = NodeInfo(
-            node_id=info.node_id,
-            cluster_id=info.cluster_id,
+            **same,
             cluster_uid=kv.cluster_uid.value,
-            role=info.role,
-            current_term=info.current_term,
-            commit_index=info.commit_index,
-            last_applied=info.last_applied,
-            last_index=info.last_index,
-            last_term=info.last_term,
-            revision=info.revision,
             next_index=[peer.next_index if peer else info.last_index + 1 for peer in progress],
             match_index=[peer.match_index if peer else info.last_index for peer in progress],
-            members=list(info.members),
-            peers=convert(info.peers, list[Peer], from_attributes=True),
         )
         store = convert(kv.store_info(), StoreItem, from_attributes=True)
         return ClusterInfoResponse(**leader, info=node, store=store)
