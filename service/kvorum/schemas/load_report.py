@@ -6,41 +6,39 @@ names, docstrings and descriptions are published as OpenAPI schemas.
 
 from typing import Annotated, Final
 
-from msgspec import Meta, Struct
+from msgspec import Struct
+
+from kvorum.schemas.member_status import doc
 
 ROWS_MAX: Final = 100
 """The most rows in each list."""
 
 
-def _doc(description: str, *examples: object) -> Meta:
-    return Meta(description=description, examples=list(examples) or None)
-
-
 class LoadRates(Struct, frozen=True, kw_only=True, rename="camel"):
     """The load of the last 5 to 10 seconds, summed over the members that reported."""
 
-    requests_per_second: Annotated[float, _doc("Completed requests.", 12.5)]
-    writes_per_second: Annotated[float, _doc("Those of them that write.", 2.0)]
-    received_bytes_per_second: Annotated[float, _doc("Size of request bodies.", 1000.0)]
-    sent_bytes_per_second: Annotated[float, _doc("Size of responses and watch events.", 9000.0)]
+    requests_per_second: Annotated[float, doc("Completed requests.", 12.5)]
+    writes_per_second: Annotated[float, doc("Those of them that write.", 2.0)]
+    received_bytes_per_second: Annotated[float, doc("Size of request bodies.", 1000.0)]
+    sent_bytes_per_second: Annotated[float, doc("Size of responses and watch events.", 9000.0)]
     seconds_per_second: Annotated[
-        float, _doc("Server time from request to response, without waits for locks.", 0.41)
+        float, doc("Server time from request to response, without waits for locks.", 0.41)
     ]
     errors_per_second: Annotated[
-        float, _doc("Failed requests, except missing keys and failed conditions.", 0.0)
+        float, doc("Failed requests, except missing keys and failed conditions.", 0.0)
     ]
-    watches: Annotated[int, _doc("Open watches.", 5)]
-    leases: Annotated[int, _doc("Live leases, granted since the granting member started.", 3)]
+    watches: Annotated[int, doc("Open watches.", 5)]
+    leases: Annotated[int, doc("Live leases, granted since the granting member started.", 3)]
     share: Annotated[
         float,
-        _doc(
+        doc(
             "The largest share of the cluster's requests, writes, bytes, time, watches or leases, "
             "from 0 to 1. It is lower if the cluster has little of that load.",
             0.93,
         ),
     ]
-    share_of: Annotated[str, _doc("The field that `share` refers to.", "watches")] = ""
-    is_estimate: Annotated[bool, _doc("Whether the figures come from a sample.", False)]
+    share_of: Annotated[str, doc("The field that `share` refers to.", "watches")] = ""
+    is_estimate: Annotated[bool, doc("Whether the figures come from a sample.", False)]
 
 
 class LoadItem(LoadRates, frozen=True, kw_only=True):
@@ -50,28 +48,28 @@ class LoadItem(LoadRates, frozen=True, kw_only=True):
     and prefixes are text for display, with control characters and invalid UTF-8 escaped.
     """
 
-    user: Annotated[str, _doc("User name, or empty if unauthenticated.", "app")]
-    address: Annotated[str, _doc("IP address of the client.", "10.0.0.7")]
+    user: Annotated[str, doc("User name, or empty if unauthenticated.", "app")]
+    address: Annotated[str, doc("IP address of the client.", "10.0.0.7")]
     prefix: Annotated[
         str | None,
-        _doc(
+        doc(
             "One or two levels of folders. Empty if there is none, and null if the caller may not "
             "read all keys in it.",
             "tenant-a/",
         ),
     ]
     key: Annotated[
-        str | None, _doc("Null except in `keys`, and if the caller may not read it.", None)
+        str | None, doc("Null except in `keys`, and if the caller may not read it.", None)
     ]
 
 
 class LoadMemberItem(Struct, frozen=True, rename="camel"):
     """A member's part in the figures."""
 
-    name: Annotated[str, _doc("Its SELF_ID.", "Node-1")]
-    window_seconds: Annotated[float, _doc("The period that its rates cover.", 7.2)]
+    name: Annotated[str, doc("Its SELF_ID.", "Node-1")]
+    window_seconds: Annotated[float, doc("The period that its rates cover.", 7.2)]
     reports: Annotated[
-        bool, _doc("False if its load is missing: it is down, stalled or runs an older release.")
+        bool, doc("False if its load is missing: it is down, stalled or runs an older release.")
     ]
 
 

@@ -12,30 +12,28 @@ from typing import Annotated
 from msgspec import Meta, Struct
 
 
-def _doc(description: str, *examples: object) -> Meta:
+def doc(description: str, *examples: object) -> Meta:
     return Meta(description=description, examples=list(examples) or None)
 
 
-Term = Annotated[int, _doc("Raft term.", 3)]
-MemberId = Annotated[
-    str, _doc("Id of the member. Percent-encode it in paths.", "localhost:8006#1f")
-]
-MemberName = Annotated[str, _doc("Its SELF_ID, or empty if it has not joined yet.", "Node-6")]
-PeerAddress = Annotated[str, _doc("Address at which the other nodes reach it.", "localhost:8006")]
+Term = Annotated[int, doc("Raft term.", 3)]
+MemberId = Annotated[str, doc("Id of the member. Percent-encode it in paths.", "localhost:8006#1f")]
+MemberName = Annotated[str, doc("Its SELF_ID, or empty if it has not joined yet.", "Node-6")]
+PeerAddress = Annotated[str, doc("Address at which the other nodes reach it.", "localhost:8006")]
 MemberRole = Annotated[
     str,
-    _doc(
+    doc(
         "`voter`, `learner` (replicates the log but does not vote), or `leaving` (a voter until "
         "the current change completes).",
         "voter",
     ),
 ]
-KeyCount = Annotated[int, _doc("Number of keys.", 1204)]
-StoreBytes = Annotated[int, _doc("Size of all keys, as counted against the quota.", 98304)]
-QuotaBytes = Annotated[int, _doc("Limit on `sizeBytes`, or 0 for none.", 2147483648)]
+KeyCount = Annotated[int, doc("Number of keys.", 1204)]
+StoreBytes = Annotated[int, doc("Size of all keys, as counted against the quota.", 98304)]
+QuotaBytes = Annotated[int, doc("Limit on `sizeBytes`, or 0 for none.", 2147483648)]
 IsFull = Annotated[
     bool,
-    _doc(
+    doc(
         "Whether the quota was reached. Writes that grow the store are rejected until it shrinks "
         "to 90 % of the quota.",
         False,
@@ -46,9 +44,9 @@ IsFull = Annotated[
 class RoleChangeItem(Struct, frozen=True, gc=False, rename="camel"):
     """A change of a member's Raft state."""
 
-    state: Annotated[str, _doc("The new state.", "leader")]
+    state: Annotated[str, doc("The new state.", "leader")]
     term: Term
-    age_ms: Annotated[int, _doc("Milliseconds since the change.", 13000)]
+    age_ms: Annotated[int, doc("Milliseconds since the change.", 13000)]
 
 
 class MemberStoreItem(Struct, frozen=True, gc=False, rename="camel"):
@@ -69,39 +67,39 @@ class MemberStatusItem(Struct, frozen=True, gc=False, rename="camel", kw_only=Tr
     id: MemberId
     name: MemberName
     address: PeerAddress
-    url: Annotated[str | None, _doc("Its REST_URL, if set.", "https://node1.kv.example/")] = None
-    machine: Annotated[str | None, _doc("The machine it runs on, if known.", "worker-1")] = None
-    zone: Annotated[str | None, _doc("Its SELF_ZONE, if set.", "eu-west-1a")] = None
+    url: Annotated[str | None, doc("Its REST_URL, if set.", "https://node1.kv.example/")] = None
+    machine: Annotated[str | None, doc("The machine it runs on, if known.", "worker-1")] = None
+    zone: Annotated[str | None, doc("Its SELF_ZONE, if set.", "eu-west-1a")] = None
     role: MemberRole
     state: Annotated[
-        str, _doc("`leader`, `follower`, `pre-candidate`, `candidate` or `unknown`.", "leader")
+        str, doc("`leader`, `follower`, `pre-candidate`, `candidate` or `unknown`.", "leader")
     ] = "unknown"
-    answers: Annotated[bool, _doc("Whether it responds to this node or to the leader.")]
+    answers: Annotated[bool, doc("Whether it responds to this node or to the leader.")]
     age_ms: Annotated[
-        int | None, _doc("Milliseconds since either heard from it. 0 for this node.", 120)
+        int | None, doc("Milliseconds since either heard from it. 0 for this node.", 120)
     ] = None
     refusal: Annotated[
-        str | None, _doc("Why it stopped serving, or null if it is serving.", None)
+        str | None, doc("Why it stopped serving, or null if it is serving.", None)
     ] = None
     mismatches: Annotated[
-        int | None, _doc("Number of state hash mismatches it has found since all voters agreed.")
+        int | None, doc("Number of state hash mismatches it has found since all voters agreed.")
     ] = None
     is_disk_stalled: Annotated[
-        bool | None, _doc("Whether a log write is taking longer than an election timeout.", False)
+        bool | None, doc("Whether a log write is taking longer than an election timeout.", False)
     ] = None
-    term: Annotated[int | None, _doc("Raft term.", 3)] = None
-    commit_index: Annotated[int | None, _doc("Last committed log index.", 118)] = None
-    last_applied: Annotated[int | None, _doc("Last applied log index.", 118)] = None
-    last_index: Annotated[int | None, _doc("Last log index on that member.", 118)] = None
-    lag: Annotated[int | None, _doc("Number of log entries that it lacks.", 0)] = None
+    term: Annotated[int | None, doc("Raft term.", 3)] = None
+    commit_index: Annotated[int | None, doc("Last committed log index.", 118)] = None
+    last_applied: Annotated[int | None, doc("Last applied log index.", 118)] = None
+    last_index: Annotated[int | None, doc("Last log index on that member.", 118)] = None
+    lag: Annotated[int | None, doc("Number of log entries that it lacks.", 0)] = None
     store: MemberStoreItem | None = None
-    sync_ms: Annotated[float | None, _doc("Recent duration of a log fsync.", 1.7)] = None
-    memory_bytes: Annotated[int | None, _doc("Memory used by the process.", 133000000)] = None
-    disk_free_bytes: Annotated[int | None, _doc("Free space for DATA_DIR.", 9000000000)] = None
+    sync_ms: Annotated[float | None, doc("Recent duration of a log fsync.", 1.7)] = None
+    memory_bytes: Annotated[int | None, doc("Memory used by the process.", 133000000)] = None
+    disk_free_bytes: Annotated[int | None, doc("Free space for DATA_DIR.", 9000000000)] = None
     release: Annotated[
-        str | None, _doc("Its kvorum version, unless too old to report it.", "0.3.0")
+        str | None, doc("Its kvorum version, unless too old to report it.", "0.3.0")
     ] = None
-    up_ms: Annotated[int | None, _doc("Milliseconds since it started.", 600000)] = None
+    up_ms: Annotated[int | None, doc("Milliseconds since it started.", 600000)] = None
     recent: Annotated[
-        tuple[RoleChangeItem, ...], _doc("Its last 32 changes of `state`, newest first.")
+        tuple[RoleChangeItem, ...], doc("Its last 32 changes of `state`, newest first.")
     ] = ()

@@ -142,22 +142,15 @@ _READY = "a leader is known and this node is caught up"
 class Readiness:
     """The readiness probe. A voter or learner is ready if it is caught up and can accept writes."""
 
-    def __init__(
-        self,
-        context: NodeContext,
-        bootstrap: Bootstrap,
-        stall: StallDetector,
-        drain: Drain,
-        availability: Availability,
-    ) -> None:
+    def __init__(self, context: NodeContext, bootstrap: Bootstrap, stall: StallDetector) -> None:
         self._raft = context.raft
         self._machine = context.machine
         self._leadership = context.leadership
         self._bootstrap = bootstrap
         self._fence = context.fence
         self._stall = stall
-        self._drain = drain
-        self._availability = availability
+        self.drain = Drain(context.clock)
+        self.availability = Availability(context)
         self._has_caught_up = False  # with a leader, at least once since startup
         self.is_stopping = False
 
@@ -192,7 +185,7 @@ class Readiness:
         if not self._has_caught_up:
             return False, f"catching up after startup: {lag} entries behind the leader"
         # A few large entries can take longer to arrive than requests wait.
-        if lag > LAG_MAX or (lag and self._availability.state is Serving.BEHIND):
+        if lag > LAG_MAX or (lag and self.availability.state is Serving.BEHIND):
             return False, f"{lag} entries behind the leader"
         pending = self._pending_setup()
         return not pending, pending or _READY
@@ -201,7 +194,7 @@ class Readiness:
         """Return a reason for not being ready that does not depend on the leader, or ""."""
         if self.is_stopping:
             return "this node is stopping"
-        if self._drain.is_on():
+        if self.drain.is_on():
             return "this node is draining"
         if self._fence.reason is not None:
             return f"this node stopped serving: {self._fence.reason}"

@@ -11,7 +11,7 @@ from kvorum.node.ports import HostSample
 from kvorum.node.status.load.accounts import Accounts
 from kvorum.node.status.load.exchange import LoadExchange
 from kvorum.node.status.overview import OwnReport, Reports, RoleHistory
-from kvorum.node.status.readiness import Availability, Drain, Readiness
+from kvorum.node.status.readiness import Readiness
 
 
 class Status:
@@ -25,9 +25,8 @@ class Status:
         *,
         host: Callable[[], HostSample],
     ) -> None:
-        self.availability = Availability(context)
-        self.drain = Drain(context.clock)
-        self.readiness = Readiness(context, bootstrap, driver.stall, self.drain, self.availability)
+        self.readiness = readiness = Readiness(context, bootstrap, driver.stall)
+        self.availability, self.drain = readiness.availability, readiness.drain
         self._roles = RoleHistory(context.raft, context.clock)
         own_report = OwnReport(
             context, self._roles, driver.stall, host, integrity, kv.limits.issues
