@@ -17,6 +17,7 @@ from typing import Any, Self
 
 import httpx
 
+from tests.support.forked_node import ForkedNode, can_fork
 from tests.support.plain_http import NO_TLS
 from tests.support.ports import free_port
 from tests.support.wait import eventually
@@ -30,6 +31,7 @@ SLOW = {
 """Settings that make requests wait for a leader much longer than :data:`EXIT_S_MAX`."""
 PYTHON = os.environ.get("KVORUM_NODE_PYTHON", sys.executable)
 """The nodes' interpreter. `make installs` sets it when the tests have only the client package."""
+SERVE = (PYTHON, "-m", "kvorum.cli.main", "serve")
 
 
 class NodeProcess:
@@ -44,17 +46,18 @@ class NodeProcess:
     ) -> None:
         self.directory = directory
         self.environ = {"DATA_DIR": str(directory / "data"), **(environ or _single_node_settings())}
-        self.command: Sequence[str] = (PYTHON, "-m", "kvorum.cli.main", "serve")
+        # Without a command, the node is forked if possible, which is faster.
+        self.command: Sequence[str] | None = None if sys.executable == PYTHON else SERVE
         self.tls: ssl.SSLContext | None = None  # If set, requests use HTTPS.
         self.terminal: int | None = None  # If set, the descriptor of the controlling terminal.
         self.is_started = False  # True from launch() until stop(), even if the process has exited.
         self.descriptors: Sequence[int] = ()  # Those that the process inherits.
         self.log_file = directory / f"{name}.log"
         self._log_offset = 0
-        self._process: subprocess.Popen[bytes] | None = None
+        self._process: subprocess.Popen[bytes] | ForkedNode | None = None
 
     @property
-    def process(self) -> subprocess.Popen[bytes]:
+    def process(self) -> subprocess.Popen[bytes] | ForkedNode:
         assert self._process is not None, "start the node first"
         return self._process
 
@@ -83,18 +86,23 @@ class NodeProcess:
 
     def launch(self, **changes: str) -> None:
         """Start the process without waiting for it."""
+        environ = {**os.environ, **self.environ, **changes}
         terminal = self.terminal
+        take_terminal = None if terminal is None else partial(ioctl, terminal, TIOCSCTTY, 0)
         with self.log_file.open("ab") as log:
             self._log_offset = log.tell()
-            self._process = subprocess.Popen(
-                self.command,
-                env={**os.environ, **self.environ, **changes},
-                stdout=log,
-                stderr=log,
-                pass_fds=self.descriptors,
-                start_new_session=terminal is not None,
-                preexec_fn=None if terminal is None else partial(ioctl, terminal, TIOCSCTTY, 0),  # noqa: PLW1509 - no threads here
-            )
+            if self.command is None and can_fork(environ):
+                self._process = ForkedNode(environ, self.log_file)
+            else:
+                self._process = subprocess.Popen(
+                    self.command or SERVE,
+                    env=environ,
+                    stdout=log,
+                    stderr=log,
+                    pass_fds=self.descriptors,
+                    start_new_session=terminal is not None,
+                    preexec_fn=take_terminal,  # noqa: PLW1509 - no threads here
+                )
         self.is_started = True
 
     def start(self, **changes: str) -> None:
@@ -284,7 +292,8 @@ class PodCluster(NodeGroup):
                 "SNAPSHOT_ENTRIES": "50",
             }
             node = self.add(number, environ)
-            node.command = (*self.wrapper, *node.command)
+            if self.wrapper:
+                node.command = (*self.wrapper, *SERVE)
         self._nodes[number].tls = self.tls
         return self._nodes[number]
 

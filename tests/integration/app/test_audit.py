@@ -9,7 +9,7 @@ from typing import Any
 import httpx
 import pytest
 
-from tests.support.nodes import NodeProcess
+from tests.support.nodes import SERVE, NodeProcess
 from tests.support.otlp_receiver import otlp_receiver
 from tests.support.ports import free_port
 
@@ -92,6 +92,7 @@ def test_secrets_never_appear_in_output_or_files(node: NodeProcess, tmp_path: Pa
     users.mkdir()
     for name, password in (("root", ROOT), ("ann", ANN)):
         (users / name).write_text(password)
+    node.command = SERVE
     reported = []
     with otlp_receiver() as collector:
         node.start(

@@ -20,7 +20,7 @@ from kvorum.net.http2.calls import Limits
 from kvorum.net.http2.client import Client
 from kvorum.settings import split_address
 from tests.support.cli.command_line import CommandLine
-from tests.support.nodes import LocalCluster, NodeProcess
+from tests.support.nodes import PYTHON, LocalCluster, NodeProcess
 from tests.support.plain_http import NO_TLS
 from tests.support.ports import free_port
 from tests.support.wait import eventually
@@ -154,7 +154,7 @@ def test_large_requests_are_logged_on_every_path_and_a_stall_with_its_stack(
     """It has its own node, because the other tests use up the log's rate limit."""
     size, node.environ["ETCD_ADDRESS"] = 1_100_000, f"127.0.0.1:{free_port()}"
     node.environ["REST_ADDRESS"] = f"127.0.0.1:{free_port()}"
-    node.command = (node.command[0], "-c", STALLING_NODE, "serve")
+    node.command = (PYTHON, "-c", STALLING_NODE, "serve")
     node.start()
     node.put("logged/a", "x" * size).raise_for_status()
     node.request("GET", "/key/logged/a").raise_for_status()  # the fast path

@@ -11,9 +11,15 @@ import httpx
 import pytest
 
 from tests.support.dead_endpoint import dead_endpoint
-from tests.support.nodes import PYTHON, SLOW, NodeProcess
+from tests.support.nodes import PYTHON, SERVE, SLOW, NodeProcess
 from tests.support.ports import free_port
 from tests.support.wait import eventually
+
+
+@pytest.fixture
+def node(node: NodeProcess) -> NodeProcess:
+    node.command = SERVE
+    return node
 
 
 def test_a_single_node_keeps_what_it_acknowledged_through_kill_9(node: NodeProcess) -> None:
