@@ -134,7 +134,7 @@ def plan(tiers: Collection[str]) -> list[Job]:
 
 
 class Timing(NamedTuple):
-    """The cost of a finished job. ``cpu_s`` includes the processes that its tests waited for."""
+    """The cost of a finished job. ``cpu_s`` includes its child processes, but not forked nodes."""
 
     wall_s: float
     cpu_s: float

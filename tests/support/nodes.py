@@ -91,7 +91,7 @@ class NodeProcess:
         take_terminal = None if terminal is None else partial(ioctl, terminal, TIOCSCTTY, 0)
         with self.log_file.open("ab") as log:
             self._log_offset = log.tell()
-            if self.command is None and can_fork(environ):
+            if self.command is None and terminal is None and can_fork(environ):
                 self._process = ForkedNode(environ, self.log_file)
             else:
                 self._process = subprocess.Popen(

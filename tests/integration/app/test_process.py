@@ -16,12 +16,6 @@ from tests.support.ports import free_port
 from tests.support.wait import eventually
 
 
-@pytest.fixture
-def node(node: NodeProcess) -> NodeProcess:
-    node.command = SERVE
-    return node
-
-
 def test_a_single_node_keeps_what_it_acknowledged_through_kill_9(node: NodeProcess) -> None:
     node.start()
     for number in range(20):
@@ -38,6 +32,7 @@ def test_a_single_node_keeps_what_it_acknowledged_through_kill_9(node: NodeProce
 def test_a_signal_stops_a_node_despite_an_idle_client(
     node: NodeProcess, number: signal.Signals
 ) -> None:
+    node.command = SERVE
     node.start()
     with httpx.Client() as idle:  # a kept-alive connection must not delay the end
         idle.get(f"http://{node.environ['REST_ADDRESS']}/livez")
@@ -47,6 +42,7 @@ def test_a_signal_stops_a_node_despite_an_idle_client(
 
 def test_sighup_does_not_stop_a_node(node: NodeProcess) -> None:
     """A logrotate rule may send SIGHUP at any time, including during start-up."""
+    node.command = SERVE
     node.launch()
     status = Path(f"/proc/{node.process.pid}/status")
     eventually("SIGHUP is caught", lambda: _catches(status.read_text(), signal.SIGHUP))
