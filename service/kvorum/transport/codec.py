@@ -4,7 +4,9 @@ The decoder treats its input as untrusted. It validates everything that the Raft
 any message that it returns is safe to step. Messages on the wire name no receiver, and most name no
 sender: both are implied by the stream.
 
-Every message passes through this module, so mypyc compiles it.
+Every message passes through this module, so mypyc compiles it. Frequent messages are filled in
+place, because protobuf copies a submessage by serializing it. Repeated fields are sliced before a
+loop, because iterating over them directly ends with an exception.
 """
 
 import asyncio
@@ -12,7 +14,7 @@ import re
 from asyncio import Future
 from collections import deque
 from collections.abc import Callable, Iterable, Iterator, Sequence
-from typing import Any, NoReturn, TypeVar
+from typing import Any, Final, NoReturn, TypeVar
 
 from google.protobuf.message import DecodeError
 from google.protobuf.message import Message as ProtobufMessage
@@ -46,7 +48,7 @@ from kvorum.transport.pb import raft_pb2 as pb
 SHOWN_CHARACTERS_MAX = 200
 REASON_CHARACTERS_MAX = 1000
 
-NUMBER_MAX = (1 << 63) - 1
+NUMBER_MAX: Final = (1 << 63) - 1
 """The largest valid term, index or size. It leaves room for additions within 64 bits."""
 
 _ENTRY_NUMBER = re.compile("[1-9a-f][0-9a-f]{0,14}")  # hexadecimal, below NUMBER_MAX
@@ -146,55 +148,33 @@ def encode_vote_response(message: VoteResponse) -> pb.RequestForVoteResponse:
     )
 
 
-def encode_append_request(message: AppendEntries) -> pb.AppendEntriesRequest:
-    request = pb.AppendEntriesRequest(
-        term=message.term,
-        leaderId=message.sender,
-        prevLogIndex=message.prev.index,
-        prevLogTerm=message.prev.term,
-        leaderCommit=message.commit,
-        round=message.round,
-        isNotice=message.is_notice,
-        leaderDurable=message.durable,
-    )
-    add = request.entries.add
+def fill_append_request(wire: pb.AppendEntriesRequest, message: AppendEntries) -> None:
+    wire.term, wire.leaderId = message.term, message.sender
+    wire.prevLogTerm, wire.prevLogIndex = message.prev.term, message.prev.index
+    wire.leaderCommit, wire.leaderDurable = message.commit, message.durable
+    wire.round, wire.isNotice = message.round, message.is_notice
     for entry in message.entries:
-        add(term=entry.term, command=entry.data, kind=pb.EntryKind.ValueType(entry.kind))
-    return request
+        wire.entries.add(
+            term=entry.term, command=entry.data, kind=pb.EntryKind.ValueType(entry.kind)
+        )
 
 
-def encode_append_response(message: AppendResponse) -> pb.AppendEntriesResponse:
-    conflict = message.conflict
-    return pb.AppendEntriesResponse(
-        term=message.term,
-        success=message.success,
-        conflictTerm=conflict.term if conflict else 0,
-        conflictIndex=conflict.index if conflict else None,
-        matchIndex=message.match,
-        rejectedIndex=message.rejected,
-        round=message.round,
-    )
+def fill_append_response(wire: pb.AppendEntriesResponse, message: AppendResponse) -> None:
+    wire.term, wire.success, wire.round = message.term, message.success, message.round
+    wire.matchIndex, wire.rejectedIndex = message.match, message.rejected
+    if (conflict := message.conflict) is not None:
+        wire.conflictTerm, wire.conflictIndex = conflict.term, conflict.index
 
 
-def _encode_propose(message: Propose) -> pb.Propose:
-    return pb.Propose(
-        term=message.term,
-        ticket=message.ticket,
-        data=message.data,
-        kind=pb.EntryKind.ValueType(message.kind),
-        wantsReport=message.wants_report,
-    )
+def _fill_propose(wire: pb.Propose, message: Propose) -> None:
+    wire.term, wire.ticket, wire.data = message.term, message.ticket, message.data
+    wire.kind, wire.wantsReport = pb.EntryKind.ValueType(message.kind), message.wants_report
 
 
-def _encode_propose_response(message: ProposeResponse) -> pb.ProposeResponse:
-    entry = message.entry
-    return pb.ProposeResponse(
-        term=message.term,
-        ticket=message.ticket,
-        entryTerm=entry.term if entry else 0,
-        entryIndex=entry.index if entry else None,
-        refusal=message.refusal,
-    )
+def _fill_propose_response(wire: pb.ProposeResponse, message: ProposeResponse) -> None:
+    wire.term, wire.ticket, wire.refusal = message.term, message.ticket, message.refusal
+    if (entry := message.entry) is not None:
+        wire.entryTerm, wire.entryIndex = entry.term, entry.index
 
 
 def _encode_install(message: InstallSnapshot) -> pb.InstallSnapshot:
@@ -258,13 +238,13 @@ def encode_batch(messages: Sequence[Message], notes: Sequence[TraceNote] = ()) -
     add = batch.messages.add
     for message in messages:
         if type(message) is AppendEntries:  # This is faster than a match statement.
-            add(appendEntries=encode_append_request(message))
+            fill_append_request(add().appendEntries, message)
         elif type(message) is AppendResponse:
-            add(appendResponse=encode_append_response(message))
+            fill_append_response(add().appendResponse, message)
         elif type(message) is Propose:
-            add(propose=_encode_propose(message))
+            _fill_propose(add().propose, message)
         elif type(message) is ProposeResponse:
-            add(proposeResponse=_encode_propose_response(message))
+            _fill_propose_response(add().proposeResponse, message)
         elif type(message) is ReadIndex:
             add(readIndex=pb.ReadIndex(term=message.term, ticket=message.ticket))
         elif type(message) is ReadIndexResponse:
@@ -324,7 +304,7 @@ def _encode_identically(one: AppendEntries, other: AppendEntries) -> bool:
 # --- Decoding -------------------------------------------------------------------------------------
 
 _SUBJECTS = {subject.value: subject for subject in Subject}
-_KINDS = {kind.value: kind for kind in EntryKind}
+_KINDS: Final = {kind.value: kind for kind in EntryKind}
 _PROPOSED = {kind.value: kind for kind in (EntryKind.COMMANDS, EntryKind.MEMBERSHIP)}
 
 
@@ -401,7 +381,7 @@ def _decode_append_request(
 ) -> AppendEntries:
     _same_sender(wire.leaderId, sender)
     prev = _position(wire.prevLogTerm, wire.prevLogIndex)
-    term, items = _term(wire.term), wire.entries
+    term, items = _term(wire.term), wire.entries[:]
     return AppendEntries(
         to=to,
         sender=sender,
@@ -529,7 +509,7 @@ def _decode_state_hash(wire: pb.StateHash, sender: NodeId, to: NodeId) -> StateH
 
 
 # Any: each decoder takes its own protobuf type, which a table cannot express.
-_DECODERS: dict[str, Callable[[Any, NodeId, NodeId], Message]] = {
+_DECODERS: Final[dict[str, Callable[[Any, NodeId, NodeId], Message]]] = {
     "requestVote": _decode_vote_request,
     "voteResponse": _decode_vote_response,
     "appendEntries": _decode_append_request,
@@ -563,18 +543,18 @@ def decode_batch(
     Raises MalformedMessage.
     """
     frame = parse(pb.PeerFrame, raw)
-    if frame.WhichOneof("frame") != "batch":
+    if not frame.HasField("batch"):
         malformed("a frame after the first must be a batch")
     batch = frame.batch
     if traces is not None and batch.traces:
         traces.incoming(sender, tuple(_decode_notes(batch.traces)))
     messages: list[Message] = []
-    for wire in batch.messages:
+    for wire in batch.messages[:]:
         kind = wire.WhichOneof("kind")
         if kind is None:
             malformed("a message of unknown kind")
         messages.append(_DECODERS[kind](getattr(wire, kind), sender, to))
-    for note in batch.statusNotes:
+    for note in batch.statusNotes[:]:
         found = StatusNote(to=to, sender=sender, term=_term(note.term), report=note.report)
         messages.append(found)
     return messages

@@ -37,8 +37,8 @@ from kvorum.transport.codec import (
     decode_append_request,
     decode_batch,
     decode_vote_request,
-    encode_append_response,
     encode_vote_response,
+    fill_append_response,
     shown,
 )
 from kvorum.transport.connections import PeerConnector, fallback_address
@@ -358,7 +358,9 @@ class UnaryService:
     async def append_entries(self, raw: bytes, context: Context) -> bytes:
         response = await self._respond(decode_append_request, raw, context)
         assert isinstance(response, AppendResponse), "the registry pairs by type"
-        return encode_append_response(response).SerializeToString()
+        wire = pb.AppendEntriesResponse()
+        fill_append_response(wire, response)
+        return wire.SerializeToString()
 
     async def _respond(self, decode: Decode, raw: bytes, context: Context) -> Response:
         ours = self._handshake.options.cluster_id

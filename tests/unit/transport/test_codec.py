@@ -48,9 +48,9 @@ from kvorum.transport.codec import (
     decode_append_request,
     decode_batch,
     decode_vote_request,
-    encode_append_request,
     encode_batch,
     encode_vote_request,
+    fill_append_request,
     message_bytes,
 )
 from kvorum.transport.hello import (
@@ -250,8 +250,9 @@ def test_a_damaged_batch_decodes_or_is_malformed(message: Message, data: st.Data
 
 @given(appends())
 def test_a_unary_append_names_its_sender(message: AppendEntries) -> None:
-    raw = encode_append_request(message).SerializeToString()
-    assert decode_append_request(raw, TO) == message
+    wire = pb.AppendEntriesRequest()
+    fill_append_request(wire, message)
+    assert decode_append_request(wire.SerializeToString(), TO) == message
 
 
 @given(st.builds(RequestVote, term=terms, last=entry_ids, pre=st.booleans(), **ends))
