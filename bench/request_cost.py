@@ -76,8 +76,8 @@ def serve(path: Path) -> None:
 
     def stop_clock(*_: object) -> None:
         # Changing the partial in place reaches all its users, and adds no Python call.
-        clock.__setstate__((float, (clock(),), {}, None))
-        loop = asyncio.get_running_loop()
+        clock.__setstate__((float, (clock(),), {}, None))  # type: ignore[attr-defined]  # not in the stubs
+        loop: Any = asyncio.get_running_loop()
         call_later = loop.call_later
         loop.call_later = lambda delay_s, *rest, context=None: call_later(
             delay_s * _TIMER_STRETCH, *rest, context=context
