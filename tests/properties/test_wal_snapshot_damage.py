@@ -9,10 +9,9 @@ import pytest
 
 from kvorum.errors import DataDirectoryError
 from kvorum.storage.snapshot_file import snapshot_name
-from kvorum.testing.memory_fs import MemoryFileSystem
 from tests.support.storage.logs import flipped
 from tests.support.storage.opening import opened, with_entries
-from tests.support.storage.snaps import DATA, SNAPSHOTS
+from tests.support.storage.snaps import SNAPSHOTS
 
 
 def damaged(good: bytes) -> Iterator[bytes]:
@@ -26,23 +25,13 @@ def damaged(good: bytes) -> Iterator[bytes]:
     yield good + good
 
 
-def copy_of(fs: MemoryFileSystem) -> MemoryFileSystem:
-    copy, directories = MemoryFileSystem(), (DATA, DATA / "wal", SNAPSHOTS)
-    for directory in directories:
-        copy.make_directory(directory)
-        for path in (directory / name for name in fs.names(directory)):
-            if path not in directories:
-                copy.replace(path, fs.read(path))
-    return copy
-
-
 async def test_the_newest_damaged_at_every_byte_gives_way_to_the_older() -> None:
     fs = await with_entries(until=34, snapshots=(10, 30))
     storage = await opened(fs)
     assert storage.snapshot is not None
     path = SNAPSHOTS / (snapshot_name(storage.snapshot) + ".snap")
     for content in damaged(fs.read(path)):
-        copy = copy_of(fs)
+        copy = fs.after_exit()
         copy.replace(path, content)
         if content[:7] == b"KVORUMS" and content[7:8].isdigit() and content[7:8] != b"1":
             with pytest.raises(DataDirectoryError, match=f"{path}: file version"):
@@ -59,7 +48,7 @@ async def test_the_only_one_damaged_at_every_byte_is_rejected_if_the_log_needs_i
     older, newer = sorted(fs.names(SNAPSHOTS))
     fs.remove(SNAPSHOTS / older)
     for content in damaged(fs.read(SNAPSHOTS / newer)):
-        copy = copy_of(fs)
+        copy = fs.after_exit()
         copy.replace(SNAPSHOTS / newer, content)
         with pytest.raises(DataDirectoryError, match=newer):
             await opened(copy)

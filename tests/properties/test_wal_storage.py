@@ -11,16 +11,9 @@ from random import Random
 from hypothesis import given, settings
 from hypothesis import strategies as st
 
-from tests.properties.wal_model import (
-    Step,
-    lives,
-    suffer,
-)
+from tests.properties.wal_model import Step, lives, suffer
 
 OPERATIONS_MAX = 60
-
-
-# --- a node ------------------------------------------------------------------------------
 
 
 @settings(max_examples=150, deadline=None)

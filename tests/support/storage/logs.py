@@ -1,6 +1,7 @@
 """Helpers that write test logs synchronously and compute their expected content."""
 
-from collections.abc import Callable, Sequence
+import itertools
+from collections.abc import Callable, Iterator, Sequence
 from pathlib import Path
 
 import pytest
@@ -127,6 +128,26 @@ def cut_after(operations: int) -> Callable[[str, Path], None]:
             raise PowerCut
 
     return fault
+
+
+def power_cuts(
+    fs: MemoryFileSystem, action: Callable[[MemoryFileSystem], object]
+) -> Iterator[tuple[MemoryFileSystem, bool]]:
+    """Run ``action`` on copies of ``fs``, with a power cut at each of its operations in turn.
+
+    Yields each copy and whether the action finished, which it does only on the last one.
+    """
+    for step in itertools.count():
+        copy = fs.after_exit()
+        copy.fault = cut_after(step)
+        try:
+            action(copy)
+        except PowerCut:
+            yield copy, False
+        else:
+            assert step, "the action did nothing"
+            yield copy, True
+            return
 
 
 THREE = [batch(entry(i), state=state(1, "n", i - 1)) for i in (1, 2, 3)]

@@ -1,9 +1,11 @@
 """Opens data directories for tests."""
 
 from collections.abc import AsyncIterator
+from pathlib import Path
 
 from kvorum.raft.messages import Snapshot
 from kvorum.storage.datadir import DataDirectory, Storage, open_storage
+from kvorum.storage.fs import FileSystem
 from kvorum.testing.memory_fs import MemoryFileSystem
 from tests.support.storage.inline_worker import InlineWorker
 from tests.support.storage.logs import entry, state
@@ -13,10 +15,10 @@ WAL_PATH = DATA / "wal"
 Opened = Storage[list[bytes]]
 
 
-def directory(fs: MemoryFileSystem) -> DataDirectory:
+def directory(fs: FileSystem, path: Path = DATA) -> DataDirectory:
     return DataDirectory.open(
         fs,
-        DATA,
+        path,
         node_id="Node-1",
         address="localhost:8001",
         cluster_id="c1",

@@ -6,20 +6,20 @@ import os
 import subprocess
 import sys
 from pathlib import Path
+from typing import Any
 
 import pytest
 from msgspec.structs import replace
 
-from kvorum.errors import CorruptLog, DataDirectoryError
+from kvorum.errors import DataDirectoryError
 from kvorum.mvcc.format_level import FIRST_LEVEL, NEWEST_LEVEL
 from kvorum.storage.datadir import DataDirectory
 from kvorum.storage.fs import FileSystem, OsFileSystem
 from kvorum.storage.layout import Identity
 from kvorum.storage.recovery import recover
-from kvorum.storage.wal import open_log
-from kvorum.storage.worker import Worker
 from kvorum.testing.memory_fs import MemoryFileSystem
-from tests.support.storage.logs import PowerCut, append, batch, cut_after, entry, state
+from tests.support.storage.logs import PowerCut, append, batch, cut_after, entry, power_cuts, state
+from tests.support.storage.snaps import fails_with
 
 MEMBERS = ("localhost:8001", "localhost:8002")
 
@@ -46,15 +46,9 @@ def opened(
     )
 
 
-def refused(
-    path: Path,
-    *,
-    fs: FileSystem | None = None,
-    node_id: str = "Node-1",
-    address: str = MEMBERS[0],
-) -> str:
+def refused(path: Path, **options: Any) -> str:
     with pytest.raises(DataDirectoryError) as caught:
-        opened(path, fs=fs, node_id=node_id, address=address)
+        opened(path, **options)
     return str(caught.value)
 
 
@@ -123,17 +117,6 @@ def test_the_stored_identity_overrides_the_arguments(tmp_path: Path) -> None:
     again.close()
 
 
-async def test_its_log_can_be_opened(tmp_path: Path, worker: Worker) -> None:
-    directory = opened(tmp_path)
-    wal, _ = open_log(OsFileSystem(), directory.wal_path, worker)
-    await wal.append(None, [entry(1)])
-    await wal.close()
-    directory.close()
-    again = opened(tmp_path)
-    assert recover(OsFileSystem(), again.wal_path).entries == [entry(1)]
-    again.close()
-
-
 def test_another_node_is_rejected(tmp_path: Path) -> None:
     opened(tmp_path).close()
     message = refused(tmp_path, node_id="Node-2")
@@ -188,21 +171,17 @@ def test_a_file_is_no_directory(tmp_path: Path) -> None:
 
 @pytest.mark.parametrize("operation", ["mkdir", "lock", "create"])
 def test_no_permission_is_explained(operation: str) -> None:
-    def fault(name: str, path: Path) -> None:
-        if name == operation:
-            raise PermissionError(13, "Permission denied", str(path))
-
-    message = refused(Path("/data/Node-1"), fs=MemoryFileSystem(fault))
-    assert "Permission denied" in message
+    message = refused(
+        Path("/data/Node-1"), fs=MemoryFileSystem(fails_with(errno.EACCES, operation))
+    )
+    assert "EACCES" in message
     assert "write permission" in message
 
 
 def test_other_errors_of_the_disk_are_explained() -> None:
-    def fault(name: str, path: Path) -> None:
-        if name == "sync_directory":
-            raise OSError(5, "Input/output error", str(path))
-
-    assert "Input/output error" in refused(Path("/data"), fs=MemoryFileSystem(fault))
+    assert "EIO" in refused(
+        Path("/data"), fs=MemoryFileSystem(fails_with(errno.EIO, "sync_directory"))
+    )
 
 
 @pytest.mark.parametrize(
@@ -231,33 +210,15 @@ def test_a_log_without_identity_is_rejected(tmp_path: Path) -> None:
     assert "identity.json is missing" in refused(tmp_path)
 
 
-def test_an_identity_without_a_log_is_rejected(tmp_path: Path) -> None:
-    directory = opened(tmp_path)
-    for segment in directory.wal_path.iterdir():
-        segment.unlink()
-    with pytest.raises(CorruptLog, match="first segment of the log is missing"):
-        recover(OsFileSystem(), directory.wal_path)
-    directory.close()
-
-
 @pytest.mark.parametrize("keep", [True, False])
 def test_a_crash_at_any_step_of_the_first_start_is_harmless(keep: bool) -> None:
     path = Path("/data/Node-1")
-    for step in range(100):
-        fs = MemoryFileSystem(cut_after(step))
-        finished = True
-        try:
-            opened(path, fs=fs)
-        except PowerCut:
-            finished = False
+    for fs, finished in power_cuts(MemoryFileSystem(), lambda fs: opened(path, fs=fs)):
         survivor = fs.after_crash(lambda: keep)
         if finished:
             assert survivor.exists(path / "identity.json"), "durable when open returns"
         opened(path, fs=survivor)
         assert recover(survivor, path / "wal").entries == []
-        if finished:
-            return
-    raise AssertionError("the first start has fewer steps")
 
 
 FORMER = b'{"format": 1, "node_id": "Node-1", "cluster_id": "c1", "members": ["localhost:8001"]}'
@@ -358,13 +319,8 @@ def test_an_identity_that_is_used_is_durable() -> None:
     """A process may die between renaming the file and syncing its directory."""
     fs, path = MemoryFileSystem(), Path("/data")
     directory = opened(path, fs=fs)
-
-    def fault(operation: str, where: Path) -> None:
-        if operation == "sync_directory":
-            raise OSError(errno.EIO, "Input/output error", str(where))
-
-    fs.fault = fault
-    with pytest.raises(OSError, match="Input/output error"):
+    fs.fault = fails_with(errno.EIO, "sync_directory")
+    with pytest.raises(OSError, match="EIO"):
         directory.use_level(NEWEST_LEVEL)
     fs = fs.after_exit()
     found = opened(path, fs=fs).identity

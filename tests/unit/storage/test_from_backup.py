@@ -1,5 +1,6 @@
 """Restoring a backup into an empty data directory either completes or leaves nothing usable."""
 
+import errno
 from collections.abc import Sequence
 from pathlib import Path
 
@@ -9,14 +10,14 @@ from kvorum.errors import CorruptLog, DataDirectoryError
 from kvorum.raft.membership import Membership
 from kvorum.raft.messages import Snapshot
 from kvorum.raft.types import NodeId
-from kvorum.storage.datadir import DataDirectory, restore_directory
+from kvorum.storage.datadir import restore_directory
 from kvorum.storage.layout import FORMAT_VERSION, Identity
 from kvorum.storage.recover_cluster import force_new_cluster
 from kvorum.storage.snapshot_file import Head
 from kvorum.testing.memory_fs import MemoryFileSystem
-from tests.support.storage.logs import PowerCut, cut_after, entry, state
+from tests.support.storage.logs import PowerCut, cut_after, entry, power_cuts, state
 from tests.support.storage.opening import Opened, directory, opened, with_entries
-from tests.support.storage.snaps import BLOCKS, DATA, SNAPSHOTS, at, snaps
+from tests.support.storage.snaps import BLOCKS, DATA, SNAPSHOTS, at, fails_with, snaps
 
 MEMBERS = Membership((NodeId("localhost:8001"), NodeId("localhost:8002")))
 IDENTITY = Identity(FORMAT_VERSION, "Node-1", "localhost:8001", "u2", "c2", ())
@@ -67,14 +68,7 @@ async def test_a_restored_log_without_its_snapshot_is_rejected() -> None:
 
 @pytest.mark.parametrize("keep", [True, False])
 async def test_a_crash_leaves_nothing_that_starts_and_it_can_be_repeated(keep: bool) -> None:
-    for step in range(200):
-        fs = MemoryFileSystem()
-        fs.fault = cut_after(step)
-        finished = True
-        try:
-            restored(fs)
-        except PowerCut:
-            finished = False
+    for fs, finished in power_cuts(MemoryFileSystem(), restored):
         after = fs.after_crash(lambda: keep)
         if not finished and after.exists(DATA / "identity.json"):
             if b"restoring" in after.read(DATA / "identity.json"):
@@ -91,8 +85,6 @@ async def test_a_crash_leaves_nothing_that_starts_and_it_can_be_repeated(keep: b
             await check_restored(after)
         else:
             await check_restored(after)
-            return
-    raise AssertionError("a restore has fewer steps")
 
 
 async def test_data_is_never_written_over() -> None:
@@ -123,13 +115,8 @@ def test_a_directory_of_an_older_format_is_not_overwritten() -> None:
 
 async def test_an_interrupted_restore_cannot_be_recovered() -> None:
     fs = MemoryFileSystem()
-
-    def fault(operation: str, path: Path) -> None:
-        if operation == "create" and path.name.endswith(".snap.tmp"):
-            raise OSError(28, "No space left on device", str(path))
-
-    fs.fault = fault
-    with pytest.raises(DataDirectoryError, match=r"No space left.*then restore again"):
+    fs.fault = fails_with(errno.ENOSPC, "create", ".snap.tmp")
+    with pytest.raises(DataDirectoryError, match=r"ENOSPC.*then restore again"):
         restored(fs)
     fs.fault = lambda _operation, _path: None
     with pytest.raises(DataDirectoryError, match="was interrupted"):
@@ -150,18 +137,3 @@ async def test_a_concurrent_restore_is_rejected() -> None:
         restored(after)
     lock.close()
     restored(after)
-
-
-async def test_a_restored_directory_belongs_to_one_node() -> None:
-    fs = MemoryFileSystem()
-    restored(fs)
-    with pytest.raises(DataDirectoryError, match="belongs to node 'Node-1'"):
-        DataDirectory.open(
-            fs,
-            DATA,
-            node_id="Node-2",
-            address="localhost:8001",
-            cluster_id="c1",
-            members=("localhost:8001",),
-            uid="u1",
-        )

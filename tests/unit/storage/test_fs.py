@@ -35,7 +35,10 @@ def test_write_puts_all_buffers_at_the_offset(tmp_path: Path) -> None:
     assert path.stat().st_mode & 0o777 == 0o600
 
 
-def test_short_writes_are_continued(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
+@pytest.mark.parametrize("method", ["write", "write_durably"])
+def test_short_writes_are_continued(
+    tmp_path: Path, monkeypatch: pytest.MonkeyPatch, method: str
+) -> None:
     real = os.pwritev
 
     def two_bytes(fd: int, buffers: Sequence[bytes], offset: int, flags: int = 0) -> int:
@@ -43,20 +46,7 @@ def test_short_writes_are_continued(tmp_path: Path, monkeypatch: pytest.MonkeyPa
 
     monkeypatch.setattr(os, "pwritev", two_bytes)
     file = OsFileSystem().create(tmp_path / "f")
-    file.write_durably([b"abc", b"defg"], 1)
-    file.close()
-    assert (tmp_path / "f").read_bytes() == b"\0abcdefg"
-
-
-def test_short_plain_writes_are_continued(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
-    real = os.pwritev
-
-    def two_bytes(fd: int, buffers: Sequence[bytes], offset: int) -> int:
-        return real(fd, [b"".join(buffers)[:2]], offset)
-
-    monkeypatch.setattr(os, "pwritev", two_bytes)
-    file = OsFileSystem().create(tmp_path / "f")
-    file.write([b"abc", b"defg"], 1)
+    getattr(file, method)([b"abc", b"defg"], 1)
     file.close()
     assert (tmp_path / "f").read_bytes() == b"\0abcdefg"
 

@@ -32,6 +32,7 @@ from tests.support.storage.snaps import (
     written,
 )
 
+Workers = tuple[ThreadWorker, ThreadWorker]
 KIB = 1 << 10
 ROOM = 600 * KIB
 SEGMENT = 100 * KIB
@@ -70,7 +71,7 @@ class _SmallFile(OsFile):
 
 
 @pytest.fixture
-async def workers() -> AsyncIterator[tuple[ThreadWorker, ThreadWorker]]:
+async def workers() -> AsyncIterator[Workers]:
     both = ThreadWorker("log"), ThreadWorker("snapshots")
     yield both
     for worker in both:
@@ -78,7 +79,7 @@ async def workers() -> AsyncIterator[tuple[ThreadWorker, ThreadWorker]]:
 
 
 async def test_an_unfinished_snapshot_is_deleted_when_the_log_needs_space(
-    tmp_path: Path, workers: tuple[ThreadWorker, ThreadWorker]
+    tmp_path: Path, workers: Workers
 ) -> None:
     disk, files = SmallDisk(tmp_path), SpaceReclaimer()
     (tmp_path / "wal").mkdir()
@@ -102,7 +103,7 @@ async def test_an_unfinished_snapshot_is_deleted_when_the_log_needs_space(
 
 
 async def test_a_partly_received_snapshot_is_deleted_when_the_log_needs_space(
-    tmp_path: Path, workers: tuple[ThreadWorker, ThreadWorker]
+    tmp_path: Path, workers: Workers
 ) -> None:
     """The log has caught up without the snapshot, so the rest will never be sent."""
     snapshot, content = LARGE
@@ -115,7 +116,7 @@ async def test_a_partly_received_snapshot_is_deleted_when_the_log_needs_space(
 
 
 async def test_a_snapshot_being_loaded_is_deleted_when_the_log_needs_space(
-    tmp_path: Path, workers: tuple[ThreadWorker, ThreadWorker], monkeypatch: pytest.MonkeyPatch
+    tmp_path: Path, workers: Workers, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     monkeypatch.setattr(snapshot_store, "AHEAD_BYTES", 1)
     snapshot, content = LARGE
@@ -136,7 +137,7 @@ async def test_a_snapshot_being_loaded_is_deleted_when_the_log_needs_space(
 
 
 async def test_resetting_the_log_reclaims_the_space_of_a_partial_snapshot(
-    tmp_path: Path, workers: tuple[ThreadWorker, ThreadWorker]
+    tmp_path: Path, workers: Workers
 ) -> None:
     """Writing the new base needs a segment during start-up, before any other task runs."""
     snapshot, content = LARGE
@@ -152,7 +153,7 @@ async def test_resetting_the_log_reclaims_the_space_of_a_partial_snapshot(
 
 
 async def test_a_download_is_deleted_when_the_log_needs_space(
-    tmp_path: Path, workers: tuple[ThreadWorker, ThreadWorker]
+    tmp_path: Path, workers: Workers
 ) -> None:
     """The file is already unlinked, and a client may take hours to read it."""
     log, snapshots = _opened(tmp_path, workers)
@@ -169,7 +170,7 @@ async def test_a_download_is_deleted_when_the_log_needs_space(
 
 
 async def test_a_partly_received_snapshot_is_deleted_to_record_a_format_level(
-    tmp_path: Path, workers: tuple[ThreadWorker, ThreadWorker]
+    tmp_path: Path, workers: Workers
 ) -> None:
     """The format level is recorded in the data directory before the log uses it."""
 
@@ -189,7 +190,7 @@ async def test_a_partly_received_snapshot_is_deleted_to_record_a_format_level(
 
 @pytest.mark.parametrize("number", [errno.ENOSPC, errno.EDQUOT])
 async def test_space_freed_by_another_task_is_used(
-    tmp_path: Path, workers: tuple[ThreadWorker, ThreadWorker], number: int
+    tmp_path: Path, workers: Workers, number: int
 ) -> None:
     """A snapshot that also hit the full disk may be deleted before the log asks for space."""
     disk, filling = SmallDisk(tmp_path, number), tmp_path / "filling"
@@ -205,7 +206,7 @@ async def test_space_freed_by_another_task_is_used(
 
 def _opened(
     path: Path,
-    workers: tuple[ThreadWorker, ThreadWorker],
+    workers: Workers,
     *,
     segment_bytes: int = SEGMENT,
     base: EntryId = ORIGIN,

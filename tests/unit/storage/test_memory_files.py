@@ -9,6 +9,7 @@ import pytest
 
 from kvorum.storage.fs import File
 from kvorum.testing.memory_fs import MemoryFileSystem
+from tests.support.storage.snaps import fails_with
 
 D = Path("/d")
 A, B, C = D / "a", D / "b", D / "c"
@@ -152,15 +153,11 @@ def test_an_open_file_outlives_its_name() -> None:
 
 
 def test_a_failed_first_write_is_unreadable_until_overwritten_or_rebooted() -> None:
-    def full(operation: str, _path: Path) -> None:
-        if operation == "sync":
-            raise OSError(errno.ENOSPC, "No space left on device")
-
     fs = with_files(A)
     fs.open(A).allocate(2048)
     fs.open(A).sync()
-    fs.fault = full
-    with pytest.raises(OSError, match="No space left"):
+    fs.fault = fails_with(errno.ENOSPC, "sync")
+    with pytest.raises(OSError, match="ENOSPC"):
         fs.open(A).write_durably([b"x" * 1024], 512)
     fs, on_disk = fs.after_exit(), b"a" * 1024 + bytes(1024)
     assert fs.read(A) == on_disk

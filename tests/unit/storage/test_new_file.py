@@ -17,6 +17,7 @@ from kvorum.storage.new_file import (
     written,
 )
 from kvorum.testing.memory_fs import MemoryFileSystem
+from tests.support.storage.snaps import fails_with
 
 PLACE = Path("/place")
 FILE = PLACE / "keys.jsonl"
@@ -87,11 +88,7 @@ def test_concurrent_writers_use_separate_temporary_files(fs: MemoryFileSystem) -
 
 
 def test_a_directory_that_cannot_be_synced_at_all(fs: MemoryFileSystem) -> None:
-    def refuse(name: str, _path: Path) -> None:
-        if name == "sync_directory":
-            raise OSError(errno.EINVAL, "Invalid argument")
-
-    fs.fault = refuse
+    fs.fault = fails_with(errno.EINVAL, "sync_directory")
     write(fs)
     assert fs.read(FILE) == NEW
 

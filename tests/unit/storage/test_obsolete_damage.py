@@ -28,7 +28,7 @@ from tests.support.storage.logs import (
     segments,
     state,
 )
-from tests.support.storage.snaps import at
+from tests.support.storage.snaps import at, fails_with
 
 BATCHES = [batch(entry(i, data=b"d" * 100), state=state(1, "n", i - 1)) for i in range(1, 31)]
 STARTS = offsets(BATCHES)
@@ -68,11 +68,6 @@ def test_an_obsolete_segment_is_skipped_and_later_released(harm: str) -> None:
     fs = new_log(BATCHES)
     path = segments(fs)[1]
     content = fs.read(path)
-
-    def bad_sector(operation: str, read: Path) -> None:
-        if (operation, read) == ("read", path):
-            raise OSError(errno.EIO, "Input/output error")
-
     match harm:
         case "header":
             fs.replace(path, flipped(content, 9))
@@ -83,7 +78,7 @@ def test_an_obsolete_segment_is_skipped_and_later_released(harm: str) -> None:
         case "missing":
             fs.remove(path)
         case _:
-            fs.fault = bad_sector
+            fs.fault = fails_with(errno.EIO, "read", path.name)
     assert content_of(recover(fs, WAL, SNAPSHOT)) == EXPECTED
     release(fs, 20, base=SNAPSHOT)
     assert recover(fs, WAL, SNAPSHOT).warnings == []

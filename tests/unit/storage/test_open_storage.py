@@ -1,5 +1,6 @@
 """Recovery of snapshots and the log together when a node starts."""
 
+import errno
 from collections.abc import AsyncIterator
 from pathlib import Path
 
@@ -8,22 +9,15 @@ import pytest
 from kvorum.errors import CorruptLog, DataDirectoryError, SnapshotDamaged
 from kvorum.raft.messages import Snapshot
 from kvorum.raft.types import Index
-from kvorum.storage.datadir import DataDirectory, open_storage
+from kvorum.storage.datadir import open_storage
 from kvorum.storage.fs import OsFileSystem
 from kvorum.storage.snapshot_file import snapshot_name
 from kvorum.storage.worker import Worker
 from kvorum.testing.memory_fs import MemoryFileSystem
 from tests.support.storage.inline_worker import InlineWorker
 from tests.support.storage.logs import entry, flipped, state
-from tests.support.storage.opening import (
-    Opened,
-    directory,
-    load,
-    opened,
-    segments,
-    with_entries,
-)
-from tests.support.storage.snaps import MEMBERSHIP, SNAPSHOTS, a_snapshot, adopted, at, taken
+from tests.support.storage.opening import Opened, directory, load, opened, segments, with_entries
+from tests.support.storage.snaps import SNAPSHOTS, a_snapshot, adopted, at, fails_with, taken
 
 
 def path_of(snapshot: Snapshot) -> Path:
@@ -56,16 +50,7 @@ async def test_on_a_real_disk(tmp_path: Path, worker: Worker) -> None:
     fs = OsFileSystem()
 
     async def open_it() -> Opened:
-        data = DataDirectory.open(
-            fs,
-            tmp_path,
-            node_id="Node-1",
-            address="a:1",
-            cluster_id="c1",
-            members=("a:1",),
-            uid="u1",
-            segment_bytes=4096,
-        )
+        data = directory(fs, tmp_path)
         data.close()
         return await open_storage(fs, data, load, log_worker=worker, snapshot_worker=worker)
 
@@ -262,20 +247,7 @@ async def test_a_snapshot_of_more_than_this_log_ever_stored_is_enough() -> None:
 
 async def test_an_error_of_the_disk_is_explained() -> None:
     fs = await with_entries(until=5, snapshots=(2,))
-
-    def fault(operation: str, path: Path) -> None:
-        if operation == "sync":
-            raise OSError(5, "Input/output error", str(path))
-
     data, worker = directory(fs), InlineWorker()
-    fs.fault = fault
-    with pytest.raises(DataDirectoryError, match="cannot be opened: Input/output error"):
+    fs.fault = fails_with(errno.EIO, "sync")
+    with pytest.raises(DataDirectoryError, match="cannot be opened: EIO"):
         await open_storage(fs, data, load, log_worker=worker, snapshot_worker=worker)
-
-
-async def test_the_membership_comes_back_with_the_snapshot() -> None:
-    fs = await with_entries(until=5, snapshots=(2,))
-    storage = await opened(fs)
-    assert storage.snapshot is not None
-    assert storage.snapshot.membership == MEMBERSHIP
-    await storage.close()

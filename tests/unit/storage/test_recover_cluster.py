@@ -2,7 +2,6 @@
 
 import errno
 import os
-from pathlib import Path
 from typing import NoReturn
 
 import pytest
@@ -21,9 +20,17 @@ from kvorum.storage.snapshot_file import Head
 from kvorum.storage.snapshot_store import SnapshotFiles
 from kvorum.testing.memory_fs import MemoryFileSystem
 from tests.support.storage.inline_worker import InlineWorker
-from tests.support.storage.logs import PowerCut, cut_after, entry, flipped, state
+from tests.support.storage.logs import PowerCut, cut_after, entry, flipped, power_cuts, state
 from tests.support.storage.opening import WAL_PATH, directory, load, opened, segments, with_entries
-from tests.support.storage.snaps import DATA, MEMBERSHIP, SNAPSHOTS, at, bad_sector, snaps
+from tests.support.storage.snaps import (
+    DATA,
+    MEMBERSHIP,
+    SNAPSHOTS,
+    at,
+    bad_sector,
+    fails_with,
+    snaps,
+)
 
 KEPT = list(range(21, 41))
 Directory = tuple[DataDirectory, Storage[list[bytes]]]
@@ -127,14 +134,7 @@ async def test_a_second_recovery_creates_another_cluster() -> None:
 
 @pytest.mark.parametrize("keep", [True, False])
 async def test_a_crash_at_any_step_leaves_the_old_or_the_new_cluster(keep: bool) -> None:
-    for step in range(200):
-        fs = await survivor()
-        fs.fault = cut_after(step)
-        finished = True
-        try:
-            force_recovery(fs)
-        except PowerCut:
-            finished = False
+    for fs, finished in power_cuts(await survivor(), force_recovery):
         after = fs.after_crash(lambda: keep)
         identity = after.read(DATA / "identity.json")
         found = await reopened(after)
@@ -144,9 +144,6 @@ async def test_a_crash_at_any_step_leaves_the_old_or_the_new_cluster(keep: bool)
             check_old_cluster(found)
         force_recovery(after, uid="u2")
         check_new_cluster(await reopened(after))
-        if finished:
-            return
-    raise AssertionError("a rescue has fewer steps")
 
 
 @pytest.mark.parametrize("seed", range(40))
@@ -287,13 +284,8 @@ async def test_an_older_release_must_be_upgraded_first() -> None:
 
 async def test_a_full_disk_is_reported_and_recovery_can_be_retried() -> None:
     fs = await survivor()
-
-    def fault(operation: str, path: Path) -> None:
-        if operation == "create" and path.name.endswith(".snap.tmp"):
-            raise OSError(28, "No space left on device", str(path))
-
-    fs.fault = fault
-    with pytest.raises(DataDirectoryError, match="No space left"):
+    fs.fault = fails_with(errno.ENOSPC, "create", ".snap.tmp")
+    with pytest.raises(DataDirectoryError, match="ENOSPC"):
         force_recovery(fs)
     fs.fault = lambda _operation, _path: None
     force_recovery(fs)

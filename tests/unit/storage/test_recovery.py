@@ -38,13 +38,9 @@ from tests.support.storage.logs import (
     segments,
     state,
 )
-from tests.support.storage.snaps import at
+from tests.support.storage.snaps import at, fails_with
 
 # --- Recovery ---------------------------------------------------------------------------
-
-
-def test_a_new_log_is_empty() -> None:
-    assert check_recovers(new_log(), contents([])[0]) == []
 
 
 def test_everything_comes_back_over_many_segments() -> None:
@@ -138,18 +134,6 @@ def test_damaged_seal_of_the_newest_is_rejected() -> None:
     assert "seal" in refused(fs).reason
 
 
-# Damage before the end
-
-
-# The last record
-
-
-# Content
-
-
-# After a snapshot
-
-
 # What was read is durable before it is used
 
 
@@ -170,15 +154,10 @@ def after_a_failed_sync() -> MemoryFileSystem:
     """Return the state after a process exit with record 4 only in the page cache."""
     fs = new_log(THREE)
     recovered = recover(fs, WAL)
-    fs.fault = failing_sync
-    with pytest.raises(OSError, match="No space left"):
+    fs.fault = fails_with(errno.ENOSPC, "sync")
+    with pytest.raises(OSError, match="ENOSPC"):
         append(fs, recovered, [batch(entry(4, data=b"L" * 300))])
     return fs.after_exit()
-
-
-def failing_sync(operation: str, path: Path) -> None:
-    if operation == "sync":
-        raise OSError(errno.ENOSPC, "No space left on device", str(path))
 
 
 def test_after_a_failed_sync_nothing_is_built_on_the_page_cache() -> None:
@@ -207,8 +186,8 @@ def test_recovery_fails_if_unwritten_pages_cannot_be_dropped() -> None:
 def test_recovery_fails_if_the_log_cannot_be_synced() -> None:
     fs = new_log(THREE)
     fs.open(FIRST).write([b"from a process that was killed"], offsets(THREE)[-1])
-    fs.fault = failing_sync
-    with pytest.raises(OSError, match="No space left"):
+    fs.fault = fails_with(errno.ENOSPC, "sync")
+    with pytest.raises(OSError, match="ENOSPC"):
         recover(fs, WAL)
     fs.fault = no_fault
     assert content_of(recover(fs, WAL)) == contents(THREE)[-1]

@@ -1,17 +1,17 @@
 """Reinitializing a data directory for a new member ID, while keeping its old data aside."""
 
+import errno
 from pathlib import Path
 
 import pytest
 
 from kvorum.errors import DataDirectoryError
-from kvorum.storage.datadir import DataDirectory
 from kvorum.storage.fs import OsFileSystem
 from kvorum.storage.layout import Identity
 from kvorum.storage.recover_cluster import force_new_cluster
-from tests.support.storage.logs import PowerCut, cut_after
+from tests.support.storage.logs import PowerCut, cut_after, power_cuts
 from tests.support.storage.opening import directory, opened
-from tests.support.storage.snaps import DATA
+from tests.support.storage.snaps import DATA, fails_with
 from tests.unit.storage.former_members import (
     NEW,
     NEWER,
@@ -54,14 +54,7 @@ async def test_foreign_files_in_an_archive_are_kept() -> None:
 
 @pytest.mark.parametrize("seed", range(8))
 async def test_a_crash_at_any_step_leaves_the_old_or_the_new(seed: int) -> None:
-    for step in range(200):
-        fs = await former_member()
-        fs.fault = cut_after(step)
-        finished = True
-        try:
-            reinitialize(fs)
-        except PowerCut:
-            finished = False
+    for fs, finished in power_cuts(await former_member(), reinitialize):
         after = fs.after_crash(keeping(seed))
         if NEW.encode() in after.read(DATA / "identity.json"):
             await check_new(after)
@@ -71,45 +64,27 @@ async def test_a_crash_at_any_step_leaves_the_old_or_the_new(seed: int) -> None:
             reinitialize(after)
             await check_new(after)
         await check_all_there(after, DATA / f"former-{OLD}")
-        if finished:
-            return
-    raise AssertionError("it has fewer steps")
 
 
 @pytest.mark.parametrize("seed", range(4))
 async def test_a_second_crash_during_crash_recovery_loses_nothing(seed: int) -> None:
-    for step in range(200):
-        fs = await former_member()
-        fs.fault = cut_after(20 + 4 * seed)
-        with pytest.raises(PowerCut):
-            reinitialize(fs)
-        once = fs.after_crash(keeping(seed))
-        assert NEW.encode() in once.read(DATA / "identity.json")
-        once.fault = cut_after(step)
-        finished = True
-        try:
-            directory(once).close()
-        except PowerCut:
-            finished = False
+    fs = await former_member()
+    fs.fault = cut_after(20 + 4 * seed)
+    with pytest.raises(PowerCut):
+        reinitialize(fs)
+    crashed = fs.after_crash(keeping(seed))
+    assert NEW.encode() in crashed.read(DATA / "identity.json")
+    for once, _ in power_cuts(crashed, lambda fs: directory(fs).close()):
         twice = once.after_crash(keeping(seed))
         await check_new(twice)
         await check_all_there(twice, DATA / f"former-{OLD}")
-        if finished:
-            return
-    raise AssertionError("it has fewer steps")
 
 
 @pytest.mark.parametrize("seed", range(4))
 async def test_an_older_archive_is_deleted_only_when_the_new_one_is_durable(seed: int) -> None:
-    for step in range(200):
-        fs = await former_member()
-        reinitialize(fs)
-        fs.fault = cut_after(step)
-        finished = True
-        try:
-            reinitialize(fs, NEWER, "u3")
-        except PowerCut:
-            finished = False
+    archived = await former_member()
+    reinitialize(archived)
+    for fs, _ in power_cuts(archived, lambda fs: reinitialize(fs, NEWER, "u3")):
         after = fs.after_crash(keeping(seed))
         if NEWER.encode() not in after.read(DATA / "identity.json"):
             await check_all_there(after, DATA / f"former-{OLD}")
@@ -117,20 +92,12 @@ async def test_an_older_archive_is_deleted_only_when_the_new_one_is_durable(seed
             reinitialize(after, NEWER, "u3")
         await check_new(after, NEWER, "u3")
         assert [n for n in after.names(DATA) if n.startswith("former-")] == [f"former-{NEW}"]
-        if finished:
-            return
-    raise AssertionError("it has fewer steps")
 
 
 async def test_a_full_disk_is_reported_and_the_reset_can_be_retried() -> None:
     fs = await former_member()
-
-    def fault(operation: str, path: Path) -> None:
-        if operation in ("write", "create") and path.name.startswith("identity.json"):
-            raise OSError(28, "No space left on device", str(path))
-
-    fs.fault = fault
-    with pytest.raises(DataDirectoryError, match="No space left on device"):
+    fs.fault = fails_with(errno.ENOSPC, "create", "identity.json.tmp")
+    with pytest.raises(DataDirectoryError, match="ENOSPC"):
         reinitialize(fs)
     fs.fault = lambda _operation, _path: None
     reinitialize(fs)
@@ -159,23 +126,11 @@ async def test_a_half_reinitialized_directory_cannot_be_recovered() -> None:
 
 
 def test_on_a_real_disk(tmp_path: Path) -> None:
-    def opened_there() -> DataDirectory:
-        return DataDirectory.open(
-            OsFileSystem(),
-            tmp_path,
-            node_id="Node-1",
-            address=OLD,
-            cluster_id="c1",
-            members=(OLD,),
-            uid="u1",
-            segment_bytes=2048,
-        )
-
-    data = opened_there()
+    data = directory(OsFileSystem(), tmp_path)
     data.reinitialize(NEW, "u2", segment_bytes=2048)
     data.reinitialize(NEWER, "u3", segment_bytes=2048)
     data.close()
-    again = opened_there()
+    again = directory(OsFileSystem(), tmp_path)
     assert again.identity == Identity(2, "Node-1", NEWER, "u3", "c1", ())
     again.close()
     there = {path.name for path in tmp_path.iterdir()}

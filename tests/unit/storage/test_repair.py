@@ -15,7 +15,7 @@ from kvorum.storage.repair import (
     read_repairs,
     record_repair,
 )
-from tests.support.storage.logs import PowerCut, cut_after
+from tests.support.storage.logs import power_cuts
 from tests.support.storage.opening import directory
 from tests.support.storage.snaps import DATA
 from tests.unit.storage.former_members import (
@@ -124,15 +124,9 @@ async def test_a_member_id_that_recurs_gets_a_second_archive():
 
 @pytest.mark.parametrize("seed", range(3))
 async def test_a_crash_at_any_step_keeps_the_old_data_and_its_mark(seed):
-    for step in range(200):
-        fs = await former_member()
-        fs.replace(DATA / OUTDATED, b"{")
-        fs.fault = cut_after(step)
-        is_finished = True
-        try:
-            repair(fs)
-        except PowerCut:
-            is_finished = False
+    marked = await former_member()
+    marked.replace(DATA / OUTDATED, b"{")
+    for fs, _ in power_cuts(marked, repair):
         after = fs.after_crash(keeping(seed))
         if NEW.encode() not in after.read(DATA / "identity.json"):
             assert files_of(after, OLD).outdated
@@ -144,6 +138,3 @@ async def test_a_crash_at_any_step_keeps_the_old_data_and_its_mark(seed):
             None,
             1,
         )
-        if is_finished:
-            return
-    raise AssertionError("a repair has fewer steps")

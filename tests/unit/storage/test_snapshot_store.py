@@ -40,6 +40,8 @@ from tests.support.storage.snaps import (
     written,
 )
 
+SNAPSHOT, CONTENT = THEIRS
+
 # --- Local snapshots --------------------------------------------------------------------
 
 # --- copied --------------------------------------------------------------------------------
@@ -245,29 +247,27 @@ async def test_readers_of_one_snapshot_are_counted_separately() -> None:
 
 async def test_a_snapshot_found_damaged_while_loading_is_dropped() -> None:
     """The store forgets the snapshot so that it can be received again."""
-    snapshot, content = THEIRS
     store = opened(fs := new_fs())
-    await adopted(store, snapshot, content)
-    path = SNAPSHOTS / (snapshot_name(snapshot) + ".snap")
-    fs.replace(path, flipped(content, 1000))
+    await adopted(store, SNAPSHOT, CONTENT)
+    path = SNAPSHOTS / (snapshot_name(SNAPSHOT) + ".snap")
+    fs.replace(path, flipped(CONTENT, 1000))
     with pytest.raises(SnapshotDamaged, match=f"{path}: damaged near byte .*: block"):
-        await blocks_of(store, snapshot)
+        await blocks_of(store, SNAPSHOT)
     assert store.newest is None
-    await received(store, snapshot, content)
-    await store.complete(snapshot)
-    assert len(await blocks_of(store, snapshot)) == 20
+    await received(store, SNAPSHOT, CONTENT)
+    await store.complete(SNAPSHOT)
+    assert len(await blocks_of(store, SNAPSHOT)) == 20
 
 
 async def test_a_received_snapshot_found_damaged_while_loading_is_dropped() -> None:
     """The damage occurs between verification and loading."""
-    snapshot, content = THEIRS
     store = opened(fs := new_fs())
-    await received(store, snapshot, content)
-    await store.complete(snapshot)
-    fs.replace(SNAPSHOTS / (snapshot_name(snapshot) + ".part"), flipped(content, 1000))
+    await received(store, SNAPSHOT, CONTENT)
+    await store.complete(SNAPSHOT)
+    fs.replace(SNAPSHOTS / (snapshot_name(SNAPSHOT) + ".part"), flipped(CONTENT, 1000))
     with pytest.raises(SnapshotDamaged, match=r"damaged near byte .*: block"):
-        await blocks_of(store, snapshot)
-    assert (await store.received(snapshot), snaps(fs)) == (0, [])
+        await blocks_of(store, SNAPSHOT)
+    assert (await store.received(SNAPSHOT), snaps(fs)) == (0, [])
 
 
 async def test_damage_is_detected_before_a_snapshot_is_sent() -> None:
@@ -321,11 +321,9 @@ async def test_an_io_error_does_not_mark_a_snapshot_as_damaged(operation: str) -
 
 
 async def test_leftover_files_are_removed_as_stale() -> None:
-    snapshot, content = THEIRS
-    fs = new_fs()
-    store = opened(fs)
+    store = opened(fs := new_fs())
     kept = [await taken(store, at(index)) for index in (1, 2)]
-    await received(store, snapshot, content[:100])
+    await received(store, SNAPSHOT, CONTENT[:100])
     others = ["0-0-0.snap.tmp", f"{1:016x}-{1:016x}-{9:08x}.part"]
     for name in others:
         fs.replace(SNAPSHOTS / name, b"half")
@@ -339,8 +337,7 @@ async def test_leftover_files_are_removed_as_stale() -> None:
 
 async def test_a_third_snapshot_is_removed_as_stale() -> None:
     """The node crashed before the removal of the oldest snapshot was durable."""
-    fs = new_fs()
-    store = opened(fs)
+    store = opened(fs := new_fs())
     first = await taken(store, at(1))
     content = await file_of(store, first)
     kept = [await taken(store, at(index)) for index in (2, 3)]
@@ -353,8 +350,7 @@ async def test_a_third_snapshot_is_removed_as_stale() -> None:
 
 @pytest.mark.parametrize("bad", [0, 1])
 async def test_a_snapshot_on_a_bad_sector_is_not_used(bad: int) -> None:
-    fs = new_fs()
-    store = opened(fs)
+    store = opened(fs := new_fs())
     kept = [await taken(store, at(index)) for index in (1, 2)]
     name = f"{snapshot_name(kept[bad])}.snap"
     fs.fault = fails_with(errno.EIO, "read", name)
@@ -376,8 +372,7 @@ async def test_another_clusters_file_is_rejected() -> None:
 
 
 async def test_another_format_is_rejected() -> None:
-    fs = new_fs()
-    store = opened(fs)
+    store = opened(fs := new_fs())
     snapshot = await taken(store, at(1))
     path = SNAPSHOTS / (snapshot_name(snapshot) + ".snap")
     fs.replace(path, overwritten(fs.read(path), 7, b"2"))
@@ -387,8 +382,7 @@ async def test_another_format_is_rejected() -> None:
 
 @pytest.mark.parametrize("offset", [0, 20, 35])
 async def test_a_damaged_head_causes_a_warning(offset: int) -> None:
-    fs = new_fs()
-    store = opened(fs)
+    store = opened(fs := new_fs())
     older = await taken(store, at(1))
     newer = await taken(store, at(2))
     path = SNAPSHOTS / (snapshot_name(newer) + ".snap")
@@ -399,8 +393,7 @@ async def test_a_damaged_head_causes_a_warning(offset: int) -> None:
 
 
 async def test_a_renamed_file_causes_a_warning() -> None:
-    fs = new_fs()
-    store = opened(fs)
+    store = opened(fs := new_fs())
     snapshot = await taken(store, at(1))
     path = SNAPSHOTS / (snapshot_name(snapshot) + ".snap")
     other = SNAPSHOTS / f"{2:016x}-{1:016x}-{snapshot.checksum:08x}.snap"
@@ -411,8 +404,7 @@ async def test_a_renamed_file_causes_a_warning() -> None:
 
 
 async def test_files_with_other_names_are_left_alone() -> None:
-    fs = new_fs()
-    store = opened(fs)
+    store = opened(fs := new_fs())
     fs.replace(SNAPSHOTS / "README.snap", b"?")
     fs.replace(SNAPSHOTS / "notes.txt", b"?")
     store = opened(fs)
@@ -424,8 +416,7 @@ async def test_files_with_other_names_are_left_alone() -> None:
 
 
 async def test_a_new_snapshot_also_removes_a_surplus_one() -> None:
-    fs = new_fs()
-    store = opened(fs)
+    store = opened(fs := new_fs())
     first = await taken(store, at(1))
     content = await file_of(store, first)
     for index in (2, 3):
@@ -442,152 +433,131 @@ async def test_a_new_snapshot_also_removes_a_surplus_one() -> None:
 
 
 async def test_a_received_snapshot_becomes_the_newest() -> None:
-    snapshot, content = THEIRS
     store = opened(fs := new_fs())
-    assert await received(store, snapshot, content) == snapshot.size_bytes
+    assert await received(store, SNAPSHOT, CONTENT) == SNAPSHOT.size_bytes
     assert not store.kept
-    await store.complete(snapshot)
-    await store.adopt(snapshot)
-    assert store.newest == snapshot
-    assert await file_of(store, snapshot) == content
-    assert opened(fs).newest == snapshot
+    await completed(store, SNAPSHOT)
+    assert store.newest == SNAPSHOT
+    assert await file_of(store, SNAPSHOT) == CONTENT
+    assert opened(fs).newest == SNAPSHOT
 
 
 async def test_only_contiguous_chunks_are_stored() -> None:
-    snapshot, content = THEIRS
     store = opened(new_fs())
-    assert await store.receive(snapshot, 10, content[10:20]) == 0
-    assert await store.receive(snapshot, 0, content[:20]) == 20
-    assert await store.receive(snapshot, 0, content[:20]) == 20
-    assert await store.receive(snapshot, 30, content[30:]) == 20
-    assert await received(store, snapshot, content) == len(content)
-    await store.complete(snapshot)
-    await store.adopt(snapshot)
-    assert await file_of(store, snapshot) == content
+    assert await store.receive(SNAPSHOT, 10, CONTENT[10:20]) == 0
+    assert await store.receive(SNAPSHOT, 0, CONTENT[:20]) == 20
+    assert await store.receive(SNAPSHOT, 0, CONTENT[:20]) == 20
+    assert await store.receive(SNAPSHOT, 30, CONTENT[30:]) == 20
+    assert await received(store, SNAPSHOT, CONTENT) == len(CONTENT)
+    await completed(store, SNAPSHOT)
+    assert await file_of(store, SNAPSHOT) == CONTENT
 
 
 async def test_a_transfer_resumes_at_the_last_complete_block_after_a_restart() -> None:
-    snapshot, content = THEIRS
-    fs = new_fs()
-    store = opened(fs)
-    await store.receive(snapshot, 0, content[: len(content) - 100])
+    store = opened(fs := new_fs())
+    await store.receive(SNAPSHOT, 0, CONTENT[: len(CONTENT) - 100])
     await store.close()
     store = opened(fs)
-    here = await store.received(snapshot)
-    assert len(content) - 600 < here <= len(content) - 100
-    assert await received(store, snapshot, content) == len(content)
-    await store.complete(snapshot)
-    await store.adopt(snapshot)
-    assert await file_of(store, snapshot) == content
+    here = await store.received(SNAPSHOT)
+    assert len(CONTENT) - 600 < here <= len(CONTENT) - 100
+    assert await received(store, SNAPSHOT, CONTENT) == len(CONTENT)
+    await completed(store, SNAPSHOT)
+    assert await file_of(store, SNAPSHOT) == CONTENT
 
 
 async def test_bytes_lost_in_a_crash_are_fetched_again() -> None:
-    snapshot, content = THEIRS
     fs = new_fs()
-    await received(opened(fs), snapshot, content)
-    part = SNAPSHOTS / (snapshot_name(snapshot) + ".part")
-    fs.replace(part, overwritten(content, 2000, bytes(512)))
+    await received(opened(fs), SNAPSHOT, CONTENT)
+    part = SNAPSHOTS / (snapshot_name(SNAPSHOT) + ".part")
+    fs.replace(part, overwritten(CONTENT, 2000, bytes(512)))
     store = opened(fs)
-    here = await store.received(snapshot)
+    here = await store.received(SNAPSHOT)
     assert 1000 < here <= 2000
-    await received(store, snapshot, content)
-    await store.complete(snapshot)
-    await store.adopt(snapshot)
-    assert store.newest == snapshot
+    await adopted(store, SNAPSHOT, CONTENT)
+    assert store.newest == SNAPSHOT
 
 
 async def test_a_chunk_of_another_snapshot_ends_a_transfer() -> None:
-    snapshot, content = THEIRS
     other, others_content = OTHER
     store = opened(fs := new_fs())
-    await store.receive(snapshot, 0, content[:50])
+    await store.receive(SNAPSHOT, 0, CONTENT[:50])
     assert await store.received(other) == 0
     await received(store, other, others_content)
     assert snaps(fs) == [snapshot_name(other) + ".part"]
-    assert await store.received(snapshot) == 0
-    await store.complete(other)
-    await store.adopt(other)
+    assert await store.received(SNAPSHOT) == 0
+    await completed(store, other)
     assert store.newest == other
 
 
 async def test_an_overtaken_transfer_leaves_no_file() -> None:
-    snapshot, content = THEIRS
     store = opened(fs := new_fs())
-    await store.receive(snapshot, 0, content[:50])
+    await store.receive(SNAPSHOT, 0, CONTENT[:50])
     older = await taken(store, at(49, term=3))
-    assert snapshot_name(snapshot) + ".part" in snaps(fs)
+    assert snapshot_name(SNAPSHOT) + ".part" in snaps(fs)
     newer = await taken(store, at(51, term=3))
     assert snaps(fs) == [snapshot_name(one) + ".snap" for one in (older, newer)]
-    assert await store.received(snapshot) == 0
+    assert await store.received(SNAPSHOT) == 0
 
 
 async def test_an_overtaken_transfer_is_removed_after_a_restart() -> None:
-    snapshot, content = THEIRS
     store = opened(fs := new_fs())
     newer = await taken(store, at(51, term=3))
-    await store.receive(snapshot, 0, content[:50])
+    await store.receive(SNAPSHOT, 0, CONTENT[:50])
     store = opened(fs)
     await store.remove_stale_files()
     assert snaps(fs) == [snapshot_name(newer) + ".snap"]
 
 
 async def test_a_complete_snapshot_needs_no_more_bytes() -> None:
-    snapshot, content = THEIRS
     store = opened(new_fs())
-    await received(store, snapshot, content)
-    await store.complete(snapshot)
+    await received(store, SNAPSHOT, CONTENT)
+    await store.complete(SNAPSHOT)
     for _ in ("complete", "kept"):
-        assert await store.received(snapshot) == snapshot.size_bytes
-        assert await store.receive(snapshot, 0, content[:9]) == snapshot.size_bytes
-        await store.complete(snapshot)
-        await store.adopt(snapshot)
-    assert list(store.kept) == [snapshot]
+        assert await store.received(SNAPSHOT) == SNAPSHOT.size_bytes
+        assert await store.receive(SNAPSHOT, 0, CONTENT[:9]) == SNAPSHOT.size_bytes
+        await store.complete(SNAPSHOT)
+        await store.adopt(SNAPSHOT)
+    assert list(store.kept) == [SNAPSHOT]
 
 
 @pytest.mark.parametrize("offset", [0, 9, 40, 200, 1500, -1])
 async def test_damaged_bytes_are_rejected_and_deleted(offset: int) -> None:
-    snapshot, content = THEIRS
     store = opened(fs := new_fs())
-    await received(store, snapshot, flipped(content, offset % len(content)))
-    with pytest.raises(SnapshotDamaged, match=snapshot_name(snapshot)):
-        await store.complete(snapshot)
+    await received(store, SNAPSHOT, flipped(CONTENT, offset % len(CONTENT)))
+    with pytest.raises(SnapshotDamaged, match=snapshot_name(SNAPSHOT)):
+        await store.complete(SNAPSHOT)
     assert snaps(fs) == []
-    assert await store.received(snapshot) == 0
-    await received(store, snapshot, content)
-    await store.complete(snapshot)
-    await store.adopt(snapshot)
-    assert store.newest == snapshot
+    assert await store.received(SNAPSHOT) == 0
+    await adopted(store, SNAPSHOT, CONTENT)
+    assert store.newest == SNAPSHOT
 
 
 async def test_a_partial_snapshot_cannot_be_completed() -> None:
-    snapshot, content = THEIRS
     store = opened(new_fs())
     with pytest.raises(SnapshotDamaged, match="nothing was received"):
-        await store.complete(snapshot)
-    await store.receive(snapshot, 0, content[:-1])
+        await store.complete(SNAPSHOT)
+    await store.receive(SNAPSHOT, 0, CONTENT[:-1])
     with pytest.raises(SnapshotDamaged, match="bytes"):
-        await store.complete(snapshot)
+        await store.complete(SNAPSHOT)
 
 
 async def test_more_bytes_than_announced_are_rejected() -> None:
-    snapshot, content = THEIRS
     store = opened(fs := new_fs())
     with pytest.raises(SnapshotDamaged, match="more bytes"):
-        await store.receive(snapshot, 0, content + b"!")
+        await store.receive(SNAPSHOT, 0, CONTENT + b"!")
     assert snaps(fs) == []
 
 
 async def test_an_intact_but_unexpected_snapshot_is_rejected() -> None:
     """The file is intact, but is not the snapshot that the leader announced."""
-    snapshot, content = THEIRS
     claims = [
-        Snapshot(at(51, term=3), snapshot.membership, len(content), snapshot.checksum),
-        Snapshot(snapshot.last, Membership((NodeId("x:1"),)), len(content), snapshot.checksum),
-        Snapshot(snapshot.last, snapshot.membership, len(content), snapshot.checksum ^ 1),
+        Snapshot(at(51, term=3), SNAPSHOT.membership, len(CONTENT), SNAPSHOT.checksum),
+        Snapshot(SNAPSHOT.last, Membership((NodeId("x:1"),)), len(CONTENT), SNAPSHOT.checksum),
+        Snapshot(SNAPSHOT.last, SNAPSHOT.membership, len(CONTENT), SNAPSHOT.checksum ^ 1),
     ]
     for claim in claims:
         store = opened(new_fs())
-        await received(store, claim, content)
+        await received(store, claim, CONTENT)
         with pytest.raises(SnapshotDamaged, match="expected"):
             await store.complete(claim)
 
@@ -601,40 +571,34 @@ async def test_a_snapshot_of_another_cluster_is_not_taken_over() -> None:
 
 
 async def test_a_transfer_that_fills_the_disk_is_deleted() -> None:
-    snapshot, content = THEIRS
     store = opened(fs := new_fs())
-    await store.receive(snapshot, 0, content[:100])
+    await store.receive(SNAPSHOT, 0, CONTENT[:100])
     fs.fault = fails_with(errno.ENOSPC, "write")
     with pytest.raises(OSError, match="ENOSPC"):
-        await store.receive(snapshot, 100, content[100:200])
+        await store.receive(SNAPSHOT, 100, CONTENT[100:200])
     assert snaps(fs) == []
     fs.fault = no_fault
-    await received(store, snapshot, content)
-    await store.complete(snapshot)
-    await store.adopt(snapshot)
-    assert store.newest == snapshot
+    await adopted(store, SNAPSHOT, CONTENT)
+    assert store.newest == SNAPSHOT
 
 
 async def test_received_data_is_dropped_when_its_sync_fails() -> None:
     """The data is still readable, and another sync would succeed without writing it."""
-    snapshot, content = THEIRS
     store = opened(fs := new_fs())
-    await received(store, snapshot, content)
+    await received(store, SNAPSHOT, CONTENT)
     fs.fault = fails_with(errno.ENOSPC, "sync")
     with pytest.raises(OSError, match="ENOSPC"):
-        await store.complete(snapshot)
+        await store.complete(SNAPSHOT)
     fs.fault = no_fault
-    assert await store.received(snapshot) == 0
-    await received(store, snapshot, content)
-    await completed(store, snapshot)
-    assert opened(fs.after_crash(lambda: False)).newest == snapshot
+    assert await store.received(SNAPSHOT) == 0
+    await adopted(store, SNAPSHOT, CONTENT)
+    assert opened(fs.after_crash(lambda: False)).newest == SNAPSHOT
 
 
 async def test_a_transfer_after_a_failed_sync_trusts_only_durable_data() -> None:
     """The node died after a failed sync, before it could remove the unwritten file."""
-    snapshot, content = THEIRS
     store = opened(fs := new_fs())
-    await received(store, snapshot, content)
+    await received(store, SNAPSHOT, CONTENT)
 
     def fault(operation: str, path: Path) -> None:
         if operation in ("sync", "remove"):
@@ -642,13 +606,12 @@ async def test_a_transfer_after_a_failed_sync_trusts_only_durable_data() -> None
 
     fs.fault = fault
     with pytest.raises(OSError, match="ENOSPC"):
-        await store.complete(snapshot)
+        await store.complete(SNAPSHOT)
     store = opened(fs := fs.after_exit())
-    assert await store.received(snapshot) == 0
-    await received(store, snapshot, content)
-    await completed(store, snapshot)
+    assert await store.received(SNAPSHOT) == 0
+    await adopted(store, SNAPSHOT, CONTENT)
     survivor = opened(fs.after_crash(lambda: False))
-    assert len(await blocks_of(survivor, snapshot)) == 20
+    assert len(await blocks_of(survivor, SNAPSHOT)) == 20
 
 
 async def test_the_name_of_a_snapshot_is_durable_before_it_is_used() -> None:
@@ -664,16 +627,15 @@ async def test_the_name_of_a_snapshot_is_durable_before_it_is_used() -> None:
 
 
 async def test_a_failed_rename_can_be_retried() -> None:
-    snapshot, content = THEIRS
     store = opened(fs := new_fs())
-    await received(store, snapshot, content)
+    await received(store, SNAPSHOT, CONTENT)
     fs.fault = fails_with(errno.EIO, "rename")
     with pytest.raises(OSError, match="EIO"):
-        await completed(store, snapshot)
+        await completed(store, SNAPSHOT)
     fs.fault = no_fault
-    assert await store.received(snapshot) == snapshot.size_bytes
-    await completed(store, snapshot)
-    assert store.newest == snapshot
+    assert await store.received(SNAPSHOT) == SNAPSHOT.size_bytes
+    await completed(store, SNAPSHOT)
+    assert store.newest == SNAPSHOT
 
 
 async def completed(store: Snapshots, snapshot: Snapshot) -> None:
@@ -685,33 +647,30 @@ async def test_a_complete_snapshot_is_loadable_but_replaces_none_until_adopted()
     """It is not yet known whether this release can read the state in it."""
     store = opened(fs := new_fs())
     own = [await taken(store, at(index)) for index in (1, 2)]
-    snapshot, content = THEIRS
-    await received(store, snapshot, content)
-    await store.complete(snapshot)
-    assert len(await blocks_of(store, snapshot)) == 20
+    await received(store, SNAPSHOT, CONTENT)
+    await store.complete(SNAPSHOT)
+    assert len(await blocks_of(store, SNAPSHOT)) == 20
     assert list(store.kept) == own
     assert list(opened(fs).kept) == own, "nor after a crash"
-    await store.adopt(snapshot)
-    assert list(store.kept) == [own[1], snapshot]
+    await store.adopt(SNAPSHOT)
+    assert list(store.kept) == [own[1], SNAPSHOT]
 
 
 async def test_only_a_verified_snapshot_is_adopted() -> None:
-    snapshot, content = THEIRS
     store = opened(fs := new_fs())
-    await received(store, snapshot, content)
+    await received(store, SNAPSHOT, CONTENT)
     with pytest.raises(AssertionError, match="verified"):
-        await store.adopt(snapshot)
+        await store.adopt(SNAPSHOT)
     assert store.newest is None
-    assert snaps(fs) == [snapshot_name(snapshot) + ".part"]
+    assert snaps(fs) == [snapshot_name(SNAPSHOT) + ".part"]
 
 
 async def test_discard_removes_only_an_unadopted_snapshot() -> None:
-    snapshot, content = THEIRS
     store = opened(fs := new_fs())
     kept = await taken(store, at(1))
-    await received(store, snapshot, content)
-    await store.complete(snapshot)
-    for one in (snapshot, snapshot, kept):
+    await received(store, SNAPSHOT, CONTENT)
+    await store.complete(SNAPSHOT)
+    for one in (SNAPSHOT, SNAPSHOT, kept):
         await store.discard(one)
-    assert await store.received(snapshot) == 0
+    assert await store.received(SNAPSHOT) == 0
     assert (list(store.kept), len(snaps(fs))) == ([kept], 1)

@@ -1,7 +1,6 @@
 """A data directory durably records that its member's state has diverged."""
 
 import errno
-from pathlib import Path
 
 import pytest
 
@@ -10,7 +9,7 @@ from kvorum.storage.repair import RepairFiles
 from kvorum.testing.memory_fs import MemoryFileSystem
 from tests.support.storage.inline_worker import InlineWorker
 from tests.support.storage.opening import opened, with_entries
-from tests.support.storage.snaps import DATA
+from tests.support.storage.snaps import DATA, fails_with
 
 FILE = DATA / "mismatch.json"
 
@@ -50,13 +49,8 @@ async def test_an_unreadable_mark_counts_as_set() -> None:
 
 async def test_the_temporary_file_of_a_failed_write_is_removed() -> None:
     fs = await with_entries(until=3)
-
-    def full(operation: str, path: Path) -> None:
-        if operation == "write":
-            raise OSError(errno.ENOSPC, "No space left on device", str(path))
-
-    fs.fault = full
-    with pytest.raises(OSError, match="No space left"):
+    fs.fault = fails_with(errno.ENOSPC, "write")
+    with pytest.raises(OSError, match="ENOSPC"):
         await mark(fs).mark_diverged(Index(3))
     fs = fs.after_exit()
     assert "mismatch.json.tmp" in fs.names(DATA)

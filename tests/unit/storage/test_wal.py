@@ -3,7 +3,7 @@
 import asyncio
 import contextlib
 import errno
-from collections.abc import Sequence
+from collections.abc import AsyncIterator, Sequence
 from itertools import pairwise
 from pathlib import Path
 from random import Random
@@ -15,7 +15,7 @@ from kvorum.storage.fs import OsFileSystem
 from kvorum.storage.recovery import recover
 from kvorum.storage.wal import LogWriteError, Wal, continue_log, create_log, open_log
 from kvorum.storage.worker import Worker
-from kvorum.testing.memory_fs import Fault, MemoryFileSystem
+from kvorum.testing.memory_fs import MemoryFileSystem
 from tests.support.storage.logs import (
     FIRST,
     SEGMENT_BYTES,
@@ -26,7 +26,7 @@ from tests.support.storage.logs import (
     segments,
     state,
 )
-from tests.support.storage.snaps import at
+from tests.support.storage.snaps import at, fails_with
 
 Operations = list[tuple[str, str]]
 
@@ -37,16 +37,20 @@ def recorded(fs: MemoryFileSystem) -> Operations:
     return operations
 
 
-def fails_with(number: int, operation: str = "write") -> Fault:
-    def fault(name: str, path: Path) -> None:
-        if name == operation:
-            raise OSError(number, errno.errorcode[number], str(path))
-
-    return fault
-
-
 def opened(fs: MemoryFileSystem, worker: Worker) -> Wal:
     return open_log(fs, WAL, worker, segment_bytes=SEGMENT_BYTES)[0]
+
+
+@pytest.fixture
+def fs() -> MemoryFileSystem:
+    return new_log()
+
+
+@pytest.fixture
+async def wal(fs: MemoryFileSystem, worker: Worker) -> AsyncIterator[Wal]:
+    log = opened(fs, worker)
+    yield log
+    await log.close()
 
 
 async def test_acknowledged_entries_survive_reopening(worker: Worker, wal_path: Path) -> None:
@@ -66,18 +70,13 @@ async def test_acknowledged_entries_survive_reopening(worker: Worker, wal_path: 
     assert [e.term for e in recover(fs, wal_path).entries] == [2] * 49 + [3]
 
 
-async def test_one_write_and_one_sync_a_batch(worker: Worker) -> None:
-    fs = new_log()
-    wal = opened(fs, worker)
+async def test_one_write_and_one_sync_a_batch(fs: MemoryFileSystem, wal: Wal) -> None:
     operations = recorded(fs)
     await wal.append(state(1, "n"), [entry(1), entry(2), entry(3)])
     assert operations == [("write", FIRST.name), ("sync", FIRST.name)]
-    await wal.close()
 
 
-async def test_new_segment_is_durable_before_it_is_used(worker: Worker) -> None:
-    fs = new_log()
-    wal = opened(fs, worker)
+async def test_new_segment_is_durable_before_it_is_used(fs: MemoryFileSystem, wal: Wal) -> None:
     operations = recorded(fs)
     await wal.append(None, [entry(1, data=b"x" * 1000)])
     operations.clear()
@@ -96,7 +95,6 @@ async def test_new_segment_is_durable_before_it_is_used(worker: Worker) -> None:
         ("write", new),
         ("sync", new),
     ]
-    await wal.close()
 
 
 def test_zeros_go_ahead_of_small_records(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
@@ -123,9 +121,9 @@ def test_zeros_go_ahead_of_small_records(tmp_path: Path, monkeypatch: pytest.Mon
     assert (recovered.entries, recovered.warnings) == (entries, [])
 
 
-async def test_record_over_the_segment_size_gets_a_larger_segment(worker: Worker) -> None:
-    fs = new_log()
-    wal = opened(fs, worker)
+async def test_record_over_the_segment_size_gets_a_larger_segment(
+    fs: MemoryFileSystem, wal: Wal
+) -> None:
     entries = [entry(1), entry(2, data=b"x" * 10_000), entry(3)]
     for one in entries:
         await wal.append(None, [one])
@@ -134,9 +132,7 @@ async def test_record_over_the_segment_size_gets_a_larger_segment(worker: Worker
     assert recover(fs, WAL).entries == entries
 
 
-async def test_empty_segment_that_is_too_small_is_replaced(worker: Worker) -> None:
-    fs = new_log()
-    wal = opened(fs, worker)
+async def test_empty_segment_that_is_too_small_is_replaced(fs: MemoryFileSystem, wal: Wal) -> None:
     entries = [entry(1, data=b"x" * 10_000), entry(2)]
     for one in entries:
         await wal.append(None, [one])
@@ -145,28 +141,21 @@ async def test_empty_segment_that_is_too_small_is_replaced(worker: Worker) -> No
     assert recover(fs, WAL).entries == entries
 
 
-async def test_appends_keep_their_order_without_waiting(worker: Worker) -> None:
-    fs = new_log()
-    wal = opened(fs, worker)
+async def test_appends_keep_their_order_without_waiting(fs: MemoryFileSystem, wal: Wal) -> None:
     await asyncio.gather(*(wal.append(None, [entry(i)]) for i in range(1, 50)))
     await wal.close()
     assert recover(fs, WAL).entries == [entry(i) for i in range(1, 50)]
 
 
-async def test_nothing_to_write_is_done_at_once(worker: Worker) -> None:
-    fs = new_log()
-    wal = opened(fs, worker)
+async def test_nothing_to_write_is_done_at_once(wal: Wal) -> None:
     assert wal.append(None, ()).done()
-    await wal.close()
 
 
 @pytest.mark.parametrize("number", [errno.ENOSPC, errno.EIO])
 @pytest.mark.parametrize("operation", ["write", "sync"])
 async def test_a_failure_is_final_and_names_the_file(
-    worker: Worker, number: int, operation: str
+    fs: MemoryFileSystem, wal: Wal, number: int, operation: str
 ) -> None:
-    fs = new_log()
-    wal = opened(fs, worker)
     await wal.append(None, [entry(1)])
     fs.fault = fails_with(number, operation)
     with pytest.raises(LogWriteError, match=rf"{FIRST}.*{errno.errorcode[number]}") as caught:
@@ -203,23 +192,18 @@ async def test_log_reopens_after_a_failed_sync_left_blocks_unreadable(
         assert (again.entries, again.warnings) == ([acknowledged, entry(2)], [])
 
 
-async def test_a_failure_fails_what_was_queued_behind_it(worker: Worker) -> None:
-    fs = new_log()
-    wal = opened(fs, worker)
-    fs.fault = fails_with(errno.EIO)
+async def test_a_failure_fails_what_was_queued_behind_it(fs: MemoryFileSystem, wal: Wal) -> None:
+    fs.fault = fails_with(errno.EIO, "write")
     results = await asyncio.gather(
         *(wal.append(None, [entry(i)]) for i in (1, 2, 3)), return_exceptions=True
     )
     assert [type(result) for result in results] == [LogWriteError] * 3
-    await wal.close()
 
 
 @pytest.mark.parametrize("operation", ["create", "allocate", "rename", "sync_directory"])
 async def test_a_full_disk_at_a_new_segment_keeps_earlier_entries(
-    worker: Worker, operation: str
+    fs: MemoryFileSystem, wal: Wal, operation: str
 ) -> None:
-    fs = new_log()
-    wal = opened(fs, worker)
     kept = entry(1, data=b"x" * 1000)
     await wal.append(None, [kept])
     fs.fault = fails_with(errno.ENOSPC, operation)
@@ -230,18 +214,16 @@ async def test_a_full_disk_at_a_new_segment_keeps_earlier_entries(
     assert recover(fs, WAL).entries == [kept]
 
 
-async def test_a_cancelled_append_still_happens(worker: Worker) -> None:
-    fs = new_log()
-    wal = opened(fs, worker)
+async def test_a_cancelled_append_still_happens(fs: MemoryFileSystem, wal: Wal) -> None:
     assert wal.append(None, [entry(1)]).cancel()
     await wal.append(None, [entry(2)])
     await wal.close()
     assert recover(fs, WAL).entries == [entry(1), entry(2)]
 
 
-async def test_close_finishes_queued_writes_and_rejects_new_ones(worker: Worker) -> None:
-    fs = new_log()
-    wal = opened(fs, worker)
+async def test_close_finishes_queued_writes_and_rejects_new_ones(
+    fs: MemoryFileSystem, wal: Wal
+) -> None:
     queued = wal.append(None, [entry(1)])
     await asyncio.gather(wal.close(), wal.close())
     assert queued.done()
@@ -262,9 +244,9 @@ async def test_observer_sees_each_sync_before_the_append_completes(worker: Worke
     await wal.close()
 
 
-async def test_a_batch_that_cannot_be_encoded_changes_nothing(worker: Worker) -> None:
-    fs = new_log()
-    wal = opened(fs, worker)
+async def test_a_batch_that_cannot_be_encoded_changes_nothing(
+    fs: MemoryFileSystem, wal: Wal
+) -> None:
     with pytest.raises(ValueError, match="found entry 3"):
         await wal.append(None, [entry(1), entry(3)])
     await wal.append(None, [entry(1)])
@@ -321,9 +303,7 @@ async def test_entries_after_the_released_index_are_kept(worker: Worker) -> None
     await wal.close()
 
 
-async def test_a_segment_with_the_only_hard_state_stays(worker: Worker) -> None:
-    fs = new_log()
-    wal = opened(fs, worker)
+async def test_a_segment_with_the_only_hard_state_stays(fs: MemoryFileSystem, wal: Wal) -> None:
     await wal.append(state(3, "n", 0), [entry(1, data=b"d" * 900)])
     for index in range(2, 9):
         await wal.append(None, [entry(index, data=b"d" * 900)])
@@ -402,9 +382,7 @@ async def test_the_size_follows_the_segments(worker: Worker) -> None:
     await again.close()
 
 
-async def test_appends_do_not_wait_for_all_segments_that_go(worker: Worker) -> None:
-    fs = new_log()
-    wal = opened(fs, worker)
+async def test_appends_do_not_wait_for_all_segments_that_go(fs: MemoryFileSystem, wal: Wal) -> None:
     for index in range(1, 9):
         await wal.append(state(1, "n"), [entry(index, data=b"x" * 1000)])
     assert len(segments(fs)) == 8
@@ -415,7 +393,6 @@ async def test_appends_do_not_wait_for_all_segments_that_go(worker: Worker) -> N
     assert done.count("remove") <= 2
     await released
     assert len(segments(fs)) == 2
-    await wal.close()
 
 
 # --- A lost directory -------------------------------------------------------------------
