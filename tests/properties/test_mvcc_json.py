@@ -97,44 +97,23 @@ class Writer:
         return self._random.choice(["", "", " ", "\n\t\r "])
 
 
-@given(VALUES, st.randoms(use_true_random=False))
-def test_every_spelling_of_a_value_is_equal(value: Any, random: Random) -> None:
-    writer = Writer(random)
-    a, b = writer.write(value), writer.write(value)
-    assert json_equal(a.encode(), b.encode()), (a, b)
-
-
 @given(VALUES, VALUES, st.randoms(use_true_random=False))
-def test_equality_is_the_models(x: Any, y: Any, random: Random) -> None:
+def test_equality_and_order_are_the_models(x: Any, y: Any, random: Random) -> None:
     writer = Writer(random)
-    a, b = writer.write(x), writer.write(y)
-    assert json_equal(a.encode(), b.encode()) == same(x, y), (a, b)
-
-
-@given(FRACTIONS, FRACTIONS, st.randoms(use_true_random=False))
-def test_numbers_are_compared_exactly(x: Fraction, y: Fraction, random: Random) -> None:
-    """The numbers differ only in digits that a double cannot represent."""
-    writer = Writer(random)
-    x, y = x + Fraction(10) ** 20, y + Fraction(10) ** 20
-    a, b = writer.write(x), writer.write(y)
-    assert json_equal(a.encode(), b.encode()) == (x == y), (a, b)
-
-
-@given(VALUES, VALUES, st.randoms(use_true_random=False))
-def test_order_is_that_of_numbers_and_of_strings(x: Any, y: Any, random: Random) -> None:
-    writer = Writer(random)
-    a, b = writer.write(x).encode(), writer.write(y).encode()
+    a, again, b = (writer.write(value).encode() for value in (x, x, y))
+    assert json_equal(a, again), (a, again)
+    assert json_equal(a, b) == same(x, y), (a, b)
     has_order = type(x) is type(y) and isinstance(x, Fraction | str)
     assert json_less(a, b) == (has_order and x < y), (a, b)
 
 
 @given(FRACTIONS, FRACTIONS, st.randoms(use_true_random=False))
-def test_numbers_have_an_exact_order(x: Fraction, y: Fraction, random: Random) -> None:
-    writer, far = Writer(random), Fraction(10) ** 20
-    a, b = writer.write(x + far).encode(), writer.write(y + far).encode()
-    assert json_less(a, b) == (x < y), (a, b)
-    a, b = writer.write(x).encode(), writer.write(y).encode()
-    assert json_less(a, b) == (x < y), (a, b)
+def test_numbers_are_compared_exactly(x: Fraction, y: Fraction, random: Random) -> None:
+    """Far from zero, the numbers differ only in digits that a double cannot represent."""
+    writer = Writer(random)
+    for far in (0, Fraction(10) ** 20):
+        a, b = writer.write(x + far).encode(), writer.write(y + far).encode()
+        assert (json_equal(a, b), json_less(a, b)) == (x == y, x < y), (a, b)
 
 
 @given(st.binary(max_size=40), st.binary(max_size=40))

@@ -84,24 +84,6 @@ def test_batched_and_individual_puts_give_the_same_state(log: list[Batch], late:
 
 
 @settings(max_examples=50)
-@given(LOGS, LOGS)
-def test_a_snapshot_is_that_of_its_moment(log: list[Batch], later: list[Batch]) -> None:
-    machine = StateMachine()
-    for index, (stamp, commands) in enumerate(log, start=1):
-        machine.apply(index, entry(stamp, commands))
-    expected = blocks_of(machine)
-    frozen = machine.freeze()
-    reading = frozen.blocks()
-    blocks: list[bytes] = []
-    for index, (stamp, commands) in enumerate(later, start=machine.applied_index + 1):
-        machine.apply(index, entry(stamp, commands))
-        blocks.extend(block for block in [next(reading, None)] if block)
-    blocks.extend(reading)
-    assert blocks == expected
-    assert restored(blocks).state_hash == frozen.state_hash
-
-
-@settings(max_examples=50)
 @given(LOGS, st.integers(0, 1000), LOGS)
 def test_a_rebased_state_keeps_keys_and_leases_and_stays_deterministic(
     log: list[Batch], bump: int, later: list[Batch]

@@ -5,7 +5,7 @@ from unittest.mock import patch
 from zlib import crc32
 
 import pytest
-from hypothesis import given
+from hypothesis import given, settings
 from hypothesis import strategies as st
 
 from kvorum.errors import Compacted, FutureRevision
@@ -122,9 +122,7 @@ def after(log: list[Step]) -> tuple[Store, Model]:
     return store, model
 
 
-@given(STEPS)
-def test_the_present_agrees_with_the_model(log: list[Step]) -> None:
-    store, model = after(log)
+def check_present(store: Store, model: Model) -> None:
     assert list(store) == sorted(model.present.items())
     assert {key: store.get(key) for key in KEYS} == {key: model.present.get(key) for key in KEYS}
     assert (len(store), store.revision) == (len(model.present), model.revision)
@@ -142,11 +140,9 @@ def readable(model: Model) -> dict[int, dict[bytes, Record]]:
     return {**past, 0: model.present}
 
 
-@given(STEPS, RANGES, st.integers(1, 5), st.booleans())
-def test_former_states_agree_with_the_model(
-    log: list[Step], keys: KeyRange, limit: int, reverse: bool
+def check_former_states(
+    store: Store, model: Model, keys: KeyRange, limit: int, reverse: bool
 ) -> None:
-    store, model = after(log)
     for revision, state in readable(model).items():
         expected = sorted(item for item in state.items() if item[0] in keys)
         assert store.count(keys, revision) == len(expected)
@@ -163,9 +159,9 @@ def test_former_states_agree_with_the_model(
             assert got == {key: state.get(key) for key in KEYS}
 
 
-@given(STEPS, st.integers(0, 12), st.booleans())
-def test_a_page_ends_at_its_bytes(log: list[Step], bytes_max: int, reverse: bool) -> None:
-    store, model = after(log)
+def check_a_page_ends_at_its_bytes(
+    store: Store, model: Model, bytes_max: int, reverse: bool
+) -> None:
     for revision, state in readable(model).items():
         rest, size_bytes = sorted(state.items(), reverse=reverse), 0
         expected: list[tuple[bytes, Record]] = []
@@ -177,11 +173,7 @@ def test_a_page_ends_at_its_bytes(log: list[Step], bytes_max: int, reverse: bool
         assert (list(page.items), page.more) == (expected, bool(rest))
 
 
-@given(STEPS, st.integers(0, 3), st.booleans())
-def test_paging_through_a_past_revision_returns_every_key(
-    log: list[Step], steps_max: int, reverse: bool
-) -> None:
-    store, model = after(log)
+def check_paging(store: Store, model: Model, steps_max: int, reverse: bool) -> None:
     for revision, state in readable(model).items():
         found: list[tuple[bytes, Record]] = []
         rest, more = KeyRange(b"", None), True
@@ -196,9 +188,7 @@ def test_paging_through_a_past_revision_returns_every_key(
         assert found == sorted(state.items(), reverse=reverse)
 
 
-@given(STEPS, st.integers(1, 6))
-def test_events_match_the_model(log: list[Step], limit: int) -> None:
-    store, model = after(log)
+def check_events(store: Store, model: Model, limit: int) -> None:
     for revision in range(model.compacted_revision, model.revision + 2):
         events = list(store.events(revision, limit))
         expected = [event for event, _ in model.events if event.revision > revision]
@@ -211,9 +201,7 @@ def test_events_match_the_model(log: list[Step], limit: int) -> None:
             assert sum(event.revision < events[-1].revision for event in events) < limit
 
 
-@given(STEPS, RANGES)
-def test_compacted_and_future_revisions_raise_errors(log: list[Step], keys: KeyRange) -> None:
-    store, model = after(log)
+def check_compacted_and_future_revisions(store: Store, model: Model, keys: KeyRange) -> None:
     oldest, newest = model.compacted_revision, model.revision
     for revision in {max(1, oldest - 1), newest + 1}:
         if oldest <= revision <= newest:
@@ -244,15 +232,29 @@ def changes_of(model: Model, key: bytes, before: int) -> list[Change]:
     return found if record is None else [*found, Change(record.mod_revision, record, None)]
 
 
-@given(STEPS, st.integers(1, 4))
-def test_the_changes_of_a_key_match_the_model(log: list[Step], limit: int) -> None:
-    store, model = after(log)
+def check_changes(store: Store, model: Model, limit: int) -> None:
     for key in KEYS:
         for before in range(model.compacted_revision + 1, model.revision + 2):
             expected = changes_of(model, key, before)
             assert store.changes(key, before, limit) == expected[:limit]
             if before > model.revision:
                 assert store.changes(key, 0, 100) == expected
+
+
+@settings(max_examples=200)
+@given(STEPS, RANGES, st.integers(1, 6), st.integers(0, 12), st.integers(0, 3))
+def test_all_reads_agree_with_the_model(
+    log: list[Step], keys: KeyRange, limit: int, bytes_max: int, steps_max: int
+) -> None:
+    store, model = after(log)
+    check_present(store, model)
+    check_events(store, model, limit)
+    check_changes(store, model, limit)
+    check_compacted_and_future_revisions(store, model, keys)
+    for reverse in (False, True):
+        check_former_states(store, model, keys, limit, reverse)
+        check_a_page_ends_at_its_bytes(store, model, bytes_max, reverse)
+        check_paging(store, model, steps_max, reverse)
 
 
 @given(STEPS)

@@ -1,13 +1,6 @@
 """Applies etcd transactions to a state machine."""
 
-from kvorum.mvcc.commands import (
-    Command,
-    Stamp,
-    encode_batch,
-    encode_command,
-)
-from kvorum.mvcc.restore import Restore
-from kvorum.mvcc.snapshot import FrozenState
+from kvorum.mvcc.commands import Command, Stamp, encode_batch, encode_command
 from kvorum.mvcc.state_machine import StateMachine
 from kvorum.mvcc.types import Outcome
 
@@ -19,12 +12,3 @@ def batch(*commands: Command, time_ms: int = 0, revisions: int = 10**6, quota: i
 
 def run(machine: StateMachine, *commands: Command, **stamp: int) -> list[Outcome]:
     return machine.apply(machine.applied_index + 1, batch(*commands, **stamp))
-
-
-def restored(frozen: FrozenState) -> StateMachine:
-    """Load a snapshot, which also verifies its hash against one computed from scratch."""
-    restore = Restore()
-    for block in frozen.blocks():
-        restore.add(block)
-    frozen.close()
-    return restore.finish()

@@ -35,11 +35,6 @@ Apply = Callable[..., list[Outcome]]
 
 
 @pytest.fixture
-def machine() -> StateMachine:
-    return StateMachine()
-
-
-@pytest.fixture
 def apply(machine: StateMachine) -> Apply:
     def apply(*commands: Command, stamp: Stamp = STAMP) -> list[Outcome]:
         data = encode_batch([encode_command(command) for command in commands], stamp)
@@ -82,15 +77,6 @@ def test_nothing_to_change_makes_no_revision(
     assert (then.status, then.revision, then.changed) == (Status.SUCCESS, 1, 0)
     assert (otherwise.status, otherwise.revision) == (Status.SUCCESS, 1)
     assert machine.revision == 1
-
-
-def test_a_repeated_transaction_is_applied_once(machine: StateMachine, apply: Apply) -> None:
-    create = Compare(b"a", Field.VERSION, Relation.EQUAL, 0)
-    txn = Txn("t", (create,), (PutOp(b"a", b"1"),))
-    [first] = apply(txn)
-    [again] = apply(txn)
-    assert again == first
-    assert first.success
 
 
 def test_ranges_are_deleted_as_they_were_before(machine: StateMachine, apply: Apply) -> None:

@@ -28,20 +28,12 @@ from kvorum.mvcc.commands import (
 )
 from kvorum.mvcc.commands import encode_batch as encode_entry
 from kvorum.mvcc.history import NOT_HELD
-from kvorum.mvcc.restore import Restore
 from kvorum.mvcc.state_machine import StateMachine
+from tests.support.frozen_blocks import copy_of
 
 UNLIMITED = 1 << 64
 EPOCH_MS = 1_800_000_000_000
 """The Unix time at log time 0."""
-
-
-def copy_of(machine: StateMachine, *, with_past: bool = False) -> StateMachine:
-    frozen, restore = machine.freeze(with_past=with_past), Restore()
-    for block in frozen.blocks():
-        restore.add(block)
-    frozen.close()
-    return restore.finish()
 
 
 class Followed:
@@ -51,7 +43,7 @@ class Followed:
         self.machine = StateMachine(level=7)
         self.stamp = Stamp(0, 1000, 3600, 100_000, 3600, 1 << 20)
         self.ids = map(str, count())
-        self.base, self.batches = copy_of(self.machine), list[bytes]()
+        self.base, self.batches = copy_of(self.machine, with_past=False), list[bytes]()
         self.after, self.users_index, self.polled_ms = 0, None, 0
 
     def apply(self, command: Command, later_ms: int = 100) -> None:
@@ -77,7 +69,7 @@ class Followed:
         for batch in self.batches:
             replay.add(memoryview(batch))
         replay.verify()
-        return copy_of(replay.finish(), with_past=True)  # A node must accept it as a snapshot.
+        return copy_of(replay.finish())  # A node must accept it as a snapshot.
 
 
 def random_command(random: Random, name: str) -> Command:
@@ -106,7 +98,7 @@ def test_every_revision_is_restored_exactly(seed: int) -> None:
     for step in range(70):
         followed.apply(random_command(random, f"r{step}"))
         if step == 12:  # The full backup falls inside a batch.
-            followed.base = copy_of(machine)
+            followed.base = copy_of(machine, with_past=False)
         elif random.random() < 0.2:
             followed.poll()
     followed.poll()
@@ -178,7 +170,7 @@ def test_a_key_that_is_deleted_before_its_batch_keeps_its_ttl(*, is_remembered: 
     followed.put(b"a", ttl_ms=10**9)
     followed.apply(Delete("mistake", b"a"))
     if not is_remembered:  # The node restarts from a snapshot.
-        followed.machine = copy_of(followed.machine, with_past=True)
+        followed.machine = copy_of(followed.machine)
     followed.poll()
     replay = Replay(followed.base, EPOCH_MS, 1, UNLIMITED)
     replay.add(memoryview(followed.batches[0]))

@@ -28,7 +28,8 @@ from kvorum.mvcc.results import branches_of, incremented_value
 from kvorum.mvcc.state_machine import StateMachine
 from kvorum.mvcc.thresholds import Thresholds
 from kvorum.mvcc.types import EVERYTHING, Record, Status
-from tests.unit.mvcc.etcd_txns import batch, restored, run
+from tests.support.frozen_blocks import copy_of, restored
+from tests.unit.mvcc.etcd_txns import batch, run
 
 KEYS = 300
 DELETE_ALL = EtcdTxn("all", (), (DeleteOp(b"k", b"l"),))
@@ -87,8 +88,9 @@ def test_readers_and_snapshots_never_see_part_of_a_large_revision(data: bytes) -
     assert machine.revision == revision + 1
     assert machine.key_count <= 1
     assert len(machine.events(revision, 1)) >= KEYS
-    assert contents(restored(frozen)) == before
-    for state in (machine, restored(machine.freeze())):
+    assert contents(restored(frozen.blocks())) == before
+    frozen.close()
+    for state in (machine, copy_of(machine)):
         assert (contents(state, revision), contents(state, 5)) == (before, past)
 
 
@@ -99,7 +101,7 @@ def test_a_snapshot_replaces_a_partly_applied_entry() -> None:
     for _ in pauses(machine, batch(DELETE_ALL)):
         if machine._store.shadow is not None:
             break
-    machine.adopt(restored(leader.freeze()))
+    machine.adopt(copy_of(leader))
     assert not machine.is_applying
     assert (machine.state_hash, machine.key_count) == (leader.state_hash, 0)
 
@@ -138,7 +140,7 @@ def test_retries_get_the_nested_branches_and_the_counter_after_a_snapshot() -> N
     inner = NestedOp((is_zero,), (), (PutOp(b"a", b"1"), NestedOp((), (), ())))
     commands = EtcdTxn("t", (), (inner,)), Increment("i", b"a", 4)
     first = run(machine, *commands)
-    machine = restored(machine.freeze())
+    machine = copy_of(machine)
     assert run(machine, *commands) == first
     assert branches_of(first[0]) == [True, False, True]
     assert (incremented_value(first[1]), machine.revision) == (5, first[1].revision)

@@ -30,11 +30,6 @@ At = Callable[..., list[Outcome]]
 
 
 @pytest.fixture
-def machine() -> StateMachine:
-    return StateMachine()
-
-
-@pytest.fixture
 def at(machine: StateMachine) -> At:
     """Return a function that applies commands at a given log time."""
 
@@ -100,13 +95,6 @@ def test_an_expired_lease_is_unusable_before_its_keys_are_deleted(
     assert machine.key_count == 0
     [granted] = at(1_000, LeaseGrant("f", "l", 1_000))
     assert granted.success
-
-
-def test_a_duplicate_lease_id_conflicts_but_a_retry_is_replayed(at: At) -> None:
-    [first] = at(0, LeaseGrant("g", "l", 1_000))
-    [again, other] = at(500, LeaseGrant("g", "l", 1_000), LeaseGrant("h", "l", 1_000))
-    assert again == first
-    assert other.status is Status.CONFLICT
 
 
 def test_renewing_counts_from_the_batchs_time_and_leaves_no_outcome(

@@ -8,8 +8,8 @@ from kvorum.errors import SnapshotDamaged
 from kvorum.mvcc.commands import Introduce, RecordProgress, Stamp, encode_batch, encode_command
 from kvorum.mvcc.format_level import PROGRESS_LEVEL
 from kvorum.mvcc.member_progress import MemberProgress, Position, find_lost_progress, merge_progress
-from kvorum.mvcc.restore import Restore
 from kvorum.mvcc.state_machine import StateMachine
+from tests.support.frozen_blocks import copy_of
 
 
 def record(incarnation, term, index, uid="disk"):
@@ -26,14 +26,6 @@ def machine_with_progress(level=PROGRESS_LEVEL):
     apply(machine, Introduce("i", "a:1", "disk", "a"))
     apply(machine, RecordProgress("p", {"a:1": (record(7, 2, 10),)}))
     return machine
-
-
-def restored(machine, *, with_past=True):
-    frozen, restore = machine.freeze(with_past=with_past), Restore()
-    for block in frozen.blocks():
-        restore.add(block)
-    frozen.close()
-    return restore.finish()
 
 
 @pytest.mark.parametrize(
@@ -92,10 +84,10 @@ def test_progress_is_part_of_the_state_hash():
 
 def test_snapshots_keep_progress_and_backups_omit_it():
     machine = machine_with_progress()
-    assert restored(machine).progress_of("a:1") == (record(7, 2, 10),)
-    assert restored(machine, with_past=False).progress_of("a:1") == ()
+    assert copy_of(machine).progress_of("a:1") == (record(7, 2, 10),)
+    assert copy_of(machine, with_past=False).progress_of("a:1") == ()
 
 
 def test_a_snapshot_below_the_level_must_not_have_progress():
     with pytest.raises(SnapshotDamaged, match="records of progress at format level 8"):
-        restored(machine_with_progress(level=8))
+        copy_of(machine_with_progress(level=8))

@@ -13,9 +13,9 @@ from kvorum.mvcc.commands import (
 )
 from kvorum.mvcc.format_level import CLIENT_ADDRESSES_LEVEL, FIRST_LEVEL
 from kvorum.mvcc.members import CLUSTER, Introduction, Introductions
-from kvorum.mvcc.restore import Restore
 from kvorum.mvcc.state_machine import StateMachine
 from kvorum.mvcc.types import MEMBER_TAKEN_MESSAGE, Outcome, Status
+from tests.support.frozen_blocks import copy_of
 
 STAMP = Stamp(5_000, 100, 60)
 
@@ -94,14 +94,6 @@ def test_introductions_are_in_the_hash_of_the_state(machine: StateMachine) -> No
     assert other.state_hash != machine.state_hash
 
 
-def restored(machine: StateMachine, *, with_past: bool) -> StateMachine:
-    restore, frozen = Restore(), machine.freeze(with_past=with_past)
-    for block in frozen.blocks():
-        restore.add(block)
-    frozen.close()
-    return restore.finish()
-
-
 def test_a_client_address_lasts_until_it_is_cleared_or_the_member_is_removed(
     machine: StateMachine,
 ) -> None:
@@ -117,12 +109,12 @@ def test_a_client_address_lasts_until_it_is_cleared_or_the_member_is_removed(
 
 def test_client_addresses_are_in_snapshots_but_not_in_backups(machine: StateMachine) -> None:
     machine.apply_level(machine.applied_index + 1, CLIENT_ADDRESSES_LEVEL)
-    other = restored(machine, with_past=True)
+    other = copy_of(machine)
     apply(machine, Advertise("a", "a:1", "a:2379"))
     apply(other, Advertise("a", "a:1", "a:2479"))
     assert other.state_hash != machine.state_hash
-    assert restored(machine, with_past=True).etcd_address_of("a:1") == "a:2379"
-    backup = restored(machine, with_past=False)
+    assert copy_of(machine).etcd_address_of("a:1") == "a:2379"
+    backup = copy_of(machine, with_past=False)
     assert (backup.etcd_address_of("a:1"), backup.level) == ("", FIRST_LEVEL)
 
 
@@ -138,8 +130,5 @@ def test_the_first_cluster_uid_is_permanent_and_is_no_member(machine: StateMachi
 @pytest.mark.parametrize("with_past", [True, False])
 def test_snapshots_and_backups_keep_the_cluster_uid(machine: StateMachine, with_past: bool) -> None:
     apply(machine, Introduce("1", CLUSTER, "first", ""))
-    restore = Restore()
-    for block in machine.freeze(with_past=with_past).blocks():
-        restore.add(block)
-    assert restore.finish().cluster_uid == "first"
+    assert copy_of(machine, with_past=with_past).cluster_uid == "first"
     assert Introductions({CLUSTER: Introduction("first", "")}).digest != Introductions().digest

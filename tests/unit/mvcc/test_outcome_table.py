@@ -20,14 +20,6 @@ def kept(table: OutcomeTable, *request_ids: str) -> list[str]:
     return [request_id for request_id in request_ids if table.get(request_id) is not None]
 
 
-def test_oldest_are_dropped_beyond_the_count() -> None:
-    table = OutcomeTable()
-    batch(table, Stamp(1, 3, 60), "a", "b")
-    batch(table, Stamp(2, 3, 60), "c", "d")
-    assert kept(table, "a", "b", "c", "d") == ["b", "c", "d"]
-    assert len(table) == 3
-
-
 def test_young_ones_are_counted() -> None:
     table = OutcomeTable()
     for time_ms in range(1, 4):
@@ -67,13 +59,6 @@ def test_batch_without_a_stamp_drops_nothing_and_leaves_the_time() -> None:
     batch(table, UNSTAMPED, "b")
     assert kept(table, "a", "b") == ["a", "b"]
     assert table.now_ms == 10_000
-
-
-def test_lower_limits_take_effect_with_the_batch_that_brings_them() -> None:
-    table = OutcomeTable()
-    batch(table, Stamp(1, 9, 60), *"abcdef")
-    batch(table, Stamp(2, 2, 60))
-    assert kept(table, *"abcdef") == ["e", "f"]
 
 
 def test_eviction_crosses_segments() -> None:

@@ -32,11 +32,6 @@ Apply = Callable[..., list[Outcome]]
 
 
 @pytest.fixture
-def machine() -> StateMachine:
-    return StateMachine()
-
-
-@pytest.fixture
 def apply(machine: StateMachine) -> Apply:
     """Return a function that applies commands under a quota, by default 100 kB."""
 

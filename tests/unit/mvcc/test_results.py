@@ -12,7 +12,8 @@ from kvorum.mvcc.restore import Restore
 from kvorum.mvcc.results import branches_of, incremented_value
 from kvorum.mvcc.state_machine import StateMachine
 from kvorum.mvcc.types import Branches, Incremented, Outcome, Status, missing_key_message
-from tests.unit.mvcc.etcd_txns import restored, run
+from tests.support.frozen_blocks import copy_of
+from tests.unit.mvcc.etcd_txns import run
 
 FAILS = Compare(b"none", Field.VERSION, Relation.EQUAL, 1)
 NESTED = (NestedOp((FAILS,), (), ()), NestedOp((), (), ()))
@@ -36,7 +37,7 @@ def test_retries_get_their_results_after_an_upgrade_and_a_snapshot(level: int) -
     machine = StateMachine(level=level)
     run(machine, *COMMANDS, EtcdTxn("no result", (), ()))
     machine.apply_level(machine.applied_index + 1, RESULTS_LEVEL)
-    counter, txn = run(restored(machine.freeze()), *COMMANDS)
+    counter, txn = run(copy_of(machine), *COMMANDS)
     assert (incremented_value(counter), branches_of(txn)) == (-(1 << 63), [False, False, True])
     assert incremented_value(txn) is None
 

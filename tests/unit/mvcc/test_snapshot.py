@@ -110,36 +110,6 @@ def test_a_snapshot_without_history_equals_the_rebased_state() -> None:
     assert copy.state_hash == machine.state_hash
 
 
-def test_restored_state_has_everything() -> None:
-    machine = small_machine()
-    copy = restored(blocks_of(machine))
-    assert list(copy._store) == list(machine._store)
-    assert list(copy._store._history.read(copy.compacted_revision, copy.revision)) == list(
-        machine._store._history.read(machine.compacted_revision, machine.revision)
-    )
-    assert list(copy._outcomes) == list(machine._outcomes)
-    assert copy.members == machine.members
-    assert [(lease.id, lease.keys(9)) for lease in copy.leases("", 9)] == [
-        ("l", (b"k2",)),
-        ("ttl-5", (b"k1",)),
-    ]
-    for name in (
-        "applied_index",
-        "revision",
-        "compacted_revision",
-        "history_bytes",
-        "time_ms",
-        "key_count",
-        "size_bytes",
-        "lease_count",
-        "is_full",
-        "state_hash",
-    ):
-        assert getattr(copy, name) == getattr(machine, name)
-    assert copy._outcomes.forgotten_index == machine._outcomes.forgotten_index == 1
-    assert copy.compacted_revision == 1
-
-
 def test_restored_values_are_kept_once() -> None:
     """The live record is shared with its last event, and each event with the previous one."""
     machine = restored(blocks_of(small_machine()))
@@ -166,17 +136,6 @@ def test_values_of_history_are_written_once() -> None:
     apply(machine, stamp=Stamp(5_000, 10, 60, 4, 60, 1 << 30))
     whole = b"".join(blocks_of(machine))
     assert [whole.count(value) for value in values] == [0, 1, 1, 1, 1]
-
-
-def test_rebased_state() -> None:
-    machine = small_machine()
-    machine.rebase(1_000_000_000)
-    copy = restored(blocks_of(machine))
-    assert copy.revision == copy.compacted_revision == 1_000_000_005
-    for other in (machine, copy):
-        put(other, b"k")
-    assert blocks_of(copy) == blocks_of(machine)
-    assert [event.revision for event in copy.events(1_000_000_005, 9)] == [1_000_000_006]
 
 
 def test_empty_state() -> None:

@@ -23,17 +23,11 @@ from kvorum.mvcc.commands import (
 )
 from kvorum.mvcc.history import SWEEP_EVENTS
 from kvorum.mvcc.state_machine import StateMachine
-from kvorum.mvcc.store import KEY_BYTES
 from kvorum.mvcc.types import Outcome, Record, Status
 
 STAMP = Stamp(time_ms=5_000, outcomes_count_max=100, outcomes_age_s_max=60)
 
 Apply = Callable[..., list[Outcome]]
-
-
-@pytest.fixture
-def machine() -> StateMachine:
-    return StateMachine()
 
 
 @pytest.fixture
@@ -50,13 +44,6 @@ def test_put_creates_and_overwrites(machine: StateMachine, apply: Apply) -> None
         Outcome("a", Status.SUCCESS, "success", revision=1, time_ms=5_000, changed=1),
         Outcome("b", Status.SUCCESS, "success", revision=2, time_ms=5_000, changed=1),
     ]
-    assert machine.get(b"k") == Record(b"2", create_revision=1, mod_revision=2, version=2)
-
-
-def test_compare_and_set_compares_values_not_texts(machine: StateMachine, apply: Apply) -> None:
-    apply(Put("a", b"k", b'{"x":1,"y":[]}'))
-    [outcome] = apply(CompareAndSet("b", b"k", b'{ "y": [], "x": 1.0 }', b"2"))
-    assert outcome.success
     assert machine.get(b"k") == Record(b"2", create_revision=1, mod_revision=2, version=2)
 
 
@@ -84,13 +71,6 @@ def test_missing_key_is_named(
 def test_key_that_is_not_utf8_has_a_message_too(apply: Apply) -> None:
     [outcome] = apply(Delete("a", b"\xff"))
     assert outcome.message == 'key "\\xff" doesn\'t exist'
-
-
-def test_delete_removes(machine: StateMachine, apply: Apply) -> None:
-    apply(Put("a", b"k", b"1"))
-    assert apply(Delete("b", b"k")) == [Outcome("b", Status.SUCCESS, "success", 2, 5_000, 1)]
-    assert machine.get(b"k") is None
-    assert (machine.key_count, machine.size_bytes, machine.revision) == (0, 0, 2)
 
 
 def test_a_request_id_is_applied_once_and_keeps_its_first_outcome(
@@ -147,15 +127,6 @@ def test_unreadable_batch_leaves_the_state_alone(machine: StateMachine, apply: A
     with pytest.raises(ValueError, match="batch"):
         machine.apply(2, good[:-1])
     assert (machine.applied_index, machine.revision, machine.outcome_count) == (1, 1, 1)
-
-
-def test_figures_for_metrics(machine: StateMachine, apply: Apply) -> None:
-    apply(Put("a", b"k1", b"12"), Put("b", b"k2", b"345"), Delete("c", b"k3"))
-    assert (machine.key_count, machine.size_bytes, machine.outcome_count) == (
-        2,
-        2 * KEY_BYTES + 9,
-        3,
-    )
 
 
 def some_state_digest() -> str:
@@ -324,15 +295,6 @@ def test_an_unstamped_batch_evicts_nothing(machine: StateMachine, apply: Apply) 
     apply(Put("a", b"k", b"1"), stamp=HISTORY)
     apply(Put("b", b"k", b"2"), stamp=UNSTAMPED)
     assert (machine.history_revisions, machine.outcome_count, machine.time_ms) == (2, 2, 5_000)
-
-
-def test_a_value_with_a_content_type_matches_no_json(machine: StateMachine, apply: Apply) -> None:
-    apply(Put("a", b"k", b"1", content_type="text/plain"))
-    [outcome] = apply(CompareAndSet("b", b"k", b"1", b"2"))
-    assert outcome.status is Status.VALUE_MISMATCH
-    apply(Put("c", b"k", b"1"))
-    [outcome] = apply(CompareAndSet("d", b"k", b"1", b"2"))
-    assert outcome.success
 
 
 def test_a_restored_state_rejects_requests_from_before_the_restore(

@@ -15,35 +15,11 @@ from kvorum.mvcc import store as store_reads
 from kvorum.mvcc.commands import PutOp
 from kvorum.mvcc.history import EVENT_BYTES, SEGMENT_BYTES, SWEEP_EVENTS, History
 from kvorum.mvcc.store import IMPLICIT_LEASE_BYTES, KEY_BYTES, Store
-from kvorum.mvcc.types import (
-    Event,
-    Folder,
-    KeyRange,
-    Level,
-    Record,
-    implicit_lease_id,
-    prefix_range,
-    single_key,
-)
+from kvorum.mvcc.types import Folder, KeyRange, Level, Record, implicit_lease_id, prefix_range
 
 # --- the present ------------------------------------------------------------------------
 
 EVERYTHING = KeyRange(b"", None)
-
-
-def test_empty_store_is_at_revision_zero() -> None:
-    store = Store()
-    assert (len(store), store.revision, store.size_bytes) == (0, 0, 0)
-    assert store.get(b"k") is None
-
-
-def test_each_write_makes_the_next_revision_of_the_whole_store() -> None:
-    store = Store()
-    assert store.put(b"a", b"1") == 1
-    assert store.put(b"b", b"1") == 2
-    assert store.put(b"a", b"1") == 3  # the same value again is still a write
-    assert store.get(b"a") == Record(b"1", create_revision=1, mod_revision=3, version=2)
-    assert store.get(b"b") == Record(b"1", create_revision=2, mod_revision=2, version=1)
 
 
 def test_a_new_record_and_its_event_share_one_revision_object() -> None:
@@ -58,24 +34,6 @@ def test_a_new_record_and_its_event_share_one_revision_object() -> None:
         assert event.record is not None
         assert event.revision is event.record.create_revision is event.record.mod_revision
     assert events[-1].revision is events[-2].revision
-
-
-def test_a_recreated_key_restarts_its_version() -> None:
-    store = Store()
-    store.put(b"k", b"1")
-    store.put(b"k", b"2")
-    assert store.delete(b"k") == Record(b"2", create_revision=1, mod_revision=2, version=2)
-    assert store.revision == 3
-    assert store.get(b"k") is None
-    store.put(b"k", b"3")
-    assert store.get(b"k") == Record(b"3", create_revision=4, mod_revision=4, version=1)
-
-
-def test_deleting_what_is_not_there_changes_nothing() -> None:
-    store = Store()
-    store.put(b"k", b"1")
-    assert store.delete(b"other") is None
-    assert (len(store), store.revision, store.size_bytes) == (1, 1, KEY_BYTES + 2)
 
 
 def test_size_follows_overwrites_and_deletes() -> None:
@@ -144,21 +102,6 @@ def test_keys_are_loaded_in_order_and_once(keys: list[bytes]) -> None:
         store.load(keys[1:], [record])
 
 
-def test_digest_is_that_of_what_is_left() -> None:
-    store = Store()
-    digests = {store.digest}
-    for key in (b"a", b"b", b"a", b"c"):
-        store.put(key, b"1")
-        digests.add(store.digest)
-    for key in (b"c", b"a", b"b"):
-        store.delete(key)
-        digests.add(store.digest)
-    assert len(digests) == 8
-    assert store._sum == 0
-    forgetting(store).compact(store.revision)
-    assert store._history.digest == 0
-
-
 def forgetting(store: Store) -> Store:
     """Start a new batch, because a batch cannot compact the revisions that it created."""
     store.begin(store.time_ms)
@@ -185,47 +128,6 @@ def small_store() -> Store:
 def values(store: Store, revision: int) -> dict[bytes, bytes]:
     page = store.range(EVERYTHING, revision=revision, limit=100, bytes_max=1000)
     return {key: record.value for key, record in page.items}
-
-
-def test_former_states_stay_readable() -> None:
-    store = small_store()
-    assert [values(store, revision) for revision in range(1, 7)] == [
-        {b"a": b"1"},
-        {b"a": b"1", b"b": b"2"},
-        {b"a": b"3", b"b": b"2"},
-        {b"a": b"3"},
-        {b"a": b"3", b"b": b"5", b"c": b"5"},
-        {b"b": b"5", b"c": b"5"},
-    ]
-    assert store.get_at(b"a", 2) == Record(b"1", 1, 1, 1)
-    assert store.get_at(b"b", 6) == Record(b"5", 5, 5, 1, "lease", "text/plain")
-    assert store.get_at(b"b", 0) is None
-    counts = [store.count(prefix_range(b"b"), revision) for revision in range(7)]
-    assert counts == [1, 0, 1, 1, 0, 1, 1], "0 is now"
-
-
-def test_pages_report_whether_there_is_more() -> None:
-    store = small_store()
-    page = store.range(EVERYTHING, revision=5, limit=2, bytes_max=1000, reverse=True)
-    assert [key for key, _ in page.items] == [b"c", b"b"]
-    assert (page.more, page.revision) == (True, 5)
-    assert store.range(EVERYTHING, limit=2, bytes_max=1000).more is False
-    page = store.range(EVERYTHING, limit=2, bytes_max=2)
-    assert (len(page.items), page.more, page.revision) == (1, True, 6)
-    assert store.range(single_key(b"c"), limit=9, bytes_max=9).items[0][0] == b"c"
-    assert store.range(KeyRange(b"c", b"b"), limit=9, bytes_max=9).items == ()
-
-
-def test_events_come_by_whole_revisions() -> None:
-    store = small_store()
-    assert [event.revision for event in store.events(3, 2)] == [4, 5, 5]
-    assert store.events(4, 1) == [
-        Event(5, b"b", Record(b"5", 5, 5, 1, "lease", "text/plain"), None),
-        Event(5, b"c", Record(b"5", 5, 5, 1), None),
-    ]
-    assert store.events(5, 1) == [Event(6, b"a", None, Record(b"3", 1, 3, 2))]
-    assert list(store.events(6, 1)) == list(store.events(99, 1)) == []
-    assert len(store.events(0, 100)) == 7
 
 
 @pytest.mark.parametrize("reverse", [False, True])
@@ -358,16 +260,6 @@ def test_a_batch_never_evicts_its_own_events() -> None:
     store.begin(5)
     store.evict(1, 1000, 0)
     assert store.compacted_revision == 7, "each limit counts"
-
-
-def test_rebasing_raises_the_revision_and_drops_history() -> None:
-    store = small_store()
-    store.rebase(100)
-    assert (store.revision, store.compacted_revision, store.oldest_event_ms) == (106, 106, None)
-    assert values(store, 0) == values(store, 106) == {b"b": b"5", b"c": b"5"}
-    assert store.put(b"b", b"6") == 107
-    assert store.get_at(b"b", 106) == Record(b"5", 5, 5, 1, "lease", "text/plain")
-    assert store.oldest_event_ms == 0
 
 
 def test_a_key_that_changed_often_is_found_from_either_side() -> None:

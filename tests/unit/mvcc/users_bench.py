@@ -18,9 +18,9 @@ from kvorum.mvcc.commands import (
     encode_command,
 )
 from kvorum.mvcc.format_level import USERS_LEVEL
-from kvorum.mvcc.restore import Restore
 from kvorum.mvcc.state_machine import StateMachine
 from kvorum.mvcc.types import KeyRange, Outcome, Status, single_key
+from tests.support import frozen_blocks
 
 ALL = KeyRange(b"", None)
 READ_A = Permission(Access.READ, single_key(b"a"))
@@ -63,17 +63,11 @@ class UsersBench:
         self.do(AddToken(name, user, name.encode(), idle_ms=idle_ms))
 
     def blocks(self, *, with_past: bool = True) -> list[bytes]:
-        state = self.machine.freeze(with_past=with_past)
-        blocks = list(state.blocks())
-        state.close()
-        return blocks
+        return frozen_blocks.blocks_of(self.machine, with_past=with_past)
 
 
 def restored(blocks: list[bytes]) -> UsersBench:
-    restore = Restore()
-    for block in blocks:
-        restore.add(block)
-    return UsersBench(restore.finish())
+    return UsersBench(frozen_blocks.restored(blocks))
 
 
 def full_bench() -> UsersBench:
