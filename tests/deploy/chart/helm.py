@@ -6,6 +6,7 @@ import subprocess
 import sys
 import tempfile
 from collections.abc import Iterator, Mapping, Sequence
+from functools import cache
 from pathlib import Path
 from typing import Any
 
@@ -37,6 +38,9 @@ def helm(*arguments: str) -> str:
     if done.returncode:
         raise Refused(done.stderr)
     return done.stdout
+
+
+_helm_once = cache(helm)
 
 
 def options(values: Mapping[str, object] | None, files: Sequence[Path] = ()) -> list[str]:
@@ -72,13 +76,15 @@ def manifests(text: str) -> list[Manifest]:
 def render(
     values: Mapping[str, object] | None = None, *, release: str = "prod", files: Sequence[Path] = ()
 ) -> list[Manifest]:
-    return manifests(template(values, release=release, files=files))
+    """Return the manifests. Helm runs once for the same values, so generated secrets repeat."""
+    where = (release, str(CHART), f"--namespace={NAMESPACE}")
+    return manifests(_helm_once("template", *where, *options(values, files)))
 
 
 def notes(values: Mapping[str, object] | None = None, *, files: Sequence[Path] = ()) -> str:
     """Return the notes that `helm install` prints."""
     where = ("prod", str(CHART), f"--namespace={NAMESPACE}", "--dry-run=client")
-    return helm("install", *where, *options(values, files)).partition("NOTES:\n")[2]
+    return _helm_once("install", *where, *options(values, files)).partition("NOTES:\n")[2]
 
 
 def one(found: Sequence[Manifest], kind: str, name: str | None = None) -> Manifest:
@@ -109,3 +115,17 @@ def pod_templates(found: Sequence[Manifest]) -> Iterator[tuple[str, Manifest]]:
 
 def containers(pod: Manifest) -> list[Manifest]:
     return [*pod["spec"].get("initContainers", []), *pod["spec"]["containers"]]
+
+
+def node(found: Sequence[Manifest]) -> Manifest:
+    """Return the container of the voters."""
+    return one(found, "StatefulSet")["spec"]["template"]["spec"]["containers"][0]
+
+
+def environment(container: Manifest) -> dict[str, Any]:
+    return {entry["name"]: entry.get("value", entry.get("valueFrom")) for entry in container["env"]}
+
+
+def settings(found: Sequence[Manifest]) -> dict[str, str]:
+    """Return the settings that the nodes read from their ConfigMap."""
+    return one(found, "ConfigMap", node(found)["envFrom"][0]["configMapRef"]["name"])["data"]

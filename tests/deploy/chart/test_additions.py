@@ -2,10 +2,16 @@
 
 import pytest
 
-from tests.deploy.chart.containers import environment, node
-from tests.deploy.chart.helm import Manifest, one, pod_templates, render
+from tests.deploy.chart.helm import (
+    Manifest,
+    environment,
+    node,
+    one,
+    pod_templates,
+    render,
+    settings,
+)
 from tests.deploy.chart.kubernetes import Kubernetes
-from tests.deploy.chart.node_settings import settings
 
 
 def test_runtime_class_and_dns_settings_reach_every_pod(full: list[Manifest]) -> None:
@@ -42,8 +48,9 @@ def test_traffic_distribution_can_be_set(near: str) -> None:
     ]
 
     assert {each["spec"].get("trafficDistribution") for each in services} == {near, None}
+    kubernetes = Kubernetes("1.37")
     for service in services:
-        Kubernetes("1.37").check(service)
+        kubernetes.check(service)
 
 
 def test_extra_manifests_are_templated() -> None:

@@ -6,8 +6,7 @@ from urllib.parse import SplitResult, urlsplit
 import pytest
 
 from kvorum.cli.arguments import parse
-from tests.deploy.chart.containers import environment
-from tests.deploy.chart.helm import Manifest, one, pod_templates, render
+from tests.deploy.chart.helm import Manifest, environment, one, pod_templates, render
 
 PATTERN = "prod-kvorum-{}.prod-kvorum-headless.data.svc.cluster.local:8001"
 

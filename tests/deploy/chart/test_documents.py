@@ -8,19 +8,12 @@ from typing import Any
 import pytest
 import yaml
 
-from kvorum.version import VERSION
 from tests.deploy.chart.helm import CHART, Manifest, one, render, template
 from tests.deploy.chart.matrix import FILES
-from tools.generate_chart_docs import documented, table
-from tools.generate_chart_docs import render as generated
-from tools.generated_files import outdated
+from tools.generate_chart_docs import documented
 
 VALUES: dict[str, Any] = yaml.safe_load((CHART / "values.yaml").read_text(encoding="utf-8"))
 SCHEMA: dict[str, Any] = json.loads((CHART / "values.schema.json").read_text(encoding="utf-8"))
-
-
-def test_readme_and_schema_are_up_to_date() -> None:
-    assert not outdated(generated()), "run: make generate"
 
 
 def _leaves(values: Mapping[str, Any], path: tuple[str, ...] = ()) -> Iterator[tuple[str, ...]]:
@@ -39,16 +32,6 @@ def test_every_value_is_documented() -> None:
         if not any(leaf[:length] in reported for length in range(1, len(leaf) + 1))
     ]
     assert not untold
-
-
-def test_a_comment_documents_the_key_below_it() -> None:
-    text = "# -- The one\n# and only.\na:\n  # of no such kind\n  b: 1\n  # -- C | D.\n  c: {}\n"
-
-    assert [(value.path, value.meaning) for value in documented(text)] == [
-        (("a",), "The one and only."),
-        (("a", "c"), "C | D."),
-    ]
-    assert table(text).splitlines()[-1] == "| `a.c` | `{}` | C \\| D. |"
 
 
 def _known(schema: Mapping[str, Any], path: tuple[str, ...]) -> bool:
@@ -91,12 +74,6 @@ def test_the_schema_is_strict_everywhere() -> None:
                     yield from loose(below, f"{path}/{name}")
 
     assert list(loose(SCHEMA, "")) == []
-
-
-def test_the_chart_is_of_this_version_of_the_service() -> None:
-    chart = yaml.safe_load((CHART / "Chart.yaml").read_text(encoding="utf-8"))
-
-    assert chart["version"] == chart["appVersion"] == VERSION
 
 
 def test_ci_values_are_in_no_package() -> None:

@@ -287,7 +287,9 @@ def test_releases_of_one_name_can_share_a_namespace_for_monitoring(shared: str) 
     names = [
         (each["kind"], each["metadata"]["name"])
         for namespace in ("data", "other")
-        for each in yaml.safe_load_all(template(values, more=[f"--namespace={namespace}"]))
+        for each in yaml.load_all(
+            template(values, more=[f"--namespace={namespace}"]), yaml.CSafeLoader
+        )
         if each["metadata"]["labels"]["app.kubernetes.io/component"] == "monitoring"
     ]
     assert len(names) == len(set(names)) == 12

@@ -5,8 +5,15 @@ from typing import Any
 
 import pytest
 
-from tests.deploy.chart.containers import environment, node
-from tests.deploy.chart.helm import Manifest, containers, one, pod_templates, render
+from tests.deploy.chart.helm import (
+    Manifest,
+    containers,
+    environment,
+    node,
+    one,
+    pod_templates,
+    render,
+)
 
 
 def test_every_pod_is_restricted(manifests: list[Manifest]) -> None:

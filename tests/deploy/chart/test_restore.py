@@ -6,7 +6,7 @@ import pytest
 
 from kvorum.cli.arguments import parse
 from kvorum.restore.request import RestoreRequest
-from tests.deploy.chart.helm import Manifest, notes, one, render
+from tests.deploy.chart.helm import Manifest, manifests, notes, one, render, template
 from tests.deploy.chart.live_releases import differences, live
 
 RESTORE = {"from": "s3://backups/kvorum", "untilRevision": 9000, "identitySecret": "key"}
@@ -84,7 +84,7 @@ def test_a_request_can_name_the_cluster_that_it_replaces() -> None:
 def test_renderings_are_reproducible_and_other_values_have_other_hooks() -> None:
     """`kubectl apply` runs only Jobs that do not exist yet, and Argo CD compares the rest."""
     release, values = "a-release-whose-name-is-as-long-as-helm-lets-it-be-53", {"hookSuffix": None}
-    first, again = (render(S3 | values, release=release) for _ in range(2))
+    first, again = (manifests(template(S3 | values, release=release)) for _ in range(2))
     scaled = render(S3 | values | {"replicaCount": 5}, release=release)
     by_commit = render(S3 | {"hookSuffix": "1a2b3c4d" * 5}, release=release)
     names = [name for found in (first, scaled, by_commit) for name in hook_names(found)]

@@ -7,9 +7,17 @@ import pytest
 
 from kvorum.settings.load import load_settings
 from kvorum.settings.model import FIELDS
-from tests.deploy.chart.containers import environment, node
-from tests.deploy.chart.helm import CHART, Manifest, Refused, notes, one, render
-from tests.deploy.chart.node_settings import settings
+from tests.deploy.chart.helm import (
+    CHART,
+    Manifest,
+    Refused,
+    environment,
+    node,
+    notes,
+    one,
+    render,
+    settings,
+)
 
 OWNED = {
     *("RESTORE_REQUEST_FILE", "RESTORE_PORT"),

@@ -7,15 +7,20 @@ from urllib.parse import urlsplit
 
 import pytest
 
-from tests.deploy.chart.helm import CHART, Manifest, containers, notes, one, pod_templates, render
+from tests.deploy.chart.helm import (
+    CHART,
+    containers,
+    environment,
+    node,
+    notes,
+    one,
+    pod_templates,
+    render,
+)
 
 CA = "/etc/kvorum/tls/ca.crt"
 ISSUED: dict[str, object] = {"tls.mode": "cert-manager", "certificates.issuerRef.name": "internal"}
 SCRAPED: dict[str, object] = {"monitoring.serviceMonitor.enabled": True}
-
-
-def environment(container: Manifest) -> dict[str, str]:
-    return {entry["name"]: entry.get("value", "") for entry in container["env"]}
 
 
 def is_named(host: str, names: list[str]) -> bool:
@@ -23,19 +28,14 @@ def is_named(host: str, names: list[str]) -> bool:
     return host in names or f"*.{host.partition('.')[2]}" in names
 
 
-def node_of(found: list[Manifest]) -> Manifest:
-    container: Manifest = one(found, "StatefulSet")["spec"]["template"]["spec"]["containers"][0]
-    return container
-
-
 def test_required_tls_applies_to_probes_hooks_and_scraping() -> None:
     found = render(ISSUED | SCRAPED)
     settings = one(found, "ConfigMap", "prod-kvorum")["data"]
     assert settings["TLS_MODE"] == "required"
-    node = node_of(found)
+    voter = node(found)
     for probe in ("livenessProbe", "readinessProbe"):
-        assert node[probe]["httpGet"]["scheme"] == "HTTPS"
-    assert environment(node)["KVORUM_ENDPOINT"] == "https://localhost:8081"
+        assert voter[probe]["httpGet"]["scheme"] == "HTTPS"
+    assert environment(voter)["KVORUM_ENDPOINT"] == "https://localhost:8081"
     jobs = [pod for name, pod in pod_templates(found) if "StatefulSet" not in name]
     assert jobs
     names = one(found, "Certificate")["spec"]["dnsNames"]
@@ -56,7 +56,7 @@ def test_required_tls_applies_to_probes_hooks_and_scraping() -> None:
 def test_optional_tls_lets_hooks_use_both_schemes() -> None:
     """During the switch, a hook can meet both HTTPS-only and HTTP-only pods."""
     found = render(ISSUED | SCRAPED | {"tls.stage": "optional"})
-    assert node_of(found)["livenessProbe"]["httpGet"]["scheme"] == "HTTPS", "it is no such client"
+    assert node(found)["livenessProbe"]["httpGet"]["scheme"] == "HTTPS", "it is no such client"
     assert "scheme" not in one(found, "ServiceMonitor")["spec"]["endpoints"][0]
     hook = one(found, "Job", "prod-kvorum-pre-upgrade")["spec"]["template"]
     variables = environment(containers(hook)[0])["KVORUM_ENDPOINT"].split(",")
@@ -109,7 +109,7 @@ def test_a_certificate_is_renewed_within_its_lifetime(duration: str, renewed: st
 @pytest.mark.parametrize("public", [True, False])
 def test_a_public_ca_needs_no_cacert_variable(public: bool) -> None:
     found = render(ISSUED | {"tls.publicAuthority": public})
-    assert ("KVORUM_CACERT" in environment(node_of(found))) is not public
+    assert ("KVORUM_CACERT" in environment(node(found))) is not public
 
 
 def test_the_notes_show_tls_commands() -> None:

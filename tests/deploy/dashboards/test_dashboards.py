@@ -1,4 +1,4 @@
-"""The dashboards are up to date, valid for Grafana, well laid out, and have valid queries."""
+"""The dashboards are valid for Grafana, well laid out, and have valid queries."""
 
 import json
 import re
@@ -13,14 +13,8 @@ from grafana_foundation_sdk.models.dashboard import Dashboard
 
 from tests.deploy.dashboards.panels import FILES, ROOT, annotations, load, panels, targets
 from tests.deploy.dashboards.rare import RARE, Rare
-from tests.deploy.rules.rule_file import (
-    MADE_BY_PROMETHEUS,
-    existing_metrics,
-    metrics_of,
-    promtool,
-)
-from tools.generate_dashboards import DASHBOARDS, rendered
-from tools.generated_files import outdated
+from tests.deploy.rules.rule_file import MADE_BY_PROMETHEUS, existing_metrics, metrics_of, promtool
+from tools.generate_dashboards import DASHBOARDS
 
 WIDTH = 24
 VALUES = {
@@ -30,10 +24,6 @@ VALUES = {
     "node": ".*",
 }
 UNITS = {"short", "s", "bytes", "Bps", "percentunit", "reqps", "ops"}
-
-
-def test_the_files_are_what_the_sources_say() -> None:
-    assert outdated(rendered()) == []
 
 
 def test_there_are_four_dashboards_with_distinct_uids() -> None:

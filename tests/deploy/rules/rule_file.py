@@ -4,6 +4,7 @@ import re
 import subprocess
 from collections.abc import Sequence
 from pathlib import Path
+from typing import Any
 
 import yaml
 from msgspec import Struct, convert, field
@@ -37,8 +38,12 @@ class Rule(Struct, rename={"for_": "for"}):
         return self.annotations["runbook_url"].removeprefix("docs/runbooks/")
 
 
+def read_yaml(path: Path) -> Any:
+    return yaml.load(path.read_text(encoding="utf-8"), Loader=yaml.CSafeLoader)
+
+
 def rules(path: Path = RULES) -> list[Rule]:
-    document = yaml.safe_load(path.read_text(encoding="utf-8"))
+    document = read_yaml(path)
     return [convert(rule, Rule) for group in document["groups"] for rule in group["rules"]]
 
 

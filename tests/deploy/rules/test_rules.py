@@ -6,7 +6,6 @@ from collections.abc import Mapping
 from pathlib import Path
 
 import pytest
-import yaml
 
 from kvorum.schemas.health_issues import HealthIssue, Kind
 from tests.deploy.chart.helm import one, render
@@ -19,6 +18,7 @@ from tests.deploy.rules.rule_file import (
     increases_in,
     metrics_of,
     promtool,
+    read_yaml,
     rules,
     shown_from_the_start,
 )
@@ -26,6 +26,7 @@ from tests.deploy.rules.silence import SCENARIOS
 
 HERE = Path(__file__).parent
 SHOWN_ONCE_THERE_IS_A_CERTIFICATE = {"kvorum_certificate_reload_failures_total"}
+RULE_LIST = rules()
 TEST_FILES = sorted(HERE.glob("*.test.yaml"))
 
 
@@ -34,8 +35,20 @@ def test_rules_pass_promtool_lint() -> None:
 
 
 @pytest.mark.parametrize("path", TEST_FILES, ids=lambda path: path.name)
-def test_alerts_fire_when_they_should_and_not_before(path: Path) -> None:
-    promtool("test", "rules", path)
+def test_alerts_fire_when_they_should_and_not_before(path: Path, tmp_path: Path) -> None:
+    """Each case evaluates only the alerts that it checks, because no rule depends on another."""
+    document, groups = read_yaml(path), read_yaml(RULES)["groups"]
+    for number, case in enumerate(document["tests"]):
+        checked = {check["alertname"] for check in case["alert_rule_test"]}
+        assert checked <= {rule.alert for rule in RULE_LIST}
+        needed = [
+            group | {"rules": [rule for rule in group["rules"] if rule["alert"] in checked]}
+            for group in groups
+        ]
+        (tmp_path / f"{number}.rules").write_text(json.dumps({"groups": needed}))
+        alone = document | {"rule_files": [f"{number}.rules"], "tests": [case]}
+        (tmp_path / f"{number}.test").write_text(json.dumps(alone))
+    promtool("test", "rules", *sorted(tmp_path.glob("*.test")))
 
 
 def test_every_alert_of_every_severity_is_tested() -> None:
@@ -43,11 +56,11 @@ def test_every_alert_of_every_severity_is_tested() -> None:
     tested = {
         (check["alertname"], expected["exp_labels"]["severity"])
         for path in TEST_FILES
-        for test in yaml.safe_load(path.read_text(encoding="utf-8"))["tests"]
+        for test in read_yaml(path)["tests"]
         for check in test["alert_rule_test"]
         for expected in check["exp_alerts"]
     }
-    assert tested == {(rule.alert, rule.severity) for rule in rules()}
+    assert tested == {(rule.alert, rule.severity) for rule in RULE_LIST}
 
 
 @pytest.mark.parametrize("name", SCENARIOS)
@@ -58,7 +71,7 @@ def test_nothing_fires_in_health(name: str, tmp_path: Path) -> None:
         "input_series": [{"series": n, "values": v} for n, v in scenario.series.items()],
         "alert_rule_test": [
             {"alertname": alert, "eval_time": f"{minute}m", "exp_alerts": []}
-            for alert in sorted({rule.alert for rule in rules()})
+            for alert in sorted({rule.alert for rule in RULE_LIST})
             for minute in scenario.minutes
         ],
     }
@@ -73,6 +86,8 @@ def test_releases_have_backups_of_different_ages(tmp_path: Path) -> None:
     for release, age in {"a": 26, "b": 170}.items():
         values = {"monitoring.rules.enabled": True, "monitoring.rules.backupMaxAgeHours": age}
         made = one(render(values, release=f"{release}-kvorum"), "PrometheusRule")["spec"]
+        for group in made["groups"]:  # The other alerts would only cost time.
+            group["rules"] = [each for each in group["rules"] if "backup" in json.dumps(each)]
         (tmp_path / release).write_text(json.dumps(made), encoding="utf-8")
 
     def late(hour: int, clusters: str, expected: str) -> Mapping[str, object]:
@@ -104,18 +119,20 @@ def test_names_are_found_in_a_query() -> None:
 
 def test_every_metric_of_a_rule_exists() -> None:
     existing = existing_metrics() | MADE_BY_PROMETHEUS
-    missing = {(rule.alert, name) for rule in rules() for name in metrics_of(rule.expr) - existing}
+    missing = {
+        (rule.alert, name) for rule in RULE_LIST for name in metrics_of(rule.expr) - existing
+    }
     assert not missing
 
 
 def test_counters_used_in_alerts_are_exported_from_zero() -> None:
     """``increase`` misses the first burst if the series does not exist before it."""
-    counted = {name for rule in rules() for name in increases_in(rule.expr)}
+    counted = {name for rule in RULE_LIST for name in increases_in(rule.expr)}
     assert {"kvorum_watches_ended_total", "kvorum_stalls_total"} <= counted
     assert not counted - shown_from_the_start() - SHOWN_ONCE_THERE_IS_A_CERTIFICATE
 
 
-@pytest.mark.parametrize("rule", rules(), ids=lambda rule: f"{rule.alert}-{rule.severity}")
+@pytest.mark.parametrize("rule", RULE_LIST, ids=lambda rule: f"{rule.alert}-{rule.severity}")
 class TestEachRule:
     def test_has_a_severity(self, rule: Rule) -> None:
         assert rule.severity in {"critical", "warning"}
@@ -139,7 +156,7 @@ class TestEachRule:
 def test_every_runbook_is_of_an_alert_or_a_finding_and_in_the_index() -> None:
     index = (RUNBOOKS / "README.md").read_text(encoding="utf-8")
     pages = {path.name for path in RUNBOOKS.glob("*.md")} - {"README.md"}
-    alerts = {rule.runbook for rule in rules()}
+    alerts = {rule.runbook for rule in RULE_LIST}
     findings = {Path(HealthIssue(kind, "").runbook).name for kind in Kind}
     assert pages == alerts | findings
     assert all(f"]({page})" in index for page in pages)
@@ -152,4 +169,4 @@ def test_the_index_lists_each_alert_under_its_severity(severity: str, heading: s
     index = (RUNBOOKS / "README.md").read_text(encoding="utf-8")
     section = index.partition(f"\n## {heading}\n")[2].partition("\n## ")[0]
     listed = set(re.findall(r"\[(Kvorum\w+)\]\(([^)]+)\)", section))
-    assert listed == {(rule.alert, rule.runbook) for rule in rules() if rule.severity == severity}
+    assert listed == {(rule.alert, rule.runbook) for rule in RULE_LIST if rule.severity == severity}
