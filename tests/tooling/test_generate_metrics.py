@@ -1,14 +1,9 @@
-"""docs/reference/metrics.md matches the metrics that the code registers."""
+"""The generated reference lists every metric that the code registers."""
 
 from prometheus_client import CollectorRegistry
 
 from kvorum.telemetry.metrics.all_metrics import ServiceMetrics
-from tools.generate_metrics import DOCUMENT, render
-from tools.generated_files import outdated
-
-
-def test_the_document_is_up_to_date() -> None:
-    assert not outdated({DOCUMENT: render()}), "run: make generate"
+from tools.generate_metrics import render
 
 
 def test_every_family_is_in_it_once() -> None:

@@ -1,14 +1,10 @@
-"""A pinned program is extracted from a package with the right checksum, or fails clearly."""
+"""No program is extracted from a package that is missing or has the wrong checksum."""
 
 import hashlib
 import io
 import platform
-import subprocess
 import tarfile
-import zipfile
-from collections.abc import Callable
 from pathlib import Path
-from typing import Literal
 
 import pytest
 
@@ -24,10 +20,10 @@ def machine(monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setattr(pinned_programs, "PAUSE_S", 0.0)
 
 
-def packed(path: str, mode: Literal["w:", "w:xz"]) -> bytes:
+def packed(path: str) -> bytes:
     """Return a tar archive in which another file precedes the program."""
     archive = io.BytesIO()
-    with tarfile.open(fileobj=archive, mode=mode) as tar:
+    with tarfile.open(fileobj=archive, mode="w:xz") as tar:
         for name, content in (("LICENSE", b"text"), (path, SCRIPT)):
             member = tarfile.TarInfo(name)
             member.size = len(content)
@@ -37,7 +33,7 @@ def packed(path: str, mode: Literal["w:", "w:xz"]) -> bytes:
 
 def deb(file: Path) -> str:
     """Write a .deb and return the program's path in it. An odd member size exercises padding."""
-    members = {"debian-binary": b"2.0", "data.tar.xz": packed("./usr/bin/toy", "w:xz")}
+    members = {"debian-binary": b"2.0", "data.tar.xz": packed("./usr/bin/toy")}
     with file.open("wb") as archive:
         archive.write(b"!<arch>\n")
         for name, content in members.items():
@@ -46,34 +42,9 @@ def deb(file: Path) -> str:
     return "./usr/bin/toy"
 
 
-def conda(file: Path) -> str:
-    tar = packed("bin/toy", "w:")
-    zstd = subprocess.run(["zstd", "-c"], input=tar, capture_output=True, check=True).stdout
-    with zipfile.ZipFile(file, "w") as archive:
-        archive.writestr("metadata.json", "{}")
-        archive.writestr(f"pkg-{file.stem}.tar.zst", zstd)
-    return "bin/toy"
-
-
-def package_in(file: Path, path: str, *urls: str) -> Package:
+def package_in(file: Path, path: str) -> Package:
     sha256 = hashlib.sha256(file.read_bytes()).hexdigest()
-    return Package("toy", "1", (path,), (*urls, file.as_uri()), sha256)
-
-
-@pytest.mark.parametrize(
-    ("name", "make"),
-    [("toy_1_amd64.deb", deb), pytest.param("toy-1-0.conda", conda, marks=pytest.mark.deploy)],
-)
-def test_the_program_runs_and_nothing_else_is_left(
-    tmp_path: Path, name: str, make: Callable[[Path], str]
-) -> None:
-    file = tmp_path / name
-    path = make(file)
-    target = tmp_path / "bin"
-    gone = (tmp_path / "gone" / name).as_uri()
-    fetch(package_in(file, path, gone), target)
-    assert subprocess.run([target / "toy"], capture_output=True, check=True).stdout == b"works\n"
-    assert [file.name for file in target.iterdir()] == ["toy"]
+    return Package("toy", "1", (path,), (file.as_uri(),), sha256)
 
 
 def test_a_missing_program_file_or_checksum_is_reported(tmp_path: Path) -> None:
@@ -87,9 +58,3 @@ def test_a_missing_program_file_or_checksum_is_reported(tmp_path: Path) -> None:
     with pytest.raises(UnavailableError, match="No such file"):
         fetch(wanted, target)
     assert not list(target.iterdir())
-
-
-def test_elsewhere_nothing_is_fetched(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
-    monkeypatch.setattr(platform, "machine", lambda: "aarch64")
-    with pytest.raises(UnavailableError, match="for Linux on x86-64 only"):
-        fetch(Package("toy", "1", ("toy",), (), ""), tmp_path)

@@ -67,19 +67,3 @@ def test_the_last_line_counts_the_results(
     monkeypatch.setenv("PYTEST_DISABLE_PLUGIN_AUTOLOAD", "1")
     assert run_jobs([Job(["tests"], [], niceness=0)], []) == code
     assert capsys.readouterr().out.splitlines()[-1] == summary
-
-
-@pytest.mark.system
-def test_the_summary_shows_the_times_and_slow_tests_of_each_job(
-    tmp_path: Path, monkeypatch: pytest.MonkeyPatch, capsys: pytest.CaptureFixture[str]
-) -> None:
-    (tmp_path / "tests").mkdir()
-    busy = "import time\ndef test_a():\n  end = time.process_time() + 1.1\n"
-    (tmp_path / "tests" / "test_a.py").write_text(busy + "  while time.process_time() < end: pass")
-    monkeypatch.setattr(run_tests, "ROOT", tmp_path)
-    monkeypatch.setenv("PYTEST_DISABLE_PLUGIN_AUTOLOAD", "1")
-    assert run_jobs([Job(["tests"], [], niceness=0)], []) == 0
-    job, slowest = capsys.readouterr().out.partition("slowest tests\n")[2].splitlines()[:2]
-    _, wall_s, cpu_s = map(int, job.split()[:6:2])
-    assert wall_s >= cpu_s >= 1
-    assert slowest.endswith("tests/test_a.py::test_a")

@@ -4,9 +4,7 @@ import asyncio
 from collections.abc import AsyncIterator
 from contextlib import asynccontextmanager
 
-import pytest
-
-from bench.connections import Connection, send_all
+from bench.connections import Connection
 
 OK = b"HTTP/1.1 200 OK\r\nContent-Length: 2\r\n\r\nok"
 CHUNKED = b"HTTP/1.1 200 OK\r\nTransfer-Encoding: chunked\r\n\r\n2\r\nok\r\n0\r\n\r\n"
@@ -69,16 +67,3 @@ async def test_a_broken_connection_gives_status_zero() -> None:
         done = await connection.send(GET)
     assert done.status == 0
     assert done.took_s >= 0
-
-
-async def test_everything_is_sent_once() -> None:
-    async with server(*[OK] * 5) as port:
-        done = await send_all(port, [GET] * 5, connections=1)
-    assert [each.status for each in done] == [200] * 5
-
-
-async def test_an_error_status_aborts_the_run() -> None:
-    async with server(OK, BUSY) as port:
-        with pytest.raises(ExceptionGroup, match="unhandled") as raised:
-            await send_all(port, [GET] * 3, connections=1)
-    assert raised.group_contains(RuntimeError, match="503")

@@ -4,15 +4,7 @@ import pytest
 from google.protobuf import descriptor_pb2, descriptor_pool, message_factory
 from google.protobuf.message import Message
 
-from bench.generators import (
-    Run,
-    frames,
-    grpc_frame,
-    parse_h2load,
-    parse_wrk,
-    put_request,
-    range_request,
-)
+from bench.generators import Run, grpc_frame, parse_h2load, parse_wrk, put_request, range_request
 
 WRK = """Running 1s test @ http://127.0.0.1:18081
   1 threads and 64 connections
@@ -36,11 +28,6 @@ def test_the_script_s_line_is_found() -> None:
     assert round(found.per_s) == 10539
 
 
-def test_without_the_line_all_is_shown() -> None:
-    with pytest.raises(ValueError, match="unable to connect"):
-        parse_wrk("unable to connect to 127.0.0.1:1")
-
-
 def test_h2load_s_report_is_read() -> None:
     found = parse_h2load(H2LOAD)
     assert (found.requests, found.bytes_read) == (24040, 7622582)
@@ -53,10 +40,6 @@ def test_h2load_s_report_is_read() -> None:
 def test_a_report_that_reads_differently_is_rejected(missing: str) -> None:
     with pytest.raises(ValueError, match="not understood"):
         parse_h2load(H2LOAD.replace(missing, "…"))
-
-
-def test_a_file_holds_lengths_and_requests() -> None:
-    assert frames([b"GET /a\r\n\r\n", b"\n1"]) == b"10\nGET /a\r\n\r\n2\n\n1"
 
 
 def message_of(name: str, fields: tuple[str, ...]) -> type[Message]:

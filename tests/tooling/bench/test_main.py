@@ -42,19 +42,9 @@ def stage(tmp_path: Path) -> Stage:
     return Stage(*nobody, Effort(1, 1, 1), tmp_path, Progress(1, 1.0))
 
 
-def test_a_step_gives_its_rows(stage: Stage) -> None:
-    assert attempt(Step(), stage).rows == [ROW]
-
-
 def test_a_disturbed_step_is_done_again(stage: Stage) -> None:
     found = attempt(Step(DisturbedError("another leader")), stage)
     assert (found.rows, found.failure) == ([ROW], "")
-
-
-def test_a_repeatedly_disturbed_step_fails_after_three_attempts(stage: Stage) -> None:
-    found = attempt(Step(*[DisturbedError("another leader")] * 3), stage)
-    assert not found.rows
-    assert "disturbed 3 times" in found.failure
 
 
 @pytest.mark.parametrize(

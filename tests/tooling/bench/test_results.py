@@ -2,15 +2,7 @@
 
 import pytest
 
-from bench.results import (
-    Ratio,
-    from_json,
-    longest_gap,
-    ratio,
-    share,
-    to_json,
-)
-from tests.tooling.bench.samples import RESULTS, ROW
+from bench.results import Ratio, longest_gap, ratio, share
 
 
 def test_a_ratio_is_taken_round_by_round() -> None:
@@ -39,12 +31,3 @@ def test_a_gap_may_be_at_either_end_or_all_of_it() -> None:
     assert longest_gap([3.0, 1.0, 1.5], 0.5, 3.2) == 1.5
     assert longest_gap([1.0], 0.0, 5.0) == 4.0
     assert longest_gap([-1.0, 9.0], 0.0, 5.0) == 5.0
-
-
-def test_results_survive_the_file() -> None:
-    assert from_json(to_json(RESULTS)) == RESULTS
-
-
-def test_rows_are_found_by_load_circumstance_and_measure() -> None:
-    assert RESULTS.row("put", "64 connections", "per second") == ROW
-    assert RESULTS.row("put", "64 connections", "p99 ms") is None

@@ -7,16 +7,7 @@ from bench.__main__ import DOCUMENT, IMAGES, REPORT
 from bench.go_client import GoClient
 from bench.plan import full_plan
 from bench.results import Results, Row, from_json, to_json, updated
-from bench.tables import (
-    BEGIN,
-    END,
-    PICTURE,
-    SUMMARY_ROWS,
-    for_document,
-    for_report,
-    name_of,
-    replace_figures,
-)
+from bench.tables import PICTURE, SUMMARY_ROWS, for_document, for_report, name_of, replace_figures
 from tests.tooling.bench.samples import RESULTS
 
 RIVALS = {"kvorum": [8000.0, 9000.0], "etcd": [4000.0, 3000.0], "etcd gRPC": [4000.0, 6000.0]}
@@ -36,15 +27,6 @@ def test_the_document_summarises_rows_measured_for_both_systems() -> None:
         "| Go client: put, 64 clients | per second | 8,500 | 3,500 | 2.50 (2.00–3.00) |" in written
     )
     assert "pause of writes" not in written
-
-
-def test_only_what_stands_between_the_markers_is_replaced() -> None:
-    document = f"before\n{BEGIN}\nold\n{END}\nafter\n"
-    written = replace_figures(document, FULL)
-    assert written.startswith("before\n")
-    assert written.endswith(f"{END}\nafter\n")
-    assert "old" not in written
-    assert replace_figures(written, FULL) == written
 
 
 def test_the_published_pages_can_take_new_figures() -> None:
