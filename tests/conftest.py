@@ -2,6 +2,7 @@
 
 import gc
 import signal
+from functools import cache
 from pathlib import Path
 from types import ModuleType
 from typing import Any
@@ -9,6 +10,7 @@ from typing import Any
 import pytest
 from hypothesis import HealthCheck, settings
 
+from kvorum.cli import arguments
 from tests.support.compiled import skip_if_compiled
 from tools.run_tests import TIERS, files_of, possible_tiers, tier_of
 
@@ -28,6 +30,9 @@ settings.load_profile("kvorum")
 signal.signal(signal.SIGINT, signal.default_int_handler)
 if signal.getsignal(signal.SIGHUP) == signal.SIG_IGN:  # as with nohup
     signal.signal(signal.SIGHUP, lambda _number, _frame: None)
+
+# Building the parser takes longer than most commands that tests run in this process.
+arguments.make_parser = cache(arguments.make_parser)
 
 gc.disable()  # Objects created during collection live until the end, so scanning them is wasted.
 

@@ -1,10 +1,27 @@
 """Fixtures that keep the machine's speed out of the results of unit tests."""
 
-from collections.abc import Iterator
+import asyncio
+import logging
+from collections.abc import Callable, Iterator
+from pathlib import Path
 
 import pytest
 
 from kvorum.cli import output
+from kvorum.testing.virtual_time import VirtualTimeLoop
+
+IN_VIRTUAL_TIME = ("etcd", "migration", "node", "rest")
+"""The folders whose async tests need no sockets or threads."""
+
+
+def pytest_asyncio_loop_factories(
+    item: pytest.Item,
+) -> dict[str, Callable[[], asyncio.AbstractEventLoop]]:
+    """Run async tests in virtual time where possible, so that no timeout can expire by itself."""
+    folder = item.path.relative_to(Path(__file__).parent).parts[0]
+    if folder in IN_VIRTUAL_TIME and not item.get_closest_marker("system"):
+        return {"virtual": VirtualTimeLoop}
+    return {"real": asyncio.new_event_loop}
 
 
 @pytest.fixture(autouse=True, scope="module")
@@ -14,3 +31,13 @@ def _no_progress_lines() -> Iterator[None]:
     with pytest.MonkeyPatch.context() as patch:
         patch.setattr(output, "_Lines", lambda *given: lines(*given[:-1], lambda: 0.0))
         yield
+
+
+@pytest.fixture
+def restored_logging() -> Iterator[None]:
+    """Undo the test's changes to the root logger."""
+    root = logging.getLogger()
+    handlers, level = root.handlers[:], root.level
+    yield
+    root.handlers[:] = handlers
+    root.setLevel(level)

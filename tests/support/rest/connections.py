@@ -1,5 +1,7 @@
 """Connects a test to the HTTP protocol, with and without the fast path."""
 
+import asyncio
+
 from litestar.types import ASGIApp
 from prometheus_client import CollectorRegistry
 
@@ -42,5 +44,11 @@ class Requests:
         self.seen.append((route, method, status))
 
 
-def framework_app(service: FakeService) -> ASGIApp:
-    return create_app(auth_disabled(service), OPTIONS, registry=CollectorRegistry())
+def framework_app(service: FakeService, observer: Requests | None = None) -> ASGIApp:
+    registry = CollectorRegistry()
+    return create_app(auth_disabled(service), OPTIONS, registry=registry, observer=observer)
+
+
+def fast_path(service: FakeService, observer: Requests | None = None) -> Counting:
+    call_soon = asyncio.get_running_loop().call_soon
+    return Counting(auth_disabled(service), OPTIONS, observer or Requests(), call_soon)

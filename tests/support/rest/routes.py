@@ -6,8 +6,15 @@ from litestar.routes import HTTPRoute
 
 from kvorum.rest.api import create_api, openapi_document, route_finder
 from kvorum.rest.urls import canonical_path, routing_path
+from tests.support.rest.asgi import Reply
 
 DOCUMENT = openapi_document()
+OPERATIONS = [
+    (path, method, item[method])
+    for path, item in DOCUMENT["paths"].items()
+    for method in ("get", "put", "post", "patch", "delete")
+    if method in item
+]
 ROUTES = {
     route.path_format: set(route.methods) - {"OPTIONS"}
     for route in create_api().routes
@@ -28,3 +35,12 @@ def resolved(part: dict[str, Any]) -> dict[str, Any]:
             found = found[step]
         part = found
     return part
+
+
+def assert_documented(method: str, target: bytes, reply: Reply) -> None:
+    """Assert that the body has every field that the document requires, and no other."""
+    operation = DOCUMENT["paths"][find_route(target.partition(b"?")[0].decode())][method.lower()]
+    content = resolved(operation["responses"][str(reply.status)])["content"]
+    schema = content[reply.headers[b"content-type"].decode()]["schema"]
+    forms = map(resolved, schema.get("anyOf", [schema]))
+    assert any(set(one["required"]) <= set(reply.json) <= set(one["properties"]) for one in forms)

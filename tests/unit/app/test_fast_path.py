@@ -7,18 +7,16 @@ from collections.abc import AsyncIterator
 from contextlib import asynccontextmanager
 
 import pytest
-from prometheus_client import CollectorRegistry
 
 from kvorum.app.http_protocol import HttpProtocol
 from kvorum.app.web import WebServer
 from kvorum.errors import Rejected
 from kvorum.mvcc.commands import Compact, Put
 from kvorum.net.listen import bind
-from kvorum.rest.app import create_app
 from tests.support.net.http1_wire import connected
-from tests.support.rest.connections import GET, Counting, Requests, framework_app, put
-from tests.support.rest.fake_auth import auth_disabled
-from tests.support.rest.fake_service import OPTIONS, FakeService
+from tests.support.rest.connections import GET, Counting, Requests, fast_path, framework_app, put
+from tests.support.rest.fake_service import FakeService
+from tests.support.virtual_time import in_virtual_time
 from tests.support.wait import soon
 from tests.unit.rest.key_requests import CASES, Case
 from tests.unit.rest.range_requests import PLAIN, SPECIAL
@@ -64,12 +62,8 @@ async def served(
     protocol: type[HttpProtocol] = HttpProtocol,
 ) -> AsyncIterator[Served]:
     service, observer = FakeService(), observer or Requests()
-    app = create_app(
-        auth_disabled(service), OPTIONS, registry=CollectorRegistry(), observer=observer
-    )
-    direct = Counting(
-        auth_disabled(service), OPTIONS, observer, asyncio.get_running_loop().call_soon
-    )
+    app = framework_app(service, observer)
+    direct = fast_path(service, observer)
     server = WebServer(
         app, connections_max=100, fast_path=direct if is_direct else None, protocol=protocol
     )
@@ -104,9 +98,7 @@ async def response_to(case: Case, *, is_direct: bool, taken: int | None = None) 
     ``taken`` is the expected number of requests on the fast path.
     """
     service = FakeService()
-    direct = Counting(
-        auth_disabled(service), OPTIONS, Requests(), asyncio.get_running_loop().call_soon
-    )
+    direct = fast_path(service)
     protocol, transport = connected(framework_app(service), direct if is_direct else None)
     protocol.data_received(put(b'"green"'))
     await soon(lambda: protocol.cycle.response_complete)
@@ -120,31 +112,24 @@ async def response_to(case: Case, *, is_direct: bool, taken: int | None = None) 
 
 
 @pytest.mark.parametrize(
-    "case", [case for case in CASES if isinstance(case.body, bytes)], ids=lambda case: case.name
+    ("case", "taken"),
+    [
+        *((case, None) for case in CASES if isinstance(case.body, bytes)),
+        *((case, 2) for case in PLAIN),
+        *((case, 1) for case in SPECIAL),
+    ],
+    ids=lambda value: getattr(value, "name", ""),
 )
-async def test_fast_path_responses_match_the_framework(case: Case) -> None:
-    assert await response_to(case, is_direct=True) == await response_to(case, is_direct=False)
+@in_virtual_time
+async def test_fast_path_responses_match_the_framework(case: Case, taken: int | None) -> None:
+    regular = await response_to(case, is_direct=False)
+    assert await response_to(case, is_direct=True, taken=taken) == regular
 
 
-@pytest.mark.parametrize("case", PLAIN, ids=lambda case: case.name)
-async def test_fast_path_responses_for_several_keys_match_the_framework(case: Case) -> None:
-    assert await response_to(case, is_direct=True, taken=2) == await response_to(
-        case, is_direct=False
-    )
-
-
-@pytest.mark.parametrize("case", SPECIAL, ids=lambda case: case.name)
-async def test_unusual_requests_fall_back_to_the_framework(case: Case) -> None:
-    assert await response_to(case, is_direct=True, taken=1) == await response_to(
-        case, is_direct=False
-    )
-
-
+@in_virtual_time
 async def test_a_transaction_whose_reads_were_compacted_responds_without_results() -> None:
     service = FakeService()
-    direct = Counting(
-        auth_disabled(service), OPTIONS, Requests(), asyncio.get_running_loop().call_soon
-    )
+    direct = fast_path(service)
     protocol, transport = connected(framework_app(service), direct)
     body = b'{"then":[{"put":{"key":"a","value":1}},{"get":{"key":"a"}}]}'
     service.append(Put("before", b"a", b"0"))
@@ -157,6 +142,7 @@ async def test_a_transaction_whose_reads_were_compacted_responds_without_results
     protocol.connection_lost(None)
 
 
+@pytest.mark.system
 async def test_fast_path_requests_are_recorded_in_metrics() -> None:
     observer, key = Requests(), "/key/{key}"
     async with served(observer=observer) as node, node.client() as (reader, writer):
@@ -195,6 +181,7 @@ SWAP = b'{"oldValue":1,"newValue":2}'
         (b"POST /batch", b'{"operations":[{"delete":{"prefix":"c"}}]}', 200),
     ],
 )
+@pytest.mark.system
 async def test_each_kind_of_simple_request_uses_the_fast_path(
     request_line: bytes, body: bytes, status: int
 ) -> None:
@@ -226,6 +213,7 @@ async def test_each_kind_of_simple_request_uses_the_fast_path(
         (b"POST /batch", b"", PUT_LEASED),
     ],
 )
+@in_virtual_time
 async def test_retries_with_a_separate_body_are_served_as_litestar_would(
     line: bytes, header: bytes, body: bytes
 ) -> None:
@@ -235,9 +223,7 @@ async def test_retries_with_a_separate_body_are_served_as_litestar_would(
     for is_fast in (True, False):
         service = FakeService()
         service.append(Put("before", b"colour", b"1"))
-        fast = Counting(
-            auth_disabled(service), OPTIONS, Requests(), asyncio.get_running_loop().call_soon
-        )
+        fast = fast_path(service)
         protocol, transport = connected(framework_app(service), fast if is_fast else None)
         for _ in range(2):
             for piece in filter(None, pieces):
@@ -249,11 +235,10 @@ async def test_retries_with_a_separate_body_are_served_as_litestar_would(
     assert written[0] == written[1]
 
 
+@in_virtual_time
 async def test_a_body_that_never_arrives_gets_408() -> None:
     service = FakeService()
-    fast = Counting(
-        auth_disabled(service), OPTIONS, Requests(), asyncio.get_running_loop().call_soon
-    )
+    fast = fast_path(service)
     protocol, transport = connected(framework_app(service), fast)
     protocol.REQUEST_TIMEOUT_S = 0.001
     protocol.data_received(put(b"1")[:-3])
@@ -262,11 +247,10 @@ async def test_a_body_that_never_arrives_gets_408() -> None:
     protocol.connection_lost(None)
 
 
+@in_virtual_time
 async def test_a_stopping_server_serves_a_request_whose_head_has_arrived() -> None:
     service = FakeService()
-    fast = Counting(
-        auth_disabled(service), OPTIONS, Requests(), asyncio.get_running_loop().call_soon
-    )
+    fast = fast_path(service)
     protocol, transport = connected(framework_app(service), fast)
     protocol.data_received(put(b"1")[:-3])
     protocol.shutdown()
@@ -276,6 +260,7 @@ async def test_a_stopping_server_serves_a_request_whose_head_has_arrived() -> No
     protocol.connection_lost(None)
 
 
+@pytest.mark.system
 async def test_a_request_in_several_reads_is_reassembled() -> None:
     async with served() as node, node.client() as (reader, writer):
         for piece in (put(b"12")[:9], put(b"12")[9:-3], put(b"12")[-3:]):
@@ -289,6 +274,7 @@ async def test_a_request_in_several_reads_is_reassembled() -> None:
         assert node.direct.taken >= 1
 
 
+@pytest.mark.system
 async def test_pipelined_requests_get_responses_in_order() -> None:
     async with served() as node, node.client() as (reader, writer):
         writer.write(put(b"1") + GET + put(b"2") + GET)
@@ -297,6 +283,7 @@ async def test_pipelined_requests_get_responses_in_order() -> None:
         assert b'"value":2,' in responses[3]
 
 
+@pytest.mark.system
 async def test_a_pipelined_request_waits_for_the_previous_one() -> None:
     async with served() as node, node.client() as (reader, writer):
         node.service.held = []
@@ -310,6 +297,7 @@ async def test_a_pipelined_request_waits_for_the_previous_one() -> None:
         assert b'"value":1' in await read_response(reader)
 
 
+@pytest.mark.system
 async def test_a_stopping_server_responds_with_connection_close() -> None:
     async with served() as node, node.client() as (reader, writer):
         node.service.held = []
@@ -327,6 +315,7 @@ def _keeps_alive(connection: object) -> bool:
     return connection.keep_alive
 
 
+@pytest.mark.system
 async def test_a_503_rejection_closes_the_connection() -> None:
     async with served() as node, node.client() as (reader, writer):
         node.service.failure = Rejected("ask another one")
@@ -338,6 +327,7 @@ async def test_a_503_rejection_closes_the_connection() -> None:
 
 
 @pytest.mark.parametrize("path", [b"/watch?key=k", b"/elections/e/observe"])
+@pytest.mark.system
 async def test_a_watch_that_ends_sends_its_client_elsewhere(path: bytes) -> None:
     async with served() as node, node.client() as (reader, writer):
         writer.write(b"GET %b HTTP/1.1\r\nhost: k\r\n\r\n" % path)
@@ -346,6 +336,7 @@ async def test_a_watch_that_ends_sends_its_client_elsewhere(path: bytes) -> None
         assert b'"reason":"stopping"' in await reader.read()
 
 
+@pytest.mark.system
 async def test_a_disconnect_during_a_write_does_not_affect_other_clients() -> None:
     async with served() as node:
         node.service.held = []
@@ -368,6 +359,7 @@ class ShortKeepAlive(HttpProtocol):
         self.timeout_keep_alive = 0.5  # type: ignore[assignment]
 
 
+@pytest.mark.system
 async def test_an_idle_connection_is_closed_after_fast_path_responses() -> None:
     async with served(protocol=ShortKeepAlive) as node, node.client() as (reader, writer):
         writer.write(GET)
@@ -375,6 +367,7 @@ async def test_an_idle_connection_is_closed_after_fast_path_responses() -> None:
         assert await reader.read() == b""
 
 
+@pytest.mark.system
 async def test_an_unexpected_error_is_a_500_and_the_connection_stays_usable(
     caplog: pytest.LogCaptureFixture,
 ) -> None:
@@ -388,15 +381,14 @@ async def test_an_unexpected_error_is_a_500_and_the_connection_stays_usable(
     assert "unexpected error in GET /key/{key}" in caplog.text
 
 
+@in_virtual_time
 async def test_an_error_in_one_response_does_not_affect_others_in_the_batch(
     monkeypatch: pytest.MonkeyPatch,
 ) -> None:
     service = FakeService()
     service.quota_bytes, service.held = 1, []
     monkeypatch.setattr(service, "store_info", lambda: 1 / 0)
-    direct = Counting(
-        auth_disabled(service), OPTIONS, Requests(), asyncio.get_running_loop().call_soon
-    )
+    direct = fast_path(service)
     clients = [connected(framework_app(service), direct) for _ in range(2)]
     for (protocol, _), request in zip(clients, (put(b"1"), GET), strict=True):
         protocol.data_received(request)
@@ -408,6 +400,7 @@ async def test_an_error_in_one_response_does_not_affect_others_in_the_batch(
         protocol.connection_lost(None)
 
 
+@pytest.mark.system
 async def test_a_fast_path_parser_error_falls_back_to_the_framework(
     monkeypatch: pytest.MonkeyPatch,
 ) -> None:

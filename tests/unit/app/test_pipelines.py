@@ -8,9 +8,8 @@ import pytest
 from kvorum.app.http_protocol import HEAD_BYTES_MAX, PIECE_BYTES, HttpProtocol
 from kvorum.net.asgi import EncodedResponse
 from tests.support.net.http1_wire import MemoryTransport, connected
-from tests.support.rest.connections import GET, Counting, Requests, framework_app, put
-from tests.support.rest.fake_auth import auth_disabled
-from tests.support.rest.fake_service import OPTIONS, FakeService
+from tests.support.rest.connections import GET, fast_path, framework_app, put
+from tests.support.rest.fake_service import FakeService
 from tests.support.virtual_time import in_virtual_time
 from tests.support.wait import soon
 
@@ -18,9 +17,7 @@ WATCH = b"GET /watch?prefix=a HTTP/1.1\r\nHost: x\r\n\r\n"
 
 
 def client_of(service: FakeService) -> tuple[HttpProtocol, MemoryTransport]:
-    direct = Counting(
-        auth_disabled(service), OPTIONS, Requests(), asyncio.get_running_loop().call_soon
-    )
+    direct = fast_path(service)
     return connected(framework_app(service), direct)
 
 

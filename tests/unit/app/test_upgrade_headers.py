@@ -1,15 +1,13 @@
 """Protocol upgrade offers are ignored, however the request is split."""
 
-import asyncio
-
 import pytest
 
 from kvorum.app.http_protocol import HttpProtocol
 from kvorum.mvcc.commands import Delete
 from tests.support.net.http1_wire import MemoryTransport, connected
-from tests.support.rest.connections import GET, Counting, Requests, framework_app
-from tests.support.rest.fake_auth import auth_disabled
-from tests.support.rest.fake_service import OPTIONS, FakeService
+from tests.support.rest.connections import GET, fast_path, framework_app
+from tests.support.rest.fake_service import FakeService
+from tests.support.virtual_time import in_virtual_time
 from tests.support.wait import soon
 
 BODY = b"DELETE /key/other HTTP/1.1\r\nUpgrade: h2c\r\n\r\n"
@@ -28,9 +26,7 @@ def write(offer: bytes, more: bytes = b"") -> bytes:
 
 
 def client_of(service: FakeService) -> tuple[HttpProtocol, MemoryTransport]:
-    direct = Counting(
-        auth_disabled(service), OPTIONS, Requests(), asyncio.get_running_loop().call_soon
-    )
+    direct = fast_path(service)
     return connected(framework_app(service), direct)
 
 
@@ -48,8 +44,10 @@ async def stored(service: FakeService, *parts: bytes) -> bytes:
     return record.value
 
 
+@pytest.mark.system
 @pytest.mark.parametrize("offer", [*OFFERS, b"", b"X-Asked: \r\n"])
 @pytest.mark.parametrize("more", [b"", LONG, OFFERS[0]])
+@in_virtual_time
 async def test_the_body_is_stored_wherever_the_request_is_cut(offer: bytes, more: bytes) -> None:
     service, sent = FakeService(), write(offer, more)
     for cut in range(1, len(sent)):
@@ -57,6 +55,7 @@ async def test_the_body_is_stored_wherever_the_request_is_cut(offer: bytes, more
     assert await stored(service, *(sent[at : at + 1] for at in range(len(sent)))) == BODY
 
 
+@in_virtual_time
 async def test_two_pipelined_requests_work_wherever_the_data_is_split() -> None:
     service, sent = FakeService(), GET + write(b"", LONG)
     for cut in range(1, len(sent)):
@@ -68,6 +67,7 @@ async def test_two_pipelined_requests_work_wherever_the_data_is_split() -> None:
         protocol.connection_lost(None)
 
 
+@in_virtual_time
 async def test_a_pipelined_upgrade_offer_with_a_body_is_rejected() -> None:
     service = FakeService()
     protocol, transport = client_of(service)

@@ -2,6 +2,7 @@
 
 import subprocess
 import sys
+from functools import partial
 from pathlib import Path
 
 import httpx
@@ -69,10 +70,7 @@ def test_the_file_of_a_user_is_not_sent_for_another_one(
         sent.append(request.content)
         return httpx.Response(200, json={"id": "t", "user": "ann", "token": "kvt_1"})
 
-    def client(endpoints: str, **options: object) -> Client:
-        return Client(endpoints, transport=httpx.MockTransport(handler), **options)  # type: ignore[arg-type]
-
-    monkeypatch.setattr(auth, "Client", client)
+    monkeypatch.setattr(auth, "Client", partial(Client, transport=httpx.MockTransport(handler)))
     file = tmp_path / "root"
     file.write_text("roots")
     run = CommandLine(ENDPOINT)

@@ -3,6 +3,7 @@
 import io
 import json
 from collections.abc import Iterator
+from functools import partial
 
 import httpx
 import pytest
@@ -20,10 +21,7 @@ UNKNOWN = problem_response(504, "timeout", "the outcome is unknown")
 
 
 def run_of(monkeypatch: pytest.MonkeyPatch, handler: Handler) -> CommandLine:
-    def client(endpoints: str, **options: object) -> Client:
-        return Client(endpoints, transport=httpx.MockTransport(handler), **options)  # type: ignore[arg-type]
-
-    monkeypatch.setattr(session, "Client", client)
+    monkeypatch.setattr(session, "Client", partial(Client, transport=httpx.MockTransport(handler)))
     return CommandLine("http://a:1")
 
 

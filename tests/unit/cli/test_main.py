@@ -1,54 +1,81 @@
 """Arguments of the `kvorum` command."""
 
 import json
+import shlex
 import subprocess
 import sys
+from collections.abc import Callable
 
 import pytest
 
-from kvorum.cli.arguments import parse
 from kvorum.cli.main import main
 from kvorum.cli.suggestions import _OTHER_NAMES
 from tests.support.dead_endpoint import dead_endpoint
 
+Exits = Callable[[str, int], str]
 
-def test_help_teaches_by_example(capsys: pytest.CaptureFixture[str]) -> None:
-    with pytest.raises(SystemExit) as caught:
-        main(["--help"])
-    assert caught.value.code == 0
-    assert "\n  kvorum put greeting hello" in capsys.readouterr().out
+
+@pytest.fixture
+def exits(capsys: pytest.CaptureFixture[str]) -> Exits:
+    """Return a function that runs a line, asserts its exit code, and returns what it printed."""
+
+    def run(line: str, code: int) -> str:
+        with pytest.raises(SystemExit) as caught:
+            main(shlex.split(line))
+        assert caught.value.code == code, line
+        printed = capsys.readouterr()
+        assert not (printed.out if code else printed.err)
+        return printed.err if code else printed.out
+
+    return run
 
 
 @pytest.mark.parametrize(
-    ("command", "example"),
+    ("line", "words"),
     [
-        ("serve", "kvorum serve --env-file 1.env"),
-        ("dev", "kvorum dev --env-file 1.env"),
-        ("member", "examples:\n  kvorum member"),
+        ("--help", "\n  kvorum put greeting hello"),
+        ("help", "\n  kvorum put greeting hello"),
+        ("help put", "usage: kvorum put "),
+        ("help lease grant", "usage: kvorum lease grant "),
+        ("serve --help", "kvorum serve --env-file 1.env"),
+        ("dev --help", "kvorum dev --env-file 1.env"),
+        ("member --help", "examples:\n  kvorum member"),
     ],
 )
-def test_subcommand_help(command: str, example: str, capsys: pytest.CaptureFixture[str]) -> None:
-    with pytest.raises(SystemExit) as caught:
-        main([command, "--help"])
-    assert caught.value.code == 0
-    assert example in capsys.readouterr().out
+def test_help_has_usage_and_examples(line: str, words: str, exits: Exits) -> None:
+    assert words in exits(line, 0)
 
 
-@pytest.mark.parametrize("arguments", [[], ["fly"], ["serve", "--env"]])
-def test_wrong_usage(arguments: list[str], capsys: pytest.CaptureFixture[str]) -> None:
-    with pytest.raises(SystemExit) as caught:
-        main(arguments)
-    assert caught.value.code == 2
-    assert "usage: kvorum" in capsys.readouterr().err
+@pytest.mark.parametrize(
+    ("line", "usage", "words"),
+    [
+        ("fly", "", "'fly'"),
+        ("serve --env", "serve ", "--env"),
+        ("put a b --fly", "put ", "--fly"),
+        ("put a b c", "put ", ": c"),
+        ("lease grant 5s --fly", "lease grant ", "--fly"),
+        ("ls --limit 0 -o json -o table", "ls ", "--limit"),
+        ("ls --limit 0 -o", "ls ", "--limit"),
+        ("lock --ttl 0 a -- x -o json", "lock ", "--ttl"),
+        ("member", "member ", "required: COMMAND"),
+        ("member add", "member add ", "required: ADDRESS"),
+        ("member list --endpoint ftp://x", "member list ", "'ftp://x' is not a valid endpoint"),
+        ("transfer -o xml", "transfer ", "invalid choice: 'xml'"),
+    ],
+)
+def test_wrong_usage_shows_that_of_the_command(
+    line: str, usage: str, words: str, exits: Exits
+) -> None:
+    message = exits(line, 2)
+    assert message.startswith(f"usage: kvorum {usage}")
+    assert words in message.splitlines()[-1]
 
 
-def test_without_a_command_all_are_listed(capsys: pytest.CaptureFixture[str]) -> None:
-    with pytest.raises(SystemExit):
-        main([])
-    reported = capsys.readouterr()
-    assert reported.out == ""
-    assert "    watch " in reported.err
-    assert reported.err.endswith("a COMMAND is required\n")
+def test_without_a_command_all_are_listed(exits: Exits) -> None:
+    message = exits("", 2)
+    assert message.startswith("usage: kvorum")
+    assert "    watch " in message
+    assert message.endswith("a COMMAND is required\n")
 
 
 @pytest.mark.parametrize(
@@ -78,39 +105,14 @@ def test_without_a_command_all_are_listed(capsys: pytest.CaptureFixture[str]) ->
         ("member remov", "see `kvorum member --help`"),
     ],
 )
-def test_an_unknown_command(line: str, hint: str, capsys: pytest.CaptureFixture[str]) -> None:
-    with pytest.raises(SystemExit) as caught:
-        main(line.split())
-    assert caught.value.code == 2
-    assert hint in capsys.readouterr().err
-
-
-@pytest.mark.parametrize(
-    ("line", "words"),
-    [
-        ("help", "\n  kvorum put greeting hello"),
-        ("help put", "usage: kvorum put "),
-        ("help lease grant", "usage: kvorum lease grant "),
-    ],
-)
-def test_help_by_its_other_name(line: str, words: str, capsys: pytest.CaptureFixture[str]) -> None:
-    with pytest.raises(SystemExit) as caught:
-        main(line.split())
-    assert caught.value.code == 0
-    assert words in capsys.readouterr().out
+def test_an_unknown_command(line: str, hint: str, exits: Exits) -> None:
+    assert hint in exits(line, 2)
 
 
 def test_version_by_its_other_name(capsys: pytest.CaptureFixture[str]) -> None:
     assert main(["version"]) == main(["--version"]) == 0
     first, second = capsys.readouterr().out.splitlines()
     assert first == second
-
-
-@pytest.mark.parametrize("line", ["put a b --fly", "put a b c", "lease grant 5s --fly"])
-def test_the_usage_is_that_of_the_command(line: str, capsys: pytest.CaptureFixture[str]) -> None:
-    with pytest.raises(SystemExit):
-        main(line.split())
-    assert capsys.readouterr().err.startswith(f"usage: kvorum {line.partition(' ')[0]} ")
 
 
 @pytest.mark.parametrize(
@@ -124,22 +126,10 @@ def test_the_usage_is_that_of_the_command(line: str, capsys: pytest.CaptureFixtu
         ("get a --endpoint -o json", "argument --endpoint: "),
     ],
 )
-def test_wrong_usage_as_json(line: str, error: str, capsys: pytest.CaptureFixture[str]) -> None:
-    with pytest.raises(SystemExit) as caught:
-        main(line.split())
-    assert caught.value.code == 2
-    result = json.loads(capsys.readouterr().err)
+def test_wrong_usage_as_json(line: str, error: str, exits: Exits) -> None:
+    result = json.loads(exits(line, 2))
     assert result.pop("error").startswith(error)
     assert result == {"kind": "usage", "exitCode": 2}
-
-
-@pytest.mark.parametrize(
-    "line", ["ls --limit 0 -o json -o table", "ls --limit 0 -o", "lock --ttl 0 a -- x -o json"]
-)
-def test_wrong_usage_as_text(line: str, capsys: pytest.CaptureFixture[str]) -> None:
-    with pytest.raises(SystemExit):
-        main(line.split())
-    assert capsys.readouterr().err.startswith("usage: kvorum ")
 
 
 @pytest.mark.parametrize(
@@ -156,15 +146,10 @@ def test_wrong_usage_as_text(line: str, capsys: pytest.CaptureFixture[str]) -> N
     ],
 )
 def test_an_unset_variable_does_not_leave_out_an_option(
-    line: str, option: str, capsys: pytest.CaptureFixture[str]
+    line: str, option: str, exits: Exits
 ) -> None:
-    with pytest.raises(SystemExit) as caught:
-        parse([*line.split(), ""], {})
-    assert caught.value.code == 2
-    assert (
-        f"argument {option}: must not be empty; give a value or omit the option"
-        in capsys.readouterr().err
-    )
+    message = exits(f"{line} ''", 2)
+    assert f"argument {option}: must not be empty; give a value or omit the option" in message
 
 
 def test_an_unset_variable_does_not_empty_an_etcd(capsys: pytest.CaptureFixture[str]) -> None:
@@ -210,32 +195,6 @@ sys.exit(main(["version"]))
     assert (done.returncode, done.stdout, done.stderr) == (130, "", "")
 
 
-def test_help_loads_neither_grpc_nor_the_web_framework() -> None:
-    code = (
-        "import sys, kvorum.cli.arguments; print({'grpc', 'litestar', 'pydantic'} & {*sys.modules})"
-    )
-    done = subprocess.run([sys.executable, "-c", code], check=True, capture_output=True, text=True)
-    assert done.stdout == "set()\n"
-
-
-@pytest.mark.parametrize(
-    ("line", "words"),
-    [
-        ("member", "required: COMMAND"),
-        ("member add", "required: ADDRESS"),
-        ("member list --endpoint ftp://x", "'ftp://x' is not a valid endpoint"),
-        ("transfer -o xml", "invalid choice: 'xml'"),
-    ],
-)
-def test_invalid_arguments_are_a_usage_error(
-    line: str, words: str, capsys: pytest.CaptureFixture[str]
-) -> None:
-    with pytest.raises(SystemExit) as caught:
-        main(line.split())
-    assert caught.value.code == 2
-    assert words in capsys.readouterr().err
-
-
 @pytest.mark.parametrize("line", ["member list", "transfer"])
 def test_an_unreachable_cluster(
     line: str, capsys: pytest.CaptureFixture[str], monkeypatch: pytest.MonkeyPatch
@@ -246,11 +205,8 @@ def test_an_unreachable_cluster(
         assert f"{dead} cannot be reached" in capsys.readouterr().err
 
 
-def test_every_suggested_command_exists(capsys: pytest.CaptureFixture[str]) -> None:
+def test_every_suggested_command_exists(exits: Exits) -> None:
     for group, commands in _OTHER_NAMES.items():
         for command in ",".join(commands).replace(" or ", ",").split(","):
             words, _, option = command.partition("--")
-            with pytest.raises(SystemExit) as caught:
-                main([*group.split(), *words.split(), "--help"])
-            assert caught.value.code == 0, command
-            assert f"--{option}" in capsys.readouterr().out
+            assert f"--{option}" in exits(f"{group} {words} --help", 0)

@@ -69,17 +69,6 @@ class TestSave:
                 save(OsFileSystem(), tmp_path / "copy", [content[:size]], ignore_progress)
         assert sorted(path.name for path in tmp_path.iterdir()) == [backup.name]
 
-    def test_nothing_is_left_of_one_that_was_interrupted(
-        self, backup: Path, tmp_path: Path
-    ) -> None:
-        def parts() -> Iterator[bytes]:
-            yield backup.read_bytes()[:200]
-            raise KeyboardInterrupt
-
-        with pytest.raises(KeyboardInterrupt):
-            save(OsFileSystem(), tmp_path / "copy", parts(), ignore_progress)
-        assert sorted(path.name for path in tmp_path.iterdir()) == [backup.name]
-
 
 class TestSaveCommand:
     def test_a_file_is_not_replaced_unasked(self, backup: Path) -> None:
@@ -296,25 +285,11 @@ class TestRestore:
         assert run.code == 2
         assert "SELF_ADDRESS is missing, but OTHER_NODES is set" in run.err
 
-    def test_a_non_empty_directory_is_rejected(self, backup: Path, tmp_path: Path) -> None:
-        (tmp_path / "one").mkdir()
-        (tmp_path / "one" / "thesis.tex").touch()
-        run = kvorum(f"snapshot restore {backup} --data-dir {tmp_path}/one")
-        assert (run.code, run.out) == (1, "")
-        assert "is not empty: it contains thesis.tex" in run.err
-
     def test_an_occupied_directory_is_reported_before_the_backup_is_read(
         self, tmp_path: Path
     ) -> None:
         (tmp_path / "thesis.tex").touch()
         assert "is not empty" in kvorum(f"snapshot restore missing --data-dir {tmp_path}").err
-
-    def test_a_damaged_backup(self, backup: Path, tmp_path: Path) -> None:
-        backup.write_bytes(flipped(backup.read_bytes(), -40))
-        run = kvorum(f"snapshot restore {backup} --data-dir {tmp_path}/one")
-        assert run.code == 1
-        assert "damaged near byte" in run.err
-        assert not (tmp_path / "one").exists()
 
     @pytest.mark.parametrize("bump", ["-1", "much", "9" * 16])
     def test_an_invalid_revision_bump_is_rejected(

@@ -24,9 +24,6 @@ def then(line: str) -> object:
     return operation
 
 
-EQUALS_ZERO = {"op": "=", "value": 0}
-
-
 def test_a_complete_transaction() -> None:
     text = """
     # move 30 from a to b

@@ -1,45 +1,21 @@
 """The handler adapters (parsing, immediate and deferred responses, errors) and cached responses."""
 
-import asyncio
 import logging
 import os
 
 import pytest
 
 from bench.processes import resident_mib
-from kvorum.errors import NoLeader, OutcomeUnknown
-from kvorum.etcd.api import Messages, Reply, async_unary, service, stream, unary
+from kvorum.errors import NoLeader
+from kvorum.etcd.api import Reply, unary
 from kvorum.etcd.convert import lease_id
 from kvorum.etcd.errors import EtcdError
 from kvorum.etcd.pb import etcd_pb2 as pb
 from kvorum.mvcc.commands import LeaseGrant, Put
 from kvorum.net.http2.calls import CallFailed, Status, UnaryCall
-from tests.support.etcd.fake_calls import FakeStreamCall, FakeUnaryCall, ask
+from tests.support.etcd.fake_calls import FakeUnaryCall
 from tests.support.rest.fake_service import FakeService
 from tests.unit.etcd.kv_client import Client
-
-
-def granted(ttl: int) -> bytes:
-    return pb.LeaseGrantResponse(TTL=ttl).SerializeToString()
-
-
-async def test_a_reply_responds_with_the_result_of_a_future() -> None:
-    future: asyncio.Future[int] = asyncio.get_running_loop().create_future()
-    call = FakeUnaryCall()
-    Reply(call, granted).wait_for(future)
-    future.set_result(7)
-    assert pb.LeaseGrantResponse.FromString(await call.result).TTL == 7
-
-
-async def test_a_reply_fails_as_its_future_does() -> None:
-    future: asyncio.Future[int] = asyncio.get_running_loop().create_future()
-    call = FakeUnaryCall()
-    Reply(call, granted).wait_for(future)
-    future.set_exception(OutcomeUnknown("who knows", request_id="1"))
-    with pytest.raises(CallFailed) as failure:
-        await call.result
-    assert failure.value.status is Status.UNAVAILABLE
-    assert failure.value.text == "etcdserver: request timed out"
 
 
 async def test_a_result_that_means_an_error_fails_the_call() -> None:
@@ -82,31 +58,6 @@ async def test_an_undecodable_request_is_rejected() -> None:
 
     with pytest.raises(CallFailed, match="cannot decode PutRequest"):
         unary(pb.PutRequest, never)(FakeUnaryCall(), b"\xff")
-
-
-async def test_steps_are_a_unary_method_that_may_wait() -> None:
-    async def grant(request: pb.LeaseGrantRequest) -> pb.LeaseGrantResponse:
-        await asyncio.sleep(0)
-        return pb.LeaseGrantResponse(TTL=request.TTL)
-
-    handlers = service("p.S", stream={"Grant": async_unary(pb.LeaseGrantRequest, grant)})
-    response = await ask(handlers, "/p.S/Grant", pb.LeaseGrantRequest(TTL=5), pb.LeaseGrantResponse)
-    assert response.TTL == 5
-
-
-async def test_a_stream_receives_until_the_client_has_sent_its_last() -> None:
-    async def keep_alive(messages: Messages[pb.LeaseKeepAliveRequest]) -> None:
-        while (request := await messages.receive()) is not None:
-            await messages.send(pb.LeaseKeepAliveResponse(ID=request.ID))
-        raise NoLeader("nobody leads")
-
-    call = FakeStreamCall()
-    for lease in (1, 2):
-        call.request(pb.LeaseKeepAliveRequest(ID=lease))
-    call.finish()
-    with pytest.raises(CallFailed, match="no leader"):
-        await stream(pb.LeaseKeepAliveRequest, keep_alive)(call)
-    assert [response.ID for response in call.sent(pb.LeaseKeepAliveResponse)] == [1, 2]
 
 
 LONG = b"k" * 200

@@ -1,7 +1,6 @@
 """The ``etcdserverpb.Cluster`` service on an in-memory node, and the promotion of new voters."""
 
 import pytest
-from google.protobuf.message import Message
 from msgspec.structs import replace
 
 from kvorum.etcd.api import member_number
@@ -24,6 +23,16 @@ async def listed(node: FakeService, *, linearizable: bool = False) -> pb.MemberL
 async def add(node: FakeService, *urls: str, learner: bool = True) -> pb.MemberAddResponse:
     request = pb.MemberAddRequest(peerURLs=urls, isLearner=learner)
     return await ask(node_services(node), f"{PATH}MemberAdd", request, pb.MemberAddResponse)
+
+
+async def promote(node: FakeService, member: int) -> pb.MemberPromoteResponse:
+    request = pb.MemberPromoteRequest(ID=member)
+    return await ask(node_services(node), f"{PATH}MemberPromote", request, pb.MemberPromoteResponse)
+
+
+async def remove(node: FakeService, member: int) -> pb.MemberRemoveResponse:
+    request = pb.MemberRemoveRequest(ID=member)
+    return await ask(node_services(node), f"{PATH}MemberRemove", request, pb.MemberRemoveResponse)
 
 
 async def test_members_are_known_by_numbers_that_every_node_derives() -> None:
@@ -56,27 +65,12 @@ async def test_a_member_is_added_promoted_and_removed() -> None:
     assert added.member in added.members
     assert len(added.members) == 4
 
-    services, chosen = node_services(node), added.member.ID
-    promoted = await ask(
-        services,
-        f"{PATH}MemberPromote",
-        pb.MemberPromoteRequest(ID=chosen),
-        pb.MemberPromoteResponse,
-    )
+    chosen = added.member.ID
+    promoted = await promote(node, chosen)
     assert [member.isLearner for member in promoted.members if chosen == member.ID] == [False]
     with pytest.raises(CallFailed, match=r"can only promote a learner member$"):
-        await ask(
-            services,
-            f"{PATH}MemberPromote",
-            pb.MemberPromoteRequest(ID=chosen),
-            pb.MemberPromoteResponse,
-        )
-    left = await ask(
-        services,
-        f"{PATH}MemberRemove",
-        pb.MemberRemoveRequest(ID=chosen),
-        pb.MemberRemoveResponse,
-    )
+        await promote(node, chosen)
+    left = await remove(node, chosen)
     assert chosen not in [member.ID for member in left.members]
 
 
@@ -93,19 +87,10 @@ class LaggingService(FakeService):
         return super().members() if self.caught_up else self._known
 
 
-@pytest.mark.parametrize(
-    ("method", "request_type", "response_type"),
-    [
-        ("MemberRemove", pb.MemberRemoveRequest, pb.MemberRemoveResponse),
-        ("MemberPromote", pb.MemberPromoteRequest, pb.MemberPromoteResponse),
-    ],
-)
-async def test_a_node_that_lags_knows_the_member_that_is_to_change(
-    method: str, request_type: type[Message], response_type: type[Message]
-) -> None:
+@pytest.mark.parametrize("change", [promote, remove])
+async def test_a_node_that_lags_knows_the_member_that_is_to_change(change) -> None:
     node = LaggingService()
-    request = request_type(ID=member_number(node.new))
-    await ask(node_services(node), f"{PATH}{method}", request, response_type)
+    await change(node, member_number(node.new))
 
 
 async def test_a_node_that_lags_knows_which_addresses_are_taken() -> None:

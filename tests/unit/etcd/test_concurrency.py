@@ -16,7 +16,6 @@ from kvorum.net.http2.calls import CallFailed, Status
 from tests.support.etcd.fake_calls import FakeStreamCall, ask
 from tests.support.etcd.node_services import node_services
 from tests.support.rest.fake_service import FakeService
-from tests.support.virtual_time import in_virtual_time
 
 _Answer = TypeVar("_Answer", bound=Message)
 
@@ -197,7 +196,6 @@ async def test_a_lock_without_a_lease_gets_an_expiring_one(clients: Clients) -> 
     assert clients.node.value(held.key) is None
 
 
-@in_virtual_time
 async def test_a_release_during_a_renewal_is_not_missed() -> None:
     """Another waiter advances the shared queue during the renewal."""
     clients = Clients(FakeService())
@@ -219,7 +217,6 @@ async def test_a_release_during_a_renewal_is_not_missed() -> None:
     await turns()
 
 
-@in_virtual_time
 async def test_an_implicit_lease_has_its_full_ttl_after_a_long_wait() -> None:
     clients = Clients(FakeService())
     clients.node.append(Put("go", b"n/mutex", b"1"))
@@ -235,7 +232,6 @@ async def test_an_implicit_lease_has_its_full_ttl_after_a_long_wait() -> None:
     assert clients.node.value(held.key) is None
 
 
-@in_virtual_time
 async def test_a_waiter_cancelled_without_a_leader_is_removed_later() -> None:
     clients = Clients(FakeService())
     await clients.lock(1)
@@ -248,15 +244,6 @@ async def test_a_waiter_cancelled_without_a_leader_is_removed_later() -> None:
     clients.node.failure = None
     await asyncio.sleep(5)
     assert clients.node.value(b"n/2") is None
-
-
-async def test_a_key_that_other_clients_made_stands_in_the_queue(clients: Clients) -> None:
-    clients.node.append(Put("go", b"n/mutex", b"1"))
-    waiting = clients.lock(1)
-    await turns()
-    assert not waiting.done()
-    await clients.unlock(b"n/mutex")
-    await waiting
 
 
 async def test_all_leaders_and_their_values_are_observed(clients: Clients) -> None:

@@ -22,7 +22,6 @@ from tests.support.etcd.asgi_client import Client
 from tests.support.etcd.node_services import node_services
 from tests.support.rest.fake_auth import auth_disabled
 from tests.support.rest.fake_service import FakeService
-from tests.support.virtual_time import in_virtual_time
 from tests.support.wait import soon
 
 HISTORY_AGE_S = 3600
@@ -324,7 +323,6 @@ async def test_a_transaction_within_its_limits_is_read_however_many_objects_it_h
     assert (response.status, len(response.json["responses"])) == (200, 60)
 
 
-@in_virtual_time
 async def test_an_idle_watch_gets_no_unrequested_progress() -> None:
     """Some clients treat every line as a change."""
     node = FakeService()

@@ -135,7 +135,11 @@ async def test_filters_reach_over_slices(node: FakeService, client: Client) -> N
     assert response.count == MANY
 
 
-async def test_compaction_during_a_large_response(node: FakeService, client: Client) -> None:
+async def test_compaction_during_a_large_response(
+    node: FakeService, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    monkeypatch.setattr("kvorum.etcd.kv.TIME_SLICE_S", 0)
+    client = Client(node)
     fill(node)
     call = client.begin("Range", pb.RangeRequest(key=b"k", range_end=b"l"))
     number = 0
@@ -330,7 +334,7 @@ async def test_a_serializable_transaction_needs_no_read_index(
     caught_up = node.caught_up
     assert (await client.txn(pb.TxnRequest(success=[read]))).responses[0].response_range.count == 1
     assert node.caught_up == caught_up
-    await client.txn(pb.TxnRequest(success=[read, get(b"a")]))
+    await client.txn(pb.TxnRequest(success=[read, range_op(b"a")]))
     assert node.caught_up == caught_up + 1
 
 
@@ -475,10 +479,6 @@ def put(key: bytes, value: bytes = b"mine") -> pb.RequestOp:
     return pb.RequestOp(request_put=pb.PutRequest(key=key, value=value))
 
 
-def get(key: bytes) -> pb.RequestOp:
-    return pb.RequestOp(request_range=pb.RangeRequest(key=key))
-
-
 async def carried_out(node: FakeService, request: pb.TxnRequest) -> pb.TxnResponse:
     return await ask(node_services(node), "/etcdserverpb.KV/Txn", request, pb.TxnResponse)
 
@@ -486,7 +486,7 @@ async def carried_out(node: FakeService, request: pb.TxnRequest) -> pb.TxnRespon
 async def test_a_concurrent_change_to_a_compared_key_is_seen(level: int) -> None:
     node = at_level(Contended(Put("r", b"a", b"2")), level)
     node.append(Put("1", b"a", b"1"))
-    request = pb.TxnRequest(compare=[by_value()], success=[put(b"a")], failure=[get(b"a")])
+    request = pb.TxnRequest(compare=[by_value()], success=[put(b"a")], failure=[range_op(b"a")])
     response = await carried_out(node, request)
     assert not response.succeeded
     assert response.responses[0].response_range.kvs[0].value == b"2"
@@ -581,7 +581,7 @@ async def test_thousands_of_nested_writes_require_format_8(node: FakeService, le
 
 
 async def test_the_operations_of_all_levels_are_limited(node: FakeService) -> None:
-    inner = [nested([nested([get(b"a")] * 26)] * 26)] * 26
+    inner = [nested([nested([range_op(b"a")] * 26)] * 26)] * 26
     with pytest.raises(CallFailed, match=r"at most 16384 .* ETCD_MAX_TXN_OPS"):
         await carried_out(node, pb.TxnRequest(success=inner))
 

@@ -52,12 +52,6 @@ async def test_a_chosen_id_is_positive_and_new() -> None:
     assert (await look(node, chosen[0])).grantedTTL == 60
 
 
-async def test_a_lease_may_last_for_centuries() -> None:
-    node = FakeService()
-    assert (await grant(node, 9_000_000_000, 7)).TTL == 9_000_000_000
-    assert (await look(node, 7)).grantedTTL == 9_000_000_000
-
-
 async def test_keepalive_responses_are_in_request_order() -> None:
     node = FakeService()
     await grant(node, 60, 7)

@@ -9,7 +9,6 @@ from kvorum.etcd.errors import EtcdError
 from kvorum.etcd.slicing import BUDGET_BYTES, SMALL_BYTES, STALLED_S, Scheduler, Steps, Then
 from kvorum.net.http2.calls import CallFailed
 from tests.support.etcd.fake_calls import FakeUnaryCall
-from tests.support.virtual_time import in_virtual_time
 
 
 def slices(done: list[str], name: str, count: int) -> Steps:
@@ -110,7 +109,6 @@ def calls_of_one_connection(count: int) -> list[FakeUnaryCall]:
     return calls
 
 
-@in_virtual_time
 async def test_responses_larger_than_the_budget_are_built_one_after_another() -> None:
     def measured() -> Steps:
         for step in reserving(BUDGET_BYTES // 4, parts=8):
@@ -126,7 +124,6 @@ async def test_responses_larger_than_the_budget_are_built_one_after_another() ->
     assert calls[0].memory.building_bytes == 0
 
 
-@in_virtual_time
 async def test_a_large_response_waits_for_its_client_and_delays_no_others() -> None:
     turns, (large, small), elsewhere = Scheduler(), calls_of_one_connection(2), FakeUnaryCall()
     large.memory.waiting_bytes = BUDGET_BYTES + 100
@@ -141,7 +138,6 @@ async def test_a_large_response_waits_for_its_client_and_delays_no_others() -> N
     assert await large.result == b"done"
 
 
-@in_virtual_time
 async def test_calls_release_their_memory_if_the_client_cancels_or_stops_reading() -> None:
     turns, calls = Scheduler(), calls_of_one_connection(2)
     for call in calls:

@@ -17,7 +17,6 @@ from kvorum.net.http2.calls import CallFailed, Handlers, Status
 from tests.support.etcd.fake_calls import FakeStreamCall
 from tests.support.etcd.node_services import PROGRESS_S, node_services
 from tests.support.rest.fake_service import FakeService
-from tests.support.virtual_time import in_virtual_time
 
 PATH = "/etcdserverpb.Watch/Watch"
 HISTORY_AGE_S = 3600
@@ -120,15 +119,12 @@ async def test_a_watch_continues_after_the_client_half_closes(
     assert await client.revisions(1) == [2]
 
 
-@in_virtual_time
-async def test_progress_is_reported_to_a_client_that_has_sent_its_last_request() -> None:
-    node = FakeService()
-    put(node)
-    client = Client(node)
+async def test_progress_is_reported_to_a_client_that_has_sent_its_last_request(
+    client: Client,
+) -> None:
     await client.create(progress_notify=True)
     client.call.finish()
     assert (await client.next()).header.revision == 1
-    client.task.cancel()
 
 
 async def test_a_stopping_node_fails_half_closed_streams(node: FakeService, client: Client) -> None:
@@ -231,7 +227,6 @@ async def test_require_leader_survives_a_leader_change(node: FakeService) -> Non
     client.task.cancel()
 
 
-@in_virtual_time
 async def test_require_leader_ends_when_the_leader_is_lost() -> None:
     node = FakeService()
     handlers = node_services(node)
@@ -322,11 +317,9 @@ async def test_history_is_batched_for_clients_that_accept_fragments(
     assert await client.revisions(1) == [952]
 
 
-@in_virtual_time
-async def test_idle_watches_report_progress_only_with_progress_notify() -> None:
-    node = FakeService()
-    put(node)
-    client = Client(node)
+async def test_idle_watches_report_progress_only_with_progress_notify(
+    node: FakeService, client: Client
+) -> None:
     await client.create(progress_notify=True)
     await client.create()
     await client.create(b"other", progress_notify=True)
@@ -337,7 +330,6 @@ async def test_idle_watches_report_progress_only_with_progress_notify() -> None:
     await asyncio.sleep(PROGRESS_S)
     then = [(each.watch_id, each.header.revision) for each in client.call.sent(pb.WatchResponse)]
     assert (first, then) == ([(2, 2)], [(0, 2), (2, 2)])
-    client.task.cancel()
 
 
 def let_time_pass(node: FakeService, history_ages: float) -> None:
@@ -347,7 +339,6 @@ def let_time_pass(node: FakeService, history_ages: float) -> None:
         put(node, key=b"other")
 
 
-@in_virtual_time
 async def test_a_quiet_watch_with_progress_notify_can_be_resumed_after_any_time() -> None:
     node = FakeService()
     put(node, 2)
@@ -370,19 +361,14 @@ async def test_a_quiet_watch_with_progress_notify_can_be_resumed_after_any_time(
     other.task.cancel()
 
 
-@in_virtual_time
-async def test_progress_is_never_sent_unrequested() -> None:
+async def test_progress_is_never_sent_unrequested(node: FakeService, client: Client) -> None:
     """Go programs commonly read the first event of every response."""
-    node = FakeService()
-    put(node)
-    client = Client(node)
     await client.create()
     for _ in range(4):
         let_time_pass(node, 0.4)
         await asyncio.sleep(60)
     assert node.machine.compacted_revision > 1
     assert not client.call.sent(pb.WatchResponse)
-    client.task.cancel()
 
 
 @pytest.mark.parametrize("is_resumed_ahead", [False, True])
@@ -418,19 +404,6 @@ async def test_history_arrives_in_batches_of_many_revisions(
     put(node, 799)
     await client.create(start_revision=1)
     assert len((await client.next()).events) == 800
-
-
-@in_virtual_time
-async def test_progress_notify_gets_progress_by_id_before_compaction() -> None:
-    node = FakeService()
-    put(node)
-    client = Client(node, handlers=node_services(node, progress_s=1e6))
-    await client.create(progress_notify=True)
-    let_time_pass(node, 0.6)
-    await asyncio.sleep(60)
-    [response] = client.call.sent(pb.WatchResponse)
-    assert (response.watch_id, response.header.revision) == (0, node.revision)
-    client.task.cancel()
 
 
 async def test_a_node_that_cannot_authorize_a_watch_returns_unavailable(

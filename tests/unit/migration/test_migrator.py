@@ -6,16 +6,8 @@ from contextlib import asynccontextmanager, nullcontext
 
 import pytest
 
-from kvorum.etcd.remote import (
-    Entry,
-    Mark,
-    Page,
-    StoreFailed,
-    Unreachable,
-    WriteRejected,
-)
+from kvorum.etcd.remote import Entry, Mark, Page, StoreFailed, Unreachable, WriteRejected
 from kvorum.migration.migrator import Callbacks, Migrator
-from tests.support.virtual_time import in_virtual_time
 from tests.support.wait import soon
 from tests.unit.migration.memory_store import MemoryStore
 
@@ -61,7 +53,6 @@ class Move:
         assert self.new.values == self.old.values
 
 
-@in_virtual_time
 async def test_copies_as_of_one_revision_and_follows() -> None:
     move = Move()
     for number in range(10):
@@ -73,7 +64,6 @@ async def test_copies_as_of_one_revision_and_follows() -> None:
         await move.level()
 
 
-@in_virtual_time
 async def test_each_state_of_the_target_is_one_of_the_source() -> None:
     move = Move()
     await move.old.put(a="0", b="0")
@@ -87,7 +77,6 @@ async def test_each_state_of_the_target_is_one_of_the_source() -> None:
         assert state[b"a"].value == state[b"b"].value
 
 
-@in_virtual_time
 async def test_a_revision_that_is_too_long_for_one_write_comes_in_several() -> None:
     move = Move()
     await move.old.put(a="1")
@@ -97,7 +86,6 @@ async def test_a_revision_that_is_too_long_for_one_write_comes_in_several() -> N
         await move.level()
 
 
-@in_virtual_time
 async def test_an_interrupted_copy_is_completed_by_the_next() -> None:
     move = Move()
     await move.old.put(**{f"k{number}": "1" for number in range(20)})
@@ -120,7 +108,6 @@ async def test_an_interrupted_copy_is_completed_by_the_next() -> None:
     await move.level()
 
 
-@in_virtual_time
 async def test_unchanged_keys_are_not_written_again() -> None:
     move = Move()
     await move.old.put(a="1", b="1")
@@ -131,7 +118,6 @@ async def test_unchanged_keys_are_not_written_again() -> None:
     assert [entry.key for entry in move.new.history[-1].entries] == [b"b", MARK]
 
 
-@in_virtual_time
 async def test_keys_of_others_are_replaced_only_if_asked() -> None:
     move = Move()
     await move.old.put(a="1")
@@ -143,7 +129,6 @@ async def test_keys_of_others_are_replaced_only_if_asked() -> None:
     await move.level()
 
 
-@in_virtual_time
 async def test_newer_writes_in_the_target_are_not_overwritten() -> None:
     move = Move()
     await move.old.put(a="1")
@@ -155,7 +140,6 @@ async def test_newer_writes_in_the_target_are_not_overwritten() -> None:
     assert move.new.values == {b"a": b"newer"}
 
 
-@in_virtual_time
 async def test_compaction_makes_it_compare_again() -> None:
     move = Move()
     await move.old.put(**{f"k{number}": "1" for number in range(20)})
@@ -166,7 +150,6 @@ async def test_compaction_makes_it_compare_again() -> None:
 
 
 @pytest.mark.parametrize("lost", ["old", "new"])
-@in_virtual_time
 async def test_a_comparison_waits_for_both_stores_while_it_follows(lost: str) -> None:
     move = Move()
     store = move.old if lost == "old" else move.new
@@ -185,7 +168,6 @@ async def test_a_comparison_waits_for_both_stores_while_it_follows(lost: str) ->
     ]
 
 
-@in_virtual_time
 async def test_a_source_that_is_lost_just_after_the_copy_is_waited_for() -> None:
     move = Move()
     move.when_copied = lambda: setattr(move.old, "is_out_of_reach", True)
@@ -199,7 +181,6 @@ async def test_a_source_that_is_lost_just_after_the_copy_is_waited_for() -> None
     assert move.notes == ["old is out of reach; retrying"]
 
 
-@in_virtual_time
 async def test_a_first_copy_ends_with_a_store_that_is_out_of_reach() -> None:
     move = Move()
     await move.old.put(a="1")
@@ -208,7 +189,6 @@ async def test_a_first_copy_ends_with_a_store_that_is_out_of_reach() -> None:
         await move.mover.run(follows=True, replaces=False)
 
 
-@in_virtual_time
 async def test_a_target_that_was_restored_gets_everything_again() -> None:
     move = Move()
     await move.old.put(a="1")
@@ -227,7 +207,6 @@ async def test_a_target_that_was_restored_gets_everything_again() -> None:
         assert any("has lost migrated data" in note for note in move.notes)
 
 
-@in_virtual_time
 async def test_a_rolled_back_target_is_detected_by_the_next_write() -> None:
     move = Move()
     await move.old.put(a="1")
@@ -243,7 +222,6 @@ async def test_a_rolled_back_target_is_detected_by_the_next_write() -> None:
     assert move.notes == ["new has lost migrated data: comparing all keys again"]
 
 
-@in_virtual_time
 async def test_confirm_clears_the_revision_if_the_target_was_rolled_back() -> None:
     move = Move()
     await move.old.put(a="1")
@@ -259,7 +237,6 @@ async def test_confirm_clears_the_revision_if_the_target_was_rolled_back() -> No
     assert not move.mover.revision
 
 
-@in_virtual_time
 async def test_confirm_clears_the_revision_if_the_target_is_unreachable() -> None:
     move = Move()
     await move.old.put(a="1")
@@ -272,7 +249,6 @@ async def test_confirm_clears_the_revision_if_the_target_is_unreachable() -> Non
 
 
 @pytest.mark.parametrize(("outage_s", "claimed"), [(3, 1), (10, 0)])
-@in_virtual_time
 async def test_confirm_clears_the_revision_if_a_lease_may_have_expired(
     outage_s: float, claimed: int
 ) -> None:
@@ -287,7 +263,6 @@ async def test_confirm_clears_the_revision_if_a_lease_may_have_expired(
     assert move.mover.revision == claimed
 
 
-@in_virtual_time
 async def test_a_deletion_hidden_by_compaction_is_copied() -> None:
     move = Move()
     await move.old.put(a="1", b="1")
@@ -303,7 +278,6 @@ async def test_a_deletion_hidden_by_compaction_is_copied() -> None:
         await move.level()
 
 
-@in_virtual_time
 async def test_a_write_whose_response_is_lost_is_retried() -> None:
     move = Move()
     await move.old.put(a="1")
@@ -315,7 +289,6 @@ async def test_a_write_whose_response_is_lost_is_retried() -> None:
     assert move.notes == ["new is silent; retrying"]
 
 
-@in_virtual_time
 async def test_rejected_keys_are_named_and_counted_and_the_others_copied() -> None:
     move = Move()
     longest = "k" * 30
@@ -330,7 +303,6 @@ async def test_rejected_keys_are_named_and_counted_and_the_others_copied() -> No
     assert not move.mover.failures
 
 
-@in_virtual_time
 async def test_leases_are_kept_as_long_as_at_the_source() -> None:
     move = Move()
     move.old.leases["7"] = 9.0
@@ -382,7 +354,6 @@ class Refreshed(MemoryStore):
 @pytest.mark.parametrize("after_gets", [0, 2])
 @pytest.mark.parametrize("after_pages", [1, 4])
 @pytest.mark.parametrize("follows", [False, True])
-@in_virtual_time
 async def test_a_key_that_is_put_again_under_another_lease_is_there(
     after_pages: int, after_gets: int, *, follows: bool
 ) -> None:
@@ -403,7 +374,6 @@ async def test_a_key_that_is_put_again_under_another_lease_is_there(
     assert move.new.state()[b"a"].lease == old.state()[b"a"].lease
 
 
-@in_virtual_time
 async def test_a_key_that_its_lease_is_about_to_delete_is_not_put() -> None:
     move = Move()
     await move.old.change(Entry(b"a", b"1", "1"), Entry(b"b", b"1"))
@@ -429,7 +399,6 @@ class Far(MemoryStore):
         return await super().hold(lease, ttl_s)
 
 
-@in_virtual_time
 async def test_many_short_leases_are_renewed_in_time() -> None:
     """Sequential renewals would take 10 s."""
     move = Move()
@@ -443,7 +412,6 @@ async def test_many_short_leases_are_renewed_in_time() -> None:
     assert 0 < move.new.longest_s < 3
 
 
-@in_virtual_time
 async def test_a_second_migration_into_one_store_is_detected() -> None:
     move = Move()
     await move.old.put(a="1")
@@ -456,7 +424,6 @@ async def test_a_second_migration_into_one_store_is_detected() -> None:
         await first
 
 
-@in_virtual_time
 async def test_each_store_keeps_the_record_of_its_own_backups() -> None:
     move = Move()
     await move.old.put(**{"_backups/last": "old", "a": "1"})
@@ -468,7 +435,6 @@ async def test_each_store_keeps_the_record_of_its_own_backups() -> None:
     assert move.new.values == {b"_backups/last": b"new", b"a": b"2"}
 
 
-@in_virtual_time
 async def test_rejected_keys_cost_the_target_hardly_any_writes() -> None:
     move = Move()
     await move.old.change(
@@ -488,7 +454,6 @@ class DenyingStore(MemoryStore):
         raise WriteRejected("you may not write")
 
 
-@in_virtual_time
 async def test_a_target_that_rejects_everything_is_not_tried_for_each_key() -> None:
     move, closed = Move(), DenyingStore("new")
     move.new = closed

@@ -19,10 +19,6 @@ def registry() -> CollectorRegistry:
     return CollectorRegistry()
 
 
-def app_of(service: FakeService, registry: CollectorRegistry | None = None) -> ASGIApp:
-    return create_app(auth_disabled(service), OPTIONS, registry=registry or CollectorRegistry())
-
-
 @pytest.fixture
 def app(service: FakeService, registry: CollectorRegistry) -> ASGIApp:
-    return app_of(service, registry)
+    return create_app(auth_disabled(service), OPTIONS, registry=registry)

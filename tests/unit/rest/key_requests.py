@@ -53,6 +53,8 @@ _SWAP = b'{"oldValue":"green","newValue":1}'
 CASES = (
     Case("GET", b"/key/colour", 200),
     Case("HEAD", b"/key/colour", 200),
+    Case("HEAD", b"/key/colour?prefix=true", 400),
+    Case("PATCH", b"/key/colour?prevoius", 400, _SWAP),
     Case("GET", b"/key/colour?consistency=stale", 200),
     Case("GET", b"/key/colour?consistency=linearizable&other=1", 400),
     Case("GET", b"/key/colour?consistency=strong", 400),

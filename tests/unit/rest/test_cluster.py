@@ -8,13 +8,12 @@ from kvorum.errors import Conflict, NoLeader, OutcomeUnknown, Rejected
 from kvorum.node.status.views import Leadership, MembersView, MemberView
 from kvorum.raft.membership import Change, Membership
 from kvorum.raft.types import NodeId
-from kvorum.rest.api import openapi_document
 from kvorum.rest.controllers.cluster import find_member
 from kvorum.rest.errors import RequestFailed
 from kvorum.schemas.health_issues import HealthIssue, Kind
 from tests.support.rest.asgi import JSON, Reply, call
 from tests.support.rest.fake_service import FakeService
-from tests.support.rest.routes import resolved
+from tests.support.rest.routes import assert_documented
 
 # --- Members --------------------------------------------------------------------------
 
@@ -292,13 +291,7 @@ class TestSnatched:
 async def test_every_response_is_documented(
     app: ASGIApp, method: str, target: bytes, body: bytes
 ) -> None:
-    reply = await call(app, method, target, body=body)
-    path = target.decode().replace("Node-1", "{id}").replace("Node-3", "{id}")
-    path = path.replace("none", "{id}")
-    operation = openapi_document()["paths"][path][method.lower()]
-    content = resolved(operation["responses"][str(reply.status)])["content"]
-    schema = resolved(content[reply.headers[b"content-type"].decode()]["schema"])
-    assert set(schema["required"]) <= set(reply.json) <= set(schema["properties"])
+    assert_documented(method, target, await call(app, method, target, body=body))
 
 
 class TestNaming:

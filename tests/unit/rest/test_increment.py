@@ -13,8 +13,7 @@ from tests.support.rest.fake_service import FakeService
 
 @pytest.fixture
 async def service() -> FakeService:
-    # A request waits for a newer format until its timeout.
-    return FakeService(request_timeout_s=0.05, level_max=NEWEST_LEVEL)
+    return FakeService(level_max=NEWEST_LEVEL)
 
 
 @pytest.fixture

@@ -13,12 +13,11 @@ from litestar.types import ASGIApp, Message, ReceiveMessage
 from kvorum.errors import InvalidRequest, NoLeader, OutcomeUnknown, Overloaded, Rejected
 from kvorum.mvcc.commands import Compact, Compare, Field, LeaseGrant, Relation
 from kvorum.mvcc.state_machine import StateMachine
-from kvorum.rest.api import openapi_document
 from kvorum.rest.headers import entity_tag, matches_tag, preconditions
 from tests.support.node.fakes import batch
 from tests.support.rest.asgi import JSON, Reply, call, http_scope
 from tests.support.rest.fake_service import FakeService
-from tests.support.rest.routes import resolved
+from tests.support.rest.routes import DOCUMENT, resolved
 
 # --- Keys -----------------------------------------------------------------------------
 
@@ -242,12 +241,6 @@ async def test_curls_default_content_type_gets_the_remedy(app: ASGIApp) -> None:
     assert "-H 'Content-Type: application/json'" in reply.json["detail"]
 
 
-async def test_an_unknown_method_gets_an_allow_header(app: ASGIApp) -> None:
-    reply = await call(app, "TRACE", b"/key/k")
-    assert reply.status == 405
-    assert reply.headers[b"allow"] == b"GET, HEAD, POST, PUT, PATCH, DELETE, OPTIONS"
-
-
 async def test_a_huge_body_is_rejected_unread_and_the_connection_closed(app: ASGIApp) -> None:
     reply = await call(
         app, "PUT", b"/key/k", headers=[JSON, (b"content-length", b"99999999")], body=[b""] * 2
@@ -294,11 +287,6 @@ async def write(app: ASGIApp, method: str, *headers: Header, body: bytes = b"") 
     return await call(app, method, b"/key/k", headers=[JSON, *headers], body=body)
 
 
-async def make(app: ASGIApp, value: bytes = b"1") -> None:
-    body = b'{"value":%b}' % value
-    assert (await call(app, "PUT", b"/key/k", headers=[JSON], body=body)).status == 200
-
-
 def if_match(value: bytes) -> Header:
     return b"if-match", value
 
@@ -308,7 +296,7 @@ def if_none_match(value: bytes) -> Header:
 
 
 async def test_the_etag_of_a_read_is_the_condition_of_a_write(app: ASGIApp) -> None:
-    await make(app)
+    await put(app, b"k", b"1")
     etag = (await call(app, "GET", b"/key/k")).headers[b"etag"]
     assert (await write(app, "PUT", if_match(etag))).status == 200
     late = await write(app, "PUT", if_match(etag))
@@ -321,7 +309,7 @@ async def test_the_etag_of_a_read_is_the_condition_of_a_write(app: ASGIApp) -> N
 
 @pytest.mark.parametrize("method", ["PUT", "POST", "PATCH", "DELETE"])
 async def test_every_write_heeds_if_match(app: ASGIApp, service: FakeService, method: str) -> None:
-    await make(app)
+    await put(app, b"k", b"1")
     revision = service.machine.revision
     assert (await write(app, method, if_match(b'"77"'))).status == 412
     assert (service.value(b"k"), service.machine.revision) == (b"1", revision)
@@ -334,7 +322,7 @@ async def test_any_tag_matches_whatever_exists(app: ASGIApp, method: str) -> Non
     missing = await write(app, method, if_match(b"*"))
     assert (missing.status, missing.json["modRevision"]) == (412, 0)
     assert "does not exist" in missing.json["detail"]
-    await make(app)
+    await put(app, b"k", b"1")
     assert (await write(app, method, if_match(b"*"))).status == 200
 
 
@@ -347,7 +335,7 @@ async def test_a_key_is_created_once(app: ASGIApp, service: FakeService, method:
 
 
 async def test_both_conditions_must_hold(app: ASGIApp) -> None:
-    await make(app)
+    await put(app, b"k", b"1")
     assert (await write(app, "PUT", if_match(b"*"), if_none_match(b'"1"'))).status == 412
     assert (await write(app, "PUT", if_match(b'"1"'), if_none_match(b'"5", "6"'))).status == 200
 
@@ -358,19 +346,10 @@ async def test_a_conditional_deletion_of_nothing_is_a_missing_key(app: ASGIApp) 
     assert reply.json["message"] == 'key "k" doesn\'t exist'
 
 
-async def test_a_conditional_swap_distinguishes_a_mismatch_from_a_failed_condition(
-    app: ASGIApp,
-) -> None:
-    await make(app, b"5")
-    mismatch = await write(app, "PATCH", if_match(b'"1"'))
-    assert (mismatch.status, mismatch.json["message"]) == (409, "old value does not match")
-    assert (await write(app, "PATCH", if_match(b'"2"'))).status == 412
-
-
 async def test_a_conditional_swap_compares_values_not_texts(
     app: ASGIApp, service: FakeService
 ) -> None:
-    await make(app, b"1.0")
+    await put(app, b"k", b"1.0")
     assert (await write(app, "PATCH", if_match(b'"1"'))).status == 200
     assert service.value(b"k") == b"2"
 
@@ -399,7 +378,7 @@ async def test_no_swap_matches_bytes_that_look_like_the_value(
 
 
 async def test_a_repeated_request_gets_the_first_outcome(app: ASGIApp) -> None:
-    await make(app)
+    await put(app, b"k", b"1")
     ident = (b"idempotency-key", b"once")
     first = await write(app, "PUT", if_match(b'"1"'), ident)
     assert first.status == 200
@@ -414,10 +393,10 @@ async def test_a_repeated_request_gets_the_first_outcome(app: ASGIApp) -> None:
 async def test_a_replay_after_compaction_omits_the_previous_value(
     app: ASGIApp, service: FakeService
 ) -> None:
-    await make(app)
+    await put(app, b"k", b"1")
     for ident, headers in ((b"a", [if_match(b'"9"')]), (b"b", [])):
         await write(app, "PUT", *headers, (b"idempotency-key", ident))
-    await make(app)
+    await put(app, b"k", b"1")
     service.append(Compact("compact", service.machine.revision))
     late = await write(app, "PUT", if_match(b'"9"'), (b"idempotency-key", b"a"))
     assert late.status == 412
@@ -434,7 +413,7 @@ async def test_a_replay_after_compaction_omits_the_previous_value(
 
 
 async def test_a_client_that_has_the_state_gets_304(app: ASGIApp) -> None:
-    await make(app)
+    await put(app, b"k", b"1")
     for value in (b'"1"', b'W/"1"', b'"7", "1"', b"*"):
         reply = await call(app, "GET", b"/key/k", headers=[if_none_match(value)])
         assert (reply.status, reply.body) == (304, b""), value
@@ -450,7 +429,7 @@ async def test_a_client_that_has_the_state_gets_304(app: ASGIApp) -> None:
 
 
 async def test_several_header_lines_are_one_list(app: ASGIApp) -> None:
-    await make(app)
+    await put(app, b"k", b"1")
     headers = [if_none_match(b'"7"'), if_none_match(b'"1"')]
     assert (await call(app, "GET", b"/key/k", headers=headers)).status == 304
     assert (await write(app, "PUT", *headers)).status == 412
@@ -471,22 +450,6 @@ def test_a_foreign_etag_is_rejected_for_writes(field: bytes) -> None:
     for head in ((field, b""), (b"", field)):
         with pytest.raises(InvalidRequest, match="modRevision"):
             preconditions(b"k", *head)
-
-
-def test_a_proxy_that_compresses_may_weaken_a_tag() -> None:
-    weak, strong = (preconditions(b"k", tag, b"") for tag in (b'W/"1"', b'"1"'))
-    assert weak == strong
-
-
-def test_a_list_cannot_be_required() -> None:
-    with pytest.raises(InvalidRequest, match="give one"):
-        preconditions(b"k", b'"1", "2"', b"")
-
-
-async def test_patch_rejects_if_none_match(app: ASGIApp) -> None:
-    reply = await write(app, "PATCH", if_none_match(b"*"))
-    assert reply.status == 400
-    assert "If-Match" in reply.json["detail"]
 
 
 def joined(revisions: list[int]) -> Iterator[bytes]:
@@ -570,7 +533,7 @@ async def test_the_idempotent_replayed_header_is_documented(
     status = (await send(app, *write)).status
     path = target.decode().partition("?")[0]
     path = path.replace("/key/a", "/key/{key}").replace("worker-7", "{id}")
-    responses = openapi_document()["paths"][path][method.lower()]["responses"]
+    responses = DOCUMENT["paths"][path][method.lower()]["responses"]
     assert "Idempotent-Replayed" in resolved(responses[str(status)])["headers"]
 
 

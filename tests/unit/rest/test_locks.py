@@ -10,8 +10,6 @@ from kvorum.mvcc.commands import Compact, LeaseGrant, LeaseRevoke, Put
 from tests.support.rest.asgi import JSON, Reply, call
 from tests.support.rest.fake_service import FakeService
 from tests.support.rest.stream_client import StreamClient, StreamEvent, streaming
-from tests.support.virtual_time import in_virtual_time
-from tests.unit.rest.conftest import app_of
 
 KINDS = pytest.mark.parametrize("kind", [b"locks", b"elections"])
 
@@ -106,11 +104,7 @@ async def test_a_waiter_gets_its_response_when_it_acquires_the_lock(
     assert service.hub.watchers == 0
 
 
-@in_virtual_time
-async def test_a_waiter_fails_soon_after_its_lease_ends() -> None:
-    service = FakeService()
-    lease(service, "a", "b")
-    app = app_of(service)
+async def test_a_waiter_fails_soon_after_its_lease_ends(app: ASGIApp, service: FakeService) -> None:
     await post(app, b"/locks/n", b'{"lease":"a"}')
     loop = asyncio.get_running_loop()
     start_s = loop.time()
@@ -122,11 +116,7 @@ async def test_a_waiter_fails_soon_after_its_lease_ends() -> None:
     assert loop.time() - start_s < 4
 
 
-@in_virtual_time
-async def test_a_waiter_keeps_its_position_after_a_timeout() -> None:
-    service = FakeService()
-    lease(service, "a", "b")
-    app = app_of(service)
+async def test_a_waiter_keeps_its_position_after_a_timeout(app: ASGIApp) -> None:
     await post(app, b"/locks/n", b'{"lease":"a"}')
     loop = asyncio.get_running_loop()
     start_s = loop.time()
@@ -414,9 +404,7 @@ async def test_a_disconnected_observer_is_removed(app: ASGIApp, service: FakeSer
     assert service.hub.watchers == 0
 
 
-@in_virtual_time
-async def test_observers_get_heartbeats() -> None:
-    app = app_of(FakeService())
+async def test_observers_get_heartbeats(app: ASGIApp) -> None:
     async with streaming(app, b"/elections/n/observe?heartbeatSeconds=1") as client:
         await client.event()
         assert (await client.event()).comment == "heartbeat"

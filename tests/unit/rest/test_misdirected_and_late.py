@@ -1,15 +1,13 @@
 """Requests for another cluster, and late attempts, have no effect on either request path."""
 
-import asyncio
 import json
 
 import pytest
 
 from kvorum.mvcc.format_level import INCREMENT_LEVEL
 from tests.support.net.http1_wire import connected
-from tests.support.rest.connections import Counting, Requests, framework_app
-from tests.support.rest.fake_auth import auth_disabled
-from tests.support.rest.fake_service import OPTIONS, FakeService
+from tests.support.rest.connections import fast_path, framework_app
+from tests.support.rest.fake_service import FakeService
 from tests.support.wait import soon
 
 WRITES = [
@@ -29,8 +27,7 @@ class FrontEnd:
     def __init__(self, *, is_fast: bool) -> None:
         self.service = FakeService()
         self.service.machine._level = INCREMENT_LEVEL
-        call_soon = asyncio.get_running_loop().call_soon
-        self.fast_path = Counting(auth_disabled(self.service), OPTIONS, Requests(), call_soon)
+        self.fast_path = fast_path(self.service)
         self._is_fast = is_fast
 
     async def send(

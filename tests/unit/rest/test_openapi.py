@@ -1,4 +1,4 @@
-"""The OpenAPI document is complete, agrees with the application, and is up to date in api/."""
+"""The OpenAPI document is complete and agrees with the application."""
 
 import json
 import re
@@ -10,17 +10,13 @@ import msgspec
 import pytest
 from litestar.types import ASGIApp
 
-from kvorum.rest.api import openapi_document
 from kvorum.rest.errors import PROBLEM_TYPES
 from tests.support.rest.asgi import JSON, Reply, call
+from tests.support.rest.connections import framework_app
 from tests.support.rest.fake_service import FakeService
-from tests.support.rest.routes import DOCUMENT, ROUTES, resolved
-from tests.unit.rest.conftest import app_of
+from tests.support.rest.routes import DOCUMENT, OPERATIONS, ROUTES, assert_documented, resolved
 from tests.unit.rest.key_requests import CASES, Case
-from tests.unit.rest.openapi_operations import operations
 from tests.unit.rest.range_requests import PLAIN, SPECIAL
-from tools.generate_openapi import render
-from tools.generated_files import outdated
 
 # --- Document -------------------------------------------------------------------------
 
@@ -29,17 +25,9 @@ UNDOCUMENTED = {  # pages for browsers
 }
 
 
-def test_the_generated_files_are_up_to_date() -> None:
-    assert outdated(render()) == [], "run: make generate"
-
-
-def test_the_document_is_the_same_every_time() -> None:
-    assert openapi_document() == openapi_document()
-
-
 def test_the_document_names_exactly_the_apps_routes() -> None:
     served = {(path, method.lower()) for path, methods in ROUTES.items() for method in methods}
-    documented = {(path, method) for path, method, _ in operations()}
+    documented = {(path, method) for path, method, _ in OPERATIONS}
     assert documented == {
         (path, method)
         for path, method in served
@@ -48,12 +36,10 @@ def test_the_document_names_exactly_the_apps_routes() -> None:
 
 
 def test_every_reference_leads_somewhere() -> None:
-    document = openapi_document()
-
     def walk(part: Any) -> None:
         if isinstance(part, dict):
             if "$ref" in part:
-                target: Any = document
+                target: Any = DOCUMENT
                 for step in part["$ref"].removeprefix("#/").split("/"):
                     target = target[step]
             for inner in part.values():
@@ -62,7 +48,7 @@ def test_every_reference_leads_somewhere() -> None:
             for inner in part:
                 walk(inner)
 
-    walk(document)
+    walk(DOCUMENT)
 
 
 def test_every_number_says_that_it_may_need_64_bits() -> None:
@@ -79,10 +65,10 @@ def test_every_number_says_that_it_may_need_64_bits() -> None:
             for inner in part:
                 yield from walk(inner)
 
-    assert set(walk(openapi_document())) == {("integer", "int64"), ("number", "double")}
+    assert set(walk(DOCUMENT)) == {("integer", "int64"), ("number", "double")}
 
 
-@pytest.mark.parametrize(("path", "method", "operation"), list(operations()))
+@pytest.mark.parametrize(("path", "method", "operation"), OPERATIONS)
 def test_every_operation_is_described_with_examples(
     path: str, method: str, operation: dict[str, Any]
 ) -> None:
@@ -90,6 +76,8 @@ def test_every_operation_is_described_with_examples(
     assert operation["description"]
     assert operation["operationId"]
     assert "500" in operation["responses"]
+    rejection = operation["responses"].get("401")
+    assert rejection is None or "WWW-Authenticate" in resolved(rejection)["headers"]
     for status, reference in operation["responses"].items():
         response = resolved(reference)
         assert ("$ref" in reference) == (status not in ("200", "201"))
@@ -102,12 +90,12 @@ def test_every_operation_is_described_with_examples(
 
 
 def test_operation_ids_are_unique() -> None:
-    ids = [operation["operationId"] for _, _, operation in operations()]
+    ids = [operation["operationId"] for _, _, operation in OPERATIONS]
     assert len(ids) == len(set(ids))
 
 
 def test_every_parameter_and_header_is_described() -> None:
-    for _, _, operation in operations():
+    for _, _, operation in OPERATIONS:
         responses = map(resolved, operation["responses"].values())
         headers = [header for each in responses for header in each.get("headers", {}).values()]
         for part in (*operation.get("parameters", ()), *headers):
@@ -115,35 +103,27 @@ def test_every_parameter_and_header_is_described() -> None:
             assert part["schema"]
 
 
-@pytest.mark.parametrize(("path", "method", "operation"), list(operations()))
-def test_every_401_documents_www_authenticate(
-    path: str, method: str, operation: dict[str, Any]
-) -> None:
-    rejection = operation["responses"].get("401")
-    assert rejection is None or "WWW-Authenticate" in resolved(rejection)["headers"]
-
-
 @pytest.mark.parametrize("path", ["/auth/login", "/auth/logout"])
 def test_the_cookie_of_a_login_is_documented(path: str) -> None:
-    done = openapi_document()["paths"][path]["post"]["responses"]["200"]
+    done = DOCUMENT["paths"][path]["post"]["responses"]["200"]
     assert "Set-Cookie" in done["headers"]
 
 
 def test_every_kind_of_problem_is_listed_below_the_operations() -> None:
-    assert "\n" not in openapi_document()["info"]["description"]
-    description = openapi_document()["tags"][-1]["description"]
+    assert "\n" not in DOCUMENT["info"]["description"]
+    description = DOCUMENT["tags"][-1]["description"]
     for kind in PROBLEM_TYPES:
         assert kind.uri in description
 
 
 async def test_the_app_serves_the_document(app: ASGIApp) -> None:
-    assert (await call(app, "GET", b"/swagger/openapi.json")).json == openapi_document()
+    assert (await call(app, "GET", b"/swagger/openapi.json")).json == DOCUMENT
 
 
 @pytest.mark.parametrize("prefix", ["", "/kv"])
 def test_the_server_is_relative_to_the_document(prefix: str) -> None:
     served = f"http://proxy.example{prefix}/swagger/openapi.json"
-    server = urljoin(served, openapi_document()["servers"][0]["url"])
+    server = urljoin(served, DOCUMENT["servers"][0]["url"])
     assert server == f"http://proxy.example{prefix}/"
 
 
@@ -190,7 +170,7 @@ async def test_swagger_redirects_to_the_page(app: ASGIApp) -> None:
 # --- Documented defaults --------------------------------------------------------------
 
 STREAMS = {"/watch", "/elections/{name}/observe", "/snapshot", "/changes"}
-OPERATIONS = [found for found in operations() if found[0] not in STREAMS]
+WITHOUT_STREAMS = [found for found in OPERATIONS if found[0] not in STREAMS]
 DEFAULT_TYPE = "application/octet-stream"
 
 
@@ -260,7 +240,7 @@ async def furnish(app: ASGIApp) -> None:
 
 @pytest.mark.parametrize(
     ("path", "method", "flag"),
-    [(path, method, flag) for path, method, found in OPERATIONS for flag in flags(found)],
+    [(path, method, flag) for path, method, found in WITHOUT_STREAMS for flag in flags(found)],
 )
 async def test_a_default_that_is_sent_changes_nothing(
     path: str, method: str, flag: str, monkeypatch: pytest.MonkeyPatch
@@ -268,7 +248,7 @@ async def test_a_default_that_is_sent_changes_nothing(
     monkeypatch.setattr("kvorum.rest.middleware.perf_counter", float)  # for /cluster/load
     replies = []
     for explicit in (False, True):
-        app = app_of(FakeService())
+        app = framework_app(FakeService())
         await furnish(app)
         replies.append(await example_response(app, path, method, flag, explicit=explicit))
     assert replies[0] == replies[1]
@@ -335,7 +315,7 @@ def repeated(part: Any, place: str = "") -> Iterator[tuple[str, str]]:
 
 BODIES = [
     pytest.param(path, method, text, place, id=f"{method} {path} {place}")
-    for path, method, operation in operations()
+    for path, method, operation in OPERATIONS
     if "requestBody" in operation
     for place, text in repeated(operation["requestBody"]["content"]["application/json"]["example"])
 ]
@@ -371,38 +351,47 @@ async def test_an_escaped_quote_hides_nothing(app: ASGIApp) -> None:
 # --- Responses match the document -----------------------------------------------------
 
 
-async def run_case(case: Case) -> tuple[Reply, FakeService]:
-    service = FakeService()
-    app = app_of(service)
-    seed = await call(app, "PUT", b"/key/colour", body=b'{"value":"green"}')
-    assert seed.status == 200
+@pytest.mark.parametrize("case", [*CASES, *PLAIN, *SPECIAL], ids=lambda case: case.name)
+async def test_a_response_has_its_status_and_is_documented(
+    app: ASGIApp, service: FakeService, case: Case
+) -> None:
+    assert (await call(app, "PUT", b"/key/colour", body=b'{"value":"green"}')).status == 200
+    before = service.machine.revision
     case.prepare(service)
     reply = await call(app, case.method, case.target, headers=case.headers, body=case.body)
-    return reply, service
-
-
-@pytest.mark.parametrize("case", [*CASES, *PLAIN, *SPECIAL], ids=lambda case: case.name)
-async def test_the_status_is_as_expected(case: Case) -> None:
-    reply, _ = await run_case(case)
     assert reply.status == case.status, reply.body
-
-
-@pytest.mark.parametrize("case", CASES, ids=lambda case: case.name)
-async def test_every_response_is_documented(case: Case) -> None:
     if case.method in ("HEAD", "OPTIONS"):
         return
-    reply, _ = await run_case(case)
+    if case in CASES:
+        check_key_response(case, reply)
+    if case.status != 304 and b"kvorum-version" not in reply.headers:
+        assert_documented(case.method, b"/key/k" if case in CASES else case.target, reply)
+    if case.status >= 400:
+        check_problem(reply)
+    if 400 <= case.status < 500:  # certainly not applied
+        assert service.machine.revision == before
+
+
+def check_key_response(case: Case, reply: Reply) -> None:
     operation = DOCUMENT["paths"]["/key/{key}"][case.method.lower()]
     documented = resolved(operation["responses"][str(reply.status)])
     assert documented_headers(documented) >= sent_headers(reply) >= required_headers(documented)
     if reply.status == 304:
         assert not reply.body
-        return
-    if b"kvorum-version" in reply.headers:  # a raw value of any type
+    elif b"kvorum-version" in reply.headers:  # a raw value of any type
         assert "*/*" in documented["content"]
-    else:
-        content_type = reply.headers[b"content-type"].decode()
-        assert_fits(reply.json, documented["content"][content_type]["schema"])
+
+
+def check_problem(reply: Reply) -> None:
+    assert reply.headers[b"content-type"] == b"application/problem+json"
+    problem = reply.json
+    assert problem["status"] == reply.status
+    assert problem["type"].startswith("urn:kvorum:problem:")
+    assert problem["title"]
+    assert problem["detail"] == problem["error"]
+    assert problem["isLeader"] is True
+    assert problem["leaderId"] == "Node-1"
+    assert "secret" not in problem["detail"]
 
 
 _ORDINARY = {
@@ -429,29 +418,3 @@ def required_headers(response: dict[str, Any]) -> set[str]:
     """Return the documented headers, except those sent only with raw values or replays."""
     optional = ("kvorum-", "idempotent-replayed")
     return {name for name in documented_headers(response) if not name.startswith(optional)}
-
-
-def assert_fits(value: dict[str, Any], schema: dict[str, str]) -> None:
-    """Assert that ``value`` has every required field and no undeclared one."""
-    components = DOCUMENT["components"]["schemas"]
-    described = components[schema["$ref"].rpartition("/")[2]]
-    assert set(described["required"]) <= set(value)
-    assert set(value) <= set(described["properties"])
-
-
-@pytest.mark.parametrize(
-    "case", [case for case in CASES if case.status >= 400], ids=lambda case: case.name
-)
-async def test_every_error_is_a_problem_with_the_contracts_fields(case: Case) -> None:
-    reply, service = await run_case(case)
-    assert reply.headers[b"content-type"] == b"application/problem+json"
-    problem = reply.json
-    assert problem["status"] == reply.status
-    assert problem["type"].startswith("urn:kvorum:problem:")
-    assert problem["title"]
-    assert problem["detail"] == problem["error"]
-    assert problem["isLeader"] is True
-    assert problem["leaderId"] == "Node-1"
-    assert "secret" not in problem["detail"]
-    if case.status < 500:  # certainly not applied
-        assert service.machine.revision == 1

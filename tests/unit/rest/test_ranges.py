@@ -18,7 +18,6 @@ from kvorum.rest.ranges import new_cursor, new_level_cursor, parse_cursor
 from kvorum.rest.types import Cursor, LevelCursor
 from tests.support.rest.asgi import JSON, Reply, call
 from tests.support.rest.fake_service import FakeService
-from tests.support.rest.routes import DOCUMENT, resolved
 from tests.support.rest.stream_client import streaming
 from tests.support.wait import soon
 
@@ -369,32 +368,6 @@ async def test_a_range_deletion_is_one_operation_in_the_log(
 
 
 # --- documents and cursors -------------------------------------------------------------
-
-
-@pytest.mark.parametrize(
-    ("method", "query", "status"),
-    [
-        ("GET", b"", 200),
-        ("GET", b"?countOnly", 200),
-        ("GET", b"?limit=0", 400),
-        ("GET", b"?revision=9", 400),
-        ("DELETE", b"?prefix=a", 200),
-        ("DELETE", b"", 400),
-    ],
-)
-async def test_every_response_is_documented(
-    app: ASGIApp, method: str, query: bytes, status: int
-) -> None:
-    await fill(app, "a")
-    reply = await call(app, method, b"/keys" + query)
-    assert reply.status == status
-    documented = DOCUMENT["paths"]["/keys"][method.lower()]["responses"][str(status)]
-    schema = resolved(documented)["content"][reply.headers[b"content-type"].decode()]["schema"]
-    possible = [part["$ref"].rpartition("/")[2] for part in schema.get("anyOf", [schema])]
-    described = [DOCUMENT["components"]["schemas"][name] for name in possible]
-    assert any(
-        set(one["required"]) <= set(reply.json) <= set(one["properties"]) for one in described
-    )
 
 
 ranges = st.builds(KeyRange, st.just(b""), st.none()) | st.builds(

@@ -9,9 +9,8 @@ from prometheus_client import CollectorRegistry, Counter
 from kvorum.errors import NoLeader
 from kvorum.mvcc.commands import CompareAndSet, Delete, Introduce, Put
 from kvorum.raft.membership import AddLearner, Promote
-from kvorum.rest.app import create_app
 from tests.support.rest.asgi import call
-from tests.support.rest.fake_auth import auth_disabled
+from tests.support.rest.connections import Requests, framework_app
 from tests.support.rest.fake_service import OPTIONS, FakeService
 
 
@@ -75,30 +74,6 @@ async def test_a_node_that_cannot_catch_up_says_503(app: ASGIApp, service: FakeS
 @pytest.mark.parametrize("target", [b"/command/", b"/command/a%20b", b"/command/" + b"x" * 129])
 async def test_a_request_id_must_be_possible(app: ASGIApp, target: bytes) -> None:
     assert (await call(app, "GET", target)).status == 400
-
-
-@pytest.mark.parametrize(
-    ("method", "target", "known"),
-    [
-        ("GET", b"/command/Node-1-1?consistency=stale&", "consistency"),
-        ("GET", b"/cluster/info?", "none"),
-        ("GET", b"/cluster/log?from=1&limit=5&", "from, limit"),
-        ("GET", b"/cluster/members?", "none"),
-        ("POST", b"/cluster/members?", "none"),
-        ("POST", b"/cluster/members/Node-1/promote?", "none"),
-        ("POST", b"/cluster/members/Node-1/drain?", "none"),
-        ("DELETE", b"/cluster/members/Node-1?", "none"),
-        ("POST", b"/cluster/transfer?", "none"),
-    ],
-)
-async def test_an_unknown_query_parameter_is_rejected(
-    app: ASGIApp, method: str, target: bytes, known: str
-) -> None:
-    before = (await call(app, "GET", b"/cluster/members")).json
-    reply = await call(app, method, target + b"form=1")
-    assert (reply.status, reply.json["type"]) == (400, "urn:kvorum:problem:invalid-request")
-    assert reply.json["detail"] == f"unknown query parameter 'form'; this request accepts {known}"
-    assert (await call(app, "GET", b"/cluster/members")).json == before
 
 
 async def test_a_request_id_may_contain_a_slash(app: ASGIApp) -> None:
@@ -295,14 +270,6 @@ async def test_unknown_paths_are_problems(app: ASGIApp, target: bytes) -> None:
     assert reply.json["leaderId"] == "Node-1"
 
 
-@pytest.mark.parametrize("target", [b"/livez", b"/cluster/info", b"/command/x", b"/swagger"])
-async def test_wrong_methods_are_problems(app: ASGIApp, target: bytes) -> None:
-    reply = await call(app, "POST", target, body=b"{}")
-    assert reply.status == 405
-    assert b"GET" in reply.headers[b"allow"]
-    assert reply.json["type"] == "urn:kvorum:problem:method-not-allowed"
-
-
 @pytest.mark.parametrize(
     ("target", "allow", "status"),
     [
@@ -345,20 +312,9 @@ async def test_an_unexpected_error_is_logged_and_not_shown(
     assert "secret" in caplog.text
 
 
-class Recorder:
-    def __init__(self) -> None:
-        self.seen: list[tuple[str, str, int]] = []
-
-    def request(self, route: str, method: str, status: int, seconds: float) -> None:
-        assert seconds >= 0
-        self.seen.append((route, method, status))
-
-
 async def test_every_request_is_observed_under_bounded_labels(service: FakeService) -> None:
-    recorder = Recorder()
-    app = create_app(
-        auth_disabled(service), OPTIONS, registry=CollectorRegistry(), observer=recorder
-    )
+    recorder = Requests()
+    app = framework_app(service, recorder)
     for method, target in [
         ("GET", b"/key/a"),
         ("BREW", b"/key/b"),

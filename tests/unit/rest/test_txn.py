@@ -17,7 +17,7 @@ from kvorum.rest.schemas import BatchBody, TxnBody
 from kvorum.rest.types import RestOptions, TxnRequest
 from tests.support.rest.asgi import JSON, Reply, call
 from tests.support.rest.fake_service import OPTIONS, FakeService
-from tests.support.rest.routes import DOCUMENT, resolved
+from tests.support.rest.routes import DOCUMENT
 
 # --- Txns -----------------------------------------------------------------------------
 
@@ -287,15 +287,6 @@ async def test_a_full_store_takes_no_transaction_that_lets_it_grow(
     assert (await run_txn(app, swap)).status == 200
 
 
-async def test_the_internal_key_is_forbidden(app: ASGIApp) -> None:
-    for body in (
-        {"then": [put("_executed")]},
-        {"else": [{"delete": {"key": "_executed"}}]},
-        {"compare": [{"key": "_executed", "target": "exists"}]},
-    ):
-        assert (await run_txn(app, body)).status == 403
-
-
 # --- validation -------------------------------------------------------------------------
 
 DELETE_A = {"delete": {"key": "a"}}
@@ -433,36 +424,6 @@ async def test_the_limits_themselves_are_allowed(app: ASGIApp) -> None:
         "else": [{"get": {"key": "a", "limit": 10_000}}],
     }
     assert (await run_txn(app, body)).status == 200
-
-
-async def test_the_body_must_be_json(app: ASGIApp) -> None:
-    for path in (b"/txn", b"/batch"):
-        headers = [(b"content-type", b"text/plain")]
-        reply = await call(app, "POST", path, headers=headers, body=b"{}")
-        assert reply.status == 415
-        assert (await call(app, "GET", path)).status == 405
-
-
-@pytest.mark.parametrize(
-    ("path", "body", "status"),
-    [
-        (b"/txn", {"then": [put("a"), {"get": {"key": "a"}}, DELETE_A]}, 400),
-        (b"/txn", {"then": [put("a"), {"get": {"key": "a"}}, {"delete": {"key": "b"}}]}, 200),
-        (b"/txn", {"then": [put("a", lease="gone")]}, 404),
-        (b"/batch", {"operations": [put("a")]}, 200),
-        (b"/batch", {"operations": [put("_executed")]}, 403),
-        (b"/batch", b" " * 2_000_000, 413),
-    ],
-)
-async def test_every_response_is_documented(
-    app: ASGIApp, path: bytes, body: Any, status: int
-) -> None:
-    reply = await post(app, path, body)
-    assert reply.status == status
-    documented = DOCUMENT["paths"][path.decode()]["post"]["responses"][str(status)]
-    schema = resolved(documented)["content"][reply.headers[b"content-type"].decode()]["schema"]
-    described = DOCUMENT["components"]["schemas"][schema["$ref"].rpartition("/")[2]]
-    assert set(described["required"]) <= set(reply.json) <= set(described["properties"])
 
 
 @pytest.mark.parametrize("path", ["/txn", "/batch"])

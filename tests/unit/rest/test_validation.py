@@ -10,14 +10,12 @@ from kvorum.errors import NoLeader
 from kvorum.rest.urls import canonical_path
 from tests.support.rest.asgi import JSON, Reply, call
 from tests.support.rest.fake_service import FakeService
-from tests.support.rest.routes import DOCUMENT, ROUTES, find_route
-from tests.unit.rest.openapi_operations import operations
+from tests.support.rest.routes import DOCUMENT, OPERATIONS, ROUTES, find_route
 
 # --- Routes ---------------------------------------------------------------------------
 
 LENIENT = {"/", "/livez", "/readyz", "/metrics"}
 """Probes, scrapers and browsers add parameters of their own."""
-OPERATIONS = list(operations())
 
 
 def target(path: str, query: str = "") -> bytes:
@@ -32,26 +30,18 @@ async def ask(app: ASGIApp, path: str, method: str, query: str = "", *headers: A
 
 
 @pytest.mark.parametrize(("path", "method", "operation"), OPERATIONS)
-async def test_the_document_has_every_parameter(
-    app: ASGIApp, path: str, method: str, operation: dict[str, Any]
-) -> None:
-    names = [each["name"] for each in operation.get("parameters", []) if each["in"] == "query"]
-    if path not in LENIENT:
-        detail = (await ask(app, path, method, "?surely=1")).json["detail"]
-        assert detail.endswith(f"accepts {', '.join(names) or 'none'}")
-
-
-@pytest.mark.parametrize(("path", "method"), [found[:2] for found in OPERATIONS])
-async def test_an_unknown_parameter_is_rejected(
-    app: ASGIApp, service: FakeService, path: str, method: str
+async def test_an_unknown_parameter_is_rejected_with_the_documented_ones(
+    app: ASGIApp, service: FakeService, path: str, method: str, operation: dict[str, Any]
 ) -> None:
     before = len(service.log)
     reply = await ask(app, path, method, "?surely=1")
     if path in LENIENT:
         assert reply.status == 200
         return
-    assert reply.status == 400
-    assert reply.json["detail"].startswith("unknown query parameter 'surely'")
+    names = [each["name"] for each in operation.get("parameters", []) if each["in"] == "query"]
+    known = ", ".join(names) or "none"
+    assert (reply.status, reply.json["type"]) == (400, "urn:kvorum:problem:invalid-request")
+    assert reply.json["detail"] == f"unknown query parameter 'surely'; this request accepts {known}"
     assert len(service.log) == before
 
 
@@ -82,6 +72,7 @@ async def test_allow_names_every_method(app: ASGIApp, path: str) -> None:
     assert set(reply.headers[b"allow"].decode().split(", ")) == known
     refused = await call(app, "BREW", target(path))
     assert (refused.status, refused.headers[b"allow"]) == (405, reply.headers[b"allow"])
+    assert refused.json["type"] == "urn:kvorum:problem:method-not-allowed"
 
 
 async def test_the_whole_server_has_options(app: ASGIApp) -> None:

@@ -108,13 +108,6 @@ async def test_a_media_type_cannot_carry_another_header(app: ASGIApp) -> None:
     assert reply.headers[b"content-type"] == kept
 
 
-async def test_a_form_is_taken_for_a_mistake(app: ASGIApp) -> None:
-    for media_type in (b"application/x-www-form-urlencoded", b"multipart/form-data; boundary=x"):
-        reply = await put_bytes(app, b'{"value":1}', media_type)
-        assert reply.status == 415
-        assert "curl" in reply.json["detail"]
-
-
 async def test_a_json_suffix_type_is_parsed_as_an_envelope(
     app: ASGIApp, service: FakeService
 ) -> None:
@@ -281,36 +274,6 @@ async def test_a_parameter_of_another_method_is_not_ignored(
     reply = await call(app, method, b"/key/k?" + query, headers=[JSON], body=body)
     assert reply.status == 400
     assert advice in reply.json["detail"]
-
-
-@pytest.mark.parametrize(
-    ("method", "query", "expected"),
-    [
-        (
-            "GET",
-            b"consistensy=stale",
-            "unknown query parameter 'consistensy'",
-        ),
-        ("HEAD", b"prefix=true", ""),
-        (
-            "PUT",
-            b"ttlSecond=1",
-            "unknown query parameter 'ttlSecond'",
-        ),
-        ("POST", b"previous&x", "unknown query parameter 'x'"),
-        ("PATCH", b"prevoius", "unknown query parameter 'prevoius'"),
-        ("DELETE", b"prefix=true", "unknown query parameter 'prefix'"),
-    ],
-)
-async def test_an_unknown_query_parameter_is_rejected(
-    app: ASGIApp, method: str, query: bytes, expected: str
-) -> None:
-    await put(app, b'{"value":1}')
-    body = b'{"oldValue":1,"newValue":2}' if method == "PATCH" else b'{"value":2}'
-    reply = await call(app, method, b"/key/k?" + query, headers=[JSON], body=body)
-    assert reply.status == 400
-    assert method == "HEAD" or expected in reply.json["detail"]
-    assert (await call(app, "GET", b"/key/k")).json["value"] == 1
 
 
 # --- what a write replaced -------------------------------------------------------------

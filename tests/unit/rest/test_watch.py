@@ -6,22 +6,18 @@ from typing import cast
 
 import pytest
 from litestar.types import ASGIApp, Message, Receive, Scope, Send
-from prometheus_client import CollectorRegistry
 
 from kvorum.errors import NoLeader, WatchEnded
 from kvorum.mvcc.commands import Compact, Delete, DeleteOp, LeaseGrant, Put, PutOp, Txn
 from kvorum.mvcc.types import Event, Record
 from kvorum.node.kv.watches.feed import Change, Changes, FrameCache, ProgressNotifier
 from kvorum.node.kv.watches.watch import Watch
-from kvorum.rest.app import create_app
 from kvorum.rest.controllers.watch import EventFormat, WatchStream
 from tests.support.quiet_watch import QuietWatch, Value
 from tests.support.rest.asgi import call
-from tests.support.rest.fake_auth import auth_disabled
-from tests.support.rest.fake_service import OPTIONS, FakeService
+from tests.support.rest.connections import Requests, framework_app
+from tests.support.rest.fake_service import FakeService
 from tests.support.rest.stream_client import StreamClient, StreamEvent, streaming
-from tests.support.virtual_time import in_virtual_time
-from tests.unit.rest.conftest import app_of
 
 # --- Watches --------------------------------------------------------------------------
 
@@ -223,10 +219,7 @@ async def test_the_next_revision_is_waited_for(app: ASGIApp, service: FakeServic
         assert (await client.event()).last_id == "3"
 
 
-@in_virtual_time
-async def test_heartbeats_show_that_the_stream_lives() -> None:
-    service = FakeService()
-    app = app_of(service)
+async def test_heartbeats_show_that_the_stream_lives(app: ASGIApp) -> None:
     loop = asyncio.get_running_loop()
     async with streaming(app, b"/watch?key=k&heartbeatSeconds=2") as client:
         await client.event()
@@ -235,10 +228,9 @@ async def test_heartbeats_show_that_the_stream_lives() -> None:
         assert loop.time() - start_s == pytest.approx(2, abs=0.1)
 
 
-@in_virtual_time
-async def test_a_heartbeat_moves_the_id_along_with_the_store() -> None:
-    service = FakeService()
-    app = app_of(service)
+async def test_a_heartbeat_moves_the_id_along_with_the_store(
+    app: ASGIApp, service: FakeService
+) -> None:
     async with streaming(app, b"/watch?key=k&heartbeatSeconds=1") as client:
         await client.event()
         put(service, "other")
@@ -246,10 +238,7 @@ async def test_a_heartbeat_moves_the_id_along_with_the_store() -> None:
         assert await client.event() == StreamEvent("", None, None, "heartbeat")
 
 
-@in_virtual_time
-async def test_bookmarks_carry_the_revision_reached() -> None:
-    service = FakeService()
-    app = app_of(service)
+async def test_bookmarks_carry_the_revision_reached(app: ASGIApp, service: FakeService) -> None:
     async with streaming(app, b"/watch?key=k&heartbeatSeconds=1&bookmarks=true") as client:
         await client.event()
         put(service, "other")
@@ -297,7 +286,7 @@ async def test_a_node_that_stops_ends_its_streams_at_once(
 
 async def test_a_slow_reader_is_cancelled_with_a_resume_revision() -> None:
     service = FakeService(watch_buffer_events_max=100)
-    app = app_of(service)
+    app = framework_app(service)
     async with streaming(app, b"/watch?prefix=") as client:
         await client.event()
         client.stop_reading()
@@ -362,15 +351,9 @@ async def test_a_path_is_found_by_the_rules_of_all_routes(
         assert (await client.event()).event == "opened"
 
 
-async def test_other_methods_are_rejected(app: ASGIApp) -> None:
-    reply = await call(app, "POST", b"/watch?key=k", body=b"{}")
-    assert reply.status == 405
-    assert b"GET" in reply.headers[b"allow"]
-
-
 async def test_the_number_of_watches_is_limited() -> None:
     service = FakeService(watchers_max=1)
-    app = app_of(service)
+    app = framework_app(service)
     async with streaming(app, b"/watch?key=k"):
         reply = await call(app, "GET", b"/watch?key=k")
     assert reply.status == 429
@@ -422,19 +405,9 @@ async def test_a_wrong_last_id_is_rejected(app: ASGIApp, value: bytes) -> None:
     assert "Last-Event-ID" in reply.json["error"]
 
 
-class Recorder:
-    def __init__(self) -> None:
-        self.seen: list[tuple[str, str, int]] = []
-
-    def request(self, route: str, method: str, status: int, seconds: float) -> None:
-        self.seen.append((route, method, status))
-
-
 async def test_a_stream_is_recorded_in_metrics_when_it_opens(service: FakeService) -> None:
-    recorder = Recorder()
-    app = create_app(
-        auth_disabled(service), OPTIONS, registry=CollectorRegistry(), observer=recorder
-    )
+    recorder = Requests()
+    app = framework_app(service, recorder)
     async with streaming(app, b"/watch?key=k") as client:
         await client.event()
         assert recorder.seen == [("/watch", "GET", 200)]
@@ -455,11 +428,10 @@ async def test_a_watch_cannot_start_at_a_future_revision(
     assert service.caught_up == 1
 
 
-@in_virtual_time
 async def test_an_idle_watch_gets_a_new_event_id_before_compaction_passes_it() -> None:
     service = FakeService()
     put(service, "k")
-    app = app_of(service)
+    app = framework_app(service)
     async with streaming(app, b"/watch?key=k&heartbeatSeconds=300") as client:
         await client.event()
         for _ in range(80):
@@ -490,7 +462,6 @@ async def test_a_replaced_value_is_not_kept_until_the_next_change() -> None:
 
 # --- Shared encodings -----------------------------------------------------------------
 
-OLD = Record(b'"%b"' % (b"x" * 10_000), 1, 2, 2)
 FOLDER = Change(
     3,
     (

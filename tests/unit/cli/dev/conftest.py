@@ -4,25 +4,17 @@ import asyncio
 import os
 import re
 import signal
-import socket
 import sys
 from collections.abc import AsyncIterator, Callable
-from contextlib import ExitStack, suppress
+from contextlib import suppress
 from pathlib import Path
 
 import pytest
 
+from tests.support.ports import free_port
+
 FAKE_NODE = Path(__file__).with_name("fake_node.py")
 DEADLINE_S = 60.0
-
-
-def free_ports(count: int) -> list[int]:
-    """Return ports that were free a moment ago."""
-    with ExitStack() as stack:
-        sockets = [stack.enter_context(socket.socket()) for _ in range(count)]
-        for one in sockets:
-            one.bind(("127.0.0.1", 0))
-        return [one.getsockname()[1] for one in sockets]
 
 
 class Directory:
@@ -30,7 +22,7 @@ class Directory:
 
     def __init__(self, path: Path, size: int) -> None:
         self.path = path
-        ports = free_ports(2 * size)
+        ports = [free_port() for _ in range(2 * size)]
         self.peer_ports, self.rest_ports = ports[:size], ports[size:]
         for number in range(1, size + 1):
             self.write_env(number)

@@ -1,5 +1,6 @@
 """The measurements and ratings of `kvorum check`."""
 
+import errno
 import itertools
 import json
 from collections.abc import Callable, Mapping
@@ -37,6 +38,7 @@ from kvorum.client.request import Response
 from kvorum.testing.memory_fs import MemoryFileSystem
 from tests.support.cli.command_line import CommandLine
 from tests.support.dead_endpoint import dead_endpoint
+from tests.support.storage.snaps import fails_with
 
 INFINITE = float("inf")
 MS = 0.001
@@ -161,20 +163,15 @@ class TestDisk:
     def test_problems_are_rated_and_described(
         self, step_s: float, file_system: str, level: Level, words: str
     ) -> None:
-        found = self.report(step_s, file_system, seconds=0.5)
+        found = self.report(step_s, file_system, seconds=100 * step_s)
         assert overall(found.ratings) is level
         assert words in disk_text(found)
 
     def test_a_full_disk_leaves_nothing_behind(self) -> None:
         fs = MemoryFileSystem()
         fs.make_directory(Path("/d"))
-
-        def fault(operation: str, path: Path) -> None:
-            if operation == "allocate":
-                raise OSError(28, "No space left on device", str(path))
-
-        fs.fault = fault
-        with pytest.raises(OSError, match="No space left"):
+        fs.fault = fails_with(errno.ENOSPC, "allocate")
+        with pytest.raises(OSError, match="ENOSPC"):
             measure_disk(fs, Path("/d"), 1.0, file_system="ext4")
         assert fs.names(Path("/d")) == []
 
@@ -188,7 +185,10 @@ class TestDisk:
         assert file_system_of(Path(directory), "") == ""
 
 
-async def test_failures_are_counted_and_the_first_is_reported() -> None:
+async def test_failures_are_counted_and_the_first_is_reported(
+    monkeypatch: pytest.MonkeyPatch,
+) -> None:
+    monkeypatch.setattr(f"{repeat.__module__}.perf_counter", clock_of(MS))
     calls = itertools.count()
 
     async def operation(number: int) -> object:

@@ -363,6 +363,7 @@ def test_a_late_rehash_does_not_undo_a_password_change() -> None:
     assert "etcd" not in bench.table.users
 
 
+@pytest.mark.system
 async def test_bcrypt_runs_on_the_hashing_thread_and_is_throttled(
     monkeypatch: pytest.MonkeyPatch,
 ) -> None:

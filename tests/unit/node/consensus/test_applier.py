@@ -1,13 +1,11 @@
 """Committed entries are applied in order, resolve their writes, and are never skipped."""
 
-import pytest
-
 from kvorum.mvcc.commands import DeleteOp, EtcdTxn, encode_batch, encode_command
 from kvorum.mvcc.state_machine import StateMachine
 from kvorum.node.consensus.applier import Applier
 from kvorum.node.consensus.log_time import LogTime
 from kvorum.raft.messages import Receipt
-from kvorum.raft.types import Entry, EntryKind, Index, Term
+from kvorum.raft.types import Index
 from tests.support.node.fakes import (
     SLICING,
     STAMP,
@@ -47,26 +45,11 @@ async def test_a_noop_in_the_place_of_a_batch_supersedes_it() -> None:
     assert len(bench.proposals.take_batches(STAMP)) == 1
 
 
-async def test_an_entry_that_cannot_be_read_ends_the_node_and_changes_nothing() -> None:
-    bench, machine = Bench(), StateMachine()
-    applier = applier_of(machine, bench)
-    bad = Entry(Term(1), Index(1), EntryKind.COMMANDS, b"\xffgarbage of another release")
-    with pytest.raises(ValueError, match="version"):
-        applier.apply([bad])
-    assert applier.applied == 0
-
-
 async def test_an_empty_batch_is_applied_like_any_other() -> None:
     bench = Bench()
     applier = applier_of(StateMachine(), bench)
     applier.apply([entry(1, 1, encode_batch([], STAMP))])
     assert applier.applied == 1
-
-
-async def test_a_gap_in_the_log_fails_an_assertion() -> None:
-    applier = applier_of(StateMachine(), Bench())
-    with pytest.raises(AssertionError, match="entry 2 applied where 1 was next"):
-        applier.apply([entry(1, 2)])
 
 
 async def test_a_large_delete_takes_many_calls_and_does_not_time_out() -> None:

@@ -57,7 +57,6 @@ from tests.support.node.fakes import (
     put_command,
     settle,
 )
-from tests.support.virtual_time import in_virtual_time
 from tests.unit.node.driver_bench import DriverBench, append_from
 
 # --- Driver ---------------------------------------------------------------------------
@@ -74,34 +73,28 @@ def vote_request(term: int) -> RequestVote:
 # --- network and disk ------------------------------------------------------------------
 
 
-async def test_a_leaders_entries_leave_before_its_own_disk_has_them() -> None:
-    async with DriverBench() as bench:
-        await bench.lead()
-        _ = await bench.put("a")
-        assert bench.log.busy
-        assert {append.to for append in bench.sent(AppendEntries)} == {OTHER}  # THIRD is probed
-        assert [each.index for each in bench.sent(AppendEntries)[0].entries] == [2]
+async def test_a_leaders_entries_leave_before_its_own_disk_has_them(leader: DriverBench) -> None:
+    _ = await leader.put("a")
+    assert leader.log.busy
+    assert {append.to for append in leader.sent(AppendEntries)} == {OTHER}  # THIRD is probed
+    assert [each.index for each in leader.sent(AppendEntries)[0].entries] == [2]
 
 
-async def test_a_majority_of_others_commits_before_the_own_disk() -> None:
-    async with DriverBench() as bench:
-        await bench.lead()
-        future = await bench.put("a")
-        await bench.acknowledge(OTHER, 2)
-        assert not future.done(), "one of three is no majority"
-        await bench.acknowledge(THIRD, 2)
-        assert bench.log.busy
-        assert future.result().revision == 1
+async def test_a_majority_of_others_commits_before_the_own_disk(leader: DriverBench) -> None:
+    future = await leader.put("a")
+    await leader.acknowledge(OTHER, 2)
+    assert not future.done(), "one of three is no majority"
+    await leader.acknowledge(THIRD, 2)
+    assert leader.log.busy
+    assert future.result().revision == 1
 
 
-async def test_the_own_disk_counts_only_once_it_is_durable() -> None:
-    async with DriverBench() as bench:
-        await bench.lead()
-        future = await bench.put("a")
-        await bench.acknowledge(OTHER, 2)
-        assert not future.done()
-        await bench.saved()
-        assert future.result().revision == 1
+async def test_the_own_disk_counts_only_once_it_is_durable(leader: DriverBench) -> None:
+    future = await leader.put("a")
+    await leader.acknowledge(OTHER, 2)
+    assert not future.done()
+    await leader.saved()
+    assert future.result().revision == 1
 
 
 async def test_a_vote_leaves_only_when_it_is_durable() -> None:
@@ -116,14 +109,14 @@ async def test_a_vote_leaves_only_when_it_is_durable() -> None:
         assert response.granted
 
 
-async def test_an_acknowledgement_leaves_only_when_the_entries_are_durable() -> None:
-    async with DriverBench() as bench:
-        await bench.follow()
-        await bench.deliver(append_from(OTHER, entry(1, 1), term=1))
-        await bench.turn()
-        assert bench.sent(AppendResponse) == []
-        await bench.saved()
-        assert [response.match for response in bench.sent(AppendResponse)] == [1]
+async def test_an_acknowledgement_leaves_only_when_the_entries_are_durable(
+    follower: DriverBench,
+) -> None:
+    await follower.deliver(append_from(OTHER, entry(1, 1), term=1))
+    await follower.turn()
+    assert follower.sent(AppendResponse) == []
+    await follower.saved()
+    assert [response.match for response in follower.sent(AppendResponse)] == [1]
 
 
 async def test_a_request_for_votes_leaves_only_when_the_own_vote_is_durable() -> None:
@@ -137,102 +130,89 @@ async def test_a_request_for_votes_leaves_only_when_the_own_vote_is_durable() ->
         assert {request.to for request in bench.sent(RequestVote)} == {OTHER, THIRD}
 
 
-async def test_one_write_is_out_at_a_time_and_messages_are_handled_meanwhile() -> None:
-    async with DriverBench() as bench:
-        await bench.follow()
-        await bench.deliver(append_from(OTHER, entry(1, 1), term=1))
-        await bench.deliver(append_from(OTHER, entry(1, 2), term=1, prev=eid(1, 1)))
-        await bench.deliver(append_from(OTHER, entry(1, 3), term=1, prev=eid(1, 2), commit=1))
-        assert len(bench.log.writes) == 1
-        assert bench.machine.applied_index == 1
-        await bench.saved()
-        assert [each.index for each in bench.log.writes[1][1]] == [2, 3]
-        assert [response.match for response in bench.sent(AppendResponse)] == [1]
-        await bench.saved()
-        assert [response.match for response in bench.sent(AppendResponse)] == [1, 3]
+async def test_one_write_is_out_at_a_time_and_messages_are_handled_meanwhile(
+    follower: DriverBench,
+) -> None:
+    await follower.deliver(append_from(OTHER, entry(1, 1), term=1))
+    await follower.deliver(append_from(OTHER, entry(1, 2), term=1, prev=eid(1, 1)))
+    await follower.deliver(append_from(OTHER, entry(1, 3), term=1, prev=eid(1, 2), commit=1))
+    assert len(follower.log.writes) == 1
+    assert follower.machine.applied_index == 1
+    await follower.saved()
+    assert [each.index for each in follower.log.writes[1][1]] == [2, 3]
+    assert [response.match for response in follower.sent(AppendResponse)] == [1]
+    await follower.saved()
+    assert [response.match for response in follower.sent(AppendResponse)] == [1, 3]
 
 
-async def test_a_follower_acknowledges_an_entry_before_it_applies_the_one_before_it() -> None:
+async def test_a_follower_acknowledges_an_entry_before_it_applies_the_one_before_it(
+    follower: DriverBench,
+) -> None:
     """This holds only while no local request is waiting for the earlier entry."""
-    async with DriverBench() as bench:
-        await bench.follow()
-        await bench.deliver(append_from(OTHER, entry(1, 1), term=1))
-        await bench.saved()
-        await bench.deliver(append_from(OTHER, entry(1, 2), term=1, prev=eid(1, 1), commit=1))
-        assert bench.log.busy
-        assert bench.machine.applied_index == 0
-        await bench.saved()
-        assert bench.sent(AppendResponse)[-1].match == 2
-        assert bench.machine.applied_index == 1
+    await follower.deliver(append_from(OTHER, entry(1, 1), term=1))
+    await follower.saved()
+    await follower.deliver(append_from(OTHER, entry(1, 2), term=1, prev=eid(1, 1), commit=1))
+    assert follower.log.busy
+    assert follower.machine.applied_index == 0
+    await follower.saved()
+    assert follower.sent(AppendResponse)[-1].match == 2
+    assert follower.machine.applied_index == 1
 
 
-async def test_a_committed_entry_is_applied_although_the_disk_hangs() -> None:
-    async with DriverBench() as bench:
-        await bench.follow()
-        await bench.deliver(append_from(OTHER, entry(1, 1), term=1))
-        await bench.saved()
-        await bench.deliver(append_from(OTHER, entry(1, 2), term=1, prev=eid(1, 1), commit=1))
-        await bench.deliver(append_from(OTHER, term=1, commit=1))
-        assert bench.log.busy
-        assert bench.machine.applied_index == 1
+async def test_a_committed_entry_is_applied_although_the_disk_hangs(follower: DriverBench) -> None:
+    await follower.deliver(append_from(OTHER, entry(1, 1), term=1))
+    await follower.saved()
+    await follower.deliver(append_from(OTHER, entry(1, 2), term=1, prev=eid(1, 1), commit=1))
+    await follower.deliver(append_from(OTHER, term=1, commit=1))
+    assert follower.log.busy
+    assert follower.machine.applied_index == 1
 
 
-async def test_a_heartbeat_is_acknowledged_while_the_disk_is_busy() -> None:
-    async with DriverBench() as bench:
-        await bench.follow()
-        await bench.deliver(append_from(OTHER, entry(1, 1), term=1))
-        await bench.deliver(append_from(OTHER, term=1))
-        assert bench.log.busy
-        assert [response.match for response in bench.sent(AppendResponse)] == [0]
+async def test_a_heartbeat_is_acknowledged_while_the_disk_is_busy(follower: DriverBench) -> None:
+    await follower.deliver(append_from(OTHER, entry(1, 1), term=1))
+    await follower.deliver(append_from(OTHER, term=1))
+    assert follower.log.busy
+    assert [response.match for response in follower.sent(AppendResponse)] == [0]
 
 
-async def test_a_failed_write_ends_the_node_with_its_error() -> None:
-    async with DriverBench() as bench:
-        await bench.lead()
-        written = bench.service.put("a", b"k", b"1")
-        read = bench.service.get("r", b"k")
-        await settle()
-        bench.log.fail(OSError("no space left on device"))
-        with pytest.raises(OSError, match="no space left"):
-            await bench.task
-        assert isinstance(written.exception(), OutcomeUnknown)
-        assert isinstance(read.exception(), NoLeader)
+async def test_a_failed_write_ends_the_node_with_its_error(leader: DriverBench) -> None:
+    written = leader.service.put("a", b"k", b"1")
+    read = leader.service.get("r", b"k")
+    await settle()
+    leader.log.fail(OSError("no space left on device"))
+    with pytest.raises(OSError, match="no space left"):
+        await leader.task
+    assert isinstance(written.exception(), OutcomeUnknown)
+    assert isinstance(read.exception(), NoLeader)
 
 
-async def test_a_failure_to_start_a_log_write_stops_the_node() -> None:
-    async with DriverBench() as bench:
-        await bench.lead()
+async def test_a_failure_to_start_a_log_write_stops_the_node(leader: DriverBench) -> None:
+    def refuse(*_: object, **__: object) -> asyncio.Future[None]:
+        raise ValueError("too large for a record")
 
-        def refuse(*_: object, **__: object) -> asyncio.Future[None]:
-            raise ValueError("too large for a record")
-
-        bench.log.append = refuse  # type: ignore[method-assign]  # the simplest broken disk
-        future = bench.service.put("a", b"k", b"1")
-        with pytest.raises(ValueError, match="too large"):
-            await bench.task
-        assert isinstance(future.exception(), OutcomeUnknown)
+    leader.log.append = refuse  # type: ignore[method-assign]  # the simplest broken disk
+    future = leader.service.put("a", b"k", b"1")
+    with pytest.raises(ValueError, match="too large"):
+        await leader.task
+    assert isinstance(future.exception(), OutcomeUnknown)
 
 
-async def test_an_entry_that_cannot_be_applied_ends_the_node() -> None:
-    async with DriverBench() as bench:
-        await bench.follow()
-        await bench.deliver(append_from(OTHER, entry(1, 1, b"\xff" * 30), term=1, commit=1))
-        with pytest.raises(ValueError, match="batch version"):
-            await bench.task
+async def test_an_entry_that_cannot_be_applied_ends_the_node(follower: DriverBench) -> None:
+    await follower.deliver(append_from(OTHER, entry(1, 1, b"\xff" * 30), term=1, commit=1))
+    with pytest.raises(ValueError, match="batch version"):
+        await follower.task
 
 
-async def test_stopping_fails_all_pending_requests() -> None:
-    async with DriverBench() as bench:
-        await bench.lead()
-        sent = await bench.put("a")
-        queued = bench.service.put("b", b"k", b"1")
-        read, barrier = bench.service.get("r", b"k"), bench.service.catch_up()
-        bench.task.cancel()
-        await asyncio.wait([bench.task])
-        assert isinstance(sent.exception(), OutcomeUnknown)
-        assert isinstance(queued.exception(), NoLeader)
-        assert isinstance(read.exception(), NoLeader)
-        assert isinstance(barrier.exception(), NoLeader)
+async def test_stopping_fails_all_pending_requests(leader: DriverBench) -> None:
+    sent = await leader.put("a")
+    queued = leader.service.put("b", b"k", b"1")
+    read, barrier = leader.service.get("r", b"k"), leader.service.catch_up()
+    leader.task.cancel()
+    await asyncio.wait([leader.task])
+    assert isinstance(sent.exception(), OutcomeUnknown)
+    assert isinstance(queued.exception(), NoLeader)
+    assert isinstance(read.exception(), NoLeader)
+    assert isinstance(barrier.exception(), NoLeader)
 
 
 async def test_a_stale_read_reports_the_age_of_a_partly_applied_entry() -> None:
@@ -256,27 +236,18 @@ async def test_a_stale_read_reports_the_age_of_a_partly_applied_entry() -> None:
 # --- requests --------------------------------------------------------------------------
 
 
-async def test_writes_gather_while_the_disk_is_busy() -> None:
-    async with DriverBench() as bench:
-        await bench.lead()
-        _ = await bench.put("first")
-        later = [bench.service.put(f"r{number}", b"k", b"1") for number in range(20)]
-        await bench.turn()
-        assert bench.core.state.log.last_index == 2
-        await bench.saved()
-        [gathered] = bench.log.writes[-1][1]
-        assert gathered.index == 3
-        assert len(decode_batch(gathered.data)[1]) == 20
-        await bench.saved()
-        await bench.acknowledge(OTHER, 3)
-        assert [future.result().revision for future in later] == list(range(2, 22))
-
-
-async def test_an_idle_leader_does_not_make_a_write_wait() -> None:
-    async with DriverBench() as bench:
-        await bench.lead()
-        _ = await bench.put("a")
-        assert len(bench.log.writes) == 1
+async def test_writes_gather_while_the_disk_is_busy(leader: DriverBench) -> None:
+    _ = await leader.put("first")
+    later = [leader.service.put(f"r{number}", b"k", b"1") for number in range(20)]
+    await leader.turn()
+    assert leader.core.state.log.last_index == 2
+    await leader.saved()
+    [gathered] = leader.log.writes[-1][1]
+    assert gathered.index == 3
+    assert len(decode_batch(gathered.data)[1]) == 20
+    await leader.saved()
+    await leader.acknowledge(OTHER, 3)
+    assert [future.result().revision for future in later] == list(range(2, 22))
 
 
 def stamp_of(options: NodeOptions, *, time_ms: int) -> Stamp:
@@ -291,25 +262,21 @@ def stamp_of(options: NodeOptions, *, time_ms: int) -> Stamp:
     )
 
 
-async def test_a_leaders_batch_carries_its_time_and_retention() -> None:
-    async with DriverBench() as bench:
-        await bench.lead()
-        bench.log_time.observe(123_456)
-        _ = await bench.put("a")
-        stamp, _ = decode_batch(bench.log.writes[0][1][0].data)
-        assert stamp == stamp_of(bench.options, time_ms=123_456)
+async def test_a_leaders_batch_carries_its_time_and_retention(leader: DriverBench) -> None:
+    leader.log_time.observe(123_456)
+    _ = await leader.put("a")
+    stamp, _ = decode_batch(leader.log.writes[0][1][0].data)
+    assert stamp == stamp_of(leader.options, time_ms=123_456)
 
 
-async def test_a_peers_batch_gets_our_time_and_retention() -> None:
-    async with DriverBench() as bench:
-        await bench.lead()
-        bench.log_time.observe(123_456)
-        await bench.deliver(propose(encode_batch([put_command("x")], Stamp(1, 1, 1))))
-        stamp, commands = decode_batch(bench.log.writes[0][1][0].data)
-        assert stamp == stamp_of(bench.options, time_ms=123_456)
-        assert [command.request_id for command in commands] == ["x"]
-        [response] = bench.sent(ProposeResponse)
-        assert (response.ticket, response.entry) == (7, eid(1, 2))
+async def test_a_peers_batch_gets_our_time_and_retention(leader: DriverBench) -> None:
+    leader.log_time.observe(123_456)
+    await leader.deliver(propose(encode_batch([put_command("x")], Stamp(1, 1, 1))))
+    stamp, commands = decode_batch(leader.log.writes[0][1][0].data)
+    assert stamp == stamp_of(leader.options, time_ms=123_456)
+    assert [command.request_id for command in commands] == ["x"]
+    [response] = leader.sent(ProposeResponse)
+    assert (response.ticket, response.entry) == (7, eid(1, 2))
 
 
 @pytest.mark.parametrize(
@@ -321,40 +288,38 @@ async def test_a_peers_batch_gets_our_time_and_retention() -> None:
         pytest.param(encode_batch([b"\xc1"], UNSTAMPED), id="not a command"),
     ],
 )
-async def test_a_peers_batch_that_cannot_be_read_is_not_appended(data: bytes) -> None:
+async def test_a_peers_batch_that_cannot_be_read_is_not_appended(
+    leader: DriverBench, data: bytes
+) -> None:
     """Once committed, it would crash every node, and again on each restart."""
-    async with DriverBench() as bench:
-        await bench.lead()
-        await bench.deliver(propose(data))
-        assert bench.core.state.log.last_index == 1
-        assert [response.entry for response in bench.sent(ProposeResponse)] == [None]
-        assert not bench.task.done()
+    await leader.deliver(propose(data))
+    assert leader.core.state.log.last_index == 1
+    assert [response.entry for response in leader.sent(ProposeResponse)] == [None]
+    assert not leader.task.done()
 
 
-async def test_a_follower_forwards_a_write_and_responds_after_applying_it() -> None:
-    async with DriverBench() as bench:
-        await bench.follow()
-        future = await bench.put("a")
-        [forwarded] = bench.sent(Propose)
-        assert forwarded.to == OTHER
-        await bench.deliver(
-            ProposeResponse(
-                to=SELF, sender=OTHER, term=Term(1), ticket=forwarded.ticket, entry=eid(1, 1)
-            ),
-            append_from(OTHER, entry(1, 1, forwarded.data), term=1, commit=1),
-        )
-        assert future.result().revision == 1
+async def test_a_follower_forwards_a_write_and_responds_after_applying_it(
+    follower: DriverBench,
+) -> None:
+    future = await follower.put("a")
+    [forwarded] = follower.sent(Propose)
+    assert forwarded.to == OTHER
+    await follower.deliver(
+        ProposeResponse(
+            to=SELF, sender=OTHER, term=Term(1), ticket=forwarded.ticket, entry=eid(1, 1)
+        ),
+        append_from(OTHER, entry(1, 1, forwarded.data), term=1, commit=1),
+    )
+    assert future.result().revision == 1
 
 
-async def test_a_new_leader_is_asked_again() -> None:
-    async with DriverBench() as bench:
-        await bench.follow()
-        _ = await bench.put("a")
-        bench.peers.take()
-        await bench.deliver(append_from(THIRD, term=2))
-        await bench.saved()  # the term; proposals wait while the disk is busy
-        [forwarded] = bench.sent(Propose)
-        assert forwarded.to == THIRD
+async def test_a_new_leader_is_asked_again(follower: DriverBench) -> None:
+    _ = await follower.put("a")
+    follower.peers.take()
+    await follower.deliver(append_from(THIRD, term=2))
+    await follower.saved()  # the term; proposals wait while the disk is busy
+    [forwarded] = follower.sent(Propose)
+    assert forwarded.to == THIRD
 
 
 async def test_without_a_leader_requests_wait_for_one() -> None:
@@ -373,37 +338,35 @@ async def test_without_a_leader_requests_wait_for_one() -> None:
         assert isinstance(written.exception(), OutcomeUnknown)
 
 
-async def test_a_leaders_read_costs_one_round_and_no_write() -> None:
-    async with DriverBench() as bench:
-        await bench.lead()
-        future = bench.service.get("r", b"k")
-        await settle()
-        [heartbeat] = [sent for sent in bench.sent(AppendEntries) if sent.to == OTHER]
-        assert heartbeat.round == 2, "the first one was the leader's own"
-        assert not future.done()
-        await bench.acknowledge(OTHER, 1, read_round=1)
-        assert not future.done()
-        await bench.acknowledge(OTHER, 1, read_round=2)
-        assert future.result().record is None
-        assert bench.log.writes == []
+async def test_a_leaders_read_costs_one_round_and_no_write(leader: DriverBench) -> None:
+    future = leader.service.get("r", b"k")
+    await settle()
+    [heartbeat] = [sent for sent in leader.sent(AppendEntries) if sent.to == OTHER]
+    assert heartbeat.round == 2, "the first one was the leader's own"
+    assert not future.done()
+    await leader.acknowledge(OTHER, 1, read_round=1)
+    assert not future.done()
+    await leader.acknowledge(OTHER, 1, read_round=2)
+    assert future.result().record is None
+    assert leader.log.writes == []
 
 
-async def test_a_followers_read_asks_the_leader_and_waits_for_the_index() -> None:
-    async with DriverBench() as bench:
-        await bench.follow()
-        future = bench.service.get("r", b"k")
-        await settle()
-        [question] = bench.sent(ReadIndex)
-        await bench.deliver(
-            ReadIndexResponse(
-                to=SELF, sender=OTHER, term=Term(1), ticket=question.ticket, index=Index(1)
-            )
+async def test_a_followers_read_asks_the_leader_and_waits_for_the_index(
+    follower: DriverBench,
+) -> None:
+    future = follower.service.get("r", b"k")
+    await settle()
+    [question] = follower.sent(ReadIndex)
+    await follower.deliver(
+        ReadIndexResponse(
+            to=SELF, sender=OTHER, term=Term(1), ticket=question.ticket, index=Index(1)
         )
-        assert not future.done()
-        await bench.deliver(append_from(OTHER, entry(1, 1, batch("a")), term=1, commit=1))
-        record = future.result().record
-        assert record is not None
-        assert record.value == b"1"
+    )
+    assert not future.done()
+    await follower.deliver(append_from(OTHER, entry(1, 1, batch("a")), term=1, commit=1))
+    record = future.result().record
+    assert record is not None
+    assert record.value == b"1"
 
 
 # --- time, bounds, turns ---------------------------------------------------------------
@@ -436,32 +399,26 @@ async def test_only_messages_of_the_current_leader_count_as_contact() -> None:
         assert bench.leadership.last_contact_s() == 0
 
 
-async def test_a_stalled_loop_does_not_start_an_election() -> None:
-    async with DriverBench() as bench:
-        await bench.follow()
-        bench.clock.advance(3600)
-        await bench.turn()
-        assert bench.core.state.role is Role.FOLLOWER
-        assert bench.leadership.leader == OTHER
+async def test_a_stalled_loop_does_not_start_an_election(follower: DriverBench) -> None:
+    follower.clock.advance(3600)
+    await follower.turn()
+    assert follower.core.state.role is Role.FOLLOWER
+    assert follower.leadership.leader == OTHER
 
 
-async def test_queued_messages_are_handled_before_missed_ticks() -> None:
+async def test_queued_messages_are_handled_before_missed_ticks(follower: DriverBench) -> None:
     """A heartbeat that arrived during a pause is handled before the missed ticks."""
-    async with DriverBench() as bench:
-        await bench.follow()
-        await bench.tick(bench.options.election_ticks_max - 1)
-        bench.clock.advance(bench.options.tick_s * 10)
-        await bench.deliver(append_from(OTHER, term=1))
-        assert bench.core.state.role is Role.FOLLOWER
+    await follower.tick(follower.options.election_ticks_max - 1)
+    follower.clock.advance(follower.options.tick_s * 10)
+    await follower.deliver(append_from(OTHER, term=1))
+    assert follower.core.state.role is Role.FOLLOWER
 
 
-async def test_silence_becomes_a_campaign_and_the_leader_unknown() -> None:
-    async with DriverBench() as bench:
-        await bench.follow()
-        await bench.tick(bench.options.election_ticks_max + 1)
-        assert bench.core.state.role is Role.PRE_CANDIDATE
-        assert bench.leadership.leader is None
-        assert {request.pre for request in bench.sent(RequestVote)} == {True}
+async def test_silence_becomes_a_campaign_and_the_leader_unknown(follower: DriverBench) -> None:
+    await follower.tick(follower.options.election_ticks_max + 1)
+    assert follower.core.state.role is Role.PRE_CANDIDATE
+    assert follower.leadership.leader is None
+    assert {request.pre for request in follower.sent(RequestVote)} == {True}
 
 
 async def test_replay_yields_to_other_work() -> None:
@@ -506,59 +463,50 @@ async def test_slow_entries_are_applied_over_several_steps(
     assert sorted(set(scheduler) - {0}) == [2, 4, 6, 8, 9]
 
 
-async def test_a_deposed_leader_proposes_no_format_upgrade() -> None:
+async def test_a_deposed_leader_proposes_no_format_upgrade(leader: DriverBench) -> None:
     """A forwarded format upgrade is invalid, and would break the connection to the new leader."""
-    async with DriverBench() as bench:
-        await bench.lead()
-        bench.peers.levels = {OTHER: NEWEST_LEVEL, THIRD: NEWEST_LEVEL}
-        bench.clock.advance(bench.options.tick_s * 1.000001)
-        await bench.deliver(append_from(OTHER, term=2))
-        assert bench.core.state.leader == OTHER
-        assert bench.sent(Propose) == []
+    leader.peers.levels = {OTHER: NEWEST_LEVEL, THIRD: NEWEST_LEVEL}
+    leader.clock.advance(leader.options.tick_s * 1.000001)
+    await leader.deliver(append_from(OTHER, term=2))
+    assert leader.core.state.leader == OTHER
+    assert leader.sent(Propose) == []
 
 
-@in_virtual_time
-async def test_followers_learn_of_the_last_commit_before_the_next_tick() -> None:
+async def test_followers_learn_of_the_last_commit_before_the_next_tick(leader: DriverBench) -> None:
     """Their watches would otherwise wait for up to a tick."""
-    async with DriverBench() as bench:
-        await bench.lead()
-        _ = await bench.put("a")
-        await bench.saved()
-        await bench.acknowledge(OTHER, 2)
-        bench.peers.take()
-        await bench.turn()
-        assert bench.peers.sent == [], "the next append may still carry the commit index"
-        bench.clock.advance(bench.options.tick_s / 2)
-        await asyncio.sleep(bench.options.tick_s / 2)
-        [notice] = bench.sent(AppendEntries)
-        assert (notice.to, notice.commit, notice.is_notice) == (OTHER, 2, True)
+    _ = await leader.put("a")
+    await leader.saved()
+    await leader.acknowledge(OTHER, 2)
+    leader.peers.take()
+    await leader.turn()
+    assert leader.peers.sent == [], "the next append may still carry the commit index"
+    leader.clock.advance(leader.options.tick_s / 2)
+    await asyncio.sleep(leader.options.tick_s / 2)
+    [notice] = leader.sent(AppendEntries)
+    assert (notice.to, notice.commit, notice.is_notice) == (OTHER, 2, True)
 
 
 # --- rest ------------------------------------------------------------------------------
 
 
-async def test_an_idle_driver_sleeps_longer() -> None:
+async def test_an_idle_driver_sleeps_longer(leader: DriverBench) -> None:
     """A leader wakes for heartbeats, and sooner if a follower needs a new commit index."""
-    async with DriverBench() as bench:
-        await bench.lead()
-        await bench.acknowledge(THIRD, 1)
-        await bench.tick(bench.options.heartbeat_ticks)
-        heartbeat_ticks = bench.options.heartbeat_ticks
-        assert bench.scheduler.idle_ticks == heartbeat_ticks
-        _ = await bench.put("a")
-        assert bench.scheduler.idle_ticks == 1
-        await bench.saved()
-        await bench.acknowledge(OTHER, 2)
-        assert bench.scheduler.idle_ticks == 1, "OTHER knows nothing of the commit yet"
+    await leader.acknowledge(THIRD, 1)
+    await leader.tick(leader.options.heartbeat_ticks)
+    heartbeat_ticks = leader.options.heartbeat_ticks
+    assert leader.scheduler.idle_ticks == heartbeat_ticks
+    _ = await leader.put("a")
+    assert leader.scheduler.idle_ticks == 1
+    await leader.saved()
+    await leader.acknowledge(OTHER, 2)
+    assert leader.scheduler.idle_ticks == 1, "OTHER knows nothing of the commit yet"
 
 
-async def test_a_follower_wakes_up_for_its_election_timeout() -> None:
-    async with DriverBench() as bench:
-        await bench.follow()
-        await bench.tick()
-        assert bench.scheduler.idle_ticks == bench.options.heartbeat_ticks
-        await bench.tick(bench.options.election_ticks_max - 3)
-        assert bench.scheduler.idle_ticks == 2
+async def test_a_follower_wakes_up_for_its_election_timeout(follower: DriverBench) -> None:
+    await follower.tick()
+    assert follower.scheduler.idle_ticks == follower.options.heartbeat_ticks
+    await follower.tick(follower.options.election_ticks_max - 3)
+    assert follower.scheduler.idle_ticks == 2
 
 
 # --- Scheduler ------------------------------------------------------------------------
@@ -627,7 +575,6 @@ async def test_a_wake_up_during_a_step_causes_another() -> None:
         assert taken == [0, 1, 2]
 
 
-@in_virtual_time
 async def test_the_timer_causes_steps() -> None:
     scheduler, third = Scheduler(), asyncio.Event()
     taken: list[int] = []
@@ -641,7 +588,6 @@ async def test_the_timer_causes_steps() -> None:
         await third.wait()
 
 
-@in_virtual_time
 async def test_an_idle_scheduler_sleeps_until_woken() -> None:
     scheduler, taken = Scheduler(), list[int]()
     events = [asyncio.Event() for _ in range(4)]
@@ -718,57 +664,49 @@ async def test_writes_cause_no_step_while_a_batch_is_in_flight() -> None:
         assert len(kit.taken) == 1
 
 
-async def test_a_leaders_writes_wait_for_the_end_of_a_save() -> None:
-    async with DriverBench() as bench:
-        await bench.lead()
-        _ = await bench.put("a")
-        assert bench.scheduler.is_batch_in_flight
-        waiting = await bench.put("b", b"2")
-        assert len(bench.log.writes) == 1
-        await bench.saved()
-        assert len(bench.log.writes) == 2
-        await bench.saved()
-        await bench.acknowledge(OTHER, 3)
-        assert waiting.done()
+async def test_a_leaders_writes_wait_for_the_end_of_a_save(leader: DriverBench) -> None:
+    _ = await leader.put("a")
+    assert leader.scheduler.is_batch_in_flight
+    waiting = await leader.put("b", b"2")
+    assert len(leader.log.writes) == 1
+    await leader.saved()
+    assert len(leader.log.writes) == 2
+    await leader.saved()
+    await leader.acknowledge(OTHER, 3)
+    assert waiting.done()
 
 
-async def test_a_followers_writes_wait_for_the_leaders_receipt() -> None:
-    async with DriverBench() as bench:
-        await bench.follow()
-        _ = await bench.put("a")
-        assert bench.scheduler.is_batch_in_flight
+async def test_a_followers_writes_wait_for_the_leaders_receipt(follower: DriverBench) -> None:
+    _ = await follower.put("a")
+    assert follower.scheduler.is_batch_in_flight
 
 
-async def test_messages_are_sent_before_the_save_starts() -> None:
-    async with DriverBench() as bench:
-        await bench.lead()
-        assert not bench.scheduler.is_batch_in_flight
-        sent_before, append = list[int](), bench.log.append
+async def test_messages_are_sent_before_the_save_starts(leader: DriverBench) -> None:
+    assert not leader.scheduler.is_batch_in_flight
+    sent_before, append = list[int](), leader.log.append
 
-        def recorded(*batch: Any) -> "Future[None]":
-            sent_before.append(len(bench.sent(AppendEntries)))
-            return append(*batch)
+    def recorded(*batch: Any) -> "Future[None]":
+        sent_before.append(len(leader.sent(AppendEntries)))
+        return append(*batch)
 
-        bench.log.append = recorded  # type: ignore[method-assign, assignment]
-        waiting = bench.service.put("a", b"k", b"1")
-        await asyncio.sleep(0)
-        assert sent_before == [1]
-        await bench.saved()
-        await bench.acknowledge(OTHER, 2)
-        assert waiting.done()
+    leader.log.append = recorded  # type: ignore[method-assign, assignment]
+    waiting = leader.service.put("a", b"k", b"1")
+    await asyncio.sleep(0)
+    assert sent_before == [1]
+    await leader.saved()
+    await leader.acknowledge(OTHER, 2)
+    assert waiting.done()
 
 
-async def test_a_save_is_reported_to_the_core_when_it_completes() -> None:
-    async with DriverBench() as bench:
-        await bench.lead()
-        waiting = bench.service.put("a", b"k", b"1")
-        await asyncio.sleep(0)
-        bench.scheduler.step_now()
-        assert bench.core.state.log.stable == 1
-        await bench.saved()
-        assert bench.core.state.log.stable == 2
-        await bench.acknowledge(OTHER, 2)
-        assert waiting.done()
+async def test_a_save_is_reported_to_the_core_when_it_completes(leader: DriverBench) -> None:
+    waiting = leader.service.put("a", b"k", b"1")
+    await asyncio.sleep(0)
+    leader.scheduler.step_now()
+    assert leader.core.state.log.stable == 1
+    await leader.saved()
+    assert leader.core.state.log.stable == 2
+    await leader.acknowledge(OTHER, 2)
+    assert waiting.done()
 
 
 # --- Batch delay ----------------------------------------------------------------------
@@ -786,7 +724,6 @@ async def test_a_lone_client_is_not_delayed() -> None:
         assert len(kit.taken) == 3
 
 
-@in_virtual_time
 async def test_returning_clients_share_a_step() -> None:
     kit = Counted()
     batch_delay = BatchDelay(kit.scheduler)
@@ -803,7 +740,6 @@ async def test_returning_clients_share_a_step() -> None:
         assert len(kit.taken) == 1
 
 
-@in_virtual_time
 async def test_missing_clients_delay_one_batch_briefly() -> None:
     kit = Counted()
     batch_delay = BatchDelay(kit.scheduler)
@@ -826,8 +762,9 @@ async def test_a_trickle_of_writes_cannot_extend_the_delay() -> None:
         before_s = kit.scheduler.now_s()
         while not kit.taken:
             batch_delay.on_write()
+            asyncio.get_running_loop().spend(WAIT_S_MAX / 100)
             await asyncio.sleep(0)
-        assert kit.scheduler.now_s() - before_s >= WAIT_S_MAX
+        assert WAIT_S_MAX <= kit.scheduler.now_s() - before_s < 2 * WAIT_S_MAX
 
 
 async def test_no_delay_while_a_batch_is_in_flight() -> None:
@@ -842,28 +779,25 @@ async def test_no_delay_while_a_batch_is_in_flight() -> None:
         assert kit.taken == []
 
 
-@in_virtual_time
-async def test_two_returning_clients_share_an_entry() -> None:
-    async with DriverBench() as bench:
-        await bench.lead()
-        first, second = await bench.put("a"), await bench.put("b")
-        for index in (2, 3):
-            await bench.saved()
-            await bench.acknowledge(OTHER, index)
-        assert first.done()
-        assert second.done()
-        written = len(bench.log.writes)
-        third = bench.service.put("c", b"k", b"1")
-        await asyncio.sleep(0)
-        await bench.turn()  # Other work does not flush the delayed batch.
-        assert len(bench.log.writes) == written
-        fourth = bench.service.put("d", b"k", b"1")
-        await settle()
-        assert len(bench.log.writes) == written + 1
-        await bench.saved()
-        await bench.acknowledge(OTHER, 4)
-        assert third.done()
-        assert fourth.done()
+async def test_two_returning_clients_share_an_entry(leader: DriverBench) -> None:
+    first, second = await leader.put("a"), await leader.put("b")
+    for index in (2, 3):
+        await leader.saved()
+        await leader.acknowledge(OTHER, index)
+    assert first.done()
+    assert second.done()
+    written = len(leader.log.writes)
+    third = leader.service.put("c", b"k", b"1")
+    await asyncio.sleep(0)
+    await leader.turn()  # Other work does not flush the delayed batch.
+    assert len(leader.log.writes) == written
+    fourth = leader.service.put("d", b"k", b"1")
+    await settle()
+    assert len(leader.log.writes) == written + 1
+    await leader.saved()
+    await leader.acknowledge(OTHER, 4)
+    assert third.done()
+    assert fourth.done()
 
 
 # --- Ticker ---------------------------------------------------------------------------

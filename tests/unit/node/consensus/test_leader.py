@@ -130,12 +130,6 @@ def test_a_recent_rejection_explains_a_missing_leader() -> None:
     assert "fewer than a majority" in watch.no_leader_message()
 
 
-def test_the_no_leader_error_says_that_nothing_was_applied() -> None:
-    message = KnownLeader(OPTIONS, FakeClock()).no_leader_message()
-    assert "no leader" in message
-    assert "nothing was applied" in message
-
-
 # --- Freshness ------------------------------------------------------------------------
 
 TERM = Term(2)

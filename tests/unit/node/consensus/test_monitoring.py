@@ -228,41 +228,37 @@ def figures(bench: DriverBench, name: str, **labels: str) -> float:
     return bench.registry.get_sample_value(name, labels) or 0.0
 
 
-async def test_a_leader_times_commits_and_round_trips() -> None:
-    async with DriverBench() as bench:
-        await bench.lead()
-        before = bench.metrics.replication.round_trips(OTHER).sum
-        _ = await bench.put("a")
-        bench.clock.advance(0.25)
-        await bench.saved()
-        bench.clock.advance(0.25)
-        await bench.acknowledge(OTHER, 2)
-        assert figures(bench, "kvorum_commit_duration_seconds_count") == 1
-        assert figures(bench, "kvorum_commit_duration_seconds_sum") == pytest.approx(0.5)
-        assert figures(bench, "kvorum_apply_duration_seconds_count") == 2
-        assert figures(bench, "kvorum_proposal_batch_commands_sum") == 1
-        trips = bench.metrics.replication.round_trips(OTHER)
-        assert trips.sum - before == pytest.approx(0.5)
+async def test_a_leader_times_commits_and_round_trips(leader: DriverBench) -> None:
+    before = leader.metrics.replication.round_trips(OTHER).sum
+    _ = await leader.put("a")
+    leader.clock.advance(0.25)
+    await leader.saved()
+    leader.clock.advance(0.25)
+    await leader.acknowledge(OTHER, 2)
+    assert figures(leader, "kvorum_commit_duration_seconds_count") == 1
+    assert figures(leader, "kvorum_commit_duration_seconds_sum") == pytest.approx(0.5)
+    assert figures(leader, "kvorum_apply_duration_seconds_count") == 2
+    assert figures(leader, "kvorum_proposal_batch_commands_sum") == 1
+    trips = leader.metrics.replication.round_trips(OTHER)
+    assert trips.sum - before == pytest.approx(0.5)
 
 
-async def test_a_peer_that_comes_back_does_not_count_as_slow() -> None:
+async def test_a_peer_that_comes_back_does_not_count_as_slow(leader: DriverBench) -> None:
     """Entries sent before the outage are acknowledged late, and must not count as round trips."""
-    async with DriverBench() as bench:
-        await bench.lead()
-        trips = bench.metrics.replication.round_trips(OTHER)
-        before = count(trips)
-        _ = await bench.put("a")
-        await bench.saved()
-        for _ in range(4 * bench.core.state.options.election_ticks_max):
-            await bench.acknowledge(THIRD, 2)  # Keeps the leader's quorum.
-            await bench.tick()
-        assert bench.core.state.role is Role.LEADER
-        await bench.acknowledge(OTHER, 2)
-        assert count(trips) == before
-        _ = await bench.put("b", b"2")
-        bench.clock.advance(0.25)
-        await bench.acknowledge(OTHER, 3)
-        assert count(trips) == before + 1
+    trips = leader.metrics.replication.round_trips(OTHER)
+    before = count(trips)
+    _ = await leader.put("a")
+    await leader.saved()
+    for _ in range(4 * leader.core.state.options.election_ticks_max):
+        await leader.acknowledge(THIRD, 2)  # Keeps the leader's quorum.
+        await leader.tick()
+    assert leader.core.state.role is Role.LEADER
+    await leader.acknowledge(OTHER, 2)
+    assert count(trips) == before
+    _ = await leader.put("b", b"2")
+    leader.clock.advance(0.25)
+    await leader.acknowledge(OTHER, 3)
+    assert count(trips) == before + 1
 
 
 async def test_a_distant_learner_is_not_timed() -> None:
@@ -279,19 +275,17 @@ async def test_a_distant_learner_is_not_timed() -> None:
         assert count(trips(THIRD)) == 0
 
 
-async def test_a_former_leader_measures_nothing() -> None:
-    async with DriverBench() as bench:
-        await bench.lead()
-        future = await bench.put("a")
-        bench.clock.advance(0.25)
-        await bench.deliver(append_from(THIRD, term=2, prev=EntryId(Term(1), Index(1))))
-        assert bench.core.state.role is Role.FOLLOWER
-        await bench.saved()
-        await bench.deliver(
-            append_from(THIRD, entry(1, 2, b""), term=2, prev=EntryId(Term(1), Index(1)), commit=2)
-        )
-        assert figures(bench, "kvorum_commit_duration_seconds_count") == 0
-        future.cancel()
+async def test_a_former_leader_measures_nothing(leader: DriverBench) -> None:
+    future = await leader.put("a")
+    leader.clock.advance(0.25)
+    await leader.deliver(append_from(THIRD, term=2, prev=EntryId(Term(1), Index(1))))
+    assert leader.core.state.role is Role.FOLLOWER
+    await leader.saved()
+    await leader.deliver(
+        append_from(THIRD, entry(1, 2, b""), term=2, prev=EntryId(Term(1), Index(1)), commit=2)
+    )
+    assert figures(leader, "kvorum_commit_duration_seconds_count") == 0
+    future.cancel()
 
 
 # --- Core events ----------------------------------------------------------------------

@@ -59,7 +59,6 @@ from tests.support.storage.inline_worker import InlineWorker
 from tests.support.storage.logs import entry, flipped, state
 from tests.support.storage.opening import directory
 from tests.support.storage.snaps import a_snapshot, at, snaps, taken
-from tests.support.virtual_time import in_virtual_time
 from tests.unit.node.driver_bench import DriverBench
 
 # --- Receiver ---------------------------------------------------------------------------------
@@ -460,7 +459,6 @@ class Machine:
         raise NotImplementedError
 
 
-@in_virtual_time
 async def test_a_snapshot_uses_a_small_share_of_a_busy_loop() -> None:
     machine = Machine(block_s=0.001, write_s=0.002, others_s=0.001)
     await write_paced(machine.blocks(), machine, machine)
@@ -470,7 +468,6 @@ async def test_a_snapshot_uses_a_small_share_of_a_busy_loop() -> None:
     assert between_s == [pytest.approx(0.001 * (SHARE - 1) - 0.001)] * 2
 
 
-@in_virtual_time
 async def test_a_snapshot_does_not_pause_on_an_idle_loop() -> None:
     machine = Machine(block_s=0.001, write_s=0.002, others_s=IDLE_S / 2)
     await write_paced(machine.blocks(), machine, machine)
@@ -478,7 +475,6 @@ async def test_a_snapshot_does_not_pause_on_an_idle_loop() -> None:
     assert [later - former for former, later in pairwise(times_s)] == [pytest.approx(0.002)] * 2
 
 
-@in_virtual_time
 async def test_disk_time_counts_as_a_pause() -> None:
     machine = Machine(block_s=0.001, write_s=0.125, others_s=0.001)
     await write_paced(machine.blocks(), machine, machine)
@@ -544,17 +540,15 @@ async def test_a_backup_fails_only_without_both_disk_and_memory() -> None:
         (await backups.open()).close()
 
 
-async def test_backups_fail_when_the_node_stops() -> None:
-    async with DriverBench() as bench:
-        await bench.lead()
-        backups = bench.member.driver.backups
-        making = asyncio.create_task(backups.run())
-        async with bench.member.driver.state_lock:
-            one = asyncio.create_task(backups.open())
-            await settle()
-            making.cancel()
-            await asyncio.wait([making])
-        for asked in (one, backups.open()):
-            with pytest.raises(Rejected, match="stopping"):
-                async with asyncio.timeout(1):
-                    await asked
+async def test_backups_fail_when_the_node_stops(leader: DriverBench) -> None:
+    backups = leader.member.driver.backups
+    making = asyncio.create_task(backups.run())
+    async with leader.member.driver.state_lock:
+        one = asyncio.create_task(backups.open())
+        await settle()
+        making.cancel()
+        await asyncio.wait([making])
+    for asked in (one, backups.open()):
+        with pytest.raises(Rejected, match="stopping"):
+            async with asyncio.timeout(1):
+                await asked

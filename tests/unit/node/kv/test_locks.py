@@ -46,7 +46,6 @@ from kvorum.node.types import KeyCount, KeyRead
 from tests.support.etcd.fake_calls import ask
 from tests.support.etcd.node_services import node_services
 from tests.support.rest.fake_service import FakeService
-from tests.support.virtual_time import in_virtual_time
 
 # --- Listing and limits -----------------------------------------------------------------------
 
@@ -387,7 +386,6 @@ async def leaders(watch: LeaderWatch[QueueEntry | None]) -> list[tuple[str, int,
     ]
 
 
-@in_virtual_time
 async def test_a_leader_watch_reports_the_current_and_each_new_leader() -> None:
     service = service_with("a", "b")
     elections = service.elections
@@ -406,7 +404,6 @@ async def test_a_leader_watch_reports_the_current_and_each_new_leader() -> None:
     assert service.hub.watchers == 0
 
 
-@in_virtual_time
 async def test_new_candidates_do_not_delay_the_heartbeat() -> None:
     service = service_with("a", *"bcdefghij")
     elections = service.elections
@@ -426,7 +423,6 @@ async def test_new_candidates_do_not_delay_the_heartbeat() -> None:
     watch.close()
 
 
-@in_virtual_time
 async def test_a_leader_watch_ends_when_the_node_stops() -> None:
     service = service_with()
     watch = await service.elections.observe(NAME)
@@ -539,7 +535,6 @@ async def test_a_stopping_node_leaves_no_unknown_entry(
 
 
 @pytest.mark.parametrize("is_repeatable", [True, False])
-@in_virtual_time
 async def test_an_unconfirmed_renewal_leaves_no_orphaned_entry(
     monkeypatch: pytest.MonkeyPatch, *, is_repeatable: bool
 ) -> None:
@@ -641,7 +636,6 @@ async def test_a_retry_fails_if_its_entry_cannot_be_rewritten(service: FakeServi
 
 
 @pytest.mark.parametrize("error", [PermissionDenied("no more"), NoLeader("none")])
-@in_virtual_time
 async def test_a_failed_revocation_is_eventually_logged(
     error: Exception, caplog: pytest.LogCaptureFixture
 ) -> None:
@@ -654,7 +648,6 @@ async def test_a_failed_revocation_is_eventually_logged(
     ]
 
 
-@in_virtual_time
 async def test_a_wait_shorter_than_the_clock_resolution_lets_time_pass() -> None:
     """A waiter that rereads the queue before the clock has advanced would spin."""
     service = FakeService()

@@ -15,7 +15,6 @@ from kvorum.node.status.load.sampler import SAMPLES_PER_S
 from kvorum.node.status.load.slow_log import BURST_LINES, LINE_INTERVAL_S
 from kvorum.node.status.load.types import Operation, Served, Usage, displayed, range_of, source_of
 from tests.support.node.fakes import FakeClock, node_context, options
-from tests.support.virtual_time import in_virtual_time
 
 MIB = 1 << 20
 
@@ -168,7 +167,6 @@ def test_keys_can_be_omitted_from_the_log(caplog: pytest.LogCaptureFixture) -> N
     assert "secret" not in repr(vars(record))
 
 
-@in_virtual_time
 async def test_a_line_waits_until_the_response_is_sent(caplog: pytest.LogCaptureFixture) -> None:
     bench, unsent = LoadBench(slow_request_bytes=MIB), [MIB]
     served = Served("", "", Operation("Range"), unsent_bytes=lambda: unsent[0])

@@ -10,7 +10,6 @@ from kvorum.mvcc.types import KeyRange, prefix_range, single_key
 from kvorum.node.kv.watches.feed import TAKE_CHANGES_MAX
 from kvorum.node.kv.watches.watch import Watch
 from tests.support.fake_history import HubKit
-from tests.support.virtual_time import in_virtual_time
 from tests.unit.node.kv.watches.watch_readers import ALL, LONG_S, SOON_S, revisions, take
 
 
@@ -181,30 +180,27 @@ class TestWaiting:
         """Timers in uvloop can fire early, because they have millisecond resolution."""
         loop = asyncio.get_running_loop()
         in_time = loop.call_at
-        monkeypatch.setattr(
-            loop, "call_at", lambda when_s, *rest, **more: in_time(when_s - 0.01, *rest, **more)
-        )
+
+        def early(when_s: float, *rest: object, **more: object) -> asyncio.TimerHandle:
+            return in_time(max(when_s - 0.01, loop.time() + 0.001), *rest, **more)
+
+        monkeypatch.setattr(loop, "call_at", early)
         watch = kit.hub.open(single_key(b"a"))
         async with asyncio.timeout(LONG_S):
             assert await watch.next(2 * SOON_S) == ()
 
     @pytest.mark.parametrize("then_s", [LONG_S, LONG_S / 4, LONG_S * 2])
     @pytest.mark.parametrize("woken_s", [0, LONG_S / 3])
-    def test_each_call_waits_its_own_time(self, woken_s: float, then_s: float) -> None:
+    async def test_each_call_waits_its_own_time(self, woken_s: float, then_s: float) -> None:
         """The timeout of an earlier call that was woken has no effect."""
-
-        @in_virtual_time
-        async def waits() -> None:
-            kit, loop = HubKit(), asyncio.get_running_loop()
-            watch = kit.hub.open(ALL)
-            loop.call_later(woken_s, kit.put, b"a")
-            assert revisions(await watch.next(LONG_S)) == [1]
-            for _ in range(2):
-                start_s = loop.time()
-                assert await watch.next(then_s) == ()
-                assert loop.time() - start_s == pytest.approx(then_s)
-
-        waits()
+        kit, loop = HubKit(), asyncio.get_running_loop()
+        watch = kit.hub.open(ALL)
+        loop.call_later(woken_s, kit.put, b"a")
+        assert revisions(await watch.next(LONG_S)) == [1]
+        for _ in range(2):
+            start_s = loop.time()
+            assert await watch.next(then_s) == ()
+            assert loop.time() - start_s == pytest.approx(then_s)
 
     async def test_no_timer_outlives_a_watch(
         self, kit: HubKit, monkeypatch: pytest.MonkeyPatch
