@@ -36,7 +36,7 @@ from kvorum.raft.messages import (
     VoteResponse,
 )
 from kvorum.raft.progress import ProgressState
-from kvorum.raft.state import ReadRequest, State
+from kvorum.raft.state import State
 from kvorum.raft.types import (
     ORIGIN,
     CoreOptions,
@@ -48,6 +48,7 @@ from kvorum.raft.types import (
     IsIntroduced,
     NodeId,
     RandomTicks,
+    ReadRequest,
     Role,
     Term,
     Ticket,

@@ -17,7 +17,8 @@ Those heartbeats are most of the cost of a read, so there are two optimizations:
 
 from kvorum.raft.membership import is_majority
 from kvorum.raft.messages import ReadIndex
-from kvorum.raft.state import ReadRequest, State
+from kvorum.raft.state import State
+from kvorum.raft.types import ReadRequest
 
 WITNESS_TIMEOUT_TICKS = 2
 """How long a round waits for its witnesses. Two ticks guarantee that one full tick has passed."""

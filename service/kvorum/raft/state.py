@@ -6,8 +6,6 @@ output in its outboxes, which ``Core.ready`` drains.
 
 from collections.abc import Sequence
 
-from msgspec import Struct
-
 from kvorum.raft.log import RaftLog
 from kvorum.raft.membership import (
     EMPTY_MEMBERSHIP,
@@ -41,17 +39,11 @@ from kvorum.raft.types import (
     IsIntroduced,
     NodeId,
     RandomTicks,
+    ReadRequest,
     Role,
     Term,
-    Ticket,
+    Transfer,
 )
-
-
-class ReadRequest(Struct, frozen=True, gc=False):
-    """A ReadIndex request that waits on the leader. ``origin`` is the node that serves the read."""
-
-    origin: NodeId
-    ticket: Ticket
 
 
 class ReadQueue:
@@ -101,15 +93,6 @@ class ReadQueue:
         dropped = self.checking + self.forming
         self.checking, self.forming = [], []
         return dropped
-
-
-class Transfer(Struct):
-    """A leadership transfer in progress (§3.10). Times are in ticks since it started."""
-
-    target: NodeId
-    elapsed: int = 0
-    sent: int = 0  # TimeoutNow messages so far
-    sent_at: int = 0
 
 
 class State:

@@ -6,8 +6,8 @@ the leader aborts the transfer and accepts proposals again.
 """
 
 from kvorum.raft.messages import EventKind, TimeoutNow
-from kvorum.raft.state import State, Transfer
-from kvorum.raft.types import NodeId, Role
+from kvorum.raft.state import State
+from kvorum.raft.types import NodeId, Role, Transfer
 
 ATTEMPTS_MAX = 2
 """How many times TimeoutNow is sent, in case a message is lost."""

@@ -71,6 +71,22 @@ class Role(StrEnum):
     LEADER = "leader"
 
 
+class ReadRequest(Struct, frozen=True, gc=False):
+    """A ReadIndex request that waits on the leader. ``origin`` is the node that serves the read."""
+
+    origin: NodeId
+    ticket: Ticket
+
+
+class Transfer(Struct):
+    """A leadership transfer in progress (§3.10). Times are in ticks since it started."""
+
+    target: NodeId
+    elapsed: int = 0
+    sent: int = 0  # TimeoutNow messages so far
+    sent_at: int = 0
+
+
 # --- Configuration --------------------------------------------------------------------
 
 RandomTicks = Callable[[int, int], int]

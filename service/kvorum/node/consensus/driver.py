@@ -335,15 +335,15 @@ class Driver:
 
     def _step_messages(self) -> None:
         messages, self._inbox = self._inbox, []
-        state, step = self._state, self._core.step
+        state, core = self._state, self._core
         for message in messages:
             match message:
                 case AppendResponse():
-                    step(message)
+                    core.step(message)
                     self._timing.on_append_response(message)
                 case AppendEntries() | InstallSnapshot() if message.term >= state.term:
                     self._leadership.on_leader_message(message.term)
-                    step(message)
+                    core.step(message)
                     if type(message) is AppendEntries:
                         highest = max(message.commit, message.durable)
                         freshness = self._leadership.freshness
@@ -356,9 +356,9 @@ class Driver:
                     self.subscribers.status_note(message)
                 case RequestVote() | VoteResponse():
                     self._monitor.received(message)
-                    step(message)
+                    core.step(message)
                 case _:
-                    step(message)
+                    core.step(message)
 
     def _step_proposal(self, proposal: Propose) -> None:
         """Validate a follower's forwarded writes, set the leader's time on them and propose them.
