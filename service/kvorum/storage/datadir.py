@@ -51,7 +51,6 @@ from kvorum.storage.wal import (
     Wal,
     continue_log,
     create_log,
-    free_nothing,
     ignore,
     open_log,
 )
@@ -490,7 +489,7 @@ async def open_storage(
                 segment_bytes=segment_bytes,
                 observe=observe,
                 use_level=directory.use_level,
-                free_space=free_nothing if reclaimer is None else reclaimer.reclaim,
+                free_space=ignore if reclaimer is None else reclaimer.reclaim,
             )
         except CorruptLog as corrupt:
             raise with_damage(corrupt, damage) from corrupt

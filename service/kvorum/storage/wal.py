@@ -58,16 +58,8 @@ class LogWriteError(KvorumError):
     """The log can no longer be written, so the process must exit."""
 
 
-def ignore(_seconds: float, _size_bytes: int, _entries: int) -> None:
-    """Do nothing. This is the default callback for the metrics of WAL writes."""
-
-
-def free_nothing() -> None:
-    """Do nothing. This is the default callback for freeing space when the disk is full."""
-
-
-def any_level(_level: int) -> None:
-    """Do nothing. This is the default callback for recording the data format level."""
+def ignore(*_: object) -> None:
+    """Do nothing. This is the default of the callbacks above."""
 
 
 def create_log(fs: FileSystem, directory: Path, *, segment_bytes: int = SEGMENT_BYTES) -> None:
@@ -85,8 +77,8 @@ def open_log(
     base: EntryId = ORIGIN,
     segment_bytes: int = SEGMENT_BYTES,
     observe: Observe = ignore,
-    use_level: UseLevel = any_level,
-    free_space: FreeSpace = free_nothing,
+    use_level: UseLevel = ignore,
+    free_space: FreeSpace = ignore,
 ) -> tuple["Wal", Recovered]:
     """Recover the log after the snapshot that ends at ``base``, and open it for appending.
 
@@ -102,7 +94,7 @@ def continue_log(
     recovered: Recovered,
     *,
     segment_bytes: int = SEGMENT_BYTES,
-    free_space: FreeSpace = free_nothing,
+    free_space: FreeSpace = ignore,
 ) -> "LogWriter":
     """Open a recovered WAL for appending. This blocks.
 
@@ -262,11 +254,7 @@ class Wal:
     """The on-disk ``LogStore``. The caller owns the worker and closes it after the log."""
 
     def __init__(
-        self,
-        writer: LogWriter,
-        worker: Worker,
-        observe: Observe = ignore,
-        use_level: UseLevel = any_level,
+        self, writer: LogWriter, worker: Worker, observe: Observe, use_level: UseLevel
     ) -> None:
         self._writer = writer
         self.usage = writer.usage  # Any thread may read its totals.

@@ -16,7 +16,7 @@ from kvorum.storage import worker as worker_module
 from kvorum.storage.fs import OsFile, OsFileSystem, write_file
 from kvorum.storage.segment import RECORD_BYTES_MIN, RECORDS_OFFSET
 from kvorum.storage.snapshot_store import Snapshots, open_snapshots
-from kvorum.storage.wal import LogWriteError, UseLevel, Wal, any_level, create_log, open_log
+from kvorum.storage.wal import LogWriteError, UseLevel, Wal, create_log, ignore, open_log
 from kvorum.storage.worker import SpaceReclaimer, ThreadWorker
 from tests.support.storage.inline_worker import InlineWorker
 from tests.support.storage.snaps import (
@@ -210,7 +210,7 @@ def _opened(
     *,
     segment_bytes: int = SEGMENT,
     base: EntryId = ORIGIN,
-    use_level: UseLevel = any_level,
+    use_level: UseLevel = ignore,
 ) -> tuple[Wal, Snapshots]:
     """Open the log and the snapshot store on a small disk, as a starting node does."""
     disk, files, wal = SmallDisk(path), SpaceReclaimer(), path / "wal"
