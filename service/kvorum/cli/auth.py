@@ -17,7 +17,7 @@ from kvorum.cli.credentials import (
 )
 from kvorum.cli.errors import CommandFailed
 from kvorum.cli.output import columns, counted, json_block, printable
-from kvorum.cli.session import reports_errors, timeout_of, with_client
+from kvorum.cli.session import connection_of, reports_errors, with_client
 from kvorum.client import Client
 from kvorum.client.errors import Refused
 from kvorum.client.model import Me, NewToken, Permission, Role, Token, User, UsersMode
@@ -438,7 +438,7 @@ def run_login(arguments: Namespace, console: Console) -> None:
     if not user:
         raise InvalidOption("a user name is required: kvorum login NAME")
     password = _login_password(user, arguments, console)
-    with _client(arguments) as client:
+    with Client(**connection_of(arguments)) as client:
         token = client.users.tokens.login(user, password, name="kvorum login")
     Logins().keep(arguments.endpoint, token.text, arguments.cert_file)
     console.say(f"logged in as {user}")
@@ -460,19 +460,8 @@ def run_logout(arguments: Namespace, console: Console) -> None:
     logins = Logins()
     token = logins.token(arguments.endpoint)
     if token:
-        with _client(arguments, token) as client, suppress(Refused):
+        options = connection_of(arguments) | {"token": token}
+        with Client(**options) as client, suppress(Refused):
             client.users.tokens.logout()
         logins.keep(arguments.endpoint, "")
     console.say("logged out" if token else "not logged in")
-
-
-def _client(arguments: Namespace, token: str = "") -> Client:
-    return Client(
-        arguments.endpoint,
-        timeout_s=timeout_of(arguments),
-        ca_file=arguments.cacert,
-        cert_file=arguments.cert_file,
-        key_file=arguments.key_file,
-        token=token,
-        cluster_uid=arguments.cluster_uid,
-    )

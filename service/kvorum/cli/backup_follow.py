@@ -20,7 +20,7 @@ from kvorum.cli.console import Console
 from kvorum.cli.credentials import password_file_of
 from kvorum.cli.output import ConsoleReporter, json_line
 from kvorum.cli.parsers.node import FULL_EVERY_S, MAX_LAG_S
-from kvorum.cli.session import access_of, connect, reports_errors
+from kvorum.cli.session import connect, options_of, reports_errors
 from kvorum.cli.signals import ENDING, Interrupted, handling
 from kvorum.client.environment import reread_token
 
@@ -71,12 +71,12 @@ def run_follow(arguments: Namespace, console: Console) -> None:
 
 def _cluster_of(arguments: Namespace) -> RemoteCluster:
     """Connect with credentials whose files are read again after a failed request."""
-    access = access_of(arguments)
-    password_file = password_file_of(access["user"], arguments) if "user" in access else None
+    options = options_of(arguments)
+    password_file = password_file_of(options["user"], arguments) if "user" in options else None
 
     def password() -> str | None:
         if password_file and (current := reread_token(password_file)):
-            access["password"] = current
-        return access.get("password")
+            options["password"] = current
+        return options.get("password")
 
-    return RemoteCluster(lambda: connect(arguments, access), password, arguments.timeout)
+    return RemoteCluster(lambda: connect(arguments, options), password, arguments.timeout)

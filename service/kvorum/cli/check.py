@@ -20,7 +20,7 @@ from msgspec import Struct
 from kvorum.cli.console import Console, Exit
 from kvorum.cli.node_metrics import FSYNC, LOOP_LAG, Histogram, NodeSample, sample_metrics
 from kvorum.cli.output import columns, json_block, printable
-from kvorum.cli.session import access_of, reports_errors, timeout_of
+from kvorum.cli.session import options_of, reports_errors
 from kvorum.cli.signals import graceful_termination
 from kvorum.client import AsyncClient, Client
 from kvorum.client.errors import ClientError
@@ -527,9 +527,9 @@ async def _cluster(arguments: Namespace, plan: Plan, console: Console) -> Cluste
         if console.stderr.isatty():
             console.warn(f"kvorum: measuring {_label(step)} …")
 
-    endpoints, timeout_s, access = arguments.endpoint, timeout_of(arguments), access_of(arguments)
-    with Client(endpoints, timeout_s=timeout_s, **access) as sampler:
-        async with AsyncClient(endpoints, timeout_s=timeout_s, **access) as client:
+    options = options_of(arguments)
+    with Client(**options) as sampler:
+        async with AsyncClient(**options) as client:
             sample = partial(sample_metrics, sampler, _SAMPLE_S)
             return await check_cluster(client, sample, plan, on_step)
 

@@ -11,12 +11,10 @@ from contextlib import suppress
 from functools import partial
 from getpass import getpass
 from pathlib import Path
-from typing import TypedDict
 from urllib.parse import urlsplit
 
-from kvorum.client.environment import Environment, read_secret, reread_token
+from kvorum.client.environment import ClientOptions, Environment, read_secret, reread_token
 from kvorum.client.errors import InvalidRequest
-from kvorum.client.http import RenewToken
 from kvorum.util.addresses import ADMIN_SOCKET, socket_path
 from kvorum.util.reporting import InvalidOption
 from kvorum.util.saved_text import with_home
@@ -25,31 +23,21 @@ _SIGNING_IN = frozenset(("login", "logout"))
 _THIS_MACHINE = frozenset(("localhost", "127.0.0.1", "::1"))
 
 
-class Credentials(TypedDict, total=False):
-    """The authentication keyword arguments of a client."""
-
-    user: str
-    password: str
-    token: str
-    renew_token: RenewToken
-    socket_file: str
-
-
-def credentials_of(arguments: Namespace) -> Credentials:
+def credentials_of(arguments: Namespace) -> ClientOptions:
     """Return the credentials for a command, prompting for a password at most once."""
     token_file, user = arguments.token_file, arguments.as_user
     if token_file:
         token = first_line(token_file)
-        return Credentials(token=token, renew_token=partial(reread_token, token_file))
+        return ClientOptions(token=token, renew_token=partial(reread_token, token_file))
     if user:
         if arguments.password is None:
             arguments.password = password_of(user, arguments)
-        return Credentials(user=user, password=arguments.password)
+        return ClientOptions(user=user, password=arguments.password)
     if arguments.socket_file:
-        return Credentials(socket_file=arguments.socket_file)
+        return ClientOptions(socket_file=arguments.socket_file)
     shown = arguments.cert_file if arguments.is_by_certificate else None
     token = Logins().token(arguments.endpoint, shown)
-    return Credentials(token=token) if token else Credentials()
+    return ClientOptions(token=token) if token else ClientOptions()
 
 
 def add_credentials(arguments: Namespace, environment: Environment) -> None:

@@ -24,9 +24,10 @@ from typing import NamedTuple, TextIO
 from msgspec.structs import replace
 
 from kvorum.cli.console import Console, Exit
-from kvorum.cli.credentials import Credentials, first_line
+from kvorum.cli.credentials import first_line
 from kvorum.cli.output import counted
 from kvorum.client import AsyncClient
+from kvorum.client.environment import ClientOptions
 from kvorum.client.model import NodeStatus
 from kvorum.errors import ConfigurationError
 from kvorum.settings import Settings, load_settings, split_address
@@ -392,8 +393,8 @@ def _client(node: NodePlan, *, by_socket: bool) -> AsyncClient:
     if by_socket:  # the admin socket never uses TLS
         return AsyncClient(socket_file=socket_path(node.socket_file))
     file = node.password_file
-    root = Credentials(user="root", password=first_line(file)) if file else Credentials()
-    return AsyncClient([node.url], ca_file=node.ca_file, **root)
+    root = ClientOptions(user="root", password=first_line(file)) if file else ClientOptions()
+    return AsyncClient(**root | ClientOptions(endpoints=[node.url], ca_file=node.ca_file))
 
 
 # --- Welcome message -------------------------------------------------------------------------

@@ -12,7 +12,7 @@ from kvorum.cli.console import Console, Exit
 from kvorum.cli.errors import partial_failure
 from kvorum.cli.output import ConsoleReporter, counted, json_block, printable
 from kvorum.cli.parsers.common import load
-from kvorum.cli.session import access_of, reports_errors, timeout_of
+from kvorum.cli.session import options_of, reports_errors
 from kvorum.cli.signals import graceful_termination
 from kvorum.client import Client
 from kvorum.util.reporting import InvalidOption
@@ -66,8 +66,7 @@ def run_import(arguments: Namespace, console: Console) -> int:
 
 @contextmanager
 def _connect(arguments: Namespace) -> Iterator[Client]:
-    client = Client(arguments.endpoint, timeout_s=timeout_of(arguments), **access_of(arguments))
-    with client, graceful_termination():
+    with Client(**options_of(arguments)) as client, graceful_termination():
         yield client
 
 

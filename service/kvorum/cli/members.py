@@ -1,7 +1,7 @@
 """The `kvorum member` and `kvorum transfer` commands, and the cluster requests they share."""
 
 from argparse import Namespace
-from collections.abc import Callable, Iterator, Sequence
+from collections.abc import Callable, Iterator
 from contextlib import contextmanager, suppress
 from dataclasses import dataclass, replace
 from functools import partial
@@ -13,9 +13,10 @@ from msgspec import Struct, structs
 from kvorum.cli.console import Console
 from kvorum.cli.errors import CACERT_HINT, endpoint_failure, has_unknown_ca, hint_of
 from kvorum.cli.output import columns
-from kvorum.cli.session import Access, Run, access_of, reports_errors
+from kvorum.cli.session import Run, options_of, reports_errors
 from kvorum.client import Client, calls
 from kvorum.client.cluster_tag import KnownCluster
+from kvorum.client.environment import ClientOptions
 from kvorum.client.errors import ClientError, DeadlineExceeded, OutcomeUnknown
 from kvorum.client.model import Member, Members
 from kvorum.client.request import Call, Response, decoded
@@ -53,8 +54,7 @@ class Cluster:
     them go to the cluster that the first one reached.
     """
 
-    endpoints: Sequence[str]
-    access: Access
+    options: ClientOptions
     timeout_s: float | None = None  # per endpoint; the default depends on the type of request
     known: KnownCluster | None = None
 
@@ -83,14 +83,13 @@ class Cluster:
     @contextmanager
     def _client(self, limit_s: float) -> Iterator[Client]:
         limit_s = self.timeout_s or limit_s
+        limits = ClientOptions(
+            timeout_s=limit_s * len(self.options["endpoints"]),
+            connect_timeout_s=min(limit_s, _CONNECT_S),
+            attempt_timeout_s=limit_s,
+        )
         try:
-            with Client(
-                self.endpoints,
-                timeout_s=limit_s * len(self.endpoints),
-                connect_timeout_s=min(limit_s, _CONNECT_S),
-                attempt_timeout_s=limit_s,
-                **self.access,
-            ) as client:
+            with Client(**self.options | limits) as client:
                 client._shell.limits = structs.replace(client._shell.limits, one_round=True)
                 router = client._shell.router
                 router.cluster = self.known = self.known or router.cluster
@@ -198,7 +197,7 @@ def _member_command(work: Work) -> Run:
 
     @reports_errors
     def run(arguments: Namespace, console: Console) -> None:
-        cluster = Cluster(arguments.endpoint, access_of(arguments), arguments.timeout)
+        cluster = Cluster(options_of(arguments), arguments.timeout)
         body, text = work(cluster, arguments, console)
         indented = msgspec.json.format(body, indent=2).decode()
         console.print_result(arguments.output, json=indented, raw=body.decode(), text=text)

@@ -9,7 +9,7 @@ from kvorum.cli.console import Console, Exit
 from kvorum.cli.credentials import first_line, prompt_password
 from kvorum.cli.errors import CommandFailed
 from kvorum.cli.output import ConsoleReporter, counted, json_block
-from kvorum.cli.session import access_of, timeout_of
+from kvorum.cli.session import options_of, timeout_of
 from kvorum.cli.signals import ENDING, Interrupted, handling
 from kvorum.client import AsyncClient, errors
 from kvorum.client.http import tls_context
@@ -78,9 +78,7 @@ async def _until_signal(migration: Migration, arguments: Namespace) -> None:
 
     with handling(ENDING, end):
         try:
-            async with AsyncClient(
-                arguments.endpoint, timeout_s=timeout_of(arguments), **access_of(arguments)
-            ) as client:
+            async with AsyncClient(**options_of(arguments)) as client:
                 await migration.run(client)
         except asyncio.CancelledError:
             if numbers:

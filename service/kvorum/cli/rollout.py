@@ -2,7 +2,7 @@
 
 import os
 from argparse import Namespace
-from collections.abc import Callable, Mapping, Sequence
+from collections.abc import Callable, Mapping
 from dataclasses import dataclass, field
 from datetime import UTC, datetime
 from time import monotonic
@@ -13,8 +13,9 @@ from msgspec.structs import replace
 from kvorum.cli.console import Console
 from kvorum.cli.members import Cluster, status_call
 from kvorum.cli.output import InterruptibleEvent
-from kvorum.cli.session import Access, access_of, reports_errors
+from kvorum.cli.session import options_of, reports_errors
 from kvorum.client import calls
+from kvorum.client.environment import ClientOptions
 from kvorum.client.model import Members
 from kvorum.client.request import Call
 from kvorum.rollout.phases import NodeSet, Phases, RolloutOptions, may_exist, nothing_to_prepare
@@ -31,14 +32,12 @@ class LeaderView:
     """A client that finds the leader through any endpoint, for :mod:`kvorum.rollout`.
 
     Only the leader knows which members are active and how far they lag, so it is queried directly.
-    Members are contacted on ``rest_port``, with the URL schemes used in ``endpoints``.
+    Members are contacted on ``rest_port``, with the URL schemes of the endpoints.
     """
 
-    def __init__(self, endpoints: Sequence[str], rest_port: int, access: Access) -> None:
-        self._cluster = Cluster(endpoints, access)
+    def __init__(self, options: ClientOptions, rest_port: int) -> None:
+        self._cluster = Cluster(options)
         self._rest_port = rest_port
-        self._schemes = dict.fromkeys(endpoint.partition(":")[0] for endpoint in endpoints)
-        self._access = access
 
     def change(self, call: Call[T]) -> T:
         return self._cluster.ask(call)[1]
@@ -50,50 +49,43 @@ class LeaderView:
         leader = next((member for member in members.members if member.is_leader), None)
         if leader is None:
             raise Unavailable("no leader: a majority of the voters is down")
-        if "socket_file" in self._access:
-            raise _admin_socket_error(f"{short_name(leader.address)} is the leader")
-        endpoints = self._endpoints_of(leader.address)
+        direct = self._direct(leader.address, "is the leader")
         try:
-            _, own = Cluster(endpoints, self._access, _DIRECT_S, self._cluster.known).members()
+            _, own = direct.members()
         except ToolError as error:
             message = f"the leader is not responding: {error}"
             raise Unavailable(message) from error
         if own.cluster_id != members.cluster_id or not own.is_leader:
-            raise Unavailable(f"{endpoints[0]} is not the leader")
+            raise Unavailable(f"{direct.options['endpoints'][0]} is not the leader")
         return own
 
-    def problems(self) -> Mapping[str, str]:
-        """Releases without ``/cluster/status`` report none."""
+    def read_status(self) -> tuple[Mapping[str, str], int]:
         _, status = self._cluster.ask(status_call())
+        if status is None:
+            return {}, 0
         found = {}
-        for member in status.members if status else ():
+        for member in status.members:
             if member.refusal:
                 found[member.id] = f"rejects requests: {member.refusal}"
             elif member.is_disk_stalled:
                 found[member.id] = "has a stalled disk"
-        return found
-
-    def format_level(self) -> int:
-        _, status = self._cluster.ask(status_call())
-        level = status.store.get("formatLevel") if status else None
-        return level if isinstance(level, int) else 0
+        return found, status.store.get("formatLevel") or 0
 
     def drain(self, address: str, member: str, seconds: float) -> None:
-        if "socket_file" in self._access:
-            raise _admin_socket_error(f"{short_name(address)} must be drained")
-        nearest = Cluster(self._endpoints_of(address), self._access, _DIRECT_S, self._cluster.known)
-        nearest.ask(calls.drain_member(member, seconds))
+        self._direct(address, "must be drained").ask(calls.drain_member(member, seconds))
 
-    def _endpoints_of(self, address: str) -> tuple[str, ...]:
+    def _direct(self, address: str, why: str) -> Cluster:
+        """Return a client for only the node with this peer address."""
+        options = self._cluster.options
+        if "socket_file" in options:
+            raise ToolError(
+                f"{short_name(address)} {why}, but the admin socket in DATA_DIR reaches only the "
+                "local node. Pass --user NAME to contact other nodes"
+            )
         where = f"{address.rpartition(':')[0]}:{self._rest_port}"
-        return tuple(f"{scheme}://{where}" for scheme in self._schemes)
-
-
-def _admin_socket_error(why: str) -> ToolError:
-    return ToolError(
-        f"{why}, but the admin socket in DATA_DIR reaches only the local node. Pass --user NAME "
-        "to contact other nodes"
-    )
+        schemes = dict.fromkeys(endpoint.partition(":")[0] for endpoint in options["endpoints"])
+        endpoints = [f"{scheme}://{where}" for scheme in schemes]
+        return Cluster(options | {"endpoints": endpoints}, _DIRECT_S, self._cluster.known)
 
 
 @dataclass
@@ -152,7 +144,7 @@ def run_after(arguments: Namespace, console: Console) -> None:
 
 
 def _phases(options: RolloutOptions, arguments: Namespace, console: Console) -> Phases:
-    leader = LeaderView(arguments.endpoint, arguments.rest_port, access_of(arguments))
+    leader = LeaderView(options_of(arguments), arguments.rest_port)
     progress = ProgressLines(console, as_json=arguments.output == "json")
     return Phases(leader, options, progress, InterruptibleEvent().wait)
 

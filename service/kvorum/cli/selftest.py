@@ -12,7 +12,7 @@ from time import perf_counter
 from kvorum.cli.console import Console, Exit
 from kvorum.cli.errors import CommandFailed
 from kvorum.cli.output import json_line, printable
-from kvorum.cli.session import access_of, reports_errors, timeout_of
+from kvorum.cli.session import options_of, reports_errors, timeout_of
 from kvorum.cli.signals import graceful_termination
 from kvorum.client import AsyncClient
 from kvorum.client.aio.streams import Watch
@@ -167,6 +167,5 @@ def run_selftest(arguments: Namespace, console: Console) -> None:
 
 
 async def _try(arguments: Namespace, on_step: OnStep) -> None:
-    step_s = timeout_of(arguments)
-    async with AsyncClient(arguments.endpoint, timeout_s=step_s, **access_of(arguments)) as client:
-        await SmokeTest(client, step_s, on_step).run()
+    async with AsyncClient(**options_of(arguments)) as client:
+        await SmokeTest(client, timeout_of(arguments), on_step).run()

@@ -7,9 +7,10 @@ from functools import wraps
 from msgspec.structs import replace
 
 from kvorum.cli.console import Console, Exit
-from kvorum.cli.credentials import Credentials, credentials_of
+from kvorum.cli.credentials import credentials_of
 from kvorum.cli.errors import report
 from kvorum.client import Client
+from kvorum.client.environment import ClientOptions
 from kvorum.client.errors import ClientError
 from kvorum.client.model import RangeDeleted, TxnResult, Written
 from kvorum.util.reporting import InvalidOption, ToolError
@@ -23,9 +24,9 @@ UNREACHED_S = 3.0
 Run = Callable[[Namespace, Console], int]
 
 
-def connect(arguments: Namespace, access: "Access") -> Client:
+def connect(arguments: Namespace, options: ClientOptions) -> Client:
     """Create a client that, without --timeout, gives up early if no endpoint is reachable."""
-    client = Client(arguments.endpoint, timeout_s=timeout_of(arguments), **access)
+    client = Client(**options)
     if arguments.timeout is None:
         client._shell.limits = replace(client._shell.limits, unreached_s=UNREACHED_S)
     return client
@@ -36,7 +37,7 @@ def with_client(work: Callable[[Client, Namespace, Console], int | None]) -> Run
 
     @wraps(work)
     def run(arguments: Namespace, console: Console) -> int | None:
-        with connect(arguments, access_of(arguments)) as client:
+        with connect(arguments, options_of(arguments)) as client:
             return work(client, arguments, console)
 
     return reports_errors(run)
@@ -82,25 +83,21 @@ def warn_of_replay(
         )
 
 
-class Access(Credentials, total=False):
-    """The credential, TLS and cluster keyword arguments of a client."""
-
-    ca_file: str | None
-    cert_file: str | None
-    key_file: str | None
-    cluster_uid: str
-
-
-def access_of(arguments: Namespace) -> Access:
-    access = Access(
+def connection_of(arguments: Namespace) -> ClientOptions:
+    """Return the arguments of a command's client, without credentials."""
+    return ClientOptions(
+        endpoints=arguments.endpoint,
+        timeout_s=timeout_of(arguments),
         ca_file=arguments.cacert,
         cert_file=arguments.cert_file,
         key_file=arguments.key_file,
-        **credentials_of(arguments),  # type: ignore[typeddict-item]  # mypy wants cluster_uid in it
+        cluster_uid=arguments.cluster_uid,
     )
-    if arguments.cluster_uid:
-        access["cluster_uid"] = arguments.cluster_uid
-    return access
+
+
+def options_of(arguments: Namespace) -> ClientOptions:
+    """Return all arguments of a command's client. This may prompt for a password."""
+    return connection_of(arguments) | credentials_of(arguments)
 
 
 def timeout_of(arguments: Namespace) -> float:

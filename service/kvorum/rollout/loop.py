@@ -62,11 +62,11 @@ class Leader(Protocol):
     def read_members(self) -> Members:
         """Return the leader's own member list, which shows who is active and how far they lag."""
 
-    def problems(self) -> Mapping[str, str]:
-        """Return the problems that members report about themselves, by member ID."""
+    def read_status(self) -> tuple[Mapping[str, str], int]:
+        """Return the problems that members report about themselves, by ID, and the format level.
 
-    def format_level(self) -> int:
-        """Return the cluster's format level, or 0 if its release does not report one."""
+        Releases without ``/cluster/status`` report no problems, and the level 0.
+        """
 
     def change(self, call: Call[T]) -> T: ...
 
@@ -169,8 +169,8 @@ class Rollout:
     def _read_view(self) -> View:
         while True:
             try:
-                members, problems = self.cluster.read_members(), self.cluster.problems()
-                level = self.cluster.format_level()
+                members = self.cluster.read_members()
+                problems, level = self.cluster.read_status()
                 return View(self.ordinals, self.replicas, members, self.beside, problems, level)
             except Unavailable as error:
                 message = paragraphs(

@@ -18,7 +18,6 @@ from msgspec.structs import replace
 from kvorum.cli import members
 from kvorum.cli.console import Console
 from kvorum.cli.rollout import LeaderView, ProgressLines
-from kvorum.cli.session import Access
 from kvorum.client import Client
 from kvorum.client.model import Members
 from kvorum.client.request import Call, Response
@@ -78,11 +77,8 @@ class FakeCluster:
             raise look
         return look
 
-    def problems(self) -> Mapping[str, str]:
-        return self.told
-
-    def format_level(self) -> int:
-        return self.level
+    def read_status(self) -> tuple[Mapping[str, str], int]:
+        return self.told, self.level
 
     def drain(self, address: str, member: str, seconds: float) -> None:
         assert address == member, "members of this test have their first ids"
@@ -414,7 +410,7 @@ def test_by_the_socket_only_the_leader_can_be_asked(
         return Client(endpoints, transport=httpx.MockTransport(handler), **options)  # type: ignore[arg-type]
 
     monkeypatch.setattr(members, "Client", client)
-    view = LeaderView(["http://localhost:8081"], 8081, Access(socket_file="kvorum.sock"))
+    view = LeaderView({"endpoints": ["http://localhost:8081"], "socket_file": "kvorum.sock"}, 8081)
     if leads:
         assert view.read_members().is_leader
     else:
@@ -445,9 +441,9 @@ def test_problems_come_from_the_status_of_each_member(
 
     monkeypatch.setattr(members, "Client", client)
     status["store"]["formatLevel"] = 99
-    view = LeaderView(["http://localhost:8081"], 8081, Access())
-    assert view.format_level() == (99 if knows_status else 0)
-    assert view.problems() == (
+    problems, level = LeaderView({"endpoints": ["http://localhost:8081"]}, 8081).read_status()
+    assert level == (99 if knows_status else 0)
+    assert problems == (
         {
             refuses["id"]: "rejects requests: its state differs",
             stalled["id"]: "has a stalled disk",
