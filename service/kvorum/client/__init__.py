@@ -15,39 +15,12 @@ Internally, a core without I/O builds requests (``request``, ``calls``), decides
 (``retry``) and tracks streams and leases (``feeds``, ``leasing``, ``recipes``). The packages
 ``aio`` and ``sync`` perform the I/O. tools/generate_client.py generates most of ``sync``.
 """
+# ruff: noqa: F403, F405  # __all__ selects from the star imports.
 
 from importlib import import_module
 from typing import TYPE_CHECKING, Any
 
-from kvorum.client.errors import (
-    ClientClosed,
-    ClientError,
-    Compacted,
-    Conflict,
-    DeadlineExceeded,
-    Forbidden,
-    Full,
-    FutureRevision,
-    InvalidRequest,
-    LeaseNotFound,
-    NotFound,
-    NotSignedIn,
-    OutcomeUnknown,
-    PermissionDenied,
-    PreconditionFailed,
-    Problem,
-    Refused,
-    ServerFault,
-    Taken,
-    TooLarge,
-    TypeMismatch,
-    Unavailable,
-    UnexpectedAnswer,
-    ValueMismatch,
-    WriteCutOff,
-    WriteUnconfirmed,
-    WrongCluster,
-)
+from kvorum.client.errors import *
 
 if TYPE_CHECKING:
     from kvorum.client.aio.backup import Backup as AsyncBackup
@@ -76,38 +49,7 @@ if TYPE_CHECKING:
     from kvorum.client.environment import ClientOptions
     from kvorum.client.feeds import BackupHead
     from kvorum.client.http import RenewToken
-    from kvorum.client.model import (
-        Access,
-        BatchResult,
-        Change,
-        Claim,
-        ClaimQueue,
-        Duration,
-        Event,
-        Json,
-        KeyValue,
-        Leased,
-        LeaseInfo,
-        Me,
-        Member,
-        Members,
-        NewToken,
-        NodeStatus,
-        Observation,
-        OpResult,
-        Outcome,
-        Permission,
-        RangeDeleted,
-        Role,
-        Token,
-        TxnResult,
-        User,
-        UserChange,
-        UsersMode,
-        UsersModeName,
-        Visitor,
-        Written,
-    )
+    from kvorum.client.model import *
     from kvorum.client.recipes import Tick
     from kvorum.client.sync.backup import Backup
     from kvorum.client.sync.claims import Elections, Leadership, Lock, Locks, Semaphore

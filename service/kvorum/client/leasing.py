@@ -20,6 +20,7 @@ import time
 from collections.abc import Callable, Generator, Hashable, Iterable, Iterator
 from contextlib import suppress
 from dataclasses import replace
+from functools import partial
 from threading import RLock
 from typing import Any, ClassVar, Protocol, TypeVar
 from uuid import uuid4
@@ -413,16 +414,9 @@ def lease_clock() -> float:
     return _CLOCK()
 
 
-def _clock() -> Callable[[], float]:
-    """Choose the clock. Linux has CLOCK_BOOTTIME; on macOS, CLOCK_MONOTONIC includes suspend."""
-    if not hasattr(time, "clock_gettime"):
-        return time.monotonic
-    number = getattr(time, "CLOCK_BOOTTIME", time.CLOCK_MONOTONIC)
-    return lambda: time.clock_gettime(number)
-
-
-_CLOCK = _clock()
-
+_CLOCK: Callable[[], float] = time.monotonic
+if hasattr(time, "clock_gettime"):  # On macOS, CLOCK_MONOTONIC includes suspend.
+    _CLOCK = partial(time.clock_gettime, getattr(time, "CLOCK_BOOTTIME", time.CLOCK_MONOTONIC))
 
 _CLOCK_POLL_S = 1.0
 """How often waiters check the lease clock. Timers of events stop while the machine is suspended."""

@@ -57,17 +57,12 @@ class ClientState:
         self.router = Router(config.endpoints, jitter=SystemRandom().random, cluster=cluster)
         self.clock = time.monotonic
         self._span = span_maker(config.tracer_provider)
-        self._is_closed = False
+        self.is_closed = False
         self._close_deadline_s: float | None = None
-
-    @property
-    def is_closed(self) -> bool:
-        """Whether the client has been closed."""
-        return self._is_closed
 
     def check_open(self) -> None:
         """Raise ``ClientClosed`` if the client has been closed."""
-        if self._is_closed:
+        if self.is_closed:
             raise ClientClosed("the client is closed")
 
     def status_router(self, endpoint: str) -> Router:

@@ -338,12 +338,12 @@ class Connections(ClientState):
     async def _close(self) -> None:
         state = self._states.get(asyncio.get_running_loop())
         if state is None or state.pid != os.getpid():  # Never used in this loop.
-            self._is_closed = True
+            self.is_closed = True
             if self._config.transport is not None and not self._states:
                 await self._config.transport.aclose()
             return
         await state.cleanups.settle_all()
-        self._is_closed = True
+        self.is_closed = True
         for dependant in tuple(state.dependants):
             await dependant.close()
         await state.close()

@@ -7,7 +7,7 @@ from functools import partial
 from typing import ClassVar, Protocol, Self
 
 from kvorum.client import calls
-from kvorum.client.aio.connections import Background, Lost
+from kvorum.client.aio.connections import Background, Lost, Work
 from kvorum.client.aio.shell import Shell
 from kvorum.client.errors import ClientError, DeadlineExceeded, LeaseNotFound, Refused
 from kvorum.client.leasing import Keeper, is_transient, lease_clock, new_lease_id
@@ -56,6 +56,16 @@ async def revoke_on_exit(shell: Shell, lease_id: str, *, retry_s: float) -> None
         if retry_s:
             LateRevocation(shell, call, retry_s)
         raise
+
+
+async def revoke_or_warn(shell: Shell, lease_id: str, revoke: Work[None]) -> None:
+    """Run ``revoke`` to its end, and only log an error, because the caller's work is done."""
+    try:
+        await shell.finish(revoke, lease_id)
+    except ClientError as error:
+        _log.warning(
+            "the lease %s could not be revoked, and will expire after its TTL: %s", lease_id, error
+        )
 
 
 class Lease(KeepsOldNames):
@@ -178,11 +188,6 @@ class Lease(KeepsOldNames):
         """Call ``release`` with a deadline after each keep-alive, until it returns True."""
         self._pending_releases.append(release)
 
-    async def _retry_pending(self, due_s: float) -> None:
-        for release in tuple(self._pending_releases):
-            if await release(due_s):
-                self._pending_releases.remove(release)
-
     async def _renew(self, keeper: Keeper) -> bool:
         """Send one keep-alive, and return whether the lease is still valid."""
         if keeper.has_ended(sent_s := lease_clock()) or self.lost.is_set():
@@ -199,7 +204,10 @@ class Lease(KeepsOldNames):
         keeper.renewed(sent_s, info.ttl_s)
         self.lost.refusal = None
         now_s = lease_clock()
-        await self._retry_pending(now_s + keeper.pause_s(now_s))  # until the next keep-alive
+        due_s = now_s + keeper.pause_s(now_s)  # the next keep-alive
+        for release in tuple(self._pending_releases):
+            if await release(due_s):
+                self._pending_releases.remove(release)
         return True
 
     async def close(self) -> None:
@@ -235,13 +243,5 @@ class Lease(KeepsOldNames):
         return self
 
     async def __aexit__(self, _kind: object, _error: object, _trace: object) -> None:
-        if self.lost.is_set():
-            return
-        try:
-            await self._shell.finish(self._revoke_on_exit, self.id)
-        except ClientError as error:  # The body of the block has already run.
-            _log.warning(
-                "the lease %s could not be revoked, and will expire after its TTL: %s",
-                self.id,
-                error,
-            )
+        if not self.lost.is_set():
+            await revoke_or_warn(self._shell, self.id, self._revoke_on_exit)

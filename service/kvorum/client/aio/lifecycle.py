@@ -185,14 +185,10 @@ class Recipe(ABC, Generic[W]):
         if (worker := self._own_worker()) is not None:
             worker.interrupt()
 
-    def _detach(self) -> W | None:
-        """Mark the recipe as stopped, and return its worker if that belongs to this process."""
+    async def _stop(self, since_s: float) -> None:
         with _replacing:
             worker, self._worker = self._worker, None
             started.pop(self, None)
-        return worker if worker is not None and worker.pid == os.getpid() else None
-
-    async def _stop(self, since_s: float) -> None:
-        if (worker := self._detach()) is not None:
+        if worker is not None and worker.pid == os.getpid():
             worker.interrupt()
             await worker.finish(since_s)

@@ -74,7 +74,7 @@ class ConnectionPool:
             lambda: ThreadPoolExecutor(CONNECTING_MAX, "kvorum-resolving")
         )
         """DNS threads per host. The loop's default executor may be busy with the application's
-                work, and one host's unresponsive name server must not block the others.
+        work, and one host's unresponsive name server must not block the others.
         """
         self._is_closed = False
 
@@ -211,10 +211,11 @@ class ConnectionPool:
 class _Connection(asyncio.Protocol):
     """One HTTP/1.1 connection."""
 
+    _transport: asyncio.Transport  # Set before the pool gets the connection.
+
     def __init__(self) -> None:
         self.is_open = False
         self.idle_since_s = 0.0
-        self._transport: asyncio.Transport | None = None
         self._reader: ResponseReader | None = None
         self._on_part: Callable[[], object] = bool  # A no-op.
         self._done: Future[None] | None = None
@@ -226,7 +227,6 @@ class _Connection(asyncio.Protocol):
 
         ``on_part`` is called after each chunk except the last.
         """
-        assert self._transport is not None, "it is connected"
         if not self.is_open:
             raise ConnectionError("the connection was closed")
         self._reader, self._on_part = reader, on_part
@@ -241,7 +241,7 @@ class _Connection(asyncio.Protocol):
         This polls the socket, because a busy event loop may not have noticed the close yet.
         """
         transport = self._transport
-        if not self.is_open or transport is None or transport.is_closing():
+        if not self.is_open or transport.is_closing():
             return False
         return not transport.get_write_buffer_size() and not http.is_readable(
             transport.get_extra_info("socket").fileno()
@@ -249,8 +249,6 @@ class _Connection(asyncio.Protocol):
 
     def close(self) -> None:
         """Close the connection without waiting for the peer. Reset it if a request is pending."""
-        if self._transport is None:
-            return
         if self._reader is not None and not self._transport.is_closing():
             http.reset_on_close(self._transport.get_extra_info("socket"))
         self._transport.abort()

@@ -12,7 +12,7 @@ from typing import Any, Generic, Self, TypeVar
 from kvorum.client import calls
 from kvorum.client.aio.claims import Leadership
 from kvorum.client.aio.connections import Background, resolve, run_until_lost
-from kvorum.client.aio.lease import Lease, revoke_on_exit
+from kvorum.client.aio.lease import Lease, revoke_on_exit, revoke_or_warn
 from kvorum.client.aio.lifecycle import START_WAIT_S, Recipe, Worker
 from kvorum.client.aio.runtime import owner, started, wait_for, wait_in_property
 from kvorum.client.aio.shell import Shell
@@ -344,16 +344,11 @@ class _Registrant(Worker):
             await self.close()
         finally:
             if self._is_granted and not self._shell.is_closed:
-                await _revoke_or_warn(self._shell, self._lease.id, self._ttl_s)
+                await _revoke(self._shell, self._lease.id, self._ttl_s)
 
 
-async def _revoke_or_warn(shell: Shell, lease_id: str, ttl_s: float) -> None:
-    try:
-        await shell.finish(partial(revoke_on_exit, shell, lease_id, retry_s=ttl_s), lease_id)
-    except ClientError as error:
-        _log.warning(
-            "the lease %s could not be revoked, and will expire after its TTL: %s", lease_id, error
-        )
+async def _revoke(shell: Shell, lease_id: str, ttl_s: float) -> None:
+    await revoke_or_warn(shell, lease_id, partial(revoke_on_exit, shell, lease_id, retry_s=ttl_s))
 
 
 class Registration(Recipe[_Registrant]):
@@ -432,11 +427,11 @@ class _Candidacy(Leadership):
         if has_left or self.plan.keeper is None:
             return
         if not self._shell.is_closed:
-            await _revoke_or_warn(self._shell, self.plan.lease, self._ttl_s)
+            await _revoke(self._shell, self.plan.lease, self._ttl_s)
         elif own is not None:  # A job can outlast close(), as when a signal handler calls that.
             shell = self._shell.reopened()
             try:
-                await _revoke_or_warn(shell, self.plan.lease, 0)
+                await _revoke(shell, self.plan.lease, 0)
             finally:
                 await shell.close()
 

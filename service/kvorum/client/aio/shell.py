@@ -132,7 +132,7 @@ class Shell(Connections):
                 return await self.run(step.call, timeout_s)
             stream = await self.open(step.call, timeout_s)
         except Refused as error:
-            if self._is_closed:  # Closing withdrew the lease or queue entry.
+            if self.is_closed:  # Closing withdrew the lease or queue entry.
                 raise ClientClosed("the client was closed during the call") from error
             raise
         try:
@@ -174,7 +174,7 @@ class Shell(Connections):
         last_warning = ""
 
         def is_over() -> bool:
-            return self._is_closed or state.is_closed
+            return self.is_closed or state.is_closed
 
         try:
             while True:

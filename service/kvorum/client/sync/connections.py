@@ -259,7 +259,7 @@ class Connections(ClientState):
 
         Leases and locks that are still held are no longer renewed, and expire after their TTL.
         """
-        self._is_closed = True
+        self.is_closed = True
         state = self._states.get(os.getpid())
         if state is None:  # Never used in this process.
             if self._config.transport is not None and not self._states:

@@ -13,7 +13,7 @@ from kvorum.client.leasing import Keeper, is_transient, lease_clock, new_lease_i
 from kvorum.client.model import Duration, LeaseInfo
 from kvorum.client.old_names import KeepsOldNames
 from kvorum.client.request import Call, to_seconds
-from kvorum.client.sync.connections import Background, Lost
+from kvorum.client.sync.connections import Background, Lost, Work
 from kvorum.client.sync.shell import Shell
 
 OnLost = Callable[[], object]
@@ -57,6 +57,16 @@ def revoke_on_exit(shell: Shell, lease_id: str, *, retry_s: float) -> None:
         if retry_s:
             LateRevocation(shell, call, retry_s)
         raise
+
+
+def revoke_or_warn(shell: Shell, lease_id: str, revoke: Work[None]) -> None:
+    """Run ``revoke`` to its end, and only log an error, because the caller's work is done."""
+    try:
+        shell.finish(revoke, lease_id)
+    except ClientError as error:
+        _log.warning(
+            "the lease %s could not be revoked, and will expire after its TTL: %s", lease_id, error
+        )
 
 
 class Lease(KeepsOldNames):
@@ -179,11 +189,6 @@ class Lease(KeepsOldNames):
         """Call ``release`` with a deadline after each keep-alive, until it returns True."""
         self._pending_releases.append(release)
 
-    def _retry_pending(self, due_s: float) -> None:
-        for release in tuple(self._pending_releases):
-            if release(due_s):
-                self._pending_releases.remove(release)
-
     def _renew(self, keeper: Keeper) -> bool:
         """Send one keep-alive, and return whether the lease is still valid."""
         if keeper.has_ended(sent_s := lease_clock()) or self.lost.is_set():
@@ -200,7 +205,10 @@ class Lease(KeepsOldNames):
         keeper.renewed(sent_s, info.ttl_s)
         self.lost.refusal = None
         now_s = lease_clock()
-        self._retry_pending(now_s + keeper.pause_s(now_s))  # until the next keep-alive
+        due_s = now_s + keeper.pause_s(now_s)  # the next keep-alive
+        for release in tuple(self._pending_releases):
+            if release(due_s):
+                self._pending_releases.remove(release)
         return True
 
     def close(self) -> None:
@@ -236,13 +244,5 @@ class Lease(KeepsOldNames):
         return self
 
     def __exit__(self, _kind: object, _error: object, _trace: object) -> None:
-        if self.lost.is_set():
-            return
-        try:
-            self._shell.finish(self._revoke_on_exit, self.id)
-        except ClientError as error:  # The body of the block has already run.
-            _log.warning(
-                "the lease %s could not be revoked, and will expire after its TTL: %s",
-                self.id,
-                error,
-            )
+        if not self.lost.is_set():
+            revoke_or_warn(self._shell, self.id, self._revoke_on_exit)

@@ -29,7 +29,7 @@ from kvorum.client.recipes import Callback, MirrorState, Pulse, Retries, current
 from kvorum.client.request import frozen_value, to_seconds
 from kvorum.client.sync.claims import Leadership
 from kvorum.client.sync.connections import Background, resolve, run_until_lost
-from kvorum.client.sync.lease import Lease, revoke_on_exit
+from kvorum.client.sync.lease import Lease, revoke_on_exit, revoke_or_warn
 from kvorum.client.sync.lifecycle import START_WAIT_S, Recipe, Worker
 from kvorum.client.sync.runtime import owner, started, wait_for, wait_in_property
 from kvorum.client.sync.shell import Shell
@@ -345,16 +345,11 @@ class _Registrant(Worker):
             self.close()
         finally:
             if self._is_granted and not self._shell.is_closed:
-                _revoke_or_warn(self._shell, self._lease.id, self._ttl_s)
+                _revoke(self._shell, self._lease.id, self._ttl_s)
 
 
-def _revoke_or_warn(shell: Shell, lease_id: str, ttl_s: float) -> None:
-    try:
-        shell.finish(partial(revoke_on_exit, shell, lease_id, retry_s=ttl_s), lease_id)
-    except ClientError as error:
-        _log.warning(
-            "the lease %s could not be revoked, and will expire after its TTL: %s", lease_id, error
-        )
+def _revoke(shell: Shell, lease_id: str, ttl_s: float) -> None:
+    revoke_or_warn(shell, lease_id, partial(revoke_on_exit, shell, lease_id, retry_s=ttl_s))
 
 
 class Registration(Recipe[_Registrant]):
@@ -433,11 +428,11 @@ class _Candidacy(Leadership):
         if has_left or self.plan.keeper is None:
             return
         if not self._shell.is_closed:
-            _revoke_or_warn(self._shell, self.plan.lease, self._ttl_s)
+            _revoke(self._shell, self.plan.lease, self._ttl_s)
         elif own is not None:  # A job can outlast close(), as when a signal handler calls that.
             shell = self._shell.reopened()
             try:
-                _revoke_or_warn(shell, self.plan.lease, 0)
+                _revoke(shell, self.plan.lease, 0)
             finally:
                 shell.close()
 

@@ -24,7 +24,7 @@ from collections.abc import Callable
 from contextlib import suppress
 from functools import cache
 from importlib import import_module
-from typing import Any, Protocol
+from typing import Any
 
 from kvorum.client.leasing import lease_clock
 from kvorum.client.recipes import current_worker
@@ -32,14 +32,6 @@ from kvorum.client.recipes import current_worker
 _RESUME_DELAY_S = 0.1
 _PATCH_WAIT_S = 2.0
 """How long a child waits for gevent's patch, which never comes if gevent is merely imported."""
-
-
-class Started(Protocol):
-    """A recipe that was started, as the process sees it."""
-
-    def _resume(self) -> None: ...
-    def _interrupt(self) -> None: ...
-    def _stop(self, since_s: float) -> None: ...
 
 
 started: dict[Any, None] = {}
@@ -164,7 +156,6 @@ class _Resumption:
 
 
 def _resume_all() -> None:
-    recipe: Started
     for recipe in tuple(started):
         with suppress(RuntimeError):  # No thread can start while the interpreter exits.
             recipe._resume()
@@ -172,7 +163,7 @@ def _resume_all() -> None:
 
 def _stop_all() -> None:
     """Stop all recipes. Their jobs get one grace period together."""
-    recipes: tuple[Started, ...] = tuple(reversed(started))
+    recipes = tuple(reversed(started))
     since_s = lease_clock()
     for recipe in recipes:
         recipe._interrupt()
