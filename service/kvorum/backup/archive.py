@@ -175,7 +175,7 @@ class Archive:
     def _load(self, full: File) -> Backup:
         with self._loading(full) as loader, self._reporter.progress("bytes loaded", None) as report:
             while loader.step() is not None:
-                report(loader.offset)
+                report(loader.scan.offset)
             backup = loader.finish()
         found = backup.head.cluster_id, backup.machine.revision, backup.head.last.index
         if found != (full.cluster_id, full.revision, full.index):

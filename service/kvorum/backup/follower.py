@@ -33,6 +33,7 @@ from kvorum.client.errors import ClientError
 from kvorum.util.logs import Throttle
 from kvorum.util.reporting import ToolError
 from kvorum.util.sizes import size_text
+from kvorum.util.text import counted
 
 _REPEAT_WARNING_S = 60
 _MERGING_MS = 300_000
@@ -165,8 +166,7 @@ class Follower:
 
     def _newest_full(self) -> File | None:
         """Return the newest full backup that leads to the last stored segment, if there is one."""
-        position, stored = self._feed.position, self.writer.stored
-        assert position is not None, "the follower has started"
+        position, stored = self._position(), self.writer.stored
         if self._catalog.is_stale:
             self._catalog.refresh()
         timelines, name = self._catalog.timelines(), position.last.timeline
@@ -237,7 +237,7 @@ class Follower:
         self._catalog.add(full)
         record = record_of(started_ms // 1000, name, content)
         self._attempt(f"writing {LAST_KEY}", lambda: self._cluster.put(LAST_KEY, record))
-        size = f"{size_text(content.size_bytes)}, {content.keys} key{'s' * (content.keys != 1)}"
+        size = f"{size_text(content.size_bytes)}, {counted(content.keys, 'key')}"
         self._reporter.event("full", f"stored {name}: {size} at revision {full.revision}", full)
         self._report_replaced()
 

@@ -215,10 +215,8 @@ class Bucket:
         try:
             with self._translate_errors("stat", name, "s3:GetObject"):
                 found = self._client.stat_object(self._location.bucket, self._location.within(name))
-        except ObjectStoreError as error:
-            if error.store_code == "NoSuchKey":
-                return None
-            raise
+        except ObjectMissing:
+            return None
         return found.size
 
     def read(self, name: str) -> Iterator[bytes]:

@@ -1,11 +1,9 @@
 """Opening a target, and reading a single backup from a file or from S3."""
 
 from collections.abc import Iterator, Mapping
-from contextlib import closing, contextmanager
+from contextlib import closing
 from pathlib import Path
 from typing import TYPE_CHECKING
-
-from msgspec import Struct
 
 from kvorum.backup.age import MAGIC, Keys, decrypted
 from kvorum.backup.location import S3Location, access_of
@@ -75,58 +73,54 @@ def is_target(where: Path | S3Location, environ: Mapping[str, str]) -> bool:
         raise
 
 
-class Source(Struct, frozen=True):
-    """A backup that can be read once, from the start. Error messages refer to ``path``."""
+def load_file(
+    where: Path | S3Location,
+    environ: Mapping[str, str],
+    identities: Keys,
+    reporter: Reporter,
+    *,
+    scratch: Path | None = None,
+    check_hash: bool = True,
+) -> Backup:
+    """Load a backup file or S3 object with :func:`load_backup`, showing progress.
 
-    shown: str
-    path: Path
-    opener: Opener
-    identities: Keys = ()
-
-    @contextmanager
-    def reading(self) -> Iterator[None]:
-        """Convert errors from reading or restoring the backup to ToolError."""
-        try:
-            yield
-        except (DataDirectoryError, SnapshotDamaged) as error:
-            raise ToolError(str(error)) from error
-        except OSError as error:
-            raise ToolError(f"{self.shown} cannot be read: {error.strerror}") from error
-
-    def load(
-        self, reporter: Reporter, *, scratch: Path | None = None, check_hash: bool = True
-    ) -> Backup:
-        """Load the backup with :func:`load_backup`, showing progress. Raises ToolError."""
-        with self.reading(), reporter.progress("loading", 100) as on_progress:
+    Raises ToolError.
+    """
+    opener, path = _opened(where, environ)
+    try:
+        with reporter.progress("loading", 100) as on_progress:
             backup = load_backup(
-                self._decrypted(),
-                self.path,
+                _decrypted(opener, path, identities, str(where)),
+                path,
                 lambda done, total: on_progress(done * 100 // total),
                 scratch=scratch,
                 check_hash=check_hash,
             )
-        for warning in backup.warnings:
-            reporter.warn(warning)
-        return backup
-
-    def _decrypted(self) -> Opener:
-        def parts() -> Iterator[bytes]:
-            with closing(self.opener.open_to_read(self.path)) as file:
-                yield from chunks_of(file)
-
-        with closing(self.opener.open_to_read(self.path)) as file:
-            if file.read(0, len(MAGIC)) != MAGIC:
-                return self.opener
-            return Download(decrypted(parts(), self.identities, self.shown), file.size_bytes())
+    except (DataDirectoryError, SnapshotDamaged) as error:
+        raise ToolError(str(error)) from error
+    except OSError as error:
+        raise ToolError(f"{where} cannot be read: {error.strerror}") from error
+    for warning in backup.warnings:
+        reporter.warn(warning)
+    return backup
 
 
-def source_of(file: Path | S3Location, environ: Mapping[str, str], identities: Keys = ()) -> Source:
-    """Open a backup file or S3 object. Raise ToolError if the object is unavailable."""
-    if isinstance(file, Path):
-        return Source(str(file), file, OsFileSystem(), identities)
-    bucket = open_bucket(S3Location(file.bucket), environ)
-    size_bytes = bucket.size_bytes(file.path)
+def _opened(where: Path | S3Location, environ: Mapping[str, str]) -> tuple[Opener, Path]:
+    if isinstance(where, Path):
+        return OsFileSystem(), where
+    bucket = open_bucket(S3Location(where.bucket), environ)
+    size_bytes = bucket.size_bytes(where.path)
     if size_bytes is None:
-        raise ToolError(f"object not found: {file}")
-    download = Download(bucket.read(file.path), size_bytes)
-    return Source(str(file), Path(file.path.rpartition("/")[2]), download, identities)
+        raise ToolError(f"object not found: {where}")
+    return Download(bucket.read(where.path), size_bytes), Path(where.path.rpartition("/")[2])
+
+
+def _decrypted(opener: Opener, path: Path, identities: Keys, shown: str) -> Opener:
+    def parts() -> Iterator[bytes]:
+        with closing(opener.open_to_read(path)) as file:
+            yield from chunks_of(file)
+
+    with closing(opener.open_to_read(path)) as file:
+        if file.read(0, len(MAGIC)) != MAGIC:
+            return opener
+        return Download(decrypted(parts(), identities, shown), file.size_bytes())

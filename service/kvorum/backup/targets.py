@@ -96,7 +96,7 @@ class VerifyingStream:
         if first is None:
             raise SnapshotDamaged(f"{name}: it contains no state")
         self.head = decode_head(first)
-        self.cluster_id = self._loading.cluster_id
+        self.cluster_id = self._loading.scan.head.cluster_id
 
     @property
     def is_complete(self) -> bool:
@@ -113,7 +113,7 @@ class VerifyingStream:
         while len(passed) < size_bytes and self._content is None:
             if self._loading.step() is None:
                 self._finish()
-            self._on_progress(self._loading.offset)
+            self._on_progress(self._loading.scan.offset)
         part = bytes(passed[:size_bytes])
         del passed[: len(part)]
         return part

@@ -20,11 +20,11 @@ from kvorum.backup.choice import (
 )
 from kvorum.backup.files import time_text
 from kvorum.backup.location import S3Location
-from kvorum.backup.source import is_target, open_target, source_of
+from kvorum.backup.source import is_target, open_target
 from kvorum.cli.console import Console, Exit
 from kvorum.cli.output import ConsoleReporter, columns, counted, json_block
 from kvorum.cli.session import reports_errors
-from kvorum.cli.snapshot import show_status
+from kvorum.cli.snapshot import load_single, show_status
 from kvorum.client.model import JSON_TYPE, KeyValue
 from kvorum.mvcc.changes import UNKNOWN_TTL_MS
 from kvorum.restore.load import Backup
@@ -77,9 +77,7 @@ def load(
             f"{where} is not a directory or S3 path of `kvorum backup --follow`, which --until, "
             "--until-revision, --chain and --latest-users require"
         )
-    source = source_of(where, os.environ, identities_of(arguments.identity))
-    check_hash = not arguments.skip_hash_check
-    return Loaded(source.load(ConsoleReporter(console), scratch=scratch, check_hash=check_hash))
+    return Loaded(load_single(arguments, console, scratch))
 
 
 def _load_point(arguments: Namespace, console: Console, request: Request, users: Users) -> Loaded:

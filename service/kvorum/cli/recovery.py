@@ -5,8 +5,10 @@ import secrets
 import shlex
 import time
 from argparse import Namespace
-from collections.abc import Iterable, Mapping
+from collections.abc import Iterable
 from pathlib import Path
+
+from msgspec import to_builtins
 
 from kvorum.backup.archive import Users
 from kvorum.cli.console import Console, Exit
@@ -15,11 +17,10 @@ from kvorum.cli.output import counted, json_block, progress
 from kvorum.cli.parsers.node import BUMP
 from kvorum.cli.point_in_time import Loaded, load
 from kvorum.cli.session import reports_errors
-from kvorum.errors import ConfigurationError, DataDirectoryError, KvorumError
+from kvorum.errors import KvorumError
 from kvorum.mvcc.commands import Mode
 from kvorum.restore import checks
 from kvorum.restore.load import (
-    Backup,
     Restored,
     RestoreId,
     fingerprint_of,
@@ -29,7 +30,7 @@ from kvorum.restore.load import (
 from kvorum.settings import Settings
 from kvorum.storage.fs import ChownFileSystem, FileSystem
 from kvorum.storage.recover_cluster import RecoveryReport, force_new_cluster
-from kvorum.util.reporting import InvalidOption, ToolError
+from kvorum.util.reporting import InvalidOption
 
 # --- snapshot restore ------------------------------------------------------------------------
 
@@ -40,12 +41,12 @@ Once the cluster is running, you can revoke all tokens with `kvorum token revoke
 
 
 @reports_errors
-def run_restore(arguments: Namespace, console: Console) -> int:
+def run_restore(arguments: Namespace, console: Console) -> None:
     now_us = time.time_ns() // 1000
+    settings = node_settings(arguments.env_file, _environ(arguments))
     try:
-        settings = node_settings(arguments.env_file, _environ(arguments, os.environ))
         restore_id: RestoreId = arguments.restore_id or new_restore_id(now_us, secrets.randbits(32))
-    except (ConfigurationError, ValueError) as error:
+    except ValueError as error:
         raise InvalidOption(str(error)) from error
     _warn(console, checks.age_warnings(restore_id, now_us))
     scratch = checks.check_data_dir(settings.data_dir)
@@ -59,16 +60,29 @@ def run_restore(arguments: Namespace, console: Console) -> int:
     else:
         restore_id = checks.check_pin(restore_id, fingerprint, loaded.revisions)
     was_secured = backup.machine.users.mode is Mode.ON
-    restored = _restored(backup, settings, arguments, restore_id, console)
+    with progress(console, "bytes written", None) as on_written:
+        restored = restore_backup(
+            ChownFileSystem(),
+            backup,
+            settings.data_dir,
+            node_id=settings.self_id,
+            address=settings.self_address,
+            members=settings.members,
+            uid=secrets.token_hex(8),
+            bump_revision=bump,
+            restore_id=restore_id,
+            with_users=not arguments.without_users,
+            segment_bytes=settings.wal_segment_bytes,
+            on_written=on_written,
+        )
     _warn(console, checks.limit_warnings(backup, settings))
-    _warn(console, checks.access_warnings(restored, was_secured=was_secured))
+    _warn(console, checks.access_warnings(backup, was_secured=was_secured))
     _warn(console, checks.revision_warnings(restored, restore_id, bump))
     if arguments.output == "json":
-        console.say(json_block({**_fields(restored, settings), **loaded.fields}))
+        console.say(json_block(to_builtins(restored) | loaded.fields))
     else:
         command = _command(loaded, arguments, restore_id)
         console.say(_summary(restored, settings, command))
-    return Exit.DONE
 
 
 def _warn(console: Console, warnings: Iterable[str]) -> None:
@@ -76,41 +90,13 @@ def _warn(console: Console, warnings: Iterable[str]) -> None:
         console.warn(f"kvorum: {warning}")
 
 
-def _environ(arguments: Namespace, environ: Mapping[str, str]) -> dict[str, str]:
+def _environ(arguments: Namespace) -> dict[str, str]:
     """Return the environment with the settings given as options applied."""
     options = {name: getattr(arguments, name.lower()) for name in _OPTIONS}
     given = {name: value for name, value in options.items() if value is not None}
     if arguments.data_dir is not None:
         given["DATA_DIR"] = str(arguments.data_dir.absolute())
-    return {**environ, **given}
-
-
-def _restored(
-    backup: Backup,
-    settings: Settings,
-    arguments: Namespace,
-    restore_id: RestoreId,
-    console: Console,
-) -> Restored:
-    """Restore the backup into the data directory. After a failure, no node can start from it."""
-    try:
-        with progress(console, "bytes written", None) as on_written:
-            return restore_backup(
-                ChownFileSystem(),
-                backup,
-                settings.data_dir,
-                node_id=settings.self_id,
-                address=settings.self_address,
-                members=settings.members,
-                uid=secrets.token_hex(8),
-                bump_revision=arguments.bump_revision,
-                restore_id=restore_id,
-                with_users=not arguments.without_users,
-                segment_bytes=settings.wal_segment_bytes,
-                on_written=on_written,
-            )
-    except DataDirectoryError as error:
-        raise ToolError(str(error)) from error
+    return {**os.environ, **given}
 
 
 def _command(loaded: Loaded, arguments: Namespace, restore_id: RestoreId) -> str:
@@ -124,31 +110,16 @@ def _command(loaded: Loaded, arguments: Namespace, restore_id: RestoreId) -> str
     return shlex.join(["kvorum", "snapshot", "restore", str(arguments.source), *options])
 
 
-def _fields(restored: Restored, settings: Settings) -> Mapping[str, object]:
-    return {
-        "node": settings.self_id,
-        "dataDir": str(settings.data_dir),
-        "clusterId": restored.cluster_id,
-        "restoreId": restored.restore_id,
-        "formerClusterId": restored.former_cluster_id,
-        "members": list(restored.members),
-        "keys": restored.key_count,
-        "users": restored.user_count,
-        "revision": restored.revision,
-        "formerRevision": restored.former_revision,
-    }
-
-
 def _summary(restored: Restored, settings: Settings, command: str) -> str:
     whose = f"{settings.data_dir} now holds the data of {settings.self_id}"
     was, now = restored.former_revision, restored.revision
     lines = [
         f"{whose}, a member of the new cluster {restored.cluster_id}.",
-        f"{restored.key_count} keys; revision {was} of the backup is now revision {now}.",
+        f"{restored.keys} keys; revision {was} of the backup is now revision {now}.",
     ]
-    if restored.user_count:
-        lines.append(_USERS.format(counted(restored.user_count, "user")))
-    if others := [member for member in restored.members if member != restored.member_id]:
+    if restored.users:
+        lines.append(_USERS.format(counted(restored.users, "user")))
+    if others := [member for member in restored.members if member != settings.self_address]:
         lines += [
             f"Before you start any node, restore {', '.join(others)} too, with their own settings:",
             f"  {command} --env-file …",

@@ -10,7 +10,6 @@ from kvorum.cli.parsers.node import BUMP
 from kvorum.cli.point_in_time import load
 from kvorum.cli.rollout import ProgressLines, rollout_options
 from kvorum.cli.session import reports_errors
-from kvorum.errors import ConfigurationError
 from kvorum.restore.checks import limit_warnings
 from kvorum.restore.job import RestoreJob, RestoreOptions
 from kvorum.restore.load import Backup
@@ -35,10 +34,7 @@ _VALUES = {
 
 @reports_errors
 def run_restore(arguments: Namespace, console: Console) -> None:
-    try:
-        settings = node_settings(None, os.environ)
-    except ConfigurationError as error:
-        raise InvalidOption(str(error)) from error
+    settings = node_settings(None, os.environ)
     progress = ProgressLines(console, as_json=False)
     job = RestoreJob(_options(arguments), settings, lambda text: progress.report("restore", text))
     if arguments.wait:

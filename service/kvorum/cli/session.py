@@ -13,6 +13,7 @@ from kvorum.client import Client
 from kvorum.client.environment import ClientOptions
 from kvorum.client.errors import ClientError
 from kvorum.client.model import RangeDeleted, TxnResult, Written
+from kvorum.errors import ConfigurationError, KvorumError
 from kvorum.util.reporting import InvalidOption, ToolError
 
 TIMEOUT_S = 10.0
@@ -44,7 +45,7 @@ def with_client(work: Callable[[Client, Namespace, Console], int | None]) -> Run
 
 
 def reports_errors(work: Callable[[Namespace, Console], int | None]) -> Run:
-    """Decorate a command so that ClientError and ToolError are printed, not raised.
+    """Decorate a command so that the errors of kvorum are printed, not raised.
 
     A command that returns no exit code has succeeded.
     """
@@ -60,6 +61,9 @@ def reports_errors(work: Callable[[Namespace, Console], int | None]) -> Run:
                 warn_of_replay(cause, arguments, console)
             has_id = hasattr(arguments, "request_id")
             return report(error, console, as_json=as_json, takes_request_id=has_id)
+        except KvorumError as error:  # of settings, data directories and backups
+            kind = InvalidOption if isinstance(error, ConfigurationError) else ToolError
+            return report(kind(str(error)), console, as_json=as_json)
         except UnicodeEncodeError:  # raised when a non-UTF-8 argument is put into a request
             unreadable = InvalidOption("keys, names and IDs must be valid UTF-8")
             return report(unreadable, console, as_json=as_json)

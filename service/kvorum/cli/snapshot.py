@@ -11,7 +11,7 @@ from msgspec import Struct, structs
 
 from kvorum.backup.age import identities_of, recipients_of
 from kvorum.backup.files import SUFFIX
-from kvorum.backup.source import source_of
+from kvorum.backup.source import load_file
 from kvorum.backup.targets import Directory, store_download
 from kvorum.cli.console import Console, Exit
 from kvorum.cli.errors import CommandFailed, is_unreachable
@@ -182,10 +182,16 @@ def save(fs: FileSystem, path: Path, parts: Iterable[bytes], on_progress: Progre
 # --- snapshot status -------------------------------------------------------------------------
 
 
+def load_single(arguments: Namespace, console: Console, scratch: Path | None = None) -> Backup:
+    identities, reporter = identities_of(arguments.identity), ConsoleReporter(console)
+    check_hash = not arguments.skip_hash_check
+    return load_file(
+        arguments.source, os.environ, identities, reporter, scratch=scratch, check_hash=check_hash
+    )
+
+
 def show_status(arguments: Namespace, console: Console) -> int:
-    source = source_of(arguments.source, os.environ, identities_of(arguments.identity))
-    backup = source.load(ConsoleReporter(console), check_hash=not arguments.skip_hash_check)
-    fields = contents(source.shown, backup)
+    fields = contents(str(arguments.source), load_single(arguments, console))
     if arguments.output == "json":
         console.say(json_block(fields))
     else:

@@ -5,7 +5,8 @@ from pathlib import Path
 
 from msgspec.structs import replace
 
-from kvorum.errors import DataDirectoryError, StartError
+from kvorum.errors import StartError
+from kvorum.mvcc.commands import Mode
 from kvorum.restore.load import Backup, Restored, RestoreId
 from kvorum.settings import Settings
 from kvorum.storage.datadir import check_empty
@@ -33,8 +34,6 @@ def check_data_dir(data_dir: Path) -> Path:
     try:
         check_empty(ChownFileSystem(), data_dir)
         return next(path for path in (data_dir, *data_dir.absolute().parents) if path.exists())
-    except DataDirectoryError as error:
-        raise ToolError(str(error)) from error
     except OSError as error:
         raise ToolError(f"{data_dir}: {error.strerror}") from error
 
@@ -109,13 +108,16 @@ def limit_warnings(backup: Backup, settings: Settings) -> Iterator[str]:
             )
 
 
-def access_warnings(restored: Restored, *, was_secured: bool) -> Iterator[str]:
-    if was_secured and restored.is_open:
+def access_warnings(restored: Backup, *, was_secured: bool) -> Iterator[str]:
+    table = restored.machine.users
+    if table.mode is Mode.ON:
+        return
+    if was_secured:
         yield (
             "the backup has authentication enabled, but --without-users disables it. All "
             "clients have full access"
         )
-    if restored.user_count and restored.is_open:
+    if table.users:
         yield (
             "authentication is not enforced, as it was not when the backup was taken. "
             "All clients have full access until you run `kvorum auth enable`"

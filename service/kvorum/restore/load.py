@@ -28,7 +28,6 @@ from msgspec.structs import replace
 
 from kvorum.errors import DataDirectoryError, SnapshotDamaged
 from kvorum.etcd.snapshot import INDEX, database_bytes, is_etcd_snapshot, read_snapshot
-from kvorum.mvcc.commands import Mode
 from kvorum.mvcc.format_level import decode_level
 from kvorum.mvcc.restore import Restore
 from kvorum.mvcc.state_machine import StateMachine
@@ -189,26 +188,13 @@ class BackupLoader:
     def __init__(self, fs: Opener, path: Path) -> None:
         """Open the backup and read its header. Raises the same errors as :func:`load_backup`."""
         self._path = path
-        self._scan = BackupScan(fs, path)
+        self.scan = BackupScan(fs, path)
         self._restore = Restore()
         self._digest = hashlib.sha256()
 
-    @property
-    def offset(self) -> int:
-        """The number of bytes loaded so far."""
-        return self._scan.offset
-
-    @property
-    def size_bytes(self) -> int:
-        return self._scan.size_bytes
-
-    @property
-    def cluster_id(self) -> str:
-        return self._scan.head.cluster_id
-
     def step(self) -> bytes | None:
         """Load the next block and return it, or return None at the end of the file."""
-        block = self._scan.next_block()
+        block = self.scan.next_block()
         if block is not None:
             with _errors_with(self._path):
                 self._restore.add(block)
@@ -219,18 +205,15 @@ class BackupLoader:
         """Return the loaded backup. Call this after ``step`` has returned None."""
         with _errors_with(self._path):
             machine = self._restore.finish()
-        head = self._scan.head
+        head = self.scan.head
         if machine.applied_index != head.last.index:
             raise SnapshotDamaged(
                 f"{self._path}: it ends with entry {head.last.index}, but holds the state of entry "
                 f"{machine.applied_index}"
             )
-        backup = Backup(head, machine, self._scan.size_bytes, self._digest.hexdigest())
+        backup = Backup(head, machine, self.scan.size_bytes, self._digest.hexdigest())
         history = machine.restore_history | {head.cluster_id}
         return replace(backup, cluster_uid=machine.cluster_uid, history=history)
-
-    def close(self) -> None:
-        self._scan.close()
 
 
 @contextmanager
@@ -302,9 +285,10 @@ def _load_kvorum(fs: Opener, path: Path, start: bytes, progress: Progress) -> Ba
     for signature, advice in _OTHER_FORMATS.items():
         if re.match(signature, start, re.DOTALL):
             raise SnapshotDamaged(f"{path}: it is {advice}")
-    with closing(BackupLoader(fs, path)) as loading:
+    loading = BackupLoader(fs, path)
+    with closing(loading.scan) as scan:
         while loading.step() is not None:
-            progress(loading.offset, loading.size_bytes)
+            progress(scan.offset, scan.size_bytes)
         backup = loading.finish()
     progress(backup.size_bytes, backup.size_bytes)
     return backup
@@ -425,20 +409,19 @@ def write_snapshot(
 # --- Restoring -------------------------------------------------------------------------------
 
 
-class Restored(Struct, frozen=True):
-    """A summary of the restored cluster's initial state."""
+class Restored(Struct, frozen=True, rename="camel"):
+    """A summary of the restored cluster's initial state, and the JSON result of a restore."""
 
+    node: str
+    data_dir: str
     cluster_id: str
     restore_id: str
     former_cluster_id: str
-    member_id: str
     members: tuple[str, ...]
-    last: EntryId
+    keys: int
+    users: int
     revision: int
     former_revision: int
-    key_count: int
-    user_count: int = 0  # users keep the backup's passwords and tokens
-    is_open: bool = True  # authentication is not enforced
 
 
 def restore_backup(
@@ -464,7 +447,7 @@ def restore_backup(
     is disabled. All members must be restored with the same options.
 
     This modifies ``backup.machine``. ``on_written`` receives the bytes written so far. Raises
-    DataDirectoryError.
+    DataDirectoryError, after which no node can start from the directory.
     """
     machine, former_revision = backup.machine, backup.machine.revision
     highest = max(former_revision, restore_id.highest_revision)
@@ -486,17 +469,16 @@ def restore_backup(
         blocks = reporting(frozen.blocks(), on_written)
         restore_directory(fs, data_dir, identity, head, blocks, segment_bytes=segment_bytes)
     return Restored(
+        node_id,
+        str(data_dir),
         cluster_id,
         restore_id.text,
         backup.head.cluster_id,
-        address,
-        tuple(voters),
-        head.last,
-        machine.revision,
-        former_revision,
+        voters,
         machine.key_count,
         len(machine.users.users),
-        machine.users.mode is not Mode.ON,
+        machine.revision,
+        former_revision,
     )
 
 

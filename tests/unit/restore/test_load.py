@@ -124,7 +124,7 @@ def test_users_are_restored_unless_excluded() -> None:
     machine = full_bench().machine
     fs = write_backup(MemoryFileSystem(), machine)
     closed, opened = restored(fs), restored(fs, "b:1", with_users=False)
-    assert (closed.user_count, opened.user_count) == (2, 0)
+    assert (closed.users, opened.users) == (2, 0)
     assert closed.cluster_id != opened.cluster_id
     users = started(fs)[1].users
     assert (users.mode, set(users.tokens.by_id)) == (Mode.ON, {"ci"}), "logins are gone"
@@ -135,7 +135,7 @@ def test_keys_are_kept_and_the_revision_is_raised() -> None:
     before = a_machine()
     fs = write_backup(MemoryFileSystem(), before)
     reported = restored(fs)
-    assert (reported.former_revision, reported.revision, reported.key_count) == (5, FIRST, 5)
+    assert (reported.former_revision, reported.revision, reported.keys) == (5, FIRST, 5)
     assert reported.former_cluster_id == "old"
     _, machine = started(fs)
     assert machine.revision == machine.compacted_revision == FIRST
