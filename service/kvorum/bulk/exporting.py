@@ -5,7 +5,7 @@ import re
 import stat
 from collections.abc import Callable, Iterable, Iterator, Sequence
 from contextlib import suppress
-from dataclasses import dataclass
+from dataclasses import dataclass, field
 from itertools import chain
 from pathlib import Path
 from typing import NamedTuple
@@ -21,16 +21,6 @@ from kvorum.storage.new_file import resolve_links, write_advice, written
 from kvorum.util.reporting import Progress, Reporter, ToolError
 
 _ETCD_LEASE = re.compile("[0-9a-f]{16}")
-
-
-@dataclass(frozen=True, kw_only=True)
-class ExportOptions:
-    """What to write. ``strip`` removes the prefix, and ``leased`` includes keys with a lease."""
-
-    form: str
-    prefix: str = ""
-    strip: bool = False
-    leased: bool = False
 
 
 class Listing(NamedTuple):
@@ -64,34 +54,36 @@ def list_ranges(
     return Listing(revision, total, chain.from_iterable(parts))
 
 
+@dataclass
 class FileExport:
     """One export. It counts the keys that it writes and skips."""
 
-    def __init__(self, options: ExportOptions, reporter: Reporter) -> None:
-        self.exported = 0
-        self.skipped = Skipped()
-        self._options = options
-        self._reporter = reporter
+    reporter: Reporter
+    form: str
+    prefix: str
+    strip: bool  # removes the prefix
+    leased: bool  # includes keys with a lease
+    exported: int = 0
+    skipped: Skipped = field(default_factory=Skipped)
 
     def run(self, listing: Listing, write: Callable[[Iterable[bytes]], None]) -> int:
         """Pass the file's lines to ``write``, and return the revision of the keys."""
-        with self._reporter.progress("exporting", listing.total) as on_progress:
+        with self.reporter.progress("exporting", listing.total) as on_progress:
             selected = self._selected(listing.items, on_progress)
-            write(map(str.encode, lines_of(selected, self._options.form)))
+            write(map(str.encode, lines_of(selected, self.form)))
         return getattr(listing.items, "revision", 0) or listing.revision
 
     def _selected(self, items: Iterable[KeyValue], on_progress: Progress) -> Iterator[KeyValue]:
-        prefix, leased = self._options.prefix, self._options.leased
-        strip = len(prefix) if self._options.strip else 0
-        internal = () if prefix.startswith(INTERNAL_PREFIXES) else INTERNAL_PREFIXES
+        strip = len(self.prefix) if self.strip else 0
+        internal = () if self.prefix.startswith(INTERNAL_PREFIXES) else INTERNAL_PREFIXES
         for number, item in enumerate(items, 1):
-            if _is_lock_key(item) or (item.lease and not leased):
+            if _is_lock_key(item) or (item.lease and not self.leased):
                 self.skipped.leased += 1
             elif item.key.startswith(internal):
                 self.skipped.records += 1
             elif item.key_bytes is not None:
                 self.skipped.not_utf8 += 1
-                self._reporter.failure(item.key, "the key is not UTF-8")
+                self.reporter.failure(item.key, "the key is not UTF-8")
             else:
                 self.exported += 1
                 yield replace(item, key=item.key[strip:]) if strip else item

@@ -11,7 +11,6 @@ import secrets
 import shlex
 import shutil
 import signal
-import socket
 import sys
 from argparse import Namespace
 from collections import Counter
@@ -19,17 +18,19 @@ from collections.abc import Callable, Iterator, Mapping, Sequence
 from contextlib import AsyncExitStack, suppress
 from dataclasses import dataclass
 from pathlib import Path
-from typing import NamedTuple, TextIO
+from typing import NamedTuple
 
 from msgspec.structs import replace
 
 from kvorum.cli.console import Console, Exit
 from kvorum.cli.credentials import first_line
 from kvorum.cli.output import counted
+from kvorum.cli.session import reports_errors
 from kvorum.client import AsyncClient
 from kvorum.client.environment import ClientOptions
 from kvorum.client.model import NodeStatus
-from kvorum.errors import ConfigurationError
+from kvorum.errors import ConfigurationError, StartError
+from kvorum.net.listen import bind
 from kvorum.settings import Settings, load_settings, split_address
 from kvorum.util.addresses import ADMIN_SOCKET, rest_url, socket_path
 
@@ -334,21 +335,11 @@ def _listeners(node: NodePlan) -> Iterator[tuple[str, str]]:
 
 def is_taken(address: str) -> bool:
     """Return whether binding an address fails with EADDRINUSE. The node reports other errors."""
-    host, port = split_address(address)
     try:
-        places = socket.getaddrinfo(host, port, type=socket.SOCK_STREAM, flags=socket.AI_PASSIVE)
-        return any(_is_in_use(family, place) for family, _, _, _, place in places)
-    except OSError:
-        return False
-
-
-def _is_in_use(family: socket.AddressFamily, place: tuple[object, ...]) -> bool:
-    with socket.socket(family, socket.SOCK_STREAM) as probe:
-        probe.setsockopt(socket.SOL_SOCKET, socket.SO_REUSEADDR, 1)
-        try:
-            probe.bind(place)
-        except OSError as error:
-            return error.errno == errno.EADDRINUSE
+        for bound in bind(*split_address(address)):
+            bound.close()
+    except StartError as error:
+        return getattr(error.__cause__, "errno", None) == errno.EADDRINUSE
     return False
 
 
@@ -467,10 +458,12 @@ STOP_SIGNALS = (signal.SIGINT, signal.SIGTERM, signal.SIGHUP)
 class Supervisor:
     """The owner of the node processes. It starts them, reports events, and stops them."""
 
-    def __init__(self, nodes: Sequence[NodePlan], environ: Mapping[str, str], out: TextIO) -> None:
+    def __init__(
+        self, nodes: Sequence[NodePlan], environ: Mapping[str, str], console: Console
+    ) -> None:
         self._nodes = nodes
         self._environ = environ
-        self._out = out
+        self._console = console
         self._children: list[Child] = []
         self._stop = asyncio.Event()
         self._failed = False
@@ -560,7 +553,7 @@ class Supervisor:
         first, self._leader = self._leader is None, (term, leader)
         self._say(f"{leader} is the leader in term {term}")
         if first:
-            self._print(welcome(self._children, leader))
+            self._console.log(welcome(self._children, leader))
 
     async def _stopped_within(self, timeout_s: float) -> bool:
         with suppress(TimeoutError):
@@ -583,29 +576,22 @@ class Supervisor:
             child.send(number)
 
     def _say(self, text: str) -> None:
-        self._print(f"kvorum: {text}")
-
-    def _print(self, text: str) -> None:
-        with suppress(OSError):  # keep the nodes running even if stdout is closed
-            print(text, file=self._out, flush=True)
+        self._console.log(f"kvorum: {text}")
 
 
 # --- The command -----------------------------------------------------------------------------
 
 
+@reports_errors
 def run_dev(arguments: Namespace, console: Console) -> int:
     """Run a local cluster. Return 0 when stopped, 1 if it fails, or 2 for invalid settings."""
-    try:
-        nodes = plan_nodes(_env_files(arguments, console), os.environ)
-    except ConfigurationError as error:
-        console.warn(f"kvorum: {error}")
-        return Exit.USAGE
+    nodes = plan_nodes(_env_files(arguments, console), os.environ)
     if busy := ports_in_use(nodes):
         console.warn("\n  ".join(["kvorum: the cluster cannot start:", *busy]))
         console.warn("Is another cluster running? `ss -ltnp` shows which process is using a port.")
         return Exit.FAILED
     # Developers read these logs directly, so default to the human-readable format.
-    supervisor = Supervisor(nodes, {"LOG_FORMAT": "human", **os.environ}, console.stdout)
+    supervisor = Supervisor(nodes, {"LOG_FORMAT": "human", **os.environ}, console)
     return asyncio.run(supervisor.run())
 
 
@@ -624,7 +610,5 @@ def _env_files(arguments: Namespace, console: Console) -> Sequence[Path]:
     directory = (arguments.dir or DIRECTORY).absolute()
     files, is_new = generated_files(directory, size, is_taken, by_tls=by_tls, has_users=has_users)
     if is_new:
-        with suppress(OSError):  # start the nodes even if stdout is closed
-            message = f"kvorum: wrote {counted(size, 'env file')} to {nearby(directory)}"
-            print(message, file=console.stdout, flush=True)
+        console.log(f"kvorum: wrote {counted(size, 'env file')} to {nearby(directory)}")
     return files

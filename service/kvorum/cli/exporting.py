@@ -5,14 +5,7 @@ from collections.abc import Iterable
 from functools import partial
 from pathlib import Path
 
-from kvorum.bulk.exporting import (
-    ExportOptions,
-    FileExport,
-    Listing,
-    list_prefix,
-    list_ranges,
-    write_file,
-)
+from kvorum.bulk.exporting import FileExport, Listing, list_prefix, list_ranges, write_file
 from kvorum.bulk.readers import UNSUPPORTED, format_of
 from kvorum.cli.console import Console, Exit
 from kvorum.cli.keys import own_ranges
@@ -56,10 +49,10 @@ def run_export(client: Client, arguments: Namespace, console: Console) -> int:
             f"kvorum: writing JSON Lines to {printable(arguments.file)} despite its extension; "
             "use --format json or env for another format"
         )
-    options = ExportOptions(
-        form=form, prefix=arguments.prefix, strip=arguments.strip, leased=arguments.leased
+    reporter = ConsoleReporter(console, as_json=arguments.output == "json")
+    export = FileExport(
+        reporter, form, arguments.prefix, strip=arguments.strip, leased=arguments.leased
     )
-    export = FileExport(options, ConsoleReporter(console, as_json=arguments.output == "json"))
     listing = _listing(client, arguments, console)
     with graceful_termination():
         revision = export.run(listing, partial(_write, arguments.file, console))

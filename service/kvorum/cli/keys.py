@@ -4,7 +4,6 @@ import shutil
 import sys
 from argparse import Namespace
 from collections.abc import Iterator
-from functools import partial
 from heapq import merge
 from itertools import chain, groupby, islice
 from operator import itemgetter
@@ -30,7 +29,7 @@ from kvorum.cli.session import warn_of_replay, with_client
 from kvorum.cli.signals import graceful_termination
 from kvorum.cli.values import from_word, given, new_value, read_file, text_of, warn_of_file
 from kvorum.client import Client
-from kvorum.client.calls import read_call
+from kvorum.client.calls import read_call, reader
 from kvorum.client.errors import (
     ClientError,
     NotFound,
@@ -39,7 +38,7 @@ from kvorum.client.errors import (
     ValueMismatch,
 )
 from kvorum.client.model import Event, KeyValue, Written
-from kvorum.client.request import WireKeyValue, decoded
+from kvorum.client.request import WireKeyValue
 from kvorum.util.reporting import InvalidOption
 
 # --- put, cas and del ------------------------------------------------------------------------
@@ -309,8 +308,8 @@ def _names(client: Client, arguments: Namespace) -> Iterator[Named]:
     begin = ("prefix", arguments.prefix or "")
     while True:
         query = (("delimiter", "/"), ("keysOnly", "true"), begin)
-        read = partial(decoded, shape=_Level)
-        level = client._shell.run(read_call("range", "/keys", read, query, stale=arguments.stale))
+        call = read_call("range", "/keys", reader(_Level), query, stale=arguments.stale)
+        level = client._shell.run(call)
         keys = ((item.key, as_fields(item.item())) for item in level.items)
         folders = ((one.prefix, {"prefix": one.prefix, "keys": one.keys}) for one in level.folders)
         yield from merge(keys, folders, key=itemgetter(0))

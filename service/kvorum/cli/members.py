@@ -4,7 +4,6 @@ from argparse import Namespace
 from collections.abc import Callable, Iterator
 from contextlib import contextmanager, suppress
 from dataclasses import dataclass, replace
-from functools import partial
 from typing import Any, TypeVar
 
 import msgspec
@@ -15,11 +14,12 @@ from kvorum.cli.errors import CACERT_HINT, endpoint_failure, has_unknown_ca, hin
 from kvorum.cli.output import columns
 from kvorum.cli.session import Run, options_of, reports_errors
 from kvorum.client import Client, calls
+from kvorum.client.calls import reader
 from kvorum.client.cluster_tag import KnownCluster
 from kvorum.client.environment import ClientOptions
 from kvorum.client.errors import ClientError, DeadlineExceeded, OutcomeUnknown
 from kvorum.client.model import Member, Members
-from kvorum.client.request import Call, Response, decoded
+from kvorum.client.request import Call, Response
 from kvorum.client.retry import Cause, causes_of, single_endpoint_router
 from kvorum.rollout.plan import voters_of
 from kvorum.schemas.health_issues import HealthIssue
@@ -285,5 +285,5 @@ def status_call() -> Call[ClusterStatus | None]:
         if error.status != 404:
             raise error
 
-    read = partial(decoded, shape=ClusterStatus)
+    read = reader(ClusterStatus)
     return Call("status", "GET", "/cluster/status", read, prefers_leader=False, on_error=on_error)

@@ -11,7 +11,7 @@ from kvorum.cli.errors import CommandFailed
 from kvorum.cli.output import ConsoleReporter, counted, json_block
 from kvorum.cli.session import options_of, timeout_of
 from kvorum.cli.signals import ENDING, Interrupted, handling
-from kvorum.client import AsyncClient, errors
+from kvorum.client import AsyncClient
 from kvorum.client.http import tls_context
 from kvorum.etcd.remote import StoreFailed, Unreachable, WriteRejected
 from kvorum.migration.migrator import Migrator
@@ -50,19 +50,15 @@ def _run(arguments: Namespace, console: Console, prefix: str, *, is_import: bool
         once=arguments.once,
         replace=arguments.replace,
     )
-    as_json = arguments.output == "json"
-    reporter = ConsoleReporter(console, as_json=as_json)
+    reporter = ConsoleReporter(console, as_json=arguments.output == "json")
     migration = Migration(options, reporter)
     try:
         asyncio.run(_until_signal(migration, arguments))
     except (Unreachable, WriteRejected, StoreFailed) as error:
-        _print_result(migration, reporter, console, as_json=as_json)
         code = Exit.UNAVAILABLE if isinstance(error, Unreachable) else Exit.FAILED
         raise CommandFailed(code, str(error)) from error
-    except (KeyboardInterrupt, errors.NotSignedIn):
-        _print_result(migration, reporter, console, as_json=as_json)
-        raise
-    _print_result(migration, reporter, console, as_json=as_json)
+    finally:
+        _print_result(migration, reporter)
     return Exit.FAILED if migration.migrator and migration.migrator.failures else Exit.DONE
 
 
@@ -86,22 +82,20 @@ async def _until_signal(migration: Migration, arguments: Namespace) -> None:
             raise
 
 
-def _print_result(
-    migration: Migration, reporter: ConsoleReporter, console: Console, *, as_json: bool
-) -> None:
+def _print_result(migration: Migration, reporter: ConsoleReporter) -> None:
     """Print the revision reached and the failed keys, unless the migration never started."""
     migrator = migration.migrator
     if migrator is None or not (migrator.revision or migrator.keys):
         return
     reporter.finish()
     handover = migration.handover
-    if not as_json:
+    if not reporter.as_json:
         if handover and (handover.added_users or handover.added_roles):
             users, roles = handover.added_users, handover.added_roles
             reporter.warn(f"added {counted(users, 'user')} and {counted(roles, 'role')} to etcd")
         for text in migration.not_copied():
             reporter.warn(f"not copied: {text}")
-        console.say(_summary(migration, migrator))
+        reporter.console.say(_summary(migration, migrator))
         return
     failures = [{"key": key_text(key), "error": why} for key, why in migrator.failures.items()]
     fields: dict[str, object] = {"revision": migrator.revision, "failed": len(failures)}
@@ -111,7 +105,7 @@ def _print_result(
     if handover:
         fields |= {"addedUsers": handover.added_users, "addedRoles": handover.added_roles}
     fields["notCopied"] = migration.not_copied()
-    console.say(json_block(fields))
+    reporter.console.say(json_block(fields))
 
 
 def _summary(migration: Migration, migrator: Migrator) -> str:

@@ -41,15 +41,14 @@ def serve(
     stderr: TextIO,
 ) -> int:
     """Run a node and return its exit code. Start-up errors go to the log once it is configured."""
+    if sys.platform != "linux":
+        print(f"kvorum: this node cannot start: {_LINUX_ONLY}", file=stderr)
+        return Exit.FAILED
     try:
-        _require_linux()
         settings = node_settings(env_file, environ)
     except ConfigurationError as error:
         print(f"kvorum: {error}", file=stderr)
         return Exit.USAGE
-    except StartError as error:
-        print(f"kvorum: this node cannot start: {error}", file=stderr)
-        return Exit.FAILED
     fields = {"node": settings.self_id}
     configure_logs(settings.log_level, settings.log_format, stderr, fields=fields)
     for warning in settings.warnings:
@@ -69,14 +68,10 @@ _SLOW_CHECKSUMS = (
     "google-crc32c was installed without its C extension. Checksums are so slow that large "
     "writes can trigger an election. Use a Linux with glibc, or the container image"
 )
-
-
-def _require_linux() -> None:
-    if sys.platform != "linux":
-        raise StartError(
-            "nodes run on Linux only; on other systems, use the container image (`make image`). "
-            "The client library and client commands work here"
-        )
+_LINUX_ONLY = (
+    "nodes run on Linux only; on other systems, use the container image (`make image`). "
+    "The client library and client commands work here"
+)
 
 
 def node_settings(env_file: Path | None, environ: Mapping[str, str]) -> Settings:

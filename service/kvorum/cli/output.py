@@ -4,7 +4,7 @@ Control characters in stored text are escaped before they reach a terminal.
 """
 # ruff: noqa: PLC0414  # Commands import all formatting helpers from here.
 
-from collections.abc import Callable, Iterable, Iterator, Sequence
+from collections.abc import Iterable, Iterator, Sequence
 from contextlib import AbstractContextManager, contextmanager
 from dataclasses import dataclass
 from importlib.util import find_spec
@@ -120,7 +120,7 @@ FAILURES_SHOWN_MAX = 100
 def progress(console: Console, what: str, total: int | None) -> Iterator[Progress]:
     """Show a progress bar on a terminal, or periodic lines elsewhere. ``total`` may be unknown."""
     if not console.stderr.isatty() or find_spec("rich") is None:  # kvorum-client lacks rich
-        yield _Lines(console, what, total, monotonic)
+        yield _progress_lines(console, what, total)
         return
     from rich.console import Console as RichConsole  # noqa: PLC0415  # slow to import
     from rich.progress import Progress as RichProgress  # noqa: PLC0415
@@ -130,21 +130,16 @@ def progress(console: Console, what: str, total: int | None) -> Iterator[Progres
         yield lambda done: bar.update(task, completed=done)
 
 
-class _Lines:
-    def __init__(
-        self, console: Console, what: str, total: int | None, clock: Callable[[], float]
-    ) -> None:
-        self._console = console
-        self._what = what
-        self._of = "" if total is None else f" of {total}"
-        self._clock = clock
-        self._reported_s = clock()
+def _progress_lines(console: Console, what: str, total: int | None) -> Progress:
+    of_total, reported_s = "" if total is None else f" of {total}", monotonic()
 
-    def __call__(self, done: int) -> None:
-        now_s = self._clock()
-        if now_s - self._reported_s >= LINES_EVERY_S:
-            self._reported_s = now_s
-            self._console.warn(f"kvorum: {self._what}: {done}{self._of}")
+    def report(done: int) -> None:
+        nonlocal reported_s
+        if monotonic() - reported_s >= LINES_EVERY_S:
+            reported_s = monotonic()
+            console.warn(f"kvorum: {what}: {done}{of_total}")
+
+    return report
 
 
 @dataclass

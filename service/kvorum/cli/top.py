@@ -14,8 +14,9 @@ from kvorum.cli.live import BOLD, PLAIN, Line, show_live
 from kvorum.cli.output import columns, json_block, printable, shortened, width_of
 from kvorum.cli.session import with_client
 from kvorum.client import Client
+from kvorum.client.calls import reader
 from kvorum.client.errors import ClientError
-from kvorum.client.request import Call, decoded
+from kvorum.client.request import Call
 from kvorum.schemas.load_report import ROWS_MAX, ClusterLoad, LoadItem, LoadRates
 from kvorum.util.reporting import ToolError
 from kvorum.util.sizes import size_text
@@ -44,7 +45,7 @@ def _fetch(client: Client, arguments: Namespace) -> ClusterLoad:
             raise ToolError("this node's release does not report load; upgrade it, or use another")
         raise error
 
-    read = partial(decoded, shape=ClusterLoad)
+    read = reader(ClusterLoad)
     query = (("limit", str(ROWS_MAX)),)
     call = Call(
         "load", "GET", "/cluster/load", read, query, prefers_leader=False, on_error=on_error

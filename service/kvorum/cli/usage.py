@@ -3,7 +3,6 @@
 import json
 from argparse import Namespace
 from dataclasses import replace
-from functools import partial
 from typing import NoReturn
 
 from msgspec import Struct, to_builtins
@@ -13,9 +12,8 @@ from kvorum.cli.keys import end_of_prefix, own_ranges
 from kvorum.cli.output import columns, printable
 from kvorum.cli.session import with_client
 from kvorum.client import Client
-from kvorum.client.calls import read_call
+from kvorum.client.calls import read_call, reader
 from kvorum.client.errors import ClientError, PermissionDenied
-from kvorum.client.request import decoded
 from kvorum.util.reporting import ToolError
 from kvorum.util.sizes import size_text
 
@@ -62,7 +60,7 @@ def run_du(client: Client, arguments: Namespace, console: Console) -> None:
 def _measure(client: Client, arguments: Namespace, **selection: str | None) -> _Usage:
     given = ((name, value) for name, value in selection.items() if value is not None)
     query = (*given, ("limit", str(arguments.limit)))
-    call = read_call("du", "/usage", partial(decoded, shape=_Usage), query, stale=arguments.stale)
+    call = read_call("du", "/usage", reader(_Usage), query, stale=arguments.stale)
     scan_s = SCAN_S if arguments.timeout is None else float(arguments.timeout)
     call = replace(call, first_byte_s=scan_s, prefers_leader=False, on_error=_explain)
     return client._shell.run(call)

@@ -30,8 +30,6 @@ def lenient(text: str) -> bytes:
     """Return the text unchanged if it is valid JSON, otherwise encoded as a JSON string."""
     try:
         return json_text(text)
-    except UnicodeEncodeError as error:
-        raise _no_unicode(error) from error
     except ValueError:
         return as_string(text)
 
@@ -41,13 +39,9 @@ def as_string(text: str) -> bytes:
     try:
         return msgspec.json.encode(text)
     except UnicodeEncodeError as error:
-        raise _no_unicode(error) from error
-
-
-def _no_unicode(error: UnicodeEncodeError) -> ToolError:
-    return InvalidOption(
-        f"the value is not valid UTF-8 at character {error.start}; use --raw or --file"
-    )
+        raise InvalidOption(
+            f"the value is not valid UTF-8 at character {error.start}; use --raw or --file"
+        ) from error
 
 
 def strict(text: str) -> bytes:

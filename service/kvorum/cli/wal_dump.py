@@ -30,7 +30,7 @@ from kvorum.storage.layout import IDENTITY, SNAPSHOTS, WAL, FormerIdentity, Iden
 from kvorum.storage.recovery import Recovered
 from kvorum.util.sizes import size_text
 
-# --- Log entries as JSON ---------------------------------------------------------------------
+# --- Commands as JSON ------------------------------------------------------------------------
 
 _VALUE_CHARACTERS_MAX = 60
 _KEY_FIELDS = ("key", "end")
@@ -38,23 +38,8 @@ _SUBJECTS = ("key", "member", "lease")
 _IMPLIED = frozenset({"request_id", "after_index"})
 
 Fields = dict[str, object]
-
-
-def entry_fields(entry: Entry) -> Fields:
-    """Return a log entry's JSON fields. If it cannot be decoded, ``unreadable`` has the reason."""
-    kind, size = entry.kind.name.lower(), len(entry.data)
-    fields: Fields = {"index": entry.index, "term": entry.term, "kind": kind, "bytes": size}
-    try:
-        if entry.kind == EntryKind.COMMANDS:
-            stamp, commands = decode_batch(entry.data)
-            fields |= {"stamp": stamp, "commands": [command_fields(one) for one in commands]}
-        elif entry.kind == EntryKind.MEMBERSHIP:
-            fields["membership"] = membership_fields(decode_membership(entry.data))
-        elif entry.kind == EntryKind.LEVEL:
-            fields["level"] = decode_level(entry.data)
-    except ValueError as error:
-        fields["unreadable"] = str(error)
-    return fields
+Line = tuple[Fields, list[str]]
+"""One item of the dump, as JSON fields and as text lines."""
 
 
 def command_fields(command: Command) -> Fields:
@@ -105,28 +90,36 @@ def membership_fields(membership: Membership) -> Mapping[str, object]:
     return fields | ({"moved": membership.moves} if membership.moves else {})
 
 
-# --- Log entries as text ---------------------------------------------------------------------
+# --- Log entries -----------------------------------------------------------------------------
 
 
-def entry_lines(entry: Entry) -> list[str]:
-    """Format a log entry as one line, followed by a line for each of its commands."""
+def entry_line(entry: Entry) -> Line:
+    """Describe a log entry and its commands, or in ``unreadable`` why it cannot be decoded."""
+    kind, size = entry.kind.name.lower(), len(entry.data)
+    fields: Fields = {"found": "entry", "index": entry.index, "term": entry.term, "kind": kind}
+    fields["bytes"] = size
     commands: Sequence[Command] = ()
     try:
         match entry.kind:
             case EntryKind.COMMANDS:
                 stamp, commands = decode_batch(entry.data)
+                fields |= {"stamp": stamp, "commands": [command_fields(one) for one in commands]}
                 time = f"log time {stamp.time_ms / 1000:.3f} s"
-                message = f"{counted(len(commands), 'command')}, {len(entry.data)} bytes, {time}"
+                message = f"{counted(len(commands), 'command')}, {size} bytes, {time}"
             case EntryKind.MEMBERSHIP:
-                message = f"membership: {decode_membership(entry.data).describe()}"
+                membership = decode_membership(entry.data)
+                fields["membership"] = membership_fields(membership)
+                message = f"membership: {membership.describe()}"
             case EntryKind.LEVEL:
-                message = f"raises the format level to {decode_level(entry.data)}"
+                fields["level"] = decode_level(entry.data)
+                message = f"raises the format level to {fields['level']}"
             case _:
                 message = "no-op at the start of the term"
     except ValueError as error:
-        message = f"{entry.kind.name.lower()}, {len(entry.data)} bytes, cannot be read: {error}"
+        fields["unreadable"] = str(error)
+        message = f"{kind}, {size} bytes, cannot be read: {error}"
     head = f"    {entry.index:>8}  term {entry.term}  {message}"
-    return [head, *(f"{'':14}{command_line(one)}" for one in commands)]
+    return fields, [head, *(f"{'':14}{command_line(one)}" for one in commands)]
 
 
 def command_line(command: Command) -> str:
@@ -144,9 +137,6 @@ def _shown(value: object) -> str:
 
 
 # --- Identity, snapshots, segments and records -----------------------------------------------
-
-Line = tuple[dict[str, object], list[str]]
-"""One item of the dump, as JSON fields and as text lines."""
 
 
 def directory_line(path: Path, identity: Identity | FormerIdentity | None, problem: str) -> Line:
@@ -327,8 +317,7 @@ def _dump_directory(fs: FileSystem, path: Path, first: int, last: int | None) ->
                 wanted = [entry for entry in batch.entries if first <= entry.index <= end_wanted]
                 if wanted or (first == 1 and last is None):
                     yield record_line(found, end)
-                for entry in wanted:
-                    yield {"found": "entry", **entry_fields(entry)}, entry_lines(entry)
+                yield from map(entry_line, wanted)
                 if batch.base is not None:
                     end = batch.base.index
                 if batch.entries:

@@ -16,13 +16,12 @@ from hypothesis import strategies as st
 from kvorum.cli.console import Console, Exit
 from kvorum.cli.errors import CommandFailed, exit_of, report
 from kvorum.cli.output import (
-    LINES_EVERY_S,
     InterruptibleEvent,
-    _Lines,
     as_fields,
     columns,
     json_line,
     printable,
+    progress,
     shortened,
     value_text,
 )
@@ -207,14 +206,17 @@ def test_bytes_on_one_line(raw: bytes, text: str) -> None:
     assert value_text(KeyValue("k", raw, 1, 1, 1, "", "a/b")) == text
 
 
-def test_progress_without_a_terminal_is_a_line_now_and_then() -> None:
-    now_s = 0.0
-    err = io.StringIO()
-    lines = _Lines(Console(io.StringIO(), io.StringIO(), err), "importing", 100, lambda: now_s)
-    lines(10)
-    now_s = LINES_EVERY_S
-    lines(20)
-    lines(30)
+def test_progress_without_a_terminal_is_a_line_now_and_then(
+    monkeypatch: pytest.MonkeyPatch,
+) -> None:
+    now_s, err = 0.0, io.StringIO()
+    monkeypatch.setattr("kvorum.cli.output.monotonic", lambda: now_s)
+    monkeypatch.setattr("kvorum.cli.output.LINES_EVERY_S", 5)
+    with progress(Console(io.StringIO(), io.StringIO(), err), "importing", 100) as lines:
+        lines(10)
+        now_s = 5
+        lines(20)
+        lines(30)
     assert err.getvalue() == "kvorum: importing: 20 of 100\n"
 
 

@@ -4,7 +4,7 @@ from argparse import ArgumentTypeError
 from functools import partial
 from pathlib import Path
 
-from kvorum.cli.parsers.common import Arguments, Commands, duration_s, non_empty
+from kvorum.cli.parsers.common import Arguments, Commands, duration_s, non_empty, number
 from kvorum.cli.parsers.node import add_point_options, backup_source
 from kvorum.util.sizes import parse_size
 
@@ -461,7 +461,8 @@ def _add_health_commands(commands: Commands) -> None:
     orders = ("share", "requests", "writes", "bytes", "time", "errors", "watches", "leases")
     summary = f"{', '.join(orders)} (default: share)"
     top.add("--sort COLUMN", summary, choices=orders, default="share")
-    top.add("--limit N", "rows in each table, up to 100 (default: 10)", type=_rows, default=10)
+    rows = number("number of rows", high=100)
+    top.add("--limit N", "rows in each table, up to 100 (default: 10)", type=rows, default=10)
     top.flag("--once", "print the tables once and exit")
     top.duration("--interval TIME", "refresh interval (default: 2s)", default=2.0)
     check = commands.client(
@@ -473,12 +474,6 @@ def _add_health_commands(commands: Commands) -> None:
     check.add("--writers N,…", summary, default="1,16,64")
     summary = "size of each value, such as 4KiB (default: 100)"
     check.add("--value-bytes SIZE", summary, type=_size, default=100)
-
-
-def _rows(text: str) -> int:
-    if not (text.isdecimal() and 1 <= int(text) <= 100):
-        raise ArgumentTypeError(f"{text!r} is not a number from 1 to 100")
-    return int(text)
 
 
 def _size(text: str) -> int:

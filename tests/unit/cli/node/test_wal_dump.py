@@ -12,7 +12,7 @@ import pytest
 from msgspec import Struct
 
 from kvorum.cli.console import Console
-from kvorum.cli.wal_dump import command_fields, command_line, dump, entry_fields, entry_lines
+from kvorum.cli.wal_dump import command_fields, command_line, dump, entry_line
 from kvorum.mvcc.commands import (
     Compare,
     CompareAndSet,
@@ -277,12 +277,12 @@ class TestCommands:
 
     def test_unreadable_entries_are_marked(self) -> None:
         entry = Entry(Term(1), Index(1), EntryKind.COMMANDS, b"\xffwhatever")
-        assert "unreadable" in entry_fields(entry)
-        (line,) = entry_lines(entry)
+        assert "unreadable" in entry_line(entry)[0]
+        (line,) = entry_line(entry)[1]
         assert "cannot be read" in line
         bad = Entry(Term(1), Index(1), EntryKind.MEMBERSHIP, b"\xff")
-        assert "unreadable" in entry_fields(bad)
-        assert "cannot be read" in entry_lines(bad)[0]
+        assert "unreadable" in entry_line(bad)[0]
+        assert "cannot be read" in entry_line(bad)[1][0]
 
 
 def test_a_directory_that_may_not_be_read_is_named(monkeypatch: pytest.MonkeyPatch) -> None:
