@@ -1,15 +1,62 @@
-"""Asks each endpoint for the cluster status, for `kvorum status`."""
+"""Asks each endpoint for the cluster status, for `kvorum status` and `kvorum rollout`."""
 
-from collections.abc import Mapping
+from collections.abc import Callable, Mapping
 from functools import partial
+from typing import Any
 
-from msgspec import Struct
+from msgspec import Struct, convert
+from msgspec.structs import replace
 
-from kvorum.cli.members import ClusterStatus, status_call
-from kvorum.cli.old_nodes import status_of_old_node
-from kvorum.client import Client
+from kvorum.client import Client, calls
+from kvorum.client.calls import reader
 from kvorum.client.errors import ClientError, NotSignedIn, PermissionDenied
+from kvorum.client.request import Call
 from kvorum.client.retry import Cause, causes_of
+from kvorum.schemas.health_issues import HealthIssue, check_cluster
+from kvorum.schemas.member_status import MemberStatusItem, MemberStoreItem
+
+
+class ClusterStatus(Struct, rename="camel", kw_only=True):
+    """The fields of `GET /cluster/status` that the commands use."""
+
+    leader_id: str
+    node_id: str
+    cluster_id: str
+    cluster_uid: str = ""
+    term: int
+    is_joint: bool
+    store: dict[str, Any]
+    members: tuple[MemberStatusItem, ...]
+    findings: tuple[HealthIssue, ...] = ()
+    notices: tuple[HealthIssue, ...] = ()
+    is_old: bool = False  # built by _status_of_old_node
+
+    @property
+    def knows_others(self) -> bool:
+        """Whether the node can see other members. A quarantined one, or an old follower, cannot."""
+        if self.is_old:
+            return self.node_id == self.leader_id
+        return bool(self.leader_id or not self.own.refusal)
+
+    @property
+    def own(self) -> MemberStatusItem:
+        """The status of the node that responded."""
+        name, why = self.node_id, "it is not a member of the cluster"
+        outsider = MemberStatusItem(
+            id="", name=name, address="", role="", answers=True, refusal=why
+        )
+        return next((each for each in self.members if each.name == name), outsider)
+
+
+def status_call() -> Call[ClusterStatus | None]:
+    """Build the `GET /cluster/status` request. It returns None if the node's release lacks it."""
+
+    def on_error(error: ClientError) -> None:
+        if error.status != 404:
+            raise error
+
+    read = reader(ClusterStatus)
+    return Call("status", "GET", "/cluster/status", read, prefers_leader=False, on_error=on_error)
 
 
 class Endpoint(Struct, frozen=True):
@@ -37,7 +84,7 @@ def take_sample(client: Client, timeout_s: float, names: Mapping[str, str]) -> l
     def ask(url: str) -> Endpoint:
         run = partial(shell.run, timeout_s=timeout_s, router=shell.status_router(url))
         try:
-            status = run(status_call()) or status_of_old_node(run)
+            status = run(status_call()) or _status_of_old_node(run)
         except ClientError as error:
             if isinstance(error, NotSignedIn | PermissionDenied):
                 auth_errors.append(error)
@@ -51,3 +98,47 @@ def take_sample(client: Client, timeout_s: float, names: Mapping[str, str]) -> l
     if auth_errors and not any(each.status for each in endpoints):
         raise auth_errors[0]
     return endpoints
+
+
+def _status_of_old_node(run: Callable[[Call[Any]], Any]) -> ClusterStatus:
+    """Build the status of a node of release 0.2.0 or older from its state, members and metrics."""
+    from kvorum.cli.node_metrics import METRICS  # noqa: PLC0415  # not in kvorum-client
+
+    node, membership, metrics = run(calls.node_status()), run(calls.members()), run(METRICS)
+    info, members = node.info, []
+    for each in membership.members:
+        member = MemberStatusItem(
+            id=each.id,
+            name=each.name,
+            address=each.address,
+            role=each.role,
+            answers=each.active is not False,
+            lag=each.lag,
+        )
+        if each.name == info["nodeId"]:
+            member = replace(
+                member,
+                state=info["role"],
+                refusal=None if metrics.values.get("kvorum_is_serving", 1) else "see its log",
+                mismatches=int(metrics.values.get("kvorum_state_mismatches_total", 0)),
+                term=info["currentTerm"],
+                commit_index=info["commitIndex"],
+                last_applied=info["lastApplied"],
+                last_index=info["lastIndex"],
+                lag=info["commitIndex"] - info["lastApplied"],
+                store=convert(node.store, MemberStoreItem) if node.store else None,
+                release=metrics.version,
+                up_ms=metrics.uptime_ms,
+            )
+        members.append(member)
+    return ClusterStatus(
+        node_id=info["nodeId"],
+        cluster_id=membership.cluster_id,
+        leader_id=node.leader_id,
+        term=info["currentTerm"],
+        is_joint=membership.is_joint,
+        store=node.store,
+        members=tuple(members),
+        findings=tuple(check_cluster(members, has_leader=bool(node.leader_id))),
+        is_old=True,
+    )

@@ -4,17 +4,16 @@ from argparse import Namespace
 from collections.abc import Callable, Iterator
 from contextlib import contextmanager, suppress
 from dataclasses import dataclass, replace
-from typing import Any, TypeVar
+from typing import TypeVar
 
 import msgspec
-from msgspec import Struct, structs
+from msgspec import structs
 
 from kvorum.cli.console import Console
 from kvorum.cli.errors import CACERT_HINT, endpoint_failure, has_unknown_ca, hint_of
 from kvorum.cli.output import columns
 from kvorum.cli.session import Run, options_of, reports_errors
 from kvorum.client import Client, calls
-from kvorum.client.calls import reader
 from kvorum.client.cluster_tag import KnownCluster
 from kvorum.client.environment import ClientOptions
 from kvorum.client.errors import ClientError, DeadlineExceeded, OutcomeUnknown
@@ -22,8 +21,6 @@ from kvorum.client.model import Member, Members
 from kvorum.client.request import Call, Response
 from kvorum.client.retry import Cause, causes_of, single_endpoint_router
 from kvorum.rollout.plan import voters_of
-from kvorum.schemas.health_issues import HealthIssue
-from kvorum.schemas.member_status import MemberStatusItem
 from kvorum.util.addresses import split_address
 from kvorum.util.reporting import ToolError, Unavailable, UnknownOutcome
 
@@ -243,47 +240,3 @@ def run_remove(cluster: Cluster, arguments: Namespace, console: Console) -> tupl
 def run_transfer(cluster: Cluster, arguments: Namespace, _console: Console) -> tuple[bytes, str]:
     body, leader = cluster.ask(calls.transfer_leadership(arguments.id))
     return body, f"{leader} is now the leader"
-
-
-# --- The fields of `GET /cluster/status` that the commands use -------------------------------
-
-
-class ClusterStatus(Struct, rename="camel", kw_only=True):
-    leader_id: str
-    node_id: str
-    cluster_id: str
-    cluster_uid: str = ""
-    term: int
-    is_joint: bool
-    store: dict[str, Any]
-    members: tuple[MemberStatusItem, ...]
-    findings: tuple[HealthIssue, ...] = ()
-    notices: tuple[HealthIssue, ...] = ()
-    is_old: bool = False  # built by cli.old_nodes
-
-    @property
-    def knows_others(self) -> bool:
-        """Whether the node can see other members. A quarantined one, or an old follower, cannot."""
-        if self.is_old:
-            return self.node_id == self.leader_id
-        return bool(self.leader_id or not self.own.refusal)
-
-    @property
-    def own(self) -> MemberStatusItem:
-        """The status of the node that responded."""
-        name, why = self.node_id, "it is not a member of the cluster"
-        outsider = MemberStatusItem(
-            id="", name=name, address="", role="", answers=True, refusal=why
-        )
-        return next((each for each in self.members if each.name == name), outsider)
-
-
-def status_call() -> Call[ClusterStatus | None]:
-    """Build the `GET /cluster/status` request. It returns None if the node's release lacks it."""
-
-    def on_error(error: ClientError) -> None:
-        if error.status != 404:
-            raise error
-
-    read = reader(ClusterStatus)
-    return Call("status", "GET", "/cluster/status", read, prefers_leader=False, on_error=on_error)

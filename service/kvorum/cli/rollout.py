@@ -10,8 +10,9 @@ from typing import TypeVar
 
 from msgspec.structs import replace
 
+from kvorum.cli.cluster_view import status_call
 from kvorum.cli.console import Console
-from kvorum.cli.members import Cluster, status_call
+from kvorum.cli.members import Cluster
 from kvorum.cli.output import InterruptibleEvent
 from kvorum.cli.session import options_of, reports_errors
 from kvorum.client import calls

@@ -11,11 +11,10 @@ from textwrap import wrap
 
 from msgspec import Struct, to_builtins
 
-from kvorum.cli.cluster_view import Endpoint, take_sample
+from kvorum.cli.cluster_view import ClusterStatus, Endpoint, take_sample
 from kvorum.cli.console import Console, Exit
 from kvorum.cli.errors import endpoint_failure
 from kvorum.cli.live import BOLD, PLAIN, RED, YELLOW, Line, show_live
-from kvorum.cli.members import ClusterStatus
 from kvorum.cli.output import columns, counted, json_block, printable
 from kvorum.cli.session import with_client
 from kvorum.client import Client

@@ -9,8 +9,7 @@ from typing import Any
 import pytest
 from msgspec import convert
 
-from kvorum.cli.cluster_view import Endpoint
-from kvorum.cli.members import ClusterStatus
+from kvorum.cli.cluster_view import ClusterStatus, Endpoint
 from kvorum.cli.status import Overview, plain
 from tests.support.nodes import LocalCluster, NodeProcess
 from tests.support.wait import eventually

@@ -369,7 +369,7 @@ def _add_backup(commands: Commands) -> None:
         "keep running, and store all changes for point-in-time restores",
         action="store_const",
         dest="run",
-        const=".backup_follow:run_follow",
+        const=".backup:run_follow",
         default=".backup:run_backup",
     )
     summary = f"with --follow, store each write within this time (default: {MAX_LAG_S:.0f}s)"
