@@ -111,7 +111,7 @@ class Follower:
     @property
     def is_finishing_full(self) -> bool:
         """Whether a full backup is downloaded, and only needs to be made durable and verified."""
-        return self._download is not None and self._download.is_complete
+        return self._download is not None and self._download.backup is not None
 
     # --- Changes -----------------------------------------------------------------------------
 

@@ -16,7 +16,7 @@ from types import FrameType
 from kvorum.backup.files import FileMissing
 from kvorum.backup.location import Names
 from kvorum.backup.s3 import PART_BYTES, Bucket, ObjectStoreError
-from kvorum.backup.targets import Checksum, Upload, VerifyingStream, verify_bytes
+from kvorum.backup.targets import Checksum, Upload, verify_bytes
 from kvorum.util.reporting import Progress, ToolError
 
 _SIGNALS = (signal.SIGINT, signal.SIGTERM, signal.SIGHUP)
@@ -40,7 +40,7 @@ class S3Target:
             if needs_names or error.store_code != "AccessDenied":
                 raise
 
-    def keep(self, stream: Upload | VerifyingStream, name: str, on_progress: Progress) -> None:
+    def keep(self, stream: Upload, name: str, on_progress: Progress) -> None:
         """Upload and verify a backup. On failure, delete the object if it may have been created."""
         upload = _Upload(stream, counts_etag=not self._reads_back)
         try:
@@ -114,7 +114,7 @@ class _Upload:
     minio aborts a multipart upload on an ``Exception``, but not on KeyboardInterrupt.
     """
 
-    def __init__(self, stream: Upload | VerifyingStream, *, counts_etag: bool) -> None:
+    def __init__(self, stream: Upload, *, counts_etag: bool) -> None:
         self._stream = stream
         self.etag = _Etag() if counts_etag else None
         self._deferred: Callable[[], object] | None = None  # the handler of a received signal

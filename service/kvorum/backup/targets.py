@@ -1,6 +1,7 @@
 """The backup target interface, the directory target, and streaming verification of backups."""
 
 import hashlib
+from collections import deque
 from collections.abc import Callable, Iterable, Iterator
 from contextlib import closing, contextmanager, suppress
 from dataclasses import dataclass
@@ -10,7 +11,6 @@ from pathlib import Path
 from typing import Protocol
 
 from msgspec import Struct
-from msgspec.structs import asdict, replace
 
 from kvorum.backup.age import Keys, encrypted
 from kvorum.backup.files import FileMissing
@@ -18,7 +18,7 @@ from kvorum.backup.location import Names
 from kvorum.client.feeds import BackupHead
 from kvorum.errors import SnapshotDamaged
 from kvorum.mvcc.snapshot import decode_head
-from kvorum.restore.load import BackupLoader, Download, chunks_of
+from kvorum.restore.load import Backup, BackupLoader, Download, chunks_of
 from kvorum.storage.fs import FileSystem
 from kvorum.storage.new_file import unfinished_name, write_advice, written
 from kvorum.util.reporting import InProgress, Progress, Reporter, ToolError
@@ -80,7 +80,7 @@ class VerifyingStream:
 
     The stream ends only if every block, their order and the hash of the whole state are correct, so
     no scratch copy is needed. ``head`` and ``cluster_id`` are available immediately, and
-    ``content`` at the end. ``name`` appears in error messages, and ``size_bytes`` is the size that
+    ``backup`` at the end. ``name`` appears in error messages, and ``size_bytes`` is the size that
     the node announced. Raises SnapshotDamaged and any error from ``parts``.
     """
 
@@ -88,54 +88,29 @@ class VerifyingStream:
         self, name: str, parts: Iterator[bytes], size_bytes: int, on_progress: Progress
     ) -> None:
         self._on_progress = on_progress
-        self._passed = bytearray()  # downloaded, but not yet returned by read()
+        self._passed = deque[bytes]()  # downloaded, but not yet yielded
         self._download = Download(self._keep(parts), size_bytes)
         self._loading = BackupLoader(self._download, Path(name))
-        self._content: Content | None = None
         first = self._loading.step()
         if first is None:
             raise SnapshotDamaged(f"{name}: it contains no state")
         self.head = decode_head(first)
         self.cluster_id = self._loading.scan.head.cluster_id
+        self.backup: Backup | None = None
 
-    @property
-    def is_complete(self) -> bool:
-        return self._content is not None
-
-    @property
-    def content(self) -> Content:
-        assert self._content is not None, "read it to its end first"
-        return self._content
-
-    def read(self, size_bytes: int, /) -> bytes:
-        """Read ``size_bytes`` bytes, or fewer at the end of the backup."""
-        passed = self._passed
-        while len(passed) < size_bytes and self._content is None:
+    def __iter__(self) -> Iterator[bytes]:
+        while self.backup is None:
             if self._loading.step() is None:
-                self._finish()
+                self._download.drain()
+                self.backup = self._loading.finish()
             self._on_progress(self._loading.scan.offset)
-        part = bytes(passed[:size_bytes])
-        del passed[: len(part)]
-        return part
+            while self._passed:
+                yield self._passed.popleft()
 
     def _keep(self, parts: Iterator[bytes]) -> Iterator[bytes]:
         for part in parts:
-            self._passed += part
+            self._passed.append(part)
             yield part
-
-    def _finish(self) -> None:
-        self._download.drain()
-        backup = self._loading.finish()
-        head, machine = backup.head, backup.machine
-        self._content = Content(
-            backup.size_bytes,
-            self._download.digest.hexdigest(),
-            head.cluster_id,
-            head.last.index,
-            machine.revision,
-            machine.key_count,
-            machine.lease_count,
-        )
 
 
 class Target(Protocol):
@@ -147,7 +122,7 @@ class Target(Protocol):
     def check_usable(self, names: Names, *, needs_names: bool) -> None:
         """Check that the target is usable before anything is downloaded."""
 
-    def keep(self, stream: Upload | VerifyingStream, name: str, on_progress: Progress) -> None:
+    def keep(self, stream: Upload, name: str, on_progress: Progress) -> None:
         """Store a file under ``name`` once it is complete, durable and verified.
 
         On failure, nothing is left under that name. ``on_progress`` receives the bytes read back.
@@ -184,13 +159,15 @@ def store_download(
         with reporter.progress("backing up and reading back", 2 * size_bytes) as report:
             shown = backup.head.name or "the backup"
             stream = VerifyingStream(shown, iter(backup), size_bytes, report)
-            name, plain = name_of(stream), iter(partial(stream.read, _CHUNK_BYTES), b"")
-            with closing(encrypted(plain, recipients)) as parts:
-                upload = Upload(parts) if recipients else stream
+            name = name_of(stream)
+            with closing(encrypted(stream, recipients)) as parts:
+                upload = Upload(parts)
                 target.keep(upload, name, lambda done: report(size_bytes + done))
     except SnapshotDamaged as damage:
         raise ToolError(f"the backup from {endpoint} is damaged: {damage}") from damage
-    return name, replace(stream.content, **asdict(upload.content))
+    head, stored = stream.head, upload.content
+    counts = head.applied_index, head.revision, head.key_count, head.lease_count
+    return name, Content(stored.size_bytes, stored.sha256, stream.cluster_id, *counts)
 
 
 def verify_bytes(
@@ -232,7 +209,7 @@ class Directory:
             for name in names.abandoned(found, datetime.now(UTC)):
                 self.fs.remove(self.path / name)
 
-    def keep(self, stream: Upload | VerifyingStream, name: str, on_progress: Progress) -> None:
+    def keep(self, stream: Upload, name: str, on_progress: Progress) -> None:
         """Write a temporary file, read it back, and rename it."""
         unfinished = self.path / (self.unfinished or unfinished_name(name))
         with self._translate_errors("written"):

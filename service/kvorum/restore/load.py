@@ -147,7 +147,6 @@ class Download:
         self._size_bytes = size_bytes
         self._held = bytearray()  # bytes that the scan may still request
         self._offset = 0  # offset of the first byte in _held
-        self.digest = hashlib.sha256()
         self._taken_bytes = 0
 
     def open_to_read(self, _path: Path) -> "Download":
@@ -167,7 +166,6 @@ class Download:
     def _take(self) -> bool:
         part = next(self._parts, b"")
         self._held += part
-        self.digest.update(part)
         self._taken_bytes += len(part)
         return bool(part)
 

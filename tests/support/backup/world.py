@@ -19,7 +19,7 @@ from kvorum.backup.cluster import MARKS
 from kvorum.backup.files import File, FileMissing, files_of
 from kvorum.backup.follower import Follower, FollowOptions
 from kvorum.backup.location import Names
-from kvorum.backup.targets import Upload, VerifyingStream
+from kvorum.backup.targets import Upload
 from kvorum.client import errors as client_errors
 from kvorum.client.feeds import BackupHead
 from kvorum.errors import Compacted, FutureRevision
@@ -86,7 +86,7 @@ class Target:
     def check_usable(self, names: Names, *, needs_names: bool) -> None:
         pass
 
-    def keep(self, stream: Upload | VerifyingStream, name: str, _progress: object) -> None:
+    def keep(self, stream: Upload, name: str, _progress: object) -> None:
         if name.endswith(self.too_large):
             raise ToolError(f"{name} cannot be written: the target is full")
         self.contents[name] = b"".join(iter(lambda: stream.read(1 << 20), b""))

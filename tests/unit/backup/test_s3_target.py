@@ -7,7 +7,7 @@ import pytest
 
 from kvorum.backup.s3 import Bucket, ObjectStoreError, Reading
 from kvorum.backup.s3_target import S3Target
-from kvorum.backup.targets import VerifyingStream
+from kvorum.backup.targets import Upload, VerifyingStream
 from kvorum.util.reporting import ToolError
 
 NAME = "kvorum-20261123T030000Z-r5.snapshot"
@@ -52,7 +52,7 @@ class FakeBucket:
 def keep(bucket: FakeBucket, content: bytes, *, reads_back: bool = True) -> S3Target:
     place = S3Target(cast("Bucket", bucket), reads_back=reads_back)
     stream = VerifyingStream("b", iter([content]), len(content), lambda done: None)
-    place.keep(stream, NAME, lambda done: None)
+    place.keep(Upload(stream), NAME, lambda done: None)
     return place
 
 

@@ -9,10 +9,12 @@ from pathlib import Path
 import pytest
 
 from kvorum.backup.location import Names
-from kvorum.backup.targets import Directory, VerifyingStream
+from kvorum.backup.targets import Directory, Upload, VerifyingStream, store_download
+from kvorum.client import BackupHead
 from kvorum.errors import SnapshotDamaged
 from kvorum.testing.memory_fs import MemoryFileSystem
 from kvorum.util.reporting import ToolError
+from tests.support.backup.world import Log, Offer
 from tests.support.storage.logs import flipped
 
 # --- Directory target ------------------------------------------------------------------------
@@ -37,7 +39,7 @@ def fs() -> MemoryFileSystem:
 
 def keep(fs: MemoryFileSystem, content: bytes) -> None:
     stream = VerifyingStream("b", iter([content]), len(content), ignore_progress)
-    Directory(fs, PLACE, UNFINISHED).keep(stream, NAME, ignore_progress)
+    Directory(fs, PLACE, UNFINISHED).keep(Upload(stream), NAME, ignore_progress)
 
 
 def test_a_stored_backup_survives_a_crash(fs: MemoryFileSystem, backup: bytes) -> None:
@@ -111,7 +113,9 @@ def test_ctrl_c_leaves_nothing(fs: MemoryFileSystem, backup: bytes) -> None:
     directory = Directory(fs, PLACE, UNFINISHED)
     with pytest.raises(KeyboardInterrupt):
         directory.keep(
-            VerifyingStream("b", parts(), len(backup), ignore_progress), NAME, ignore_progress
+            Upload(VerifyingStream("b", parts(), len(backup), ignore_progress)),
+            NAME,
+            ignore_progress,
         )
     assert fs.names(PLACE) == []
 
@@ -146,7 +150,7 @@ def passed(
     content: bytes, *, part: int = 64, read: int = 50, announced: int | None = None
 ) -> bytes:
     size_bytes = len(content) if announced is None else announced
-    stream = VerifyingStream("b.snapshot", parts(content, part), size_bytes, ignore_progress)
+    stream = Upload(VerifyingStream("b", parts(content, part), size_bytes, ignore_progress))
     found = b""
     while piece := stream.read(read):
         found += piece
@@ -160,19 +164,18 @@ def test_all_bytes_pass_in_order(backup: bytes, part: int, read: int) -> None:
     assert passed(backup, part=part, read=read) == backup
 
 
-def test_the_verifying_stream_reports_the_content(backup: bytes) -> None:
-    stream = VerifyingStream("b.snapshot", parts(backup, 99), len(backup), ignore_progress)
-    assert stream.head.revision == 5
-    while stream.read(99):
-        pass
-    content = stream.content
+def test_a_stored_download_is_summarized(fs: MemoryFileSystem, backup: bytes) -> None:
+    offer = Offer(BackupHead("node", "", 5, len(backup)), backup)
+    name, content = store_download(offer, Directory(fs, PLACE), lambda _: NAME, (), Log())
+    assert fs.read(PLACE / name) == backup
     assert (content.cluster_id, content.index, content.revision) == ("old", 5, 5)
     assert (content.keys, content.leases, content.size_bytes) == (5, 1, len(backup))
+    assert content.sha256 == hashlib.sha256(backup).hexdigest()
 
 
 def test_every_read_but_the_last_is_full(backup: bytes) -> None:
     """All parts of an upload but the last must have the same size."""
-    stream = VerifyingStream("b.snapshot", parts(backup, 10), len(backup), ignore_progress)
+    stream = Upload(VerifyingStream("b", parts(backup, 10), len(backup), ignore_progress))
     sizes = []
     while piece := stream.read(100):
         sizes.append(len(piece))
@@ -211,4 +214,4 @@ def test_a_broken_download_raises_its_error(backup: bytes) -> None:
 
     stream = VerifyingStream("b.snapshot", broken(), len(backup), ignore_progress)
     with pytest.raises(ConnectionError):
-        stream.read(1 << 20)
+        list(stream)
