@@ -135,7 +135,7 @@ class RemoteCluster:
         )
         stream = self._client._shell.open(call, _POLL_TIMEOUT_S)
         try:
-            with closing(stream.response):
+            with closing(stream):
                 content = b"".join(iter(stream.next_part, b""))
             head, rest = decode_frame(memoryview(content))
         except (StreamInterrupted, ValueError) as error:

@@ -57,4 +57,4 @@ class Backup(AsyncIterator[bytes]):
 
     async def __aexit__(self, _kind: object, _error: object, _trace: object) -> None:
         if self._opened is not None:
-            await self._shell.finish(self._opened.response.aclose)
+            await self._shell.finish(self._opened.close)

@@ -67,12 +67,12 @@ class HttpxAdapter:
         return self._client
 
     async def exchange(
-        self, step: Send, headers: Query, streams: list[httpx.Response]
+        self, step: Send, headers: Query, streams: list["OpenStream"]
     ) -> Response | NoResponse:
         """Send one HTTP request through httpx, and return the response or why there was none.
 
-        ``headers`` are the client's default headers. The response of a stream is appended to
-        ``streams`` and left open.
+        ``headers`` are the client's default headers. A stream is appended to ``streams`` and left
+        open.
         """
         http = self._http
         request = build_request(http, step, headers)
@@ -89,8 +89,8 @@ class HttpxAdapter:
                 has_started = True
                 if step.call.is_stream and response.status_code == 200:
                     set_read_timeout(request, step.call.read_timeout_s)
-                    streams.append(response)
-                    return to_response(response, step.endpoint)
+                    streams.append(OpenStream(to_response(response, step.endpoint), response))
+                    return streams[-1].head
                 try:
                     body = await _read(response, extend_timeout)
                 finally:
@@ -147,7 +147,7 @@ class OpenStream:
 
     def __init__(self, head: Response, response: httpx.Response) -> None:
         self.head = head
-        self.response = response
+        self._response = response
         events = EventSource(response).aiter_sse()
         self._events = cast("AsyncGeneratorType[ServerSentEvent, None]", events)
         self._parts: AsyncIterator[bytes] | None = None
@@ -171,7 +171,7 @@ class OpenStream:
     async def next_part(self) -> bytes:
         """Return the next chunk of a raw stream, or b"" at the end. Raise ``StreamInterrupted``."""
         if self._parts is None:
-            self._parts = self.response.aiter_raw()
+            self._parts = self._response.aiter_raw()
         try:
             return await anext(self._parts, b"")
         except _STREAM_ERRORS as error:
@@ -179,10 +179,10 @@ class OpenStream:
 
     async def interrupt(self) -> None:
         """Close the response, so that a task blocked reading the stream wakes with an error."""
-        await self.response.aclose()
+        await self._response.aclose()
 
     async def close(self) -> None:
         """Close the stream. Only the reading task may call this."""
         if not self._events.ag_running:
             await self._events.aclose()
-        await self.response.aclose()
+        await self._response.aclose()

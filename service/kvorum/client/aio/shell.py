@@ -25,8 +25,6 @@ from kvorum.client.state import Config
 from kvorum.util import client_hooks
 
 if TYPE_CHECKING:
-    import httpx
-
     from kvorum.client.aio.httpx_adapter import OpenStream
 
 T = TypeVar("T")
@@ -90,20 +88,18 @@ class Shell(Connections):
         self, call: Call[Response], timeout_s: Duration | None, stop: asyncio.Event | None = None
     ) -> "OpenStream":
         """Execute a streaming call with retries, and return a stream for the caller to close."""
-        streams: list[httpx.Response] = []
+        streams: list[OpenStream] = []
         steps = self._attempts(call, timeout_s, self.router)
         try:
             with self._span(call) as on_send:
-                head = await self._drive(steps, stop, streams, on_send)
+                await self._drive(steps, stop, streams, on_send)
         except BaseException:
-            for response in streams:
-                await self.finish(response.aclose)
+            for stream in streams:
+                await self.finish(stream.close)
             raise
         for foreign in streams[:-1]:  # Opened before the client knew its cluster.
-            await self.finish(foreign.aclose)
-        from kvorum.client.aio.httpx_adapter import OpenStream  # noqa: PLC0415  # already loaded
-
-        return OpenStream(head, streams[-1])
+            await self.finish(foreign.close)
+        return streams[-1]
 
     async def follow(self, flow: Flow[T], purpose: str = "a call") -> T:
         """Perform the calls and pauses that the generator ``flow`` yields; return its result."""
@@ -165,7 +161,7 @@ class Shell(Connections):
         self,
         steps: Steps[T],
         stop: asyncio.Event | None,
-        streams: "list[httpx.Response]",
+        streams: "list[OpenStream]",
         on_send: OnSend,
     ) -> T:
         self.check_open()
@@ -197,10 +193,10 @@ class Shell(Connections):
             value: T = end.value
             return value
 
-    async def _exchange(self, step: Send, streams: "list[httpx.Response]") -> Response | NoResponse:
+    async def _exchange(self, step: Send, streams: "list[OpenStream]") -> Response | NoResponse:
         """Send one HTTP request, and resend it at once after a 401 if the token was renewed.
 
-        The response of a stream is appended to ``streams`` and left open.
+        A stream is appended to ``streams`` and left open.
         """
         headers = self._config.identity.current_headers()
         reply = await self._send(step, headers, streams)
@@ -209,7 +205,7 @@ class Shell(Connections):
         return reply
 
     async def _send(
-        self, step: Send, headers: Query, streams: "list[httpx.Response]"
+        self, step: Send, headers: Query, streams: "list[OpenStream]"
     ) -> Response | NoResponse:
         if self._config.transport is None and not step.call.is_stream:
             return await self._state.pool.exchange(step, headers)

@@ -58,4 +58,4 @@ class Backup(Iterator[bytes]):
 
     def __exit__(self, _kind: object, _error: object, _trace: object) -> None:
         if self._opened is not None:
-            self._shell.finish(self._opened.response.close)
+            self._shell.finish(self._opened.close)

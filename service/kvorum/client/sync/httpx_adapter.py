@@ -43,12 +43,12 @@ class HttpxAdapter:
         )
 
     def exchange(
-        self, step: Send, headers: Query, streams: list[httpx.Response]
+        self, step: Send, headers: Query, streams: list["OpenStream"]
     ) -> Response | NoResponse:
         """Send one HTTP request through httpx, and return the response or why there was none.
 
-        ``headers`` are the client's default headers. The response of a stream is appended to
-        ``streams`` and left open.
+        ``headers`` are the client's default headers. A stream is appended to ``streams`` and left
+        open.
         """
         deadline_s = monotonic() + step.total_s
         request = build_request(self._client, step, headers)
@@ -56,8 +56,8 @@ class HttpxAdapter:
             response = self._send(request, step)
             if step.call.is_stream and response.status_code == 200:
                 set_read_timeout(request, step.call.read_timeout_s)
-                streams.append(response)
-                return to_response(response, step.endpoint)
+                streams.append(OpenStream(to_response(response, step.endpoint), response))
+                return streams[-1].head
             try:
                 body = _read(response, deadline_s)
             finally:
@@ -113,7 +113,7 @@ class OpenStream:
 
     def __init__(self, head: Response, response: httpx.Response) -> None:
         self.head = head
-        self.response = response
+        self._response = response
         self._events = EventSource(response).iter_sse()
         self._parts: Iterator[bytes] | None = None
         self._pid = os.getpid()
@@ -134,7 +134,7 @@ class OpenStream:
         if self.is_inherited:
             self.leave()
         else:
-            self.response.close()  # The iterator was abandoned without close().
+            self._response.close()  # The iterator was abandoned without close().
 
     def next_event(self) -> ServerSentEvent | None:
         """Return the next server-sent event, or None at the end. Raise ``StreamInterrupted``."""
@@ -146,7 +146,7 @@ class OpenStream:
     def next_part(self) -> bytes:
         """Return the next chunk of a raw stream, or b"" at the end. Raise ``StreamInterrupted``."""
         if self._parts is None:
-            self._parts = self.response.iter_raw()
+            self._parts = self._response.iter_raw()
         try:
             return next(self._parts, b"")
         except (httpx.RequestError, httpx.StreamError) as error:
@@ -164,9 +164,9 @@ class OpenStream:
 
     def close(self) -> None:
         """Close the stream. Only the reading thread may call this."""
-        self.response.close()
+        self._response.close()
 
     def _socket(self) -> socket.socket | None:
-        network = self.response.extensions.get("network_stream")
+        network = self._response.extensions.get("network_stream")
         sock = network.get_extra_info("socket") if network is not None else None
         return sock if isinstance(sock, socket.socket) else None

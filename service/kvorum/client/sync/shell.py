@@ -26,8 +26,6 @@ from kvorum.client.sync.runtime import started
 from kvorum.util import client_hooks
 
 if TYPE_CHECKING:
-    import httpx
-
     from kvorum.client.sync.httpx_adapter import OpenStream
 
 T = TypeVar("T")
@@ -91,20 +89,18 @@ class Shell(Connections):
         self, call: Call[Response], timeout_s: Duration | None, stop: threading.Event | None = None
     ) -> "OpenStream":
         """Execute a streaming call with retries, and return a stream for the caller to close."""
-        streams: list[httpx.Response] = []
+        streams: list[OpenStream] = []
         steps = self._attempts(call, timeout_s, self.router)
         try:
             with self._span(call) as on_send:
-                head = self._drive(steps, stop, streams, on_send)
+                self._drive(steps, stop, streams, on_send)
         except BaseException:
-            for response in streams:
-                self.finish(response.close)
+            for stream in streams:
+                self.finish(stream.close)
             raise
         for foreign in streams[:-1]:  # Opened before the client knew its cluster.
             self.finish(foreign.close)
-        from kvorum.client.sync.httpx_adapter import OpenStream  # noqa: PLC0415  # already loaded
-
-        return OpenStream(head, streams[-1])
+        return streams[-1]
 
     def follow(self, flow: Flow[T], purpose: str = "a call") -> T:
         """Perform the calls and pauses that the generator ``flow`` yields; return its result."""
@@ -166,7 +162,7 @@ class Shell(Connections):
         self,
         steps: Steps[T],
         stop: threading.Event | None,
-        streams: "list[httpx.Response]",
+        streams: "list[OpenStream]",
         on_send: OnSend,
     ) -> T:
         self.check_open()
@@ -198,10 +194,10 @@ class Shell(Connections):
             value: T = end.value
             return value
 
-    def _exchange(self, step: Send, streams: "list[httpx.Response]") -> Response | NoResponse:
+    def _exchange(self, step: Send, streams: "list[OpenStream]") -> Response | NoResponse:
         """Send one HTTP request, and resend it at once after a 401 if the token was renewed.
 
-        The response of a stream is appended to ``streams`` and left open.
+        A stream is appended to ``streams`` and left open.
         """
         headers = self._config.identity.current_headers()
         reply = self._send(step, headers, streams)
@@ -210,7 +206,7 @@ class Shell(Connections):
         return reply
 
     def _send(
-        self, step: Send, headers: Query, streams: "list[httpx.Response]"
+        self, step: Send, headers: Query, streams: "list[OpenStream]"
     ) -> Response | NoResponse:
         if self._config.transport is None and not step.call.is_stream:
             return self._state.pool.exchange(step, headers)
