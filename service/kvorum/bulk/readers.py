@@ -177,9 +177,6 @@ class _EtcdResponse(Struct):
 
 _encode = msgspec.json.Encoder(decimal_format="number").encode
 _decode = msgspec.json.Decoder(_Fields).decode
-_decode_consul_pair = msgspec.json.Decoder(_ConsulPair).decode
-_decode_etcd_response = msgspec.json.Decoder(_EtcdResponse).decode
-_decode_node_response = msgspec.json.Decoder(_NodeResponse).decode
 
 
 class Cursor:
@@ -292,10 +289,9 @@ class Content(Enum):
 
 def content_of(text: str) -> Content:
     """Classify JSON text by its first value. Invalid JSON is left for the reader to reject."""
-    start = _BLANK.match(text)
-    assert start is not None, "the pattern also matches an empty string"
+    text = text.lstrip(" \t\r\n")
     try:
-        first, end = json.JSONDecoder().raw_decode(text, start.end())
+        first, end = json.JSONDecoder().raw_decode(text)
     except (ValueError, RecursionError):
         return Content.KEYS
     if not isinstance(first, dict):
@@ -379,7 +375,7 @@ def _too_long(line: int) -> Unreadable:
 def _etcd_entries(line: int, text: str) -> Sequence[Entry | InvalidEntry] | None:
     """Parse the output of `etcdctl get -w json`. Return None if the text is something else."""
     try:
-        response = _decode_etcd_response(text)
+        response = msgspec.json.decode(text, type=_EtcdResponse)
     except (ValueError, RecursionError):
         return None
     if response.kvs and not any(b'"value"' in bytes(raw) for raw in response.kvs):
@@ -415,10 +411,10 @@ def _entry(line: int, text: str) -> Entry | InvalidEntry:
 def _other_entry(line: int, text: str) -> Entry | InvalidEntry | None:
     """Parse an object of Consul's HTTP API. Raise :class:`Unreadable` for one of kvorum's."""
     with suppress(ValueError, RecursionError):
-        pair = _decode_consul_pair(text)
+        pair = msgspec.json.decode(text, type=_ConsulPair)
         return _entry_of_consul(line, pair.key, pair.value)
     with suppress(ValueError, RecursionError):
-        _decode_node_response(text)
+        msgspec.json.decode(text, type=_NodeResponse)
         raise Unreadable(line, API_RESPONSE_ERROR)
     return None
 

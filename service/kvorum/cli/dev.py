@@ -27,6 +27,7 @@ from kvorum.cli.credentials import first_line
 from kvorum.cli.output import counted
 from kvorum.cli.session import reports_errors
 from kvorum.client import AsyncClient
+from kvorum.client.aio.runtime import wait_for
 from kvorum.client.environment import ClientOptions
 from kvorum.client.model import NodeStatus
 from kvorum.errors import ConfigurationError, StartError
@@ -396,13 +397,13 @@ _JSON = "-H 'Content-Type: application/json'"
 def welcome(children: Sequence[Child], leader: str) -> str:
     """Return the banner of `kvorum dev`, with example commands for the running cluster."""
     first, other = (children[number % len(children)].plan.url for number in (0, 1))
-    every = ",".join(child.plan.url for child in children)
-    ca_file = _typed(children[0].plan.ca_file) if first.startswith("https:") else ""
+    plan, every = children[0].plan, ",".join(child.plan.url for child in children)
+    ca_file = _typed(plan.ca_file) if first.startswith("https:") else ""
     curl = f"curl --cacert {ca_file}" if ca_file else "curl"
-    password = _typed(children[0].plan.password_file)
+    password = _typed(plan.password_file)
     if password:
         curl += f' -u "root:$(cat {password})"'
-    logs = _typed(children[0].plan.log_file.parent)
+    logs = _typed(plan.log_file.parent)
     path = f'    export PATH="{Path(sys.executable).parent}:$PATH"'
     lines = [
         "",
@@ -421,8 +422,11 @@ def welcome(children: Sequence[Child], leader: str) -> str:
         f"  Cluster health:    kvorum status --endpoint {every}",
         f"  Metrics:           {curl} {first}/metrics",
         f"  Logs:              tail -f {logs}/*.log",
-        *_etcd_lines(children),
     ]
+    if served := ",".join(filter(None, (child.plan.settings.etcd_address for child in children))):
+        trusted = f" ETCDCTL_CACERT={etcd_ca}" if (etcd_ca := _typed(plan.ca_file)) else ""
+        user = f' ETCDCTL_USER="root:$(cat {password})"' if password else ""
+        lines.append(f"  etcd clients:      export ETCDCTL_ENDPOINTS={served}{trusted}{user}")
     for child in children:
         if child.plan.name == leader and len(children) > 1:
             lines.append(f"  Crash the leader:  kill -9 {child.process.pid}")
@@ -433,18 +437,6 @@ def welcome(children: Sequence[Child], leader: str) -> str:
 def _typed(path: Path | None) -> str:
     """Quote a path for the shell, or return "" for None."""
     return shlex.quote(str(path)) if path else ""
-
-
-def _etcd_lines(children: Sequence[Child]) -> list[str]:
-    """Return the line that configures etcdctl, if any node serves the etcd API."""
-    served = ",".join(filter(None, (child.plan.settings.etcd_address for child in children)))
-    if not served:
-        return []
-    ca_file = _typed(children[0].plan.ca_file)
-    trusted = f" ETCDCTL_CACERT={ca_file}" if ca_file else ""
-    password = _typed(children[0].plan.password_file)
-    user = f' ETCDCTL_USER="root:$(cat {password})"' if password else ""
-    return [f"  etcd clients:      export ETCDCTL_ENDPOINTS={served}{trusted}{user}"]
 
 
 # --- Supervisor ------------------------------------------------------------------------------
@@ -537,7 +529,7 @@ class Supervisor:
         complained = False
         async with AsyncExitStack() as stack:
             leadership = Leadership(self._nodes, stack)
-            while not await self._stopped_within(POLL_S):
+            while not await wait_for(self._stop, POLL_S):
                 leader = await leadership.latest()
                 if self._stop.is_set():
                     return
@@ -554,11 +546,6 @@ class Supervisor:
         self._say(f"{leader} is the leader in term {term}")
         if first:
             self._console.log(welcome(self._children, leader))
-
-    async def _stopped_within(self, timeout_s: float) -> bool:
-        with suppress(TimeoutError):
-            await asyncio.wait_for(self._stop.wait(), timeout_s)
-        return self._stop.is_set()
 
     async def _stop_children(self) -> None:
         self._say("stopping")

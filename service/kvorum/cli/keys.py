@@ -23,7 +23,6 @@ from kvorum.cli.output import (
     printable_lines,
     shortened,
     value_text,
-    width_of,
 )
 from kvorum.cli.session import warn_of_replay, with_client
 from kvorum.cli.signals import graceful_termination
@@ -483,23 +482,11 @@ def _row(item: KeyValue) -> tuple[str, ...]:
 def _show_table(items: Iterator[KeyValue], console: Console) -> None:
     """Print keys as a table, in chunks. Columns can widen from one chunk to the next."""
     width = shutil.get_terminal_size().columns if console.stdout.isatty() else 0
-    widths: tuple[int, ...] = ()
-    heading = [_HEADINGS]
+    widths, heading = [0] * len(_HEADINGS), [_HEADINGS]
     while chunk := list(islice(items, _CHUNK)):
-        rows = heading + [_row(item) for item in chunk]
-        widths = _measured(rows, widths)
-        for line in columns(rows, widths):
+        for line in columns(heading + [_row(item) for item in chunk], widths):
             console.say(shortened(line, width) if width else line)
         heading = []
-
-
-def _measured(rows: list[tuple[str, ...]], before: tuple[int, ...]) -> tuple[int, ...]:
-    """Return column widths that fit ``rows`` and are at least those in ``before``.
-
-    The last column gets width 0, because it is not padded.
-    """
-    now = [max(width_of(printable(cell)) for cell in column) for column in zip(*rows, strict=True)]
-    return (*(max(pair) for pair in zip(now[:-1], before[:-1] or now[:-1], strict=True)), 0)
 
 
 # --- watch -----------------------------------------------------------------------------------

@@ -18,7 +18,7 @@ from kvorum.client.cluster_tag import KnownCluster
 from kvorum.client.environment import ClientOptions
 from kvorum.client.errors import ClientError, DeadlineExceeded, OutcomeUnknown
 from kvorum.client.model import Member, Members
-from kvorum.client.request import Call, Response
+from kvorum.client.request import Call
 from kvorum.client.retry import Cause, causes_of, single_endpoint_router
 from kvorum.rollout.plan import voters_of
 from kvorum.util.addresses import split_address
@@ -55,10 +55,10 @@ class Cluster:
     timeout_s: float | None = None  # per endpoint; the default depends on the type of request
     known: KnownCluster | None = None
 
-    def ask(self, call: Call[T]) -> tuple[bytes, T]:
-        """Send a request and return the first successful response, both raw and decoded."""
+    def ask(self, call: Call[T]) -> T:
+        """Send a request and return the first successful response."""
         with self._client(_CHANGE_S if call.is_write else _READ_S) as client:
-            return client._shell.run(_with_body(call))
+            return client._shell.run(call)
 
     def members(self) -> tuple[bytes, Members]:
         """Return the member list from the leader if it is an endpoint, else the first response."""
@@ -96,15 +96,8 @@ class Cluster:
 
 
 def _with_body(call: Call[T]) -> Call[tuple[bytes, T]]:
-    def read(response: Response) -> tuple[bytes, T]:
-        return response.body, call.read(response)
-
-    def on_error(error: ClientError) -> tuple[bytes, T]:
-        if call.on_error is None:
-            raise error
-        return b"", call.on_error(error)
-
-    return replace(call, read=read, on_error=on_error)  # type: ignore[arg-type, return-value]  # it changes T
+    """Make a call without ``on_error`` also return the raw response."""
+    return replace(call, read=lambda response: (response.body, call.read(response)))  # type: ignore[arg-type, return-value]  # it changes T
 
 
 def _failure(error: ClientError) -> ToolError:
@@ -210,7 +203,7 @@ def run_list(cluster: Cluster, _arguments: Namespace, _console: Console) -> tupl
 
 @_member_command
 def run_add(cluster: Cluster, arguments: Namespace, _console: Console) -> tuple[bytes, str]:
-    body, members = cluster.ask(calls.add_member(arguments.address))
+    body, members = cluster.ask(_with_body(calls.add_member(arguments.address)))
     if members.member is None:
         return body, f"{arguments.address} was added, but has since been removed"
     return body, learner_instructions(members.member, members)
@@ -218,7 +211,7 @@ def run_add(cluster: Cluster, arguments: Namespace, _console: Console) -> tuple[
 
 @_member_command
 def run_promote(cluster: Cluster, arguments: Namespace, _console: Console) -> tuple[bytes, str]:
-    body, members = cluster.ask(calls.promote_member(arguments.id))
+    body, members = cluster.ask(_with_body(calls.promote_member(arguments.id)))
     promoted = arguments.id
     if member := members.member:
         promoted = f"{member.id} ({member.name})" if member.name else member.id
@@ -232,11 +225,11 @@ def run_remove(cluster: Cluster, arguments: Namespace, console: Console) -> tupl
         question = f"Permanently remove {arguments.id}? Its ID cannot be reused. [y/N]"
         if console.ask(question).lower() not in ("y", "yes"):
             raise ToolError("nothing was removed")
-    body, members = cluster.ask(calls.remove_member(arguments.id))
+    body, members = cluster.ask(_with_body(calls.remove_member(arguments.id)))
     return body, f"removed {arguments.id}: {voters_of(members)}"
 
 
 @_member_command
 def run_transfer(cluster: Cluster, arguments: Namespace, _console: Console) -> tuple[bytes, str]:
-    body, leader = cluster.ask(calls.transfer_leadership(arguments.id))
+    body, leader = cluster.ask(_with_body(calls.transfer_leadership(arguments.id)))
     return body, f"{leader} is now the leader"

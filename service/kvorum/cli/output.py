@@ -32,13 +32,15 @@ def printable_lines(text: str) -> str:
     return printable(text, keep=frozenset("\n\t"))
 
 
-def columns(rows: Iterable[Sequence[str]], widths: Sequence[int] = ()) -> list[str]:
-    """Format rows as aligned lines. ``widths`` gives the minimum width of each column."""
+def columns(rows: Iterable[Sequence[str]], widths: list[int] | None = None) -> list[str]:
+    """Format rows as aligned lines.
+
+    ``widths`` has the minimum width of each column, and is updated for the next rows of the table.
+    """
     table = [[printable(cell) for cell in row] for row in rows]
-    if not table:
-        return []
-    measured = [max(map(width_of, column)) for column in zip(*table, strict=True)]
-    wide = [max(pair) for pair in zip(measured, widths or measured, strict=True)]
+    wide = [max(map(width_of, column)) for column in zip(*table, strict=True)]
+    if widths:
+        wide = widths[:] = list(map(max, wide, widths))
     return ["  ".join(map(_padded, row, wide)).rstrip() for row in table]
 
 

@@ -41,7 +41,7 @@ class LeaderView:
         self._rest_port = rest_port
 
     def change(self, call: Call[T]) -> T:
-        return self._cluster.ask(call)[1]
+        return self._cluster.ask(call)
 
     def read_members(self) -> Members:
         _, members = self._cluster.members()
@@ -61,7 +61,7 @@ class LeaderView:
         return own
 
     def read_status(self) -> tuple[Mapping[str, str], int]:
-        _, status = self._cluster.ask(status_call())
+        status = self._cluster.ask(status_call())
         if status is None:
             return {}, 0
         found = {}

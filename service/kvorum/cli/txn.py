@@ -16,13 +16,13 @@ from kvorum.cli.console import Console, Exit
 from kvorum.cli.output import as_fields, json_block, printable, value_text
 from kvorum.cli.parsers.common import duration_s
 from kvorum.cli.session import warn_of_replay, with_client
-from kvorum.cli.values import as_string, lenient, read_file, warn_of_file
+from kvorum.cli.values import as_string, lenient, read_file, text_of, warn_of_file
 from kvorum.client import Client
 from kvorum.client.errors import ClientError
 from kvorum.client.model import OpResult, TxnResult
 from kvorum.client.txn import Comparison, Delete, Get, Operation, Put
 from kvorum.util.reporting import InvalidOption
-from kvorum.util.saved_text import STANDARD_INPUT, decoded, with_home
+from kvorum.util.saved_text import STANDARD_INPUT, with_home
 from kvorum.util.text import json_text
 
 # --- Line-based syntax -----------------------------------------------------------------------
@@ -278,12 +278,9 @@ def run_txn(client: Client, arguments: Namespace, console: Console) -> int:
 
 
 def _text(arguments: Namespace, console: Console) -> str:
-    try:
-        if arguments.file is None or str(arguments.file) == STANDARD_INPUT:
-            return decoded(console.stdin.buffer.read())
-        return decoded(read_file(arguments.file))
-    except UnicodeDecodeError as error:
-        raise InvalidOption(f"byte {error.start} of the transaction is not UTF-8") from error
+    if arguments.file is None or str(arguments.file) == STANDARD_INPUT:
+        return text_of(console.stdin.buffer.read(), " of the transaction")
+    return text_of(read_file(arguments.file), " of the transaction")
 
 
 def _parse(text: str, console: Console) -> Mapping[str, Any]:

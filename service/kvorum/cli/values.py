@@ -105,11 +105,11 @@ def read_file(path: Path) -> bytes:
         raise ToolError(f"{path} cannot be read: {error.strerror or error}") from error
 
 
-def text_of(raw: bytes) -> str:
+def text_of(raw: bytes, of_what: str = "") -> str:
     try:
         return decoded(raw)
     except UnicodeDecodeError as error:
-        raise InvalidOption(f"byte {error.start} is not UTF-8") from error
+        raise InvalidOption(f"byte {error.start}{of_what} is not UTF-8") from error
 
 
 def _from_bytes(raw: bytes, arguments: Namespace) -> Value:

@@ -566,6 +566,8 @@ def _attempts(state: _RetryState[T], limits: Limits, outer_clock: Callable[[], f
         total_s = max(read_timeout_s, left_s)
         reply = yield Send(endpoint, sent, connect_s, read_timeout_s, total_s, headers)
         assert reply is not None, "the reply to Send is never None"
+        if isinstance(reply, Response) or not reply.no_server:
+            router.was_reached = True
         if isinstance(reply, NoResponse):
             _record_failure(state, endpoint, replace(reply, was_sent=False) if is_probe else reply)
         elif is_probe:
@@ -599,7 +601,6 @@ def _record_probe(state: _RetryState[Any], endpoint: str, response: Response) ->
     if "kvorum-cluster" in response.headers or classify(response, is_write=False) is Verdict.DONE:
         _is_own_cluster(state, endpoint, response, is_unknown=False)
     else:
-        state.router.was_reached = True
         state.rejected(endpoint, response, is_unknown=False)
 
 
@@ -607,7 +608,6 @@ def _is_own_cluster(
     state: _RetryState[Any], endpoint: str, response: Response, *, is_unknown: bool
 ) -> bool:
     """Return whether the client's cluster responded. If not, record a failure of the endpoint."""
-    state.router.was_reached = True
     mismatch = state.router.cluster.observe(endpoint, response.headers.get("kvorum-cluster", ""))
     if mismatch is None:
         return True
@@ -648,7 +648,6 @@ def _is_for_us(state: _RetryState[Any], endpoint: str, response: Response) -> bo
 
 def _is_final(state: _RetryState[Any], endpoint: str, response: Response) -> bool:
     """Record a response and return whether it ends the call. Raise if a retry cannot help."""
-    state.router.was_reached = True
     _learn_leader(response, endpoint, state.router)
     verdict = classify(response, is_write=state.call.is_write)
     if verdict is Verdict.DONE:
@@ -672,8 +671,6 @@ def _record_failure(state: _RetryState[Any], endpoint: str, failure: NoResponse)
     state.failed(endpoint, failure.reason, failure.cause, is_unknown=failure.was_sent)
     if failure.is_permanent:
         state.failed_permanently.add(endpoint)
-    if not failure.no_server:
-        state.router.was_reached = True
     call = state.call
     if failure.was_sent and call.is_write and not call.is_repeatable:
         raise _unconfirmed(f"the request to {endpoint} failed: {failure.reason}")

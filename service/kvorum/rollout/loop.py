@@ -8,7 +8,7 @@ handling, because the next read shows the result.
 from collections.abc import Callable, Mapping, Sequence
 from dataclasses import KW_ONLY, dataclass
 from time import monotonic
-from typing import Protocol, TypeVar, assert_never
+from typing import Protocol, TypeVar
 
 from msgspec import Struct
 
@@ -245,8 +245,6 @@ class Rollout:
             case PromoteMember(Replica(member=member, name=name)):
                 members = self.cluster.change(calls.promote_member(member.id))
                 return "promote", f"promoted {name} to voter: {voters_of(members)}", member.id
-            case _:
-                assert_never(step)
 
     def _drain(self, leaving: Sequence[Replica]) -> bool:
         """Mark the members about to be removed as not ready, so that clients move away.

@@ -166,7 +166,7 @@ def test_columns() -> None:
         "a       10",
         "longer  1",
     ]
-    assert columns([("a", "b")], (3, 0)) == ["a    b"]
+    assert columns([("a", "b")], [3, 0]) == ["a    b"]
     assert columns([]) == []
 
 
