@@ -23,3 +23,22 @@ class KeepsOldNames:
         def __setattr__(self, name, value):
             *path, last = self._OLD_NAMES.get(name, name).split(".")
             object.__setattr__(reduce(getattr, path, self), last, value)
+
+
+class OldClientNames(KeepsOldNames):
+    _OLD_NAMES: ClassVar = {
+        name: f"_shell.{name}"
+        for name in (
+            *("adopt", "check_open", "clock", "disown", "each", "enter", "finish", "follow"),
+            *("follow_last", "limits", "open", "places", "router", "run", "run_or_undo", "settled"),
+        )
+    }
+
+
+class OldLeaseNames(KeepsOldNames):
+    _OLD_NAMES: ClassVar = {
+        "keep": "_keep",
+        "owe": "_owe",
+        "tell": "_add_listener",
+        "tell_no_more": "_remove_listener",
+    }

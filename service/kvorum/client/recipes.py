@@ -37,6 +37,7 @@ from kvorum.client.errors import (
     PreconditionFailed,
     ServerFault,
     TypeMismatch,
+    Unavailable,
     UnexpectedAnswer,
 )
 from kvorum.client.feeds import WatchFeed, WatchOptions, silence_limit_s
@@ -360,6 +361,17 @@ class MirrorState(Generic[T]):
         self._cache = None if cache_file is None else CacheFile(cache_file, self.prefix, reader)
         self._items: dict[str, KeyValue] = {}  # Kept only for the cache.
         self._read_revision = 0
+
+    def current(self) -> T:
+        """Return the value, or raise the reason why there is none."""
+        if self.value is not MISSING:
+            return self.value
+        if (error := self.error) is not None:
+            raise TypeMismatch(error.detail, key=error.key, field=error.field)
+        raise Unavailable(
+            f"the keys below {self.prefix!r} have not been read yet, and the mirror has "
+            "neither a cache_file with their last values nor a default for every field"
+        )
 
     def feed(self, pulse: Pulse) -> WatchFeed:
         """Return the feed of the changes after the last ones that were applied."""

@@ -6,7 +6,7 @@ from datetime import timedelta
 from functools import partial
 from pathlib import Path
 from types import UnionType
-from typing import TYPE_CHECKING, Any, ClassVar, Self, TypeVar, Unpack, overload
+from typing import TYPE_CHECKING, Any, Self, TypeVar, Unpack, overload
 
 from kvorum.client import calls
 from kvorum.client.aio.claims import Elections, Leadership, Lock, Locks, Semaphore
@@ -34,7 +34,7 @@ from kvorum.client.model import (
     TxnResult,
     Written,
 )
-from kvorum.client.old_names import KeepsOldNames
+from kvorum.client.old_names import OldClientNames
 from kvorum.client.recipes import AlreadyDecided, MirrorState, Once, Tick, Ticks, Update
 from kvorum.client.request import to_seconds, whole_seconds
 from kvorum.client.retry import Limits, parse_endpoints
@@ -44,7 +44,7 @@ from kvorum.client.values import decode
 from kvorum.util import client_hooks
 
 if TYPE_CHECKING:
-    from typing import ClassVar, _SpecialForm
+    from typing import _SpecialForm
 
     import httpx
     from opentelemetry.trace import TracerProvider
@@ -52,7 +52,7 @@ if TYPE_CHECKING:
 T = TypeVar("T")
 
 
-class AsyncClient(KeepsOldNames):
+class AsyncClient(OldClientNames):
     """A client for a kvorum cluster, which several asyncio event loops can share.
 
     ::
@@ -99,14 +99,6 @@ class AsyncClient(KeepsOldNames):
         cluster: Status, membership, compaction and backups.
         users: Authentication, users, roles and tokens.
     """
-
-    _OLD_NAMES: ClassVar = {
-        name: f"_shell.{name}"
-        for name in (
-            *("adopt", "check_open", "clock", "disown", "each", "enter", "finish", "follow"),
-            *("follow_last", "limits", "open", "places", "router", "run", "run_or_undo", "settled"),
-        )
-    }
 
     def __init__(
         self,

@@ -145,14 +145,16 @@ class CleanupTasks:
 
     async def finish(self, work: Work[T], about: Hashable = None) -> T:
         """Run ``work`` in a task that survives the caller's cancellation, and return its result."""
-        task = asyncio.create_task(_run_despite_cancel(work))
-        self._keep(task, about)
+        task = self.start(work, about)
         await asyncio.wait((task,))
         return task.result()
 
-    def start(self, work: Work[object], about: Hashable) -> None:
+    def start(self, work: Work[T], about: Hashable) -> asyncio.Task[T]:
         """Run ``work`` in its own task, without waiting for it."""
-        self._keep(asyncio.create_task(_run_despite_cancel(work)), about)
+        task = asyncio.create_task(_run_despite_cancel(work))
+        self._tasks.setdefault(about, set()).add(task)
+        task.add_done_callback(partial(self._forget, about))
+        return task
 
     async def settle(self, about: Hashable) -> None:
         """Wait for all cleanup tasks that were started with this ``about`` key."""
@@ -165,10 +167,6 @@ class CleanupTasks:
             async with asyncio.timeout(CLEANUP_TIMEOUT_S):
                 while self._tasks:
                     await asyncio.wait(set().union(*self._tasks.values()))
-
-    def _keep(self, task: asyncio.Task[Any], about: Hashable) -> None:
-        self._tasks.setdefault(about, set()).add(task)
-        task.add_done_callback(partial(self._forget, about))
 
     def _forget(self, about: Hashable, task: asyncio.Task[Any]) -> None:
         self._tasks[about].discard(task)
@@ -302,7 +300,7 @@ class Connections(ClientState):
         try:
             return await work()
         except asyncio.CancelledError:
-            self._state.cleanups.start(undo, about)
+            _ = self._state.cleanups.start(undo, about)
             raise
 
     async def settled(self, about: Hashable) -> None:

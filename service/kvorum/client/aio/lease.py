@@ -4,7 +4,7 @@ import logging
 from collections.abc import Awaitable, Callable
 from contextlib import suppress
 from functools import partial
-from typing import ClassVar, Protocol, Self
+from typing import Protocol, Self
 
 from kvorum.client import calls
 from kvorum.client.aio.connections import Background, Lost, Work
@@ -12,7 +12,7 @@ from kvorum.client.aio.shell import Shell
 from kvorum.client.errors import ClientError, DeadlineExceeded, LeaseNotFound, Refused
 from kvorum.client.leasing import Keeper, is_transient, lease_clock, new_lease_id
 from kvorum.client.model import Duration, LeaseInfo
-from kvorum.client.old_names import KeepsOldNames
+from kvorum.client.old_names import OldLeaseNames
 from kvorum.client.request import Call, to_seconds
 
 OnLost = Callable[[], object]
@@ -68,7 +68,7 @@ async def revoke_or_warn(shell: Shell, lease_id: str, revoke: Work[None]) -> Non
         )
 
 
-class Lease(KeepsOldNames):
+class Lease(OldLeaseNames):
     """A lease that ``async with`` grants, keeps alive in the background, and revokes on exit.
 
     Attributes:
@@ -77,13 +77,6 @@ class Lease(KeepsOldNames):
             gone, or no keep-alive succeeded for a whole TTL. ``on_lost`` is then called once, in
             the keep-alive task. The asynchronous variant awaits its result if that is awaitable.
     """
-
-    _OLD_NAMES: ClassVar = {
-        "keep": "_keep",
-        "owe": "_owe",
-        "tell": "_add_listener",
-        "tell_no_more": "_remove_listener",
-    }
 
     def __init__(
         self,

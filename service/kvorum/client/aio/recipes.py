@@ -160,16 +160,9 @@ class Mirror(Recipe[_Follower], Generic[T]):
     def current(self) -> T:
         """The latest valid value. A change replaces it with a new object; do not modify it."""
         self._resume_if_forked()
-        if self._state.value is not MISSING:
-            return self._state.value
-        if self._worker is None and self not in started:
+        if self._state.value is MISSING and self._worker is None and self not in started:
             raise RuntimeError("the mirror is not loaded: call start(), or use it in a with block")
-        if (error := self._state.error) is not None:
-            raise TypeMismatch(error.detail, key=error.key, field=error.field)
-        raise Unavailable(
-            f"the keys below {self._state.prefix!r} have not been read yet, and the mirror has "
-            "neither a cache_file with their last values nor a default for every field"
-        )
+        return self._state.current()
 
     @property
     def revision(self) -> int:

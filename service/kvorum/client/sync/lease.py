@@ -5,13 +5,13 @@ import logging
 from collections.abc import Callable
 from contextlib import suppress
 from functools import partial
-from typing import ClassVar, Protocol, Self
+from typing import Protocol, Self
 
 from kvorum.client import calls
 from kvorum.client.errors import ClientError, DeadlineExceeded, LeaseNotFound, Refused
 from kvorum.client.leasing import Keeper, is_transient, lease_clock, new_lease_id
 from kvorum.client.model import Duration, LeaseInfo
-from kvorum.client.old_names import KeepsOldNames
+from kvorum.client.old_names import OldLeaseNames
 from kvorum.client.request import Call, to_seconds
 from kvorum.client.sync.connections import Background, Lost, Work
 from kvorum.client.sync.shell import Shell
@@ -69,7 +69,7 @@ def revoke_or_warn(shell: Shell, lease_id: str, revoke: Work[None]) -> None:
         )
 
 
-class Lease(KeepsOldNames):
+class Lease(OldLeaseNames):
     """A lease that ``with`` grants, keeps alive in the background, and revokes on exit.
 
     Attributes:
@@ -78,13 +78,6 @@ class Lease(KeepsOldNames):
             gone, or no keep-alive succeeded for a whole TTL. ``on_lost`` is then called once, in
             the keep-alive thread.
     """
-
-    _OLD_NAMES: ClassVar = {
-        "keep": "_keep",
-        "owe": "_owe",
-        "tell": "_add_listener",
-        "tell_no_more": "_remove_listener",
-    }
 
     def __init__(
         self,
