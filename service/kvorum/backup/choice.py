@@ -65,11 +65,8 @@ def _matches(timeline: Timeline, file: File, chain: str) -> bool:
 
 def choose(timelines: Sequence[Timeline], request: Request) -> Plan:
     """Plan a restore. Raises ToolError if no state, or more than one, fits the request."""
-    timelines, revision, time_ms = (
-        selected(timelines, request.chain),
-        request.revision,
-        request.time_ms,
-    )
+    timelines = selected(timelines, request.chain)
+    revision, time_ms = request.revision, request.time_ms
     if revision is not None:
         found = [one for one in timelines if one.first.revision <= revision <= one.end.revision]
         is_later = all(one.end.revision < revision for one in timelines)

@@ -11,7 +11,6 @@ from pathlib import Path
 from urllib.parse import urlsplit
 
 from msgspec import Struct
-from msgspec.structs import astuple
 
 # --- Names and retention ---------------------------------------------------------------------
 
@@ -200,7 +199,6 @@ class Access(Struct, frozen=True):
     """The settings for connecting to an object store. ``host`` includes the port.
 
     An empty ``region`` is detected from the store. If ``keys`` is None, an IAM role is used.
-    ``key_files`` has the files that the keys were read from, in the order of their fields, or "".
     """
 
     host: str
@@ -208,13 +206,6 @@ class Access(Struct, frozen=True):
     region: str
     keys: Keys | None
     sts_endpoint: str = ""
-    key_files: tuple[str, ...] = ("", "", "")
-
-    def current_keys(self) -> Keys:
-        """Return the keys, reading those in files again. Raises ValueError."""
-        assert self.keys is not None, "an IAM role has no static keys"
-        fields = zip(astuple(self.keys), self.key_files, strict=True)
-        return Keys(*(_read_key(file) if file else value for value, file in fields))
 
     @property
     def endpoint(self) -> str:
@@ -230,9 +221,8 @@ def access_of(environ: Mapping[str, str]) -> Access:
     if not region and host != AWS:
         region = "us-east-1"  # the convention for stores without regions
     sts = env.get("AWS_ENDPOINT_URL_STS", "") if env.get(_WEB_IDENTITY) else ""
-    files = tuple(env.get(f"{name}_FILE", "") for name in _KEYS)
-    env |= {name: _read_key(file) for name, file in zip(_KEYS, files, strict=True) if file}
-    return Access(host, is_secure, region, _keys(env), sts, files)
+    env |= {name: _read_key(file) for name in _KEYS if (file := env.get(f"{name}_FILE"))}
+    return Access(host, is_secure, region, _keys(env), sts)
 
 
 def _read_key(file: str) -> str:

@@ -32,9 +32,8 @@ class FollowProcess:
     ) -> None:
         self._follower, self._options = follower, options
         self._clock, self._reporter = clock, reporter
-        self._stop_polling, self._stop_writing = Event(), Event()
         self._end: BaseException | None = None  # a signal, or the crash of a thread
-        self._stepped_ms: dict[str, int] = {}  # when each thread last finished a step
+        self._stepped_ms: dict[Thread, int] = {}  # when each thread last finished a step
 
     @property
     def is_alive(self) -> bool:
@@ -65,16 +64,19 @@ class FollowProcess:
         Raises ToolError, or ClientError if the cluster rejects the first request.
         """
         self._await_cluster()
-        threads = [self._start(self._keep_polling), self._start(self._keep_writing)]
+        follower = self._follower
+        threads = [
+            self._repeat(lambda _is_last: follower.poll(), POLL_S),
+            self._repeat(lambda is_last: follower.store(everything=is_last), POLL_S / 2),
+        ]
         try:
             self._keep_maintaining()
         except KeyboardInterrupt:
             pass
         finally:
-            for stop, thread in zip((self._stop_polling, self._stop_writing), threads, strict=True):
+            for stop, thread in threads:
                 stop.set()
                 thread.join(_STOP_S)
-        follower = self._follower
         if not follower.is_restorable:
             follower.check()
         if follower.writer.stored is None or not (
@@ -102,30 +104,22 @@ class FollowProcess:
     def _pause(seconds: float) -> None:
         time.sleep(seconds)  # noqa: TID251 - unlike Event.wait, it is safe to interrupt
 
-    def _start(self, work: Callable[[], None]) -> Thread:
+    def _repeat(self, step: Callable[[bool], bool], interval_s: float) -> tuple[Event, Thread]:
+        """Repeat a step on a thread. Once the event is set, it is called a last time, with True."""
+
         def run() -> None:
+            is_last, works = False, True
             try:
-                work()
+                while not is_last:
+                    self._stepped_ms[thread] = self._clock.monotonic_ms()
+                    is_last = stop.wait(interval_s if works else _RETRY_S)
+                    works = step(is_last)
             except Exception as error:  # noqa: BLE001 - raised again on the main thread
                 self._end = error
 
-        thread = Thread(target=run, daemon=True)
+        stop, thread = Event(), Thread(target=run, daemon=True)
         thread.start()
-        return thread
-
-    def _keep_polling(self) -> None:
-        is_last, works = False, True
-        while not is_last:
-            self._stepped_ms["poll"] = self._clock.monotonic_ms()
-            is_last = self._stop_polling.wait(POLL_S if works else _RETRY_S)
-            works = self._follower.poll()
-
-    def _keep_writing(self) -> None:
-        is_last, works = False, True
-        while not is_last:
-            self._stepped_ms["store"] = self._clock.monotonic_ms()
-            is_last = self._stop_writing.wait(POLL_S / 2 if works else _RETRY_S)
-            works = self._follower.store(everything=is_last)
+        return stop, thread
 
     def _keep_maintaining(self) -> None:
         interval_ms = min(MAINTAIN_MS, self._options.full_every_ms // 4)

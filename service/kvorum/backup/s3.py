@@ -9,7 +9,7 @@ import os
 import re
 import ssl
 import time
-from collections.abc import Iterator
+from collections.abc import Iterator, Mapping
 from contextlib import contextmanager
 from functools import cache, partial
 from ssl import SSLError
@@ -28,7 +28,7 @@ from urllib3.util import Retry, make_headers, parse_url
 from urllib3.util.ssl_ import create_urllib3_context
 
 from kvorum.backup.files import FileMissing
-from kvorum.backup.location import Access, S3Location
+from kvorum.backup.location import Access, S3Location, access_of
 from kvorum.net.proxies import proxy_for
 from kvorum.util.reporting import ToolError
 
@@ -47,14 +47,15 @@ class NoCredentials(Exception):
 class KeyCredentials(Provider):
     """A provider of static keys, which reads those in files for each request, as they rotate."""
 
-    def __init__(self, access: Access) -> None:
-        self._access = access
+    def __init__(self, environ: Mapping[str, str]) -> None:
+        self._environ = environ
 
     def retrieve(self) -> Credentials:
         try:
-            keys = self._access.current_keys()
+            keys = access_of(self._environ).keys
         except ValueError as error:
             raise NoCredentials(str(error)) from None
+        assert keys is not None, "an IAM role has another provider"
         return Credentials(keys.access_key, keys.secret_key, keys.session_token or None)
 
 
@@ -180,10 +181,12 @@ class Reading(Protocol):
 class Bucket:
     """A client for the objects under one path of a bucket."""
 
-    def __init__(self, access: Access, location: S3Location) -> None:
+    def __init__(self, environ: Mapping[str, str], location: S3Location) -> None:
+        """Read the settings from ``environ``. Raises ValueError."""
+        access = access_of(environ)
         self._location = location
         self._endpoint = access.endpoint
-        self._client = _client(access)
+        self._client = _client(access, environ)
 
     def names(self, prefix: str, after: str = "") -> list[str]:
         """List the objects whose names start with ``prefix`` and sort after ``after``.
@@ -281,7 +284,7 @@ def _proxy_pools(proxy: str, options: dict[str, Any]) -> ProxyManager:
     return ProxyManager(proxy, proxy_headers=headers, **options)
 
 
-def _client(access: Access) -> Minio:
+def _client(access: Access, environ: Mapping[str, str]) -> Minio:
     context = create_urllib3_context()
     context.verify_flags &= ~ssl.VERIFY_X509_STRICT  # Python 3.13 would reject common private CAs
     context.verify_flags |= ssl.VERIFY_X509_PARTIAL_CHAIN  # An intermediate CA is enough.
@@ -295,6 +298,8 @@ def _client(access: Access) -> Minio:
     # A container's credentials endpoint is local, so only STS is reached through a proxy.
     uses_sts = os.environ.get("AWS_WEB_IDENTITY_TOKEN_FILE")
     role = http if uses_sts else PoolManager(**http.connection_pool_kw)
-    provider = KeyCredentials(access) if access.keys else RoleCredentials(access.sts_endpoint, role)
+    provider = (
+        KeyCredentials(environ) if access.keys else RoleCredentials(access.sts_endpoint, role)
+    )
     secure, region = access.is_secure, access.region or None
     return Minio(access.host, secure=secure, region=region, http_client=http, credentials=provider)

@@ -6,7 +6,7 @@ from pathlib import Path
 from typing import TYPE_CHECKING
 
 from kvorum.backup.age import MAGIC, Keys, decrypted
-from kvorum.backup.location import S3Location, access_of
+from kvorum.backup.location import S3Location
 from kvorum.backup.targets import Directory, Target
 from kvorum.errors import DataDirectoryError, SnapshotDamaged
 from kvorum.restore.load import Backup, Download, chunks_of, load_backup
@@ -24,10 +24,9 @@ _LIBRARIES = ("minio", "urllib3", "certifi")
 def open_bucket(location: S3Location, environ: Mapping[str, str]) -> "Bucket":
     """Create an S3 client without connecting. Raise ToolError if it cannot be configured."""
     try:
-        access = access_of(environ)
         from kvorum.backup.s3 import Bucket  # noqa: PLC0415  # needs the s3 extra
 
-        return Bucket(access, location)
+        return Bucket(environ, location)
     except ModuleNotFoundError as missing:
         if (missing.name or "").partition(".")[0] not in _LIBRARIES:
             raise

@@ -21,7 +21,7 @@ from kvorum.bulk.importer import (
     save_state,
 )
 from kvorum.bulk.readers import Entry, InvalidEntry, Skipped
-from kvorum.bulk.replacing import Entries, Replacement, difference, overlaps
+from kvorum.bulk.replacing import Entries, Replacement, difference, first_overlap
 from kvorum.bulk.source import Source
 from kvorum.client import Client
 from kvorum.client.errors import ClientError, InvalidRequest, PermissionDenied, Refused
@@ -117,19 +117,20 @@ class FileImport:
         """
         entries = {one.key: one for one in self._source.entries() if isinstance(one, Entry)}
         try:
-            found = next(overlaps(client, self._source.prefix, entries), None)
+            found = first_overlap(client, self._source.prefix, entries)
         except Refused:  # an invalid key, which the import reports, or a write-only user
             return
         if found is None:
             return
+        stored, new = found
         text = printable(
-            f"the stored key {found.stored} conflicts with {found.imported}, so a mirror would "
-            "fail or show old values"
+            f"the stored key {stored} conflicts with {new}, so a mirror would fail or show "
+            "old values"
         )
         hint = "Delete the key, or use --replace to make the --prefix equal to the file."
         if self._source.flattens:
             raise ToolError(f"{text}. Nothing was imported", hint=hint)
-        self._source.warnings.add((entries[found.imported].line, f"{text}. {hint}"))
+        self._source.warnings.add((entries[new].line, f"{text}. {hint}"))
 
     def _replace(self) -> ImportResult:
         entries, prefix = self._complete_entries(), self._source.prefix

@@ -100,7 +100,6 @@ class Unreadable(Exception):
     def __init__(self, line: int, reason: str) -> None:
         super().__init__(f"line {line}: {reason}")
         self.line = line
-        self.reason = reason
 
 
 # --- One JSON object per entry ---------------------------------------------------------------

@@ -23,29 +23,23 @@ Entries = Mapping[str, Entry]
 # --- Conflicts -------------------------------------------------------------------------------
 
 
-class Overlap(NamedTuple):
-    """A stored key that is not in the file, above or below one that is."""
-
-    stored: str
-    imported: str
-
-
-def overlaps(client: Client, prefix: str, entries: Entries) -> Iterator[Overlap]:
-    """Yield the stored keys that would keep a mirror from showing the imported values.
+def first_overlap(client: Client, prefix: str, entries: Entries) -> tuple[str, str] | None:
+    """Return a stored key and an imported one whose value it would keep a mirror from showing.
 
     A key below an imported one overrides its value. A key above one must be an object or null.
     """
     if not entries:
-        return
+        return None
     children = {parent: key for key in entries for parent in _parents(key, prefix)}
     first, last = min([*entries, *children]), max(f"{key}0" for key in [*entries, *children])
     for item in client.range(start=first, end=last, keys_only=True):  # "0" follows "/".
         if item.key in entries or item.key.endswith("/"):
             continue
         if parent := next((key for key in _parents(item.key, prefix) if key in entries), None):
-            yield Overlap(item.key, parent)
-        elif item.key in children and not _is_section(client, item.key):
-            yield Overlap(item.key, children[item.key])
+            return item.key, parent
+        if item.key in children and not _is_section(client, item.key):
+            return item.key, children[item.key]
+    return None
 
 
 def _parents(key: str, prefix: str) -> Iterator[str]:

@@ -56,11 +56,6 @@ class Threshold(Struct, frozen=True):
     if_slow: str
     if_unfit: str
 
-    def level(self, seconds: float) -> Level:
-        if seconds <= self.fit_s:
-            return Level.FIT
-        return Level.SLOW if seconds <= self.slow_s else Level.UNFIT
-
 
 DISK = Threshold(
     "sync of the log, p99",
@@ -103,13 +98,13 @@ class Rating(Struct, frozen=True):
 
 def rated(threshold: Threshold, subject: str, seconds: float) -> Rating:
     """Rate a measurement against a threshold, and describe the result."""
-    level = threshold.level(seconds)
     message = "too high to measure" if seconds == float("inf") else milliseconds_text(seconds)
-    limit = f"(fit up to {milliseconds_text(threshold.fit_s)})"
-    if level is Level.SLOW:
-        limit += f": {threshold.if_slow}"
-    elif level is Level.UNFIT:
+    level, limit = Level.FIT, f"(fit up to {milliseconds_text(threshold.fit_s)})"
+    if seconds > threshold.slow_s:
+        level = Level.UNFIT
         limit = f"(unfit above {milliseconds_text(threshold.slow_s)}): {threshold.if_unfit}"
+    elif seconds > threshold.fit_s:
+        level, limit = Level.SLOW, f"{limit}: {threshold.if_slow}"
     return Rating(level, subject, f"{threshold.label} {message} {limit}")
 
 

@@ -37,17 +37,12 @@ class Histogram(Struct, frozen=True):
 
 
 class Metrics(Struct, frozen=True):
-    """A node's unlabelled metrics by name. ``now_s`` is the node's clock in Unix time."""
+    """A node's unlabelled metrics by name."""
 
     values: Mapping[str, float] = {}
     histograms: Mapping[str, Histogram] = {}
     version: str = ""
-    now_s: float = 0.0
-
-    @property
-    def uptime_ms(self) -> int | None:
-        started_s = self.values.get("process_start_time_seconds")
-        return None if started_s is None else max(0, round((self.now_s - started_s) * 1000))
+    uptime_ms: int | None = None
 
 
 def parse_metrics(response: Response) -> Metrics:
@@ -69,7 +64,9 @@ def parse_metrics(response: Response) -> Metrics:
         now_s = parsedate_to_datetime(response.headers.get("date", "")).timestamp()
     except ValueError:
         now_s = time()
-    return Metrics(values, histograms, version, now_s)
+    started_s = values.get("process_start_time_seconds")
+    uptime_ms = None if started_s is None else max(0, round((now_s - started_s) * 1000))
+    return Metrics(values, histograms, version, uptime_ms)
 
 
 METRICS = Call("metrics", "GET", "/metrics", parse_metrics, prefers_leader=False)

@@ -230,12 +230,9 @@ def _read_written(key: str, *, previous: bool = False) -> Callable[[Response], W
 
     def read(response: Response) -> Written:
         parsed = decoded(response, _Written)
-        if previous and parsed.previous is UNSET:
-            return _WrittenWithoutPrevious(
-                parsed.revision, parsed.request_id, replayed=response.is_replay
-            )
+        kind = _WrittenWithoutPrevious if previous and parsed.previous is UNSET else Written
         before = parsed.previous.item(key) if parsed.previous else None
-        return Written(
+        return kind(
             parsed.revision, parsed.request_id, previous=before, replayed=response.is_replay
         )
 
@@ -395,9 +392,8 @@ def txn(
 
 
 def _op_result(result: dict[str, _OpResult]) -> OpResult:
-    for parsed in result.values():
-        return OpResult(tuple(item.item() for item in parsed.items), parsed.more, parsed.deleted)
-    return OpResult()
+    parsed = next(iter(result.values()), _OpResult())
+    return OpResult(tuple(item.item() for item in parsed.items), parsed.more, parsed.deleted)
 
 
 def batch(operations: Write | Iterable[Write], *, request_id: str = "") -> Call[BatchResult]:

@@ -172,22 +172,21 @@ class CommandParser(ArgumentParser):
     ) -> tuple[Namespace, list[str]]:
         """Parse the arguments after moving options to the front. Unknown ones are an error."""
         if args is None or self._subparsers is not None:
-            return self._all_known(*super().parse_known_args(args, namespace))
+            return self._parse_all(args, namespace), []
         at = args.index("--") if "--" in args else len(args)
-        ours, theirs = self._options_first(args[:at]), list(args[at + 1 :])
+        ours = self._options_first(args[:at])
         if not self.takes_command_line:
-            return self._all_known(*super().parse_known_args([*ours, *args[at:]], namespace))
-        found, unknown = super().parse_known_args(ours, namespace)
-        if unknown:
-            self.error(f"unrecognized arguments: {' '.join(unknown)}; put the COMMAND after --")
-        found.command_line = theirs
-        return found, unknown
+            return self._parse_all([*ours, *args[at:]], namespace), []
+        found = self._parse_all(ours, namespace, advice="; put the COMMAND after --")
+        found.command_line = list(args[at + 1 :])
+        return found, []
 
-    def _all_known(self, found: Namespace, unknown: list[str]) -> tuple[Namespace, list[str]]:
-        """Exit with the subcommand's usage on unknown arguments. Otherwise return the inputs."""
+    def _parse_all(self, args: Sequence[str] | None, namespace: Any, advice: str = "") -> Namespace:
+        """Parse the arguments, and exit with the subcommand's usage if any are unknown."""
+        found, unknown = super().parse_known_args(args, namespace)
         if unknown:
-            self.error(f"unrecognized arguments: {' '.join(unknown)}")
-        return found, unknown
+            self.error(f"unrecognized arguments: {' '.join(unknown)}{advice}")
+        return cast("Namespace", found)
 
     def _print_message(self, message: str, file: Any = None) -> None:
         """Print a message. Unlike the base class, raise if stdout cannot be written."""
