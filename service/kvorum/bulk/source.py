@@ -77,9 +77,8 @@ class Source:
         """Warnings with their line numbers, complete once the file has been read."""
         self.is_settings = False
         """Whether the file is a mapping of names to values. This is known once it has been read."""
-        self._document = options.document
+        self._options = options
         self._kept: list[Entry | InvalidEntry] | None = None
-        self._is_raw = options.raw
         self.path = Path(name)
         self.is_stream = name == STANDARD_INPUT or self.path.is_fifo() or self.path.is_char_device()
         """True for standard input and for process substitution, `<(command)`."""
@@ -105,7 +104,7 @@ class Source:
                 entries = self._read(text)
                 if self.is_settings:
                     entries = map(self._inspected, entries)
-                if self.flattens or self._is_raw:
+                if self.flattens or self._options.raw:
                     entries = (part for entry in entries for part in self._converted(entry))
                 yield from map(self._with_prefix, entries)
             except (Unreadable, UnicodeError) as error:
@@ -116,8 +115,8 @@ class Source:
     @property
     def conversion(self) -> str:
         """The format and the options that decide which entries the file has."""
-        document = f"+{self._document}" if self._document else ""
-        return self.form + "+flatten" * self.flattens + "+raw" * self._is_raw + document
+        document = f"+{self._options.document}" if self._options.document else ""
+        return self.form + "+flatten" * self.flattens + "+raw" * self._options.raw + document
 
     def format_hint(self, *, all_invalid: bool) -> str:
         """Return a hint that the file's format may have been guessed wrongly, or "".
@@ -134,12 +133,12 @@ class Source:
         return ""
 
     def _read(self, text: TextIO) -> Iterator[Entry | InvalidEntry]:
-        if self._document and self.form != "yaml":
+        if self._options.document and self.form != "yaml":
             raise InvalidOption(f"--document requires YAML, but {self.name} is read as {self.form}")
         if self.form == "json":
             return self._by_content(text.read())
         self.is_settings = self.form != "jsonl"
-        entries = read_entries(text, self.form, self._warn, self._document)
+        entries = read_entries(text, self.form, self._warn, self._options.document)
         is_known = not self._is_guessed or self.is_stream or named_format(self.name)
         return entries if is_known else _first_is_valid(entries)
 
@@ -164,7 +163,7 @@ class Source:
             yield entry
             return
         for part in flattened(entry) if self.flattens else (entry,):
-            if self._is_raw and part.raw.startswith(b'"') and not isinstance(part, EtcdEntry):
+            if self._options.raw and part.raw.startswith(b'"') and not isinstance(part, EtcdEntry):
                 text = msgspec.json.decode(part.raw, type=str)
                 yield part._replace(raw=text.encode(), content_type=RAW_TYPE)
             else:

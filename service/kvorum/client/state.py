@@ -8,7 +8,7 @@ from typing import TYPE_CHECKING, Any, NamedTuple, TypeVar
 from kvorum.client.cluster_tag import KnownCluster, uid_of
 from kvorum.client.errors import ClientClosed
 from kvorum.client.http import FileContext, FileName, Identity, span_maker
-from kvorum.client.leasing import lease_clock
+from kvorum.client.leasing import RecentOutage, lease_clock
 from kvorum.client.mirror_cache import Origin
 from kvorum.client.model import Duration
 from kvorum.client.request import Call, to_seconds
@@ -22,6 +22,7 @@ from kvorum.client.retry import (
     attempts,
     single_endpoint_router,
 )
+from kvorum.util import client_hooks
 
 if TYPE_CHECKING:
     from opentelemetry.trace import TracerProvider
@@ -59,6 +60,8 @@ class ClientState:
         self._span = span_maker(config.tracer_provider)
         self.is_closed = False
         self._close_deadline_s: float | None = None
+        self.outage = RecentOutage()
+        client_hooks.created(self, is_from_env=False)
 
     def check_open(self) -> None:
         """Raise ``ClientClosed`` if the client has been closed."""

@@ -558,7 +558,6 @@ def _add_export(commands: Commands) -> None:
     summary = "read a backup file, or the DEST of `kvorum backup --follow`, instead of the cluster"
     save.add("--from BACKUP", summary, dest="source", type=backup_source)
     add_point_options(save)
-    save.parser.set_defaults(latest_users=False)
 
 
 def _add_move(parser: Arguments, name: str, summary: str) -> Arguments:

@@ -234,9 +234,9 @@ class Connections(ClientState):
     """The base class of the async shell, which keeps one connection pool per event loop."""
 
     def __init__(self, config: Config) -> None:
-        super().__init__(config)
         self._states: dict[asyncio.AbstractEventLoop, _State] = {}
         self._closings = CleanupTasks()
+        super().__init__(config)  # Last, because it passes the shell to the hooks.
 
     @property
     def _state(self) -> _State:

@@ -17,12 +17,10 @@ from kvorum.client.errors import (
 )
 from kvorum.client.feeds import StreamInterrupted
 from kvorum.client.http import OnSend
-from kvorum.client.leasing import CallStep, Flow, Places, RecentOutage, lease_clock
+from kvorum.client.leasing import CallStep, Flow, Places, lease_clock
 from kvorum.client.model import Duration
 from kvorum.client.request import Call, Query, Response
 from kvorum.client.retry import NoResponse, Pause, Reply, Router, Send, Steps
-from kvorum.client.state import Config
-from kvorum.util import client_hooks
 
 if TYPE_CHECKING:
     from kvorum.client.aio.httpx_adapter import OpenStream
@@ -40,11 +38,6 @@ _log = logging.getLogger("kvorum.client")
 
 class Shell(Connections):
     """Executes calls for a client and for the objects that it returns."""
-
-    def __init__(self, config: Config) -> None:
-        super().__init__(config)
-        self.outage = RecentOutage()
-        client_hooks.created(self, is_from_env=False)
 
     def reopened(self) -> "Shell":
         """Return a new shell for the same cluster, for a last call after this one was closed."""

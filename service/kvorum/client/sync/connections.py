@@ -167,8 +167,8 @@ class Connections(ClientState):
     """The base class of the sync shell, which keeps one connection pool per process."""
 
     def __init__(self, config: Config) -> None:
-        super().__init__(config)
         self._states: dict[int, _State] = {}  # Keyed by process ID.
+        super().__init__(config)  # Last, because it passes the shell to the hooks.
 
     @property
     def _state(self) -> _State:
