@@ -26,10 +26,9 @@ def pytest_asyncio_loop_factories(
 
 @pytest.fixture(autouse=True, scope="module")
 def _no_progress_lines() -> Iterator[None]:
-    """Stop the clock by which a slow command adds progress lines to its output."""
-    lines = output._Lines
+    """Keep a slow command from adding progress lines to its output."""
     with pytest.MonkeyPatch.context() as patch:
-        patch.setattr(output, "_Lines", lambda *given: lines(*given[:-1], lambda: 0.0))
+        patch.setattr(output, "LINES_EVERY_S", float("inf"))
         yield
 
 

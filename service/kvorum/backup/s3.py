@@ -59,16 +59,13 @@ class KeyCredentials(Provider):
         return Credentials(keys.access_key, keys.secret_key, keys.session_token or None)
 
 
-class RoleCredentials(Provider):
+class RoleCredentials(IamAwsProvider):
     """A provider that uses AWS_WEB_IDENTITY_TOKEN_FILE or AWS_CONTAINER_CREDENTIALS_*."""
-
-    def __init__(self, sts_endpoint: str, http: PoolManager) -> None:
-        self._role = IamAwsProvider(custom_endpoint=sts_endpoint or None, http_client=http)
 
     def retrieve(self) -> Credentials:
         """Return the role's credentials. Raises :class:`NoCredentials`."""
         try:
-            return self._role.retrieve()
+            return super().retrieve()
         except (HTTPError, ValueError, KeyError, OSError, ParseError) as error:
             reason = f"cannot get credentials for the IAM role: {_sts_reason(error)}"
             raise NoCredentials(reason) from None
@@ -297,9 +294,8 @@ def _client(access: Access, environ: Mapping[str, str]) -> Minio:
     )
     # A container's credentials endpoint is local, so only STS is reached through a proxy.
     uses_sts = os.environ.get("AWS_WEB_IDENTITY_TOKEN_FILE")
-    role = http if uses_sts else PoolManager(**http.connection_pool_kw)
-    provider = (
-        KeyCredentials(environ) if access.keys else RoleCredentials(access.sts_endpoint, role)
-    )
+    pools = http if uses_sts else PoolManager(**http.connection_pool_kw)
+    role = RoleCredentials(custom_endpoint=access.sts_endpoint or None, http_client=pools)
+    provider = KeyCredentials(environ) if access.keys else role
     secure, region = access.is_secure, access.region or None
     return Minio(access.host, secure=secure, region=region, http_client=http, credentials=provider)

@@ -135,6 +135,16 @@ def get(key: str, *, revision: int = 0, stale: bool = False) -> Call[KeyValue]:
     return read_call("get", key_path(key), read, revision=revision, stale=stale)
 
 
+def find(key: str) -> Call[KeyValue | None]:
+    """Build a read of one key, whose result is None if it does not exist."""
+
+    def missing(error: ClientError) -> None:
+        if not isinstance(error, NotFound):
+            raise error
+
+    return Call("get", "GET", key_path(key), get(key).read, on_error=missing)
+
+
 def read_call(
     operation: str,
     path: str,

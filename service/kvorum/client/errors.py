@@ -31,11 +31,14 @@ All of them can be pickled, so they propagate out of process pools.
 """
 
 from collections.abc import Mapping
+from types import MappingProxyType
 from typing import Any
 
 from msgspec import Struct
 
 from kvorum.errors import KvorumError
+
+_NOTHING: Mapping[str, object] = MappingProxyType({})
 
 
 class Problem(Struct, frozen=True):
@@ -57,8 +60,13 @@ class Problem(Struct, frozen=True):
     detail: str
     endpoint: str = ""
     request_id: str = ""
-    fields: Mapping[str, object] = {}
+    fields: Mapping[str, object] = _NOTHING
     is_replay: bool = False
+
+    def __reduce__(self) -> tuple[type["Problem"], tuple[object, ...]]:
+        """Pickle ``fields`` as a dict, because its default, a mapping proxy, cannot be pickled."""
+        head = (self.status, self.kind, self.detail, self.endpoint, self.request_id)
+        return type(self), (*head, dict(self.fields), self.is_replay)
 
     def number(self, name: str) -> int:
         """Return the integer field ``name``, or 0 if it is missing."""

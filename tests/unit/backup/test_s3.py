@@ -120,7 +120,8 @@ def test_ordinary_certificates_are_taken_under_python_3_13_too(
 
     monkeypatch.setattr(s3, "create_urllib3_context", strict)
     keys = {"AWS_ACCESS_KEY_ID": "id", "AWS_SECRET_ACCESS_KEY": "secret"}
-    client = s3._client(access_of({**keys, "S3_ENDPOINT": "https://minio.svc:9000"}))
+    environ = {**keys, "S3_ENDPOINT": "https://minio.svc:9000"}
+    client = s3._client(access_of(environ), environ)
     context = client._http.connection_from_url("https://minio.svc:9000").conn_kw["ssl_context"]
     assert not context.verify_flags & ssl.VERIFY_X509_STRICT
     assert context.verify_flags & ssl.VERIFY_X509_PARTIAL_CHAIN

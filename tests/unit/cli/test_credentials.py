@@ -10,9 +10,9 @@ import pytest
 
 from kvorum.cli import auth, credentials
 from kvorum.cli.arguments import parse
-from kvorum.cli.credentials import Credentials, Logins, credentials_of
-from kvorum.cli.session import access_of
-from kvorum.client import Client
+from kvorum.cli.credentials import Logins, credentials_of
+from kvorum.cli.session import connection_of
+from kvorum.client import Client, ClientOptions
 from kvorum.util.addresses import ADMIN_SOCKET
 from tests.support.cli.command_line import CommandLine
 
@@ -30,12 +30,12 @@ def environ(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> dict[str, str]:
 
 
 def test_a_saved_login_takes_precedence_over_the_admin_socket(environ: dict[str, str]) -> None:
-    socket = Credentials(socket_file=str(Path(environ["DATA_DIR"]) / ADMIN_SOCKET))
+    socket = ClientOptions(socket_file=str(Path(environ["DATA_DIR"]) / ADMIN_SOCKET))
     assert credentials_of(parse(["user", "list"], environ)) == socket
     Logins().keep([ENDPOINT], "kvt_1")
     arguments = parse(["user", "list"], environ)
     assert arguments.endpoint == (ENDPOINT,)
-    assert credentials_of(arguments) == Credentials(token="kvt_1")
+    assert credentials_of(arguments) == ClientOptions(token="kvt_1")
     Logins().keep([ENDPOINT], "")
     assert credentials_of(parse(["user", "list"], environ)) == socket
 
@@ -95,11 +95,11 @@ def test_login_commands_do_not_use_the_admin_socket(environ: dict[str, str], com
 
 def test_a_certificate_option_takes_precedence_over_a_saved_login(environ: dict[str, str]) -> None:
     by_option = ["--cert", "a.crt", "user", "list"]
-    assert credentials_of(parse(by_option, environ)) == Credentials()
+    assert credentials_of(parse(by_option, environ)) == ClientOptions()
     Logins().keep([ENDPOINT], "kvt_1")
-    assert credentials_of(parse(by_option, environ)) == Credentials()
+    assert credentials_of(parse(by_option, environ)) == ClientOptions()
     by_variable = environ | {"KVORUM_CERT": "a.crt"}
-    assert credentials_of(parse(["user", "list"], by_variable)) == Credentials(token="kvt_1")
+    assert credentials_of(parse(["user", "list"], by_variable)) == ClientOptions(token="kvt_1")
     assert "token" in credentials_of(parse(["--token-file", __file__, *by_option], environ))
 
 
@@ -111,15 +111,15 @@ def test_a_login_counts_beside_the_certificate_that_it_was_made_with(
     for name in ("proxy.crt", "ann.crt"):
         Path(name).touch()
 
-    def by(cert_file: str) -> Credentials:
+    def by(cert_file: str) -> ClientOptions:
         return credentials_of(parse(["--cert", cert_file, "get", "a"], environ))
 
     Logins().keep([ENDPOINT], "kvt_1", "proxy.crt")
-    assert by("proxy.crt") == by(str(tmp_path / "proxy.crt")) == Credentials(token="kvt_1")
-    assert by("ann.crt") == Credentials()
-    assert credentials_of(parse(["get", "a"], environ)) == Credentials(token="kvt_1")
+    assert by("proxy.crt") == by(str(tmp_path / "proxy.crt")) == ClientOptions(token="kvt_1")
+    assert by("ann.crt") == ClientOptions()
+    assert credentials_of(parse(["get", "a"], environ)) == ClientOptions(token="kvt_1")
     Logins().keep([ENDPOINT], "kvt_2")
-    assert by("proxy.crt") == Credentials()
+    assert by("proxy.crt") == ClientOptions()
 
 
 def test_a_token_file_truncated_by_a_redirection_is_reported(tmp_path: Path) -> None:
@@ -144,12 +144,15 @@ def test_a_key_of_the_store_is_no_file(tmp_path: Path) -> None:
     arguments = parse(["put", "colour", "green"], environ)
     assert arguments.key == "colour"
     files = {"ca_file": str(authority), "cert_file": "a.crt", "key_file": "a.key"}
-    assert access_of(arguments) == files
+    assert connection_of(arguments).items() >= files.items()
     given = parse(["--cert", "b.crt", "put", "colour", "green", "--key", "b.key"], environ)
-    assert access_of(given) == files | {"cert_file": "b.crt", "key_file": "b.key"}
+    assert (
+        connection_of(given).items()
+        >= (files | {"cert_file": "b.crt", "key_file": "b.key"}).items()
+    )
 
 
 def test_a_missing_ca_file_from_the_environment_is_ignored(tmp_path: Path) -> None:
     """A chart hook can run before the first certificate is issued."""
     arguments = parse(["get", "colour"], {"KVORUM_CACERT": str(tmp_path / "missing")})
-    assert access_of(arguments)["ca_file"] is None
+    assert connection_of(arguments)["ca_file"] is None

@@ -22,7 +22,6 @@ from kvorum.client.errors import (
     ClientError,
     DeadlineExceeded,
     LeaseNotFound,
-    NotFound,
     PreconditionFailed,
     Taken,
     TypeMismatch,
@@ -293,7 +292,7 @@ class _Registrant(Worker):
                 await self._lease.revoke()
                 return
         if_absent = self._is_written or not self._takes_over
-        if not (if_absent and await self._exists()):
+        if not if_absent or await self._shell.run(calls.find(self.key)) is None:
             self._is_missing = True
             put = calls.put(self.key, self._value, lease=self._lease, if_absent=if_absent)
             try:
@@ -304,13 +303,6 @@ class _Registrant(Worker):
                 raise
         self._is_written, self._is_missing = True, False
         self.settled.set()
-
-    async def _exists(self) -> bool:
-        try:
-            await self._shell.run(calls.get(self.key))
-        except NotFound:
-            return False
-        return True
 
     async def work(self) -> None:
         retries = Retries(f"cannot confirm {self.name}")
@@ -530,12 +522,10 @@ class Campaign(Worker, Generic[T]):
 
     async def _check(self, leadership: Leadership, checks: Background) -> None:
         """Detect that an operator has released the leadership, which leaves its lease alive."""
-        read = calls.get(str(leadership.still_held.fields["key"]))
+        read = calls.find(str(leadership.still_held.fields["key"]))
         while await checks.pause(self._ttl_s / 3):
             with suppress(ClientError):  # In an outage, the lease decides.
-                try:
-                    await self._shell.run(read, stop=checks.stopped)
-                except NotFound:
+                if await self._shell.run(read, stop=checks.stopped) is None:
                     leadership.lost.set()
 
     def interrupt(self) -> None:

@@ -16,7 +16,6 @@ from kvorum.client.errors import (
     ClientError,
     DeadlineExceeded,
     LeaseNotFound,
-    NotFound,
     PreconditionFailed,
     Taken,
     TypeMismatch,
@@ -294,7 +293,7 @@ class _Registrant(Worker):
                 self._lease.revoke()
                 return
         if_absent = self._is_written or not self._takes_over
-        if not (if_absent and self._exists()):
+        if not if_absent or self._shell.run(calls.find(self.key)) is None:
             self._is_missing = True
             put = calls.put(self.key, self._value, lease=self._lease, if_absent=if_absent)
             try:
@@ -305,13 +304,6 @@ class _Registrant(Worker):
                 raise
         self._is_written, self._is_missing = True, False
         self.settled.set()
-
-    def _exists(self) -> bool:
-        try:
-            self._shell.run(calls.get(self.key))
-        except NotFound:
-            return False
-        return True
 
     def work(self) -> None:
         retries = Retries(f"cannot confirm {self.name}")
@@ -531,12 +523,10 @@ class Campaign(Worker, Generic[T]):
 
     def _check(self, leadership: Leadership, checks: Background) -> None:
         """Detect that an operator has released the leadership, which leaves its lease alive."""
-        read = calls.get(str(leadership.still_held.fields["key"]))
+        read = calls.find(str(leadership.still_held.fields["key"]))
         while checks.pause(self._ttl_s / 3):
             with suppress(ClientError):  # In an outage, the lease decides.
-                try:
-                    self._shell.run(read, stop=checks.stopped)
-                except NotFound:
+                if self._shell.run(read, stop=checks.stopped) is None:
                     leadership.lost.set()
 
     def interrupt(self) -> None:
