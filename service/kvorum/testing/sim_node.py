@@ -242,7 +242,10 @@ class SimulatedMachine:
             random_ticks=self._random.randint,
             name_of=str,
         )
-        return Member(options, booted.origin, ports, MemberMetrics(CollectorRegistry()))
+        return self._assemble(options, booted.origin, ports)
+
+    def _assemble(self, options: NodeOptions, origin: Origin, ports: Ports) -> Member:
+        return Member(options, origin, ports, MemberMetrics(CollectorRegistry()))
 
     def crash(self, *, power: bool) -> None:
         """Kill the process. With ``power``, the machine also loses its unsynced data."""

@@ -1,20 +1,15 @@
 """A node validates peers with an empty data directory from the moment it starts."""
 
 import asyncio
-from contextlib import suppress
-from random import Random
 
-import msgspec
-from prometheus_client import CollectorRegistry
-
-from kvorum.app.connected_node import Node
 from kvorum.mvcc.commands import Introduce, Put, Stamp, encode_batch, encode_command
+from kvorum.mvcc.state_machine import StateMachine
+from kvorum.node.ports import Origin
 from kvorum.raft.membership import Membership, encode_membership
 from kvorum.raft.types import Entry, EntryKind, HardState, Index, NodeId, Term
-from kvorum.telemetry.metrics.all_metrics import ServiceMetrics
 from kvorum.transport.hello import RejectionKind
-from tests.support.node_cluster import OPTIONS, Disk
-from tests.support.transport.parties import FIRST, ONE, THREE, TWO, Party, options_of
+from tests.integration.app.connected_node import running_node
+from tests.support.transport.parties import FIRST, ONE, THREE, TWO, Party
 
 HEIR = NodeId(f"{THREE}#4")
 STAMP = Stamp(1, 100_000, 3600)
@@ -43,31 +38,17 @@ def a_log() -> list[Entry]:
     return entries
 
 
-def a_node(disk: Disk) -> Node:
-    return Node(
-        msgspec.structs.replace(OPTIONS, member=ONE, uid="uid-1", node_id="Node-1"),
-        disk.origin(Membership(FIRST)),
-        options_of(ONE),
-        log=disk.log(),
-        snapshots=disk.snapshots,
-        metrics=ServiceMetrics(CollectorRegistry(), version=""),
-        assigned=lambda _: None,
-    )
-
-
 async def test_an_empty_directory_is_not_given_the_id_of_a_voter_while_the_log_is_replayed() -> (
     None
 ):
     """The voter's introduction is in the log but has not been applied yet."""
-    disk = Disk(Random(0))
-    disk.entries = a_log()
-    disk.hard_state = HardState(Term(1), ONE, Index(len(disk.entries)))
-    node = a_node(disk)
+    log = a_log()
+    hard_state = HardState(Term(1), ONE, Index(len(log)))
+    origin = Origin(Membership(FIRST), StateMachine(), hard_state, log)
     hello = Party(THREE, FIRST, has_empty_log=True, uid="uid-empty").hello(ONE)
-    running = asyncio.create_task(node.member.run())
     received: list[str] = []
     applied: set[int] = set()
-    try:
+    async with running_node(origin) as node:
         async with asyncio.timeout(10):
             while not received or received[-1] == RejectionKind.NOT_READY:
                 applied.add(node.member.machine.applied_index)
@@ -75,10 +56,5 @@ async def test_an_empty_directory_is_not_given_the_id_of_a_voter_while_the_log_i
                 assert rejection is not None
                 received.append(rejection.kind)
                 await asyncio.sleep(0)
-    finally:
-        running.cancel()
-        with suppress(asyncio.CancelledError):
-            await running
-        await node.transport.stop()
     assert set(received) == {RejectionKind.NOT_READY, RejectionKind.LOST_DISK}
     assert len(applied) > 2, "the log was replayed in one turn, so that nothing was tested"

@@ -3,27 +3,23 @@
 import asyncio
 import signal
 from collections.abc import Iterator
-from contextlib import suppress
-from random import Random
 from typing import Any
 
 import grpc
-import msgspec
 import pytest
-from prometheus_client import CollectorRegistry
 
-from kvorum.app.connected_node import Node
 from kvorum.mvcc.commands import Put, Stamp, encode_batch, encode_command
+from kvorum.mvcc.state_machine import StateMachine
 from kvorum.mvcc.types import prefix_range
 from kvorum.node.auth.login import Caller
+from kvorum.node.ports import Origin
 from kvorum.raft.membership import Membership
 from kvorum.raft.types import Entry, EntryKind, HardState, Index, Term
-from kvorum.telemetry.metrics.all_metrics import ServiceMetrics
 from kvorum.transport.pb import kvorum_pb2 as pb
 from kvorum.transport.pb import kvorum_pb2_grpc
-from tests.support.node_cluster import OPTIONS, Disk
+from tests.integration.app.connected_node import running_node
 from tests.support.nodes import NodeProcess
-from tests.support.transport.parties import ONE, options_of
+from tests.support.transport.parties import ONE
 
 DEADLINE_S = 60
 
@@ -64,28 +60,12 @@ def test_the_limit_is_a_setting(node: NodeProcess, stub: Any) -> None:
 
 async def test_a_new_watch_waits_for_what_was_acknowledged() -> None:
     """The acknowledged write is still unapplied in the log of a restarting node."""
-    disk = Disk(Random(0))
     put = encode_batch([encode_command(Put("p", b"k", b"1"))], Stamp(1, 100_000, 3600))
-    disk.entries = [Entry(Term(1), Index(1), EntryKind.COMMANDS, put)]
-    disk.hard_state = HardState(Term(1), ONE)
-    node = Node(
-        msgspec.structs.replace(OPTIONS, member=ONE, uid="uid-1", node_id="Node-1"),
-        disk.origin(Membership((ONE,))),
-        options_of(ONE),
-        log=disk.log(),
-        snapshots=disk.snapshots,
-        metrics=ServiceMetrics(CollectorRegistry(), version=""),
-        assigned=lambda _: None,
-    )
-    running = asyncio.create_task(node.member.run())
-    try:
+    log = [Entry(Term(1), Index(1), EntryKind.COMMANDS, put)]
+    origin = Origin(Membership((ONE,)), StateMachine(), HardState(Term(1), ONE), log)
+    async with running_node(origin) as node:
         async with asyncio.timeout(DEADLINE_S):
             watch = await node._open_watch(
                 Caller(), prefix_range(b""), from_revision=None, puts=True, deletes=True
             )
         assert watch.revision == 1
-    finally:
-        running.cancel()
-        with suppress(asyncio.CancelledError):
-            await running
-        await node.transport.stop()

@@ -77,11 +77,11 @@ async def change(cluster: NodeCluster, random: Random) -> None:
     """Crash or isolate a random member for a while."""
     node = random.choice(cluster.ids)
     if random.random() < 0.5:
-        await cluster.crash(node)
+        cluster.crash(node)
         await asyncio.sleep(random.uniform(0.05, 0.4))
-        cluster.start(node)
+        await cluster.start(node)
     else:
-        cluster.network.isolate([node], cluster.others(node))
+        cluster.isolate(node)
         await asyncio.sleep(random.uniform(0.05, 0.4))
         cluster.network.heal()
     await asyncio.sleep(random.uniform(0.05, 0.3))

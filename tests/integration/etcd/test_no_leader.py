@@ -17,7 +17,7 @@ from kvorum.net.http2.calls import CallFailed
 from tests.support.etcd.asgi_client import Client
 from tests.support.etcd.fake_calls import FakeStreamCall, FakeUnaryCall
 from tests.support.etcd.node_services import WAIT_LIMITS, authenticated_services
-from tests.support.node_cluster import NodeCluster, cluster_of
+from tests.support.node_cluster import DEFAULT_TIMING, NodeCluster, cluster_of
 from tests.support.virtual_time import in_virtual_time
 
 PATIENT = {"grpc-timeout": "100S"}
@@ -37,7 +37,7 @@ class IsolatedFollower:
         self.tasks: list[Task[None]] = []
 
     def isolate(self) -> None:
-        self.cluster.network.isolate([self.id], self.cluster.others(self.id))
+        self.cluster.isolate(self.id)
 
     async def lose_leader(self) -> None:
         self.isolate()
@@ -69,7 +69,7 @@ class IsolatedFollower:
 
 @asynccontextmanager
 async def follower() -> AsyncIterator[IsolatedFollower]:
-    async with cluster_of(3) as cluster:
+    async with cluster_of(3, **DEFAULT_TIMING) as cluster:
         node = IsolatedFollower(cluster, await cluster.leader())
         await node.call("Put", pb.PutRequest(key=b"k", value=b"1"))
         await node.call("LeaseGrant", pb.LeaseGrantRequest(ID=LEASE, TTL=600))

@@ -46,11 +46,11 @@ async def restarted() -> AsyncIterator[tuple[NodeCluster, Handlers]]:
         leader = await cluster.leader()
         await write_twice(cluster, leader)
         node = cluster.others(leader)[0]
-        await cluster.crash(node)
+        cluster.crash(node)
         for number in range(MISSED):
             await write(cluster, leader, KEY, b'"new"', f"missed {number}")
         cluster.network.hold(partial(is_news, node))
-        cluster.start(node)
+        await cluster.start(node)
         await cluster.until(lambda: cluster[node].machine.revision)
         yield cluster, authenticated_services(cluster[node].member.auth)
 
@@ -113,8 +113,8 @@ async def test_a_restarted_node_without_peers_holds_calls_until_they_return() ->
     async with cluster_of(3) as cluster:
         leader = await cluster.leader()
         await write_twice(cluster, leader)
-        await cluster.crash(*cluster.ids)
-        cluster.start(leader)
+        cluster.crash(*cluster.ids)
+        await cluster.start(leader)
         handlers = authenticated_services(cluster[leader].member.auth)
         with pytest.raises(CallFailed, match="request timed out"):
             await read(handlers)  # it has no deadline
@@ -123,7 +123,7 @@ async def test_a_restarted_node_without_peers_holds_calls_until_they_return() ->
         saving, saved = start_stream(handlers, "Maintenance/Snapshot", pb.EmptyRequest())
         await asyncio.sleep(30)
         reading = asyncio.ensure_future(read(handlers))
-        cluster.start(*cluster.others(leader))
+        await cluster.start(*cluster.others(leader))
         assert await reading == b'"old"'
         assert not (await watching.next_response(pb.WatchResponse)).canceled
         await saved

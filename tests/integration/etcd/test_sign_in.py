@@ -53,6 +53,7 @@ async def failure_of(node: SecuredNode, name: str, user: str, request: pb.PutReq
     return failed.value
 
 
+@in_virtual_time
 async def test_a_password_becomes_a_token() -> None:
     async with closed_node() as node:
         await node.ask("UserAdd", "root", pb.AuthUserAddRequest(name="ann", password="pw"))
@@ -67,6 +68,7 @@ async def test_a_password_becomes_a_token() -> None:
 
 
 @pytest.mark.parametrize("mode", [Mode.OFF, Mode.ON])
+@in_virtual_time
 async def test_the_audit_log_has_the_address_of_each_caller(mode: Mode) -> None:
     events: list[Event] = []
     async with closed_node(mode, Audit(events.append)) as node:
@@ -131,6 +133,7 @@ async def test_the_audit_log_has_the_beginnings_of_long_keys() -> None:
     assert [event.keys for event in events] == [(f"{start}… … {end}…",)]
 
 
+@in_virtual_time
 async def test_a_denied_user_change_is_audited_once() -> None:
     events: list[Event] = []
     async with closed_node(Mode.ON, Audit(events.append)) as node:
@@ -148,6 +151,7 @@ async def test_a_denied_user_change_is_audited_once() -> None:
         ]
 
 
+@in_virtual_time
 async def test_authentication_cannot_be_enabled_if_root_has_no_password() -> None:
     async with closed_node(Mode.OFF) as node:
         await node.auth.internal.users.change(RevokeAllTokens("root"))
@@ -162,6 +166,7 @@ async def test_authentication_cannot_be_enabled_if_root_has_no_password() -> Non
 
 
 @pytest.mark.parametrize("mode", [Mode.ON, Mode.OPTIONAL])
+@in_virtual_time
 async def test_root_keeps_a_password_while_there_are_users(mode: Mode) -> None:
     async with closed_node(mode) as node:
         await node.ask("UserAdd", "root", pb.AuthUserAddRequest(name="ann", password="pw"))
@@ -193,8 +198,8 @@ async def test_missing_and_invalid_tokens_get_the_errors_of_etcd() -> None:
     )
 
 
-@in_virtual_time
 @pytest.mark.parametrize("error", [NoLeader("nobody leads"), PasswordsWait("64 are checked")])
+@in_virtual_time
 async def test_a_transient_login_failure_is_unavailable(
     error: KvorumError, monkeypatch: pytest.MonkeyPatch
 ) -> None:
@@ -400,6 +405,7 @@ async def test_health_endpoints_need_no_credentials_but_metrics_do(path: str) ->
     assert statuses == [401 if path == "/metrics" else 200, 200]
 
 
+@in_virtual_time
 async def test_root_needs_no_password_if_it_can_use_a_certificate() -> None:
     async with closed_node(Mode.OFF, has_client_ca=True) as node:
         await node.auth.internal.users.change(RevokeAllTokens("root"))
@@ -407,6 +413,7 @@ async def test_root_needs_no_password_if_it_can_use_a_certificate() -> None:
         assert (await node.auth.internal.users.status()).mode is Mode.ON
 
 
+@in_virtual_time
 async def test_a_password_can_be_set_by_its_bcrypt_hash() -> None:
     hashed = b64encode(bcrypt.hashpw(b"pw", bcrypt.gensalt(4))).decode()
     async with closed_node() as node:

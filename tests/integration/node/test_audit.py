@@ -117,7 +117,7 @@ async def test_a_cancelled_change_is_audited_as_unknown() -> None:
     events: list[Event] = []
     async with bench_of(3, Mode.ON, Audit(events.append)) as bench:
         root, others = await bench.service(ROOT), bench.cluster.others(bench.leader)
-        await bench.cluster.crash(*others)
+        bench.cluster.crash(*others)
         events.clear()
         change = asyncio.ensure_future(root.change_members(AddLearner("n9")))
         await asyncio.sleep(0.001)
@@ -127,7 +127,7 @@ async def test_a_cancelled_change_is_audited_as_unknown() -> None:
         assert [(event.operation, event.subject, event.status) for event in events] == [
             ("memberAddLearner", "n9", "unknown")
         ]
-        bench.cluster.start(*others)
+        await bench.cluster.start(*others)
 
 
 @in_virtual_time
@@ -141,14 +141,14 @@ async def test_a_login_without_a_token_is_no_success() -> None:
         made = events[-1]
         assert (made.kind, made.status, made.address) == (Kind.LOGINS, "success", "10.0.0.8")
         others = bench.cluster.others(bench.leader)
-        await bench.cluster.crash(*others)
+        bench.cluster.crash(*others)
         events.clear()
         with pytest.raises((Rejected, OutcomeUnknown)):
             await auth.login("eve", PASSWORD)
         [event] = events
         assert (event.kind, event.operation, event.user) == (Kind.LOGINS, "login", "eve")
         assert event.status in {"refused", "unknown"}
-        bench.cluster.start(*others)
+        await bench.cluster.start(*others)
 
 
 @in_virtual_time

@@ -53,9 +53,9 @@ async def test_a_follower_does_not_serve_while_it_catches_up(
         await all_serve(cluster)
         node = cluster.others(leader)[0]
         if cause == "restart":
-            await cluster.crash(node)
+            cluster.crash(node)
         elif cause == "partition":
-            cluster.network.isolate([node], cluster.others(node))
+            cluster.isolate(node)
         elif cause == "join":
             view = await cluster[leader].service.change_members(AddLearner("n4"))
             [node] = (NodeId(each.member) for each in view.members if each.role == "learner")
@@ -64,17 +64,14 @@ async def test_a_follower_does_not_serve_while_it_catches_up(
             await write(cluster, leader, b"k", b"1", f"w{number}")
         await asyncio.sleep(LONG_S)
         cluster.network.heal()
-        if cause == "restart":
-            cluster.start(node)
-        elif cause == "join":
-            cluster.join(node)
+        if node not in cluster.running:
+            await cluster.start(node)
         await cluster.until(lambda: state(cluster, node) is not Serving.YES, timeout_s=0.1)
         changes = changes_of(cluster, *cluster.running)
         await asyncio.sleep(LONG_S)
         assert not changes
         assert not cluster[node].service.is_ready()[0]
         cluster.network.drop_held()  # Delivering them now would reorder the link.
-        cluster.network.release()
         await all_serve(cluster)
         assert cluster[node].machine.revision == cluster[leader].machine.revision
 
@@ -84,9 +81,9 @@ async def test_clients_stay_while_the_cluster_has_no_leader_and_when_it_elects_o
     async with cluster_of(3) as cluster:
         await all_serve(cluster)
         changes = changes_of(cluster, *cluster.ids)
-        cluster.network.loss = 1.0
+        cluster.network.configure(loss=1.0)
         await asyncio.sleep(LONG_S)
-        cluster.network.loss = 0.0
+        cluster.network.configure(loss=0.0)
         await write(cluster, await cluster.leader(), b"k", b"1", "w")
         await asyncio.sleep(LONG_S)
         assert not changes
@@ -96,10 +93,10 @@ async def test_clients_stay_while_the_cluster_has_no_leader_and_when_it_elects_o
 async def test_without_a_leader_a_restarted_member_serves_but_an_outsider_does_not() -> None:
     async with cluster_of(3) as cluster:
         await all_serve(cluster)
-        await cluster.crash(*cluster.ids)
+        cluster.crash(*cluster.ids)
         member, outsider = cluster.ids[0], NodeId("n4")
-        cluster.start(member)
-        cluster.join(outsider)
+        await cluster.start(member)
+        await cluster.start(outsider)
         await asyncio.sleep(LONG_S)
         assert (state(cluster, member), state(cluster, outsider)) == (Serving.YES, Serving.STARTING)
 
@@ -110,7 +107,7 @@ async def test_a_follower_that_cannot_reach_its_leader_does_not_serve() -> None:
         leader = await cluster.leader()
         await all_serve(cluster)
         node = cluster.others(leader)[0]
-        cluster.network.cut(node, leader)
+        cluster.network.cut([node], [leader])
         await cluster.until(lambda: state(cluster, node) is Serving.UNREACHABLE_LEADER)
         cluster.network.heal()
         await all_serve(cluster)

@@ -9,7 +9,7 @@ from kvorum.mvcc.changes import Events, frames_of
 from kvorum.node.consensus.snapshots import HOLD_S
 from kvorum.node.service import KvService
 from tests.integration.node.clients import write
-from tests.support.node_cluster import cluster_of
+from tests.support.node_cluster import DEFAULT_TIMING, cluster_of
 from tests.support.virtual_time import in_virtual_time
 
 
@@ -20,7 +20,7 @@ async def changed_keys(service: KvService, after: int | None) -> list[bytes]:
 
 @in_virtual_time
 async def test_compacted_changes_are_held_for_each_caller_until_it_is_late() -> None:
-    async with cluster_of(3) as cluster:
+    async with cluster_of(3, **DEFAULT_TIMING) as cluster:
         leader = await cluster.leader()
         service = cluster[cluster.others(leader)[0]].service
         for _caller in range(2):

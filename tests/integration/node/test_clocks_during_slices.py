@@ -16,7 +16,7 @@ from kvorum.mvcc.state_machine import StateMachine
 from kvorum.mvcc.thresholds import Thresholds
 from kvorum.mvcc.types import Outcome
 from tests.support.compiled import skip_if_compiled
-from tests.support.node_cluster import RunningNode, cluster_of
+from tests.support.node_cluster import DEFAULT_TIMING, RunningNode, cluster_of
 from tests.support.virtual_time import in_virtual_time
 
 SLICE_S = 0.02
@@ -44,15 +44,8 @@ def slow_slices(monkeypatch: pytest.MonkeyPatch) -> None:
 
 @asynccontextmanager
 async def filled_node(**changes: object) -> AsyncIterator[RunningNode]:
-    options = {
-        "tick_s": 0.01,
-        "heartbeat_ticks": 10,
-        "election_ticks_min": 50,
-        "election_ticks_max": 70,
-        "request_timeout_s": TIMEOUT_S,
-        "thresholds": Thresholds(step_keys=2),
-    }
-    async with cluster_of(1, **options | changes) as cluster:
+    options = {"request_timeout_s": TIMEOUT_S, "thresholds": Thresholds(step_keys=2)}
+    async with cluster_of(1, **DEFAULT_TIMING | options | changes) as cluster:
         node = cluster[await cluster.leader()]
         await cluster.until(lambda: node.machine.level == NEWEST_LEVEL)
         for first in range(0, KEYS, 500):

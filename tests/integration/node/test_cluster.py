@@ -63,11 +63,11 @@ async def test_a_leaders_crash_loses_no_acknowledged_write_and_doubles_none(seed
                 key = request_id.encode()
                 writes[request_id] = cluster[node].service.put(request_id, key, b"1")
             if number == 60:
-                await cluster.crash(leader)
+                cluster.crash(leader)
             await asyncio.sleep(cluster.random.uniform(0, 0.001))
         await asyncio.wait(writes.values(), timeout=10)
         assert all(future.done() for future in writes.values())
-        cluster.start(leader)
+        await cluster.start(leader)
         await cluster.leader()
         fates = await _assert_fates(cluster, writes)
         assert fates["acknowledged"] >= 60
@@ -108,7 +108,7 @@ async def _assert_fates(cluster: NodeCluster, writes: dict[str, Future[Outcome]]
 async def test_guarantees_hold_under_random_faults(seed: int) -> None:
     """After loss, crashes, partitions and clock skew, all nodes agree and nothing leaks."""
     async with cluster_of(5, seed=seed, request_timeout_s=0.5) as cluster:
-        cluster.network.loss = 0.05
+        cluster.network.configure(loss=0.05)
         writes: dict[str, Future[Outcome]] = {}
         for number in range(300):
             await _misfortune(cluster)
@@ -134,22 +134,22 @@ async def _misfortune(cluster: NodeCluster) -> None:
     fate = cluster.random.random()
     down = cluster.others(*cluster.running)
     if fate < 0.01 and len(down) < 2:
-        await cluster.crash(cluster.random.choice(list(cluster.running)))
+        cluster.crash(cluster.random.choice(list(cluster.running)))
     elif fate < 0.03 and down:
-        cluster.start(down[0])
+        await cluster.start(down[0])
     elif fate < 0.04:
         alone = cluster.random.sample(cluster.ids, cluster.random.randint(1, 2))
-        cluster.network.isolate(alone, cluster.others(*alone))
+        cluster.isolate(*alone)
     elif fate < 0.06:
         cluster.network.heal()
 
 
 async def _heal(cluster: NodeCluster) -> None:
     cluster.network.heal()
-    cluster.network.loss = 0.0
+    cluster.network.configure(loss=0.0)
     down = cluster.others(*cluster.running)
     if down:
-        cluster.start(*down)
+        await cluster.start(*down)
     await cluster.leader()
 
 
@@ -170,7 +170,7 @@ async def _assert_nothing_waits(cluster: NodeCluster) -> None:
 async def test_a_read_never_misses_a_write_acknowledged_before_it(seed: int) -> None:
     """One writer counts up, and every later read on any node sees at least that value."""
     async with cluster_of(5, seed=seed, request_timeout_s=0.3) as cluster:
-        cluster.network.loss = 0.02
+        cluster.network.configure(loss=0.02)
         acknowledged = 0
         reads_done = 0
         stop = asyncio.Event()
@@ -244,12 +244,12 @@ async def test_one_request_id_across_a_leader_change_applies_once(seed: int) -> 
         first = cluster[leader].service.put("same", b"k", b"1")
         forwarded = cluster[follower].service.put("same", b"k", b"1")
         await asyncio.sleep(cluster.random.uniform(0, 0.004))
-        await cluster.crash(leader)
+        cluster.crash(leader)
         fate = first.exception()
         assert fate is None or isinstance(fate, (OutcomeUnknown, NoLeader))
         again = await write(cluster, cluster.others(leader)[1], b"k", b"1", "same")
         assert (await forwarded).revision == again.revision == 1
-        cluster.start(leader)
+        await cluster.start(leader)
         await cluster.leader()
         assert (await write(cluster, leader, b"k", b"2", "same")).revision == 1
         await cluster.level()
@@ -265,8 +265,7 @@ async def test_a_restart_of_all_loses_nothing_and_terms_never_go_back() -> None:
         for number in range(50):
             await cluster[leader].service.put(f"r{number}", b"k%d" % number, b"%d" % number)
         terms = {node: cluster[node].core.state.term for node in cluster.ids}
-        await cluster.crash(*cluster.ids)
-        cluster.start()
+        await cluster.restart()
         for node in cluster.ids:
             assert cluster[node].core.state.term >= terms[node] > 0
         await cluster.leader()

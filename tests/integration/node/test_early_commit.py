@@ -16,7 +16,8 @@ SYNC_S = 0.001
 
 async def settled(cluster: NodeCluster) -> list[NodeId]:
     """Fix all delays, write a first value, and return the nodes with the leader first."""
-    cluster.network.delay_s = (DELAY_S, DELAY_S)
+    # With exactly equal delays, two nodes that call each other would never finish a handshake.
+    cluster.network.configure(delay_s=(0.999 * DELAY_S, DELAY_S))
     set_sync(cluster, SYNC_S, *cluster.ids)
     leader = await cluster.leader()
     await write(cluster, leader, b"k", b"old", "first")
@@ -69,7 +70,10 @@ async def test_nothing_commits_early_while_an_older_release_may_be_a_member() ->
 async def test_reads_right_after_an_early_commit_see_it_within_one_round_trip() -> None:
     async with cluster_of(3) as cluster:
         nodes = await settled(cluster)
+        rounds = cluster[nodes[0]].core.state.reads
         for reader in nodes:
+            # A read would first wait for the leader's periodic round, so start right behind one.
+            await cluster.until(lambda last=rounds.round: rounds.round > last)
             await write(cluster, nodes[1], b"k", reader.encode(), reader)
             assert cluster[nodes[0]].core.state.log.commit < cluster[nodes[1]].applied
             read = asyncio.create_task(value(cluster, reader, b"k"))
@@ -106,11 +110,10 @@ async def test_reads_resume_if_the_reported_entries_are_lost_with_the_leader() -
         read = asyncio.create_task(value(cluster, reader, b"k"))
         await asyncio.sleep(4 * DELAY_S)
         assert not read.done()
-        await cluster.crash(leader, writer)
+        cluster.crash(leader, writer)
         await asyncio.gather(*writes, return_exceptions=True)
         cluster.network.drop_held()
-        cluster.network.release()
-        cluster.start(writer)
+        await cluster.start(writer)
         await cluster.until(read.done, timeout_s=1.0)
         assert read.result() == b"old"
         await asyncio.sleep(0.5)
@@ -150,13 +153,12 @@ async def test_an_early_commit_survives_the_loss_of_either_of_its_two_copies() -
     for lost in (0, 1):
         async with cluster_of(3) as cluster:
             nodes = leader, writer, other = await settled(cluster)
-            cluster.network.cut(leader, other)
+            cluster.network.cut([leader], [other])
             cluster.network.hold(lambda each: type(each) is AppendResponse)
             await write(cluster, writer, b"k", b"new", "w")
-            await cluster.crash(leader, writer)
+            cluster.crash(leader, writer)
             cluster.network.drop_held()
-            cluster.network.release()
             cluster.network.heal()
-            cluster.start(nodes[1 - lost])
+            await cluster.start(nodes[1 - lost])
             await cluster.leader()
             assert await value(cluster, other, b"k") == b"new"

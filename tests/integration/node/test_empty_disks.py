@@ -36,7 +36,7 @@ async def test_a_learner_is_not_promoted_before_it_has_introduced_itself() -> No
         await cluster[leader].service.change_members(AddLearner(NEW))
         learner = cluster[leader].core.membership.at_address(NEW)
         assert learner is not None
-        cluster.join(learner)
+        await cluster.start(learner)
         await _is_caught_up(cluster)
         with pytest.raises(Conflict, match="has not introduced itself yet"):
             await cluster[leader].service.change_members(Promote(learner))
@@ -52,14 +52,14 @@ async def test_a_replacement_is_no_voter_and_not_ready_before_its_introduction()
         leader = await cluster.leader()
         [lost, _] = cluster.others(leader)
         await cluster.level()
-        await cluster.crash(lost)
+        cluster.crash(lost)
         await asyncio.sleep(1)
         cluster[leader].member.driver.membership_changes.replace_lost_member(lost)
         await cluster.until(lambda: lost not in cluster[leader].core.membership.members)
         heir = cluster[leader].core.membership.at_address(lost)
         assert heir is not None
         cluster.network.hold(lambda m: isinstance(m, Propose) and m.sender == heir)
-        cluster.join(heir)
+        await cluster.start(heir)
         await _is_caught_up(cluster)
         assert heir in cluster[leader].core.membership.heirs
         assert not cluster[heir].service.is_ready()[0]

@@ -27,9 +27,7 @@ async def test_a_ready_node_has_a_revision() -> None:
 async def test_an_older_member_delays_readiness_only_briefly() -> None:
     async with cluster_of(3, begins_at_one=True) as cluster:
         old = cluster.ids[0]
-        await cluster.crash(old)
-        cluster.network.levels[old] = USERS_LEVEL
-        cluster.start(old)
+        await cluster.restart(old, level_max=USERS_LEVEL)
         await cluster.leader()
         node = cluster[cluster.ids[1]]
         assert not node.service.is_ready()[0]

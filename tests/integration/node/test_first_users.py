@@ -8,7 +8,6 @@ from collections.abc import AsyncIterator
 from contextlib import asynccontextmanager
 
 import pytest
-from msgspec.structs import replace
 from prometheus_client import CollectorRegistry
 
 from kvorum.app import security
@@ -29,7 +28,7 @@ from kvorum.rest.types import RestOptions
 from tests.integration.etcd.closed_node import SecuredNode
 from tests.integration.node.clients import write
 from tests.support.etcd.asgi_client import Client
-from tests.support.node_cluster import NodeCluster, cluster_of
+from tests.support.node_cluster import DEFAULT_TIMING, NodeCluster, cluster_of
 from tests.support.rest.asgi import call
 from tests.support.virtual_time import in_virtual_time
 
@@ -73,9 +72,7 @@ async def test_setting_up_users_in_a_used_but_empty_store_selects_optional_mode(
         one = cluster.ids[0]
         await write(cluster, one, b"_locks/a/1", b"1", "lock")
         await cluster[one].service.delete("unlock", b"_locks/a/1")
-        await cluster.crash(*cluster.ids)
-        cluster.options = replace(cluster.options, begins_with_users=True)
-        cluster.start()
+        await cluster.restart(begins_with_users=True)
         await cluster.leader()
         await cluster.level()
         assert [node.service.is_ready()[0] for node in cluster.running.values()] == [True] * 3
@@ -93,9 +90,7 @@ async def test_an_older_member_does_not_block_readiness(hashed: list[str]) -> No
     """A rolling upgrade proceeds to the next member only when this one is ready."""
     async with cluster_of(3, begins_with_users=True) as cluster:
         one, two, old = cluster.ids
-        await cluster.crash(old)
-        cluster.network.levels[old] = FIRST_LEVEL
-        cluster.start(old)
+        await cluster.restart(old, level_max=FIRST_LEVEL)
         await cluster.leader()
         async with setting_up(cluster):
             await cluster.until(lambda: cluster[one].service.is_ready()[0])
@@ -103,9 +98,7 @@ async def test_an_older_member_does_not_block_readiness(hashed: list[str]) -> No
             assert cluster[one].member.auth.cached_service(Caller()) is not None
             await asyncio.sleep(2)
             assert not hashed
-            await cluster.crash(old)
-            del cluster.network.levels[old]
-            cluster.start(old)
+            await cluster.restart(old)
             await cluster.until(lambda: cluster[one].machine.users.mode is Mode.ON)
         assert len(hashed) <= 3 * len(USERS)
 
@@ -115,9 +108,9 @@ async def test_a_new_cluster_logs_which_members_it_waits_for(
     hashed: list[str], caplog: pytest.LogCaptureFixture, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     monkeypatch.setattr(security, "_WARN_AFTER_S", 10.0)
-    async with cluster_of(3, begins_with_users=True) as cluster:
+    async with cluster_of(3, begins_with_users=True, **DEFAULT_TIMING) as cluster:
         one, _, absent = cluster.ids
-        await cluster.crash(absent)
+        cluster.crash(absent)
         await cluster.leader()
         async with setting_up(cluster):
             await cluster.until(lambda: "start n3" in cluster[one].service.is_ready()[1])
@@ -129,7 +122,7 @@ async def test_a_new_cluster_logs_which_members_it_waits_for(
             warnings = [each.getMessage() for each in caplog.records]
             assert ["start n3" in each for each in warnings] == [True, True]  # one of each node
             assert not hashed
-            cluster.start(absent)
+            await cluster.start(absent)
             await cluster.until(lambda: cluster[one].machine.users.mode is Mode.ON)
             await cluster.until(lambda: cluster[one].service.is_ready()[0])
 
@@ -139,7 +132,7 @@ async def test_a_new_cluster_logs_which_members_it_waits_for(
 async def test_metrics_are_served_while_a_cluster_waits_for_its_initial_users() -> None:
     async with cluster_of(3, begins_with_users=True) as cluster:
         one, *absent = cluster.ids
-        await cluster.crash(*absent)
+        cluster.crash(*absent)
         auth, registry = cluster[one].member.auth, CollectorRegistry()
         rest = create_app(auth, RestOptions(version="0"), registry=registry)
         etcd = EtcdHttp(auth, SecuredNode(auth).handlers, registry, check=lambda _: None)
@@ -155,7 +148,7 @@ async def test_metrics_are_served_while_a_cluster_waits_for_its_initial_users() 
         assert not ready
         assert why.startswith("no leader is known: the cluster is creating its initial users")
         assert why.endswith("start n2, n3")
-        cluster.start(*absent)
+        await cluster.start(*absent)
         async with setting_up(cluster):
             await cluster.until(lambda: cluster[one].machine.users.mode is Mode.ON)
         assert await statuses() == (401, 401, 401)
@@ -175,7 +168,7 @@ async def test_a_node_with_a_damaged_log_does_not_wait_for_initial_users() -> No
 async def test_etcd_clients_do_not_advance_the_revision_before_users_exist() -> None:
     async with cluster_of(3, begins_with_users=True, begins_at_one=True) as cluster:
         one, _, absent = cluster.ids
-        await cluster.crash(absent)
+        cluster.crash(absent)
         await cluster.leader()
         await asyncio.sleep(LEVEL_WAIT_S + 1)
         node = SecuredNode(cluster[one].member.auth)

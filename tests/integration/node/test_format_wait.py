@@ -40,10 +40,9 @@ REQUESTS: dict[str, Request] = {
 async def before_the_raise(third_level: int) -> AsyncIterator[tuple[NodeCluster, RunningNode]]:
     """Run a cluster whose third member reports this version, or 0 for not being connected."""
     async with cluster_of(3, request_timeout_s=5.0) as cluster:
-        cluster.network.levels[cluster.ids[2]] = third_level
-        await cluster.crash(cluster.ids[2])
+        cluster.crash(cluster.ids[2])
         if third_level:
-            cluster.start(cluster.ids[2])
+            await cluster.start(cluster.ids[2], level_max=third_level)
         follower = cluster[cluster.others(await cluster.leader())[0]]
         assert follower.machine.level == FIRST_LEVEL
         yield cluster, follower
@@ -55,8 +54,7 @@ async def test_a_request_waits_while_the_last_member_connects(send: Request) -> 
     async with before_the_raise(0) as (cluster, follower):
         sending = asyncio.ensure_future(send(follower))
         await asyncio.sleep(0.5)
-        cluster.network.levels.clear()
-        cluster.start(cluster.ids[2])
+        await cluster.start(cluster.ids[2])
         await sending
 
 
@@ -77,8 +75,7 @@ async def test_a_request_fails_if_a_member_prevents_the_raise(
 @in_virtual_time
 async def test_a_request_can_be_retried_if_the_raise_takes_too_long() -> None:
     async with before_the_raise(0) as (cluster, follower), asyncio.timeout(5.1):
-        cluster.network.levels.clear()
-        cluster.network.cut(await cluster.leader(), cluster.ids[2])
-        cluster.start(cluster.ids[2])
+        cluster.network.cut([await cluster.leader()], [cluster.ids[2]])
+        await cluster.start(cluster.ids[2])
         with pytest.raises(Rejected, match="still upgrading"):
             await REQUESTS["user"](follower)

@@ -4,12 +4,11 @@ import asyncio
 import logging
 
 import pytest
-from msgspec.structs import replace
 
 from kvorum.mvcc.types import Status
 from kvorum.raft.types import NodeId
 from tests.integration.node.clients import write
-from tests.support.node_cluster import NodeCluster, cluster_of
+from tests.support.node_cluster import DEFAULT_TIMING, NodeCluster, cluster_of
 from tests.support.virtual_time import in_virtual_time
 
 LONG_S = 5.0
@@ -35,7 +34,7 @@ async def test_every_node_logs_once_that_the_store_is_full(
     caplog: pytest.LogCaptureFixture,
 ) -> None:
     caplog.set_level(logging.INFO)
-    async with cluster_of(3, quota_bytes=1900) as cluster:
+    async with cluster_of(3, quota_bytes=1900, **DEFAULT_TIMING) as cluster:
         node = await cluster.leader()
         await fill(cluster, node)
         lines = quota_messages(caplog)
@@ -51,19 +50,17 @@ async def test_a_restart_logs_only_the_current_quota_state(
     caplog: pytest.LogCaptureFixture,
 ) -> None:
     caplog.set_level(logging.INFO)
-    async with cluster_of(1, quota_bytes=1900) as cluster:
+    async with cluster_of(1, quota_bytes=1900, **DEFAULT_TIMING) as cluster:
         node = await cluster.leader()
         await fill(cluster, node)
         assert len(quota_messages(caplog)) == 1
-        await cluster.crash(node)
-        cluster.start(node)
+        await cluster.restart(node)
         await asyncio.sleep(LONG_S)
         assert len(quota_messages(caplog)) == 1, "it still is"
         await cluster[node].service.delete("d", b"a")
         await asyncio.sleep(LONG_S)
         assert len(quota_messages(caplog)) == 1
-        await cluster.crash(node)
-        cluster.start(node)
+        await cluster.restart(node)
         await asyncio.sleep(LONG_S)
         assert quota_messages(caplog) == []
 
@@ -72,14 +69,12 @@ async def test_a_restart_logs_only_the_current_quota_state(
 async def test_a_node_with_a_larger_quota_logs_that_the_quotas_differ(
     caplog: pytest.LogCaptureFixture,
 ) -> None:
-    async with cluster_of(3, quota_bytes=1900) as cluster:
+    async with cluster_of(3, quota_bytes=1900, **DEFAULT_TIMING) as cluster:
         leader = await cluster.leader()
         await fill(cluster, leader)
         follower = cluster.others(leader)[0]
-        await cluster.crash(follower)
-        cluster.options = replace(cluster.options, quota_bytes=1 << 20)
         caplog.clear()
-        cluster.start(follower)
+        await cluster.restart(follower, quota_bytes=1 << 20)
         await asyncio.sleep(LONG_S)
         [(_, line)] = quota_messages(caplog)
         assert line.endswith("same value on all nodes")

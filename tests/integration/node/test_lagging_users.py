@@ -137,10 +137,10 @@ async def test_a_starting_node_serves_no_stale_reads_before_it_has_caught_up() -
         cluster, follower = bench.cluster, bench.follower
         assert await bench.put(ANN, b"jobs/1") is Status.SUCCESS
         await cluster.level()
-        await cluster.crash(follower)
+        cluster.crash(follower)
         await bench.change(RevokeRole("ann", "jobs"))
         cluster.network.hold(partial(is_news, follower))
-        cluster.start(follower)
+        await cluster.start(follower)
         machine = cluster[follower].machine
         await cluster.until(lambda: machine.users.mode is Mode.ON)
         await cluster.until(lambda: cluster[follower].leadership.leader)
@@ -234,8 +234,7 @@ async def test_a_starting_node_does_not_expose_its_log_to_anonymous_clients() ->
         for number in range(200):
             assert await bench.put(ROOT, b"secret/%d" % number) is Status.SUCCESS
         await cluster.level()
-        await cluster.crash(follower)
-        cluster.start(follower)
+        await cluster.restart(follower)
         anonymous = await bench.service(Caller(), follower)
         seen: list[Command] = []
         while cluster[follower].machine.users.mode is Mode.OFF:
@@ -340,7 +339,7 @@ async def test_a_lagging_new_member_does_not_reject_user_changes_as_conflicts() 
         await (await bench.service(ROOT)).change_members(AddLearner("n4"))
         members = cluster[bench.leader].core.membership.members
         new = next(one for one in members if one not in cluster.ids)
-        cluster.join(new)
+        await cluster.start(new)
         await cluster.until(lambda: cluster[new].leadership.leader)
         root = await bench.service(ROOT, new)
         for change in (

@@ -7,7 +7,7 @@ import asyncio
 
 from kvorum.mvcc.types import Outcome, Status
 from kvorum.raft.types import NodeId
-from tests.support.node_cluster import NodeCluster, cluster_of
+from tests.support.node_cluster import DEFAULT_TIMING, NodeCluster, cluster_of
 from tests.support.virtual_time import in_virtual_time
 
 CHECKPOINT_S = 0.5
@@ -38,7 +38,7 @@ async def test_a_lease_expires_on_time_in_an_idle_cluster() -> None:
 
 @in_virtual_time
 async def test_a_lease_that_is_kept_alive_does_not_end() -> None:
-    async with cluster_of(3, lease_checkpoint_s=CHECKPOINT_S) as cluster:
+    async with cluster_of(3, lease_checkpoint_s=CHECKPOINT_S, **DEFAULT_TIMING) as cluster:
         leader = await cluster.leader()
         [follower, _] = cluster.others(leader)
         await grant(cluster, follower, "l", 2)
@@ -64,9 +64,9 @@ async def test_a_leader_change_extends_a_lease_by_at_most_one_checkpoint() -> No
         for _ in range(3):
             leader = await cluster.leader()
             await asyncio.sleep(0.7)
-            await cluster.crash(leader)
+            cluster.crash(leader)
             await cluster.leader(list(cluster.running))
-            cluster.start(leader)
+            await cluster.start(leader)
         ended = asyncio.get_running_loop().time
         await cluster.until(
             lambda: not any(node.machine.get(b"k") for node in cluster.running.values())
@@ -81,9 +81,9 @@ async def test_lease_time_pauses_in_an_outage_and_resumes_from_the_checkpoint() 
         await grant(cluster, leader, "l", 4)
         await attach(cluster, leader, b"k", "l")
         await asyncio.sleep(3)
-        await cluster.crash(*cluster.ids)
+        cluster.crash(*cluster.ids)
         await asyncio.sleep(60)
-        cluster.start()
+        await cluster.start()
         leader = await cluster.leader()
         await cluster[leader].service.catch_up()
         assert cluster[leader].machine.get(b"k"), "there was no time to renew it"
@@ -93,7 +93,7 @@ async def test_lease_time_pauses_in_an_outage_and_resumes_from_the_checkpoint() 
 
 @in_virtual_time
 async def test_an_idle_cluster_without_leases_writes_nothing() -> None:
-    async with cluster_of(3) as cluster:
+    async with cluster_of(3, **DEFAULT_TIMING) as cluster:
         leader = await cluster.leader()
         await cluster.level()
         await asyncio.sleep(1)

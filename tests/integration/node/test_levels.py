@@ -7,13 +7,14 @@ import asyncio
 import logging
 
 import pytest
-from msgspec.structs import replace
 
 from kvorum.mvcc.format_level import CLIENT_ADDRESSES_LEVEL, FIRST_LEVEL, NEWEST_LEVEL, USERS_LEVEL
 from kvorum.raft.membership import AddLearner
 from kvorum.raft.types import EntryKind, NodeId
+from kvorum.storage.layout import read_identity
+from kvorum.testing.sim_boot import DATA
 from tests.integration.node.clients import assert_same_state, write
-from tests.support.node_cluster import NodeCluster, cluster_of
+from tests.support.node_cluster import DEFAULT_TIMING, NodeCluster, cluster_of
 from tests.support.virtual_time import in_virtual_time
 
 LONG_S = 10.0
@@ -26,20 +27,17 @@ def levels(cluster: NodeCluster) -> set[int]:
 
 @in_virtual_time
 async def test_the_level_rises_when_the_last_old_member_is_upgraded() -> None:
-    async with cluster_of(3) as cluster:
+    async with cluster_of(3, **DEFAULT_TIMING) as cluster:
         one, old, _ = cluster.ids
-        await cluster.crash(old)
-        cluster.network.levels[old] = FIRST_LEVEL
-        cluster.start(old)
+        await cluster.restart(old, level_max=FIRST_LEVEL)
         await cluster.leader()
         await write(cluster, one, b"k", b"1", "w1")
         await asyncio.sleep(LONG_S)
         assert levels(cluster) == {FIRST_LEVEL}
-        await cluster.crash(old)
+        cluster.crash(old)
         await asyncio.sleep(LONG_S)
         assert levels(cluster) == {FIRST_LEVEL}, "it may come back as it was"
-        del cluster.network.levels[old]
-        cluster.start(old)
+        await cluster.start(old)
         await cluster.until(lambda: levels(cluster) == {NEWEST_LEVEL})
         await cluster.level()
         log = cluster[one].core.state.log
@@ -53,13 +51,11 @@ async def test_a_learner_counts_too() -> None:
     async with cluster_of(1, level_max=FIRST_LEVEL) as cluster:
         leader = await cluster.leader()
         new = await added(cluster, leader)
-        await cluster.crash(leader)
-        cluster.options = replace(cluster.options, level_max=NEWEST_LEVEL)
-        cluster.start(leader)
+        await cluster.restart(leader, level_max=NEWEST_LEVEL)
         await cluster.leader()
         await asyncio.sleep(LONG_S)
         assert levels(cluster) == {FIRST_LEVEL}, "its release is not known yet"
-        cluster.join(new)
+        await cluster.start(new, level_max=NEWEST_LEVEL)
         await cluster.until(lambda: levels(cluster) == {NEWEST_LEVEL})
 
 
@@ -72,9 +68,9 @@ async def test_a_new_member_learns_it_from_a_snapshot() -> None:
             await write(cluster, leader, b"k", b"%d" % number, f"w{number}")
         await cluster.until(lambda: cluster[leader].core.state.log.first_index > 20)
         new = await added(cluster, leader)
-        cluster.join(new)
+        await cluster.start(new)
         await cluster.until(lambda: levels(cluster) == {NEWEST_LEVEL})
-        assert cluster.disks[new].level == NEWEST_LEVEL, "its disk says so, too"
+        assert read_identity(cluster.disks[new].fs, DATA).format_version == NEWEST_LEVEL
 
 
 @in_virtual_time
@@ -83,19 +79,18 @@ async def test_client_addresses_are_recorded_once_every_member_supports_them() -
         return {node.machine.etcd_address_of(dead) for node in cluster.running.values()}
 
     old_level = CLIENT_ADDRESSES_LEVEL - 1
-    async with cluster_of(3, level_max=old_level, etcd_address="host:2379") as cluster:
+    async with cluster_of(
+        3, level_max=old_level, etcd_address="host:2379", **DEFAULT_TIMING
+    ) as cluster:
         dead = cluster.ids[0]
         await asyncio.sleep(LONG_S)
         assert (levels(cluster), addresses()) == ({old_level}, {""})
-        await cluster.crash(*cluster.ids)
-        cluster.options = replace(cluster.options, level_max=NEWEST_LEVEL)
-        cluster.start()
+        await cluster.restart(level_max=NEWEST_LEVEL)
         await cluster.until(lambda: addresses() == {"host:2379"})
-        await cluster.crash(*cluster.ids)
-        cluster.start(*cluster.others(dead))
+        cluster.crash(*cluster.ids)
+        await cluster.start(*cluster.others(dead), level_max=NEWEST_LEVEL)
         await cluster.until(lambda: addresses() == {"host:2379"})
-        cluster.options = replace(cluster.options, etcd_address="")
-        cluster.start(dead)
+        await cluster.start(dead, level_max=NEWEST_LEVEL, etcd_address="")
         await cluster.until(lambda: addresses() == {""})
 
 
@@ -114,14 +109,11 @@ async def test_each_node_logs_a_new_level_once(caplog: pytest.LogCaptureFixture)
         await cluster.until(lambda: levels(cluster) == {USERS_LEVEL})
         await asyncio.sleep(LONG_S)
         assert logged_levels(caplog) == [USERS_LEVEL]
-        await cluster.crash(node)
-        cluster.start(node)
+        await cluster.restart(node)
         await asyncio.sleep(LONG_S)
         assert levels(cluster) == {USERS_LEVEL}
         assert logged_levels(caplog) == [], "it only read its log again"
-        await cluster.crash(node)
-        cluster.options = replace(cluster.options, level_max=NEWEST_LEVEL)
-        cluster.start(node)
+        await cluster.restart(node, level_max=NEWEST_LEVEL)
         await asyncio.sleep(LONG_S)
         assert logged_levels(caplog) == [NEWEST_LEVEL]
 
@@ -136,7 +128,7 @@ async def test_a_new_member_does_not_log_earlier_format_upgrades(
         await cluster.until(lambda: levels(cluster) == {NEWEST_LEVEL})
         await asyncio.sleep(LONG_S)
         assert logged_levels(caplog) == [NEWEST_LEVEL]
-        cluster.join(await added(cluster, leader))
+        await cluster.start(await added(cluster, leader))
         await asyncio.sleep(LONG_S)
         assert levels(cluster) == {NEWEST_LEVEL}
         assert logged_levels(caplog) == []

@@ -170,7 +170,7 @@ async def test_a_lock_queue_survives_a_leader_change() -> None:
         first = await locks(cluster, follower).acquire(NAME, "a", wait_s=0)
         waiting = asyncio.create_task(locks(cluster, follower).acquire(NAME, "b", wait_s=50))
         await asyncio.sleep(0.2)
-        await cluster.crash(leader)
+        cluster.crash(leader)
         await cluster.leader(list(cluster.running))
         for number in range(4):
             await asyncio.sleep(1.5)

@@ -11,7 +11,7 @@ import pytest
 from kvorum.errors import Conflict, OutcomeUnknown
 from kvorum.node.kv.locks import QueueEntry
 from kvorum.raft.types import NodeId
-from tests.support.node_cluster import NodeCluster, cluster_of
+from tests.support.node_cluster import DEFAULT_TIMING, NodeCluster, cluster_of
 from tests.support.virtual_time import in_virtual_time
 
 
@@ -52,7 +52,7 @@ def left_s(cluster: NodeCluster, node: NodeId, claim: QueueEntry) -> float:
 async def test_a_lock_acquired_after_waiting_has_nearly_its_full_ttl(
     ttl_s: int, released_after_s: float
 ) -> None:
-    async with cluster_of(3) as cluster:
+    async with cluster_of(3, **DEFAULT_TIMING) as cluster:
         leader, follower = await taken_lock(cluster)
         asking = ask(cluster, follower, ttl_s=ttl_s)
         await asyncio.sleep(released_after_s)
@@ -64,7 +64,7 @@ async def test_a_lock_acquired_after_waiting_has_nearly_its_full_ttl(
 
 @in_virtual_time
 async def test_a_waiter_that_timed_out_still_has_a_live_lease() -> None:
-    async with cluster_of(3) as cluster:
+    async with cluster_of(3, **DEFAULT_TIMING) as cluster:
         leader, follower = await taken_lock(cluster)
         claim = await ask(cluster, follower, ttl_s=3, wait_s=8)
         assert claim.position == 1
@@ -73,7 +73,7 @@ async def test_a_waiter_that_timed_out_still_has_a_live_lease() -> None:
 
 @in_virtual_time
 async def test_a_repeated_request_renews_the_lease() -> None:
-    async with cluster_of(3) as cluster:
+    async with cluster_of(3, **DEFAULT_TIMING) as cluster:
         leader = await cluster.leader()
         first = await ask(cluster, leader, ttl_s=10, is_repeatable=True)
         await asyncio.sleep(9)
@@ -84,12 +84,12 @@ async def test_a_repeated_request_renews_the_lease() -> None:
 
 @in_virtual_time
 async def test_a_node_that_dies_renews_nothing() -> None:
-    async with cluster_of(3) as cluster:
+    async with cluster_of(3, **DEFAULT_TIMING) as cluster:
         leader, follower = await taken_lock(cluster)
         asking = ask(cluster, follower, ttl_s=2)
         await asyncio.sleep(10)
         assert await queue(cluster, leader) == 1
-        await cluster.crash(follower)
+        cluster.crash(follower)
         await asyncio.sleep(4)
         assert await queue(cluster, leader) == 0
         asking.cancel()
@@ -102,13 +102,13 @@ async def cut_off(cluster: NodeCluster) -> tuple[NodeId, "Task[QueueEntry]"]:
     asking = ask(cluster, follower, ttl_s=600)
     await asyncio.sleep(1)
     assert not asking.done()
-    cluster.network.isolate([follower], cluster.others(follower))
+    cluster.isolate(follower)
     return leader, asking
 
 
 @in_virtual_time
 async def test_a_waiter_on_an_isolated_node_is_removed_soon_afterwards() -> None:
-    async with cluster_of(3) as cluster:
+    async with cluster_of(3, **DEFAULT_TIMING) as cluster:
         leader, asking = await cut_off(cluster)
         with pytest.raises(OutcomeUnknown, match="to keep its place") as caught:
             await asking
@@ -124,7 +124,7 @@ async def test_a_waiter_on_an_isolated_node_is_removed_soon_afterwards() -> None
 
 @in_virtual_time
 async def test_a_request_that_is_repeated_elsewhere_keeps_its_place() -> None:
-    async with cluster_of(3) as cluster:
+    async with cluster_of(3, **DEFAULT_TIMING) as cluster:
         leader, asking = await cut_off(cluster)
         with pytest.raises(OutcomeUnknown):
             await asking
@@ -142,7 +142,7 @@ async def test_a_request_that_is_repeated_elsewhere_keeps_its_place() -> None:
 
 @in_virtual_time
 async def test_a_waiter_cancelled_on_an_isolated_node_is_removed_later() -> None:
-    async with cluster_of(3) as cluster:
+    async with cluster_of(3, **DEFAULT_TIMING) as cluster:
         leader, asking = await cut_off(cluster)
         asking.cancel()
         with pytest.raises(asyncio.CancelledError):
@@ -156,7 +156,7 @@ async def test_a_waiter_cancelled_on_an_isolated_node_is_removed_later() -> None
 
 @in_virtual_time
 async def test_a_late_withdrawal_does_not_release_a_later_acquisition() -> None:
-    async with cluster_of(3) as cluster:
+    async with cluster_of(3, **DEFAULT_TIMING) as cluster:
         leader, asking = await cut_off(cluster)
         with pytest.raises(OutcomeUnknown):
             await asking

@@ -11,8 +11,10 @@ from kvorum.errors import NoLeader
 from kvorum.raft.membership import AddLearner
 from kvorum.raft.messages import Snapshot
 from kvorum.raft.types import Index, NodeId
+from kvorum.storage.recovery import recover
+from kvorum.storage.snapshot_store import _Sink
+from kvorum.testing.sim_boot import WAL
 from tests.integration.node.clients import assert_same_state, write
-from tests.support.memory_snapshots import MemorySink
 from tests.support.node_cluster import OPTIONS, NodeCluster, cluster_of
 from tests.support.virtual_time import in_virtual_time
 
@@ -48,11 +50,11 @@ async def test_a_large_key_that_is_overwritten_leaves_little_of_the_log() -> Non
             log = cluster[node].core.state.log
             kept = log.page(log.first_index, log.last_index)
             assert sum(len(entry.data) for entry in kept) <= log_bytes(cluster, node) <= LOG_BYTES
-            assert cluster.disks[node].entries[0].index == 1, "the disk has it all"
+            assert recover(cluster.disks[node].fs, WAL).entries[0].index == 1, "the disk has all"
         await cluster[leader].service.change_members(AddLearner("n9"))
         learner = cluster[leader].core.membership.at_address("n9")
         assert learner is not None
-        cluster.join(learner)
+        await cluster.start(learner)
         await cluster.until(lambda: cluster[learner].machine.key_count == 1)
         await overwrite(cluster, leader, 1, tag="after")
         await assert_same_state(cluster)
@@ -66,10 +68,10 @@ async def test_a_node_that_was_away_for_a_moment_gets_entries() -> None:
         [late, _] = cluster.others(leader)
         await overwrite(cluster, leader, 20)
         await cluster.level()
-        await cluster.crash(late)
+        cluster.crash(late)
         await overwrite(cluster, leader, 30, tag="away")
         assert log_bytes(cluster, leader) > LOG_BYTES
-        cluster.start(late)
+        await cluster.start(late)
         await assert_same_state(cluster)
         assert cluster[late].counted("kvorum_snapshots_installed_total") == 0
         await overwrite(cluster, leader, 2, tag="after")
@@ -83,15 +85,15 @@ async def test_log_memory_stays_bounded_while_a_node_is_down() -> None:
     async with cluster_of(3, snapshot_bytes=limit, snapshot_keep_entries=10_000) as cluster:
         leader = await cluster.leader()
         [late, _] = cluster.others(leader)
-        await cluster.crash(late)
+        cluster.crash(late)
         for part in range(6):
             await overwrite(cluster, leader, 15, tag=f"part{part}-")
             await asyncio.sleep(1)  # Snapshots are written in the background.
-            newest = cluster.disks[leader].snapshots.newest
+            newest = cluster[leader].snapshots.newest
             assert newest is not None
             due = max(limit, newest.size_bytes)
             assert log_bytes(cluster, leader) <= LOG_BYTES + due + 15 * BATCH_BYTES
-        cluster.start(late)
+        await cluster.start(late)
         await assert_same_state(cluster)
 
 
@@ -104,13 +106,13 @@ async def test_the_log_stays_near_the_store_size_while_a_node_is_down() -> None:
         [late, _] = cluster.others(leader)
         await fill(cluster, leader, KEYS, tag="before")
         await cluster.level()
-        await cluster.crash(late)
+        cluster.crash(late)
         for part in range(5 * KEYS):
             await fill(cluster, leader, 1, tag=f"part{part}-", first=part % KEYS)
             await asyncio.sleep(0.1)  # Snapshots are written in the background.
             store_bytes = cluster[leader].machine.size_bytes
             assert log_bytes(cluster, leader) <= 1.25 * store_bytes + 2 * BATCH_BYTES
-        cluster.start(late)
+        await cluster.start(late)
         await assert_same_state(cluster)
 
 
@@ -122,13 +124,13 @@ async def test_a_follower_gets_entries_if_they_are_smaller_than_a_snapshot() -> 
         leader = await cluster.leader()
         [late, _] = cluster.others(leader)
         await fill(cluster, leader, KEYS, tag="before")
-        await cluster.until(lambda: cluster.disks[leader].snapshots.newest is not None)
-        before = cluster.disks[leader].snapshots.newest
-        await cluster.crash(late)
+        await cluster.until(lambda: cluster[leader].snapshots.newest is not None)
+        before = cluster[leader].snapshots.newest
+        cluster.crash(late)
         await fill(cluster, leader, KEYS - 2, tag="away")
         cluster[leader].member.driver.taker.request_snapshot(cluster[leader].applied)
-        await cluster.until(lambda: cluster.disks[leader].snapshots.newest != before)
-        cluster.start(late)
+        await cluster.until(lambda: cluster[leader].snapshots.newest != before)
+        await cluster.start(late)
         await assert_same_state(cluster)
         assert cluster[late].counted("kvorum_snapshots_installed_total") == 0
 
@@ -139,23 +141,23 @@ async def test_a_snapshot_older_than_the_log_triggers_another(
 ) -> None:
     """A member that joins while it is being written must not wait for the next scheduled one."""
     written: asyncio.Future[None] = asyncio.get_running_loop().create_future()
-    finish = MemorySink.finish
+    finish = _Sink.finish
 
-    async def finish_later(sink: MemorySink) -> Snapshot:
+    async def finish_later(sink: _Sink) -> Snapshot:
         await written
         return await finish(sink)
 
     async with cluster_of(3, snapshot_bytes=1 << 40) as cluster:
         leader = await cluster.leader()
         await overwrite(cluster, leader, 1)
-        monkeypatch.setattr(MemorySink, "finish", finish_later)
+        monkeypatch.setattr(_Sink, "finish", finish_later)
         cluster[leader].member.driver.taker.request_snapshot(Index(1))
         await asyncio.sleep(0)
         await overwrite(cluster, leader, 30, tag="while")
         await cluster[leader].service.change_members(AddLearner("n9"))
         learner = cluster[leader].core.membership.at_address("n9")
         assert learner is not None
-        cluster.join(learner)
+        await cluster.start(learner)
         await cluster.until(lambda: cluster[leader].core.lacks_snapshot)
         await asyncio.sleep(1)
         written.set_result(None)
@@ -168,7 +170,7 @@ async def test_a_node_without_data_makes_no_backup() -> None:
     async with cluster_of(3) as cluster:
         await cluster.leader()
         empty = NodeId("n4")
-        cluster.join(empty)
+        await cluster.start(empty)
         with pytest.raises(NoLeader, match="no data yet"):
             await cluster[empty].service.open_backup(stale=True)
 
@@ -181,7 +183,7 @@ async def test_without_a_leader_there_is_a_backup_of_what_a_node_has() -> None:
         await write(cluster, leader, b"k", b"1", "w")
         await cluster.level()
         survivor, *_ = cluster.others(leader)
-        cluster.network.isolate([survivor], [one for one in cluster.ids if one != survivor])
+        cluster.isolate(survivor)
         await cluster.until(cluster[survivor].leadership.is_leaderless)
         with pytest.raises(NoLeader):
             await cluster[survivor].service.open_backup()

@@ -23,7 +23,7 @@ async def add(cluster: NodeCluster, asked: NodeId, address: str) -> NodeId:
     [member] = [m for m in view.members if m.address == address]
     assert member.role == "learner"
     node = NodeId(member.member)
-    cluster.join(node)
+    await cluster.start(node)
     return node
 
 
@@ -62,7 +62,7 @@ async def test_distant_nodes_have_caught_up_with_a_busy_leader() -> None:
         learner = await add(cluster, leader, "n9")
         service, log = cluster[leader].service, cluster[leader].core.state.log
         await cluster.until(lambda: not any(member.lag for member in service.members().members))
-        cluster.network.delay_s = (0.03, 0.03)
+        cluster.network.configure(delay_s=(0.03, 0.03))
         writes, behind, lags = [], 0, set[int | None]()
         for number in range(500):
             writes.append(service.put(f"w{number}", b"k", b"1"))
@@ -90,7 +90,7 @@ async def test_every_member_is_replaced_while_a_client_writes() -> None:
             await write(cluster, asked, b"count", b"%d" % written, f"w{written}")
             asked = next(node for node in cluster.running if node != old)
             await cluster[asked].service.change_members(Remove(old))
-            await cluster.crash(old)
+            cluster.crash(old)
         await cluster.leader()
         survivor = next(iter(cluster.running))
         assert await value(cluster, survivor, b"count") == b"2"
@@ -123,10 +123,10 @@ async def test_a_node_removed_while_down_does_not_disrupt_the_cluster() -> None:
     async with cluster_of(3) as cluster:
         leader = await cluster.leader()
         [gone, other] = cluster.others(leader)
-        await cluster.crash(gone)
+        cluster.crash(gone)
         await cluster[other].service.change_members(Remove(gone))
         term = cluster[leader].core.state.term
-        cluster.start(gone)
+        await cluster.start(gone)
         await asyncio.sleep(5)
         assert cluster[leader].core.state.term == term
         assert cluster.agreed_leader([leader, other]) == leader
@@ -147,7 +147,7 @@ async def test_invalid_changes_are_rejected_with_a_reason() -> None:
                 await service.change_members(Promote(two))
         for node in (one, two):
             await cluster[leader].service.change_members(Remove(node))
-            await cluster.crash(node)
+            cluster.crash(node)
         with pytest.raises(Conflict, match="last voter"):
             await cluster[leader].service.change_members(Remove(leader))
 
@@ -167,7 +167,7 @@ async def test_without_a_leader_nothing_changes() -> None:
     async with cluster_of(3) as cluster:
         leader = await cluster.leader()
         [one, two] = cluster.others(leader)
-        await cluster.crash(leader, one)
+        cluster.crash(leader, one)
         await cluster.until(lambda: cluster[two].leadership.leader is None)
         with pytest.raises(NoLeader):
             await cluster[two].service.change_members(Remove(one))
@@ -180,7 +180,7 @@ async def test_a_lost_membership_change_is_not_reported_as_applied() -> None:
         old = await cluster.leader()
         await cluster.level()
         others = cluster.others(old)
-        cluster.network.isolate([old], others)
+        cluster.isolate(old)
         asked = asyncio.ensure_future(cluster[old].service.change_members(AddLearner("n9")))
         await cluster.until(lambda: cluster.agreed_leader(others))
         new = await cluster.leader(others)
@@ -199,17 +199,17 @@ async def test_a_lost_disk_is_replaced_by_a_learner_that_inherits_the_vote() -> 
         leader = await cluster.leader()
         [lost, other] = cluster.others(leader)
         await cluster.level()
-        await cluster.crash(lost)
+        cluster.crash(lost)
         await asyncio.sleep(1)
         cluster[leader].member.driver.membership_changes.replace_lost_member(lost)
         await cluster.until(lambda: lost not in cluster[leader].core.membership.members)
         heir = cluster[leader].core.membership.at_address(lost)
         assert heir is not None
         assert heir != lost
-        cluster.join(heir)
+        await cluster.start(heir)
         await cluster.until(lambda: heir in cluster[leader].core.membership.voters)
         await cluster.until(lambda: not cluster[leader].core.membership.is_joint)
-        await cluster.crash(other)
+        cluster.crash(other)
         await cluster.leader()
         await write(cluster, heir, b"k", b"1", "w")
 
@@ -221,8 +221,8 @@ async def test_a_new_voter_is_promoted_after_the_node_that_added_it_has_exited()
         await cluster.until(lambda: cluster[leader].machine.level >= MOVES_LEVEL)
         view = await cluster[leader].service.change_members(AddLearner("n9", promote=True))
         new = NodeId(view.members[-1].member)
-        await cluster.crash(leader)
-        cluster.join(new)
+        cluster.crash(leader)
+        await cluster.start(new)
         await cluster.until(lambda: new in cluster[new].core.membership.voters)
 
 
@@ -242,7 +242,7 @@ async def test_an_older_format_promotes_new_voters_but_cannot_move_members() -> 
         new = cluster[leader].core.membership.learners[-1]
         assert not cluster[leader].core.membership.heirs
         await cluster.until(lambda: cluster[leader].core.state.pending_change_index is None)
-        cluster.join(new)
+        await cluster.start(new)
         await cluster.until(lambda: new in cluster[leader].core.membership.voters)
         await asyncio.sleep(5)
         assert cluster[leader].core.membership.learners == (learner,)

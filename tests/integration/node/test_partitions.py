@@ -20,7 +20,7 @@ async def test_an_isolated_leader_rejects_reads() -> None:
         old = await cluster.leader()
         await cluster[old].service.put("first", b"k", b"1")
         rest = cluster.others(old)
-        cluster.network.isolate([old], rest)
+        cluster.isolate(old)
         early = cluster[old].service.get("early", b"k")
         new = await cluster.leader(rest)
         await cluster[new].service.put("second", b"k", b"2")
@@ -40,7 +40,7 @@ async def test_a_node_with_a_one_way_link_from_its_leader_is_not_ready() -> None
         await cluster.level()
         await cluster.until(lambda: all(cluster[n].service.is_ready()[0] for n in cluster.ids))
         service, loop = cluster[follower].service, asyncio.get_running_loop()
-        cluster.network.cut(follower, leader)
+        cluster.network.cut([follower], [leader])
         cut_s = loop.time()
         await cluster.until(lambda: not service.is_ready()[0])
         assert loop.time() - cut_s >= cluster.options.leaderless_grace_s, "it may connect again"
@@ -59,16 +59,15 @@ async def test_a_node_is_never_ready_before_it_has_reached_its_leader() -> None:
         leader = await cluster.leader()
         follower, _ = cluster.others(leader)
         await cluster.level()
-        await cluster.crash(follower)
-        cluster.network.cut(follower, leader)
-        cluster.start(follower)
+        cluster.network.moved[leader] = "elsewhere"  # It can still call, but not be called.
+        await cluster.restart(follower)
         service, loop = cluster[follower].service, asyncio.get_running_loop()
         until_s = loop.time() + 2 * cluster.options.leaderless_grace_s
         while loop.time() < until_s:
             assert not service.is_ready()[0]
             await asyncio.sleep(0.001)
         assert "cannot be reached" in service.is_ready()[1]
-        cluster.network.heal()
+        cluster.network.moved.clear()
         await cluster.until(lambda: service.is_ready()[0])
 
 
@@ -89,10 +88,10 @@ async def test_an_isolated_leader_reports_its_staleness_after_the_others_restart
         old, loop = await cluster.leader(), asyncio.get_running_loop()
         await cluster.level()
         rest = cluster.others(old)
-        cluster.network.isolate([old], rest)
-        await cluster.crash(*rest)
+        cluster.isolate(old)
+        cluster.crash(*rest)
         for node in rest:
-            cluster.start(node)
+            await cluster.start(node)
         new = await cluster.leader(rest)
         await cluster[new].service.put("newer", b"k", b"2")
         newer_s = loop.time()
@@ -109,7 +108,7 @@ async def test_an_isolated_leader_acknowledges_nothing() -> None:
     async with cluster_of(3) as cluster:
         old = await cluster.leader()
         rest = cluster.others(old)
-        cluster.network.isolate([old], rest)
+        cluster.isolate(old)
         lost = cluster[old].service.put("lost", b"k", b"1")
         with pytest.raises(OutcomeUnknown):
             await lost
@@ -129,7 +128,7 @@ async def test_an_isolated_leaders_clients_get_their_writes_done_afterwards() ->
         old = await cluster.leader()
         rest = cluster.others(old)
         await cluster.level()
-        cluster.network.isolate([old], rest)
+        cluster.isolate(old)
         writes = []
         for number in range(4):
             writes.append(cluster[old].service.put(f"r{number}", b"k", b"1"))
@@ -153,10 +152,9 @@ async def test_a_forwarded_write_that_died_with_its_leader_is_soon_proposed_agai
         await cluster.until(lambda: cluster.network.held)
         forwarded = cluster[follower].service.put("forwarded", b"k", b"2")
         await cluster.until(lambda: cluster[follower].proposals._placed)
-        await cluster.crash(leader)
+        cluster.crash(leader)
         assert isinstance(own.exception(), OutcomeUnknown)
         cluster.network.drop_held()
-        cluster.network.release()
         async with asyncio.timeout(2):
             assert (await forwarded).success
 
@@ -171,7 +169,6 @@ async def test_a_lost_forwarded_write_is_soon_proposed_again() -> None:
         written = cluster[follower].service.put("a", b"k", b"1")
         await cluster.until(lambda: cluster.network.held)
         cluster.network.drop_held()
-        cluster.network.release()
         async with asyncio.timeout(2):
             assert (await written).success
 
@@ -180,7 +177,7 @@ async def test_a_lost_forwarded_write_is_soon_proposed_again() -> None:
 async def test_reads_and_writes_work_on_a_network_slower_than_the_heartbeat() -> None:
     """Every response takes longer than the retry interval."""
     async with cluster_of(3) as cluster:
-        cluster.network.delay_s = (0.014, 0.016)
+        cluster.network.configure(delay_s=(0.014, 0.016))
         leader = await cluster.leader()
         follower = cluster.others(leader)[0]
         assert (await cluster[follower].service.put("a", b"k", b"1")).success
@@ -193,7 +190,7 @@ async def test_without_a_quorum_requests_fail_fast_and_no_data_is_lost() -> None
     async with cluster_of(5) as cluster:
         leader = await cluster.leader()
         await cluster[leader].service.put("before", b"k", b"1")
-        await cluster.crash(*cluster.others(leader)[:3])
+        cluster.crash(*cluster.others(leader)[:3])
         rest = list(cluster.running)
         await cluster.until(lambda: all(cluster[n].leadership.is_leaderless() for n in rest), 1.5)
         for node in rest:
@@ -201,7 +198,7 @@ async def test_without_a_quorum_requests_fail_fast_and_no_data_is_lost() -> None
                 _ = cluster[node].service.put("refused", b"refused", b"1")
             with pytest.raises(NoLeader):
                 _ = cluster[node].service.get("r", b"k")
-        cluster.start(cluster.others(*rest)[0])
+        await cluster.start(cluster.others(*rest)[0])
         await cluster.leader()
         assert await value(cluster, leader, b"k") == b"1"
         assert await value(cluster, leader, b"refused") is None
@@ -211,7 +208,7 @@ async def test_without_a_quorum_requests_fail_fast_and_no_data_is_lost() -> None
 async def test_requests_wait_through_an_election() -> None:
     async with cluster_of(3) as cluster:
         leader = await cluster.leader()
-        await cluster.crash(leader)
+        cluster.crash(leader)
         survivor = next(iter(cluster.running))
         await cluster.until(lambda: cluster[survivor].leadership.leader is None)
         written = cluster[survivor].service.put("a", b"k", b"1")
@@ -225,10 +222,10 @@ async def test_a_follower_that_was_away_catches_up() -> None:
     async with cluster_of(3) as cluster:
         leader = await cluster.leader()
         away = cluster.others(leader)[0]
-        await cluster.crash(away)
+        cluster.crash(away)
         for number in range(300):
             await write(cluster, leader, b"k", b"%d" % number, f"r{number}")
-        cluster.start(away)
+        await cluster.start(away)
         await cluster.leader()
         assert await value(cluster, away, b"k") == b"299"
         await assert_same_state(cluster)
@@ -238,15 +235,13 @@ async def test_a_follower_that_was_away_catches_up() -> None:
 async def test_everyone_forgets_the_same_outcomes() -> None:
     async with cluster_of(3, outcomes_count_max=40, outcomes_age_s_max=2) as cluster:
         first = await cluster.leader()
-        await cluster.crash(first)
-        cluster.start(first)
+        await cluster.restart(first)
         for number in range(150):
             node = cluster.ids[number % 3]
             await write(cluster, node, b"k", b"1", f"r{number}")
             if number % 50 == 25:
                 leader = await cluster.leader()
-                await cluster.crash(leader)
-                cluster.start(leader)
+                await cluster.restart(leader)
             await asyncio.sleep(0.02)
         await cluster.leader()
         await assert_same_state(cluster)
@@ -266,7 +261,7 @@ async def test_a_read_index_from_before_a_restart_does_not_serve_a_later_read() 
         cluster.network.hold(lambda message: isinstance(message, ReadIndexResponse))
         asked = cluster[follower].service.get("first", b"k")
         await cluster.until(lambda: len(cluster.network.held) == 1)
-        await cluster.crash(follower)
+        cluster.crash(follower)
         assert isinstance(asked.exception(), NoLeader)
         index = cluster[leader].core.state.log.last_index + 1
         cluster.network.hold(
@@ -275,7 +270,7 @@ async def test_a_read_index_from_before_a_restart_does_not_serve_a_later_read() 
                 or (isinstance(message, AppendEntries) and message.commit >= index)
             )
         )
-        cluster.start(follower)
+        await cluster.start(follower)
         assert (await write(cluster, leader, b"k", b"1", "w")).success
         read = cluster[follower].service.get("second", b"k")
         await cluster.until(lambda: cluster[follower].reads._ticket is not None)

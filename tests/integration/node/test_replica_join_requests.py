@@ -5,7 +5,7 @@ import logging
 
 import pytest
 
-from tests.support.node_cluster import cluster_of
+from tests.support.node_cluster import DEFAULT_TIMING, cluster_of
 from tests.support.virtual_time import in_virtual_time
 
 ASKS_EVERY_S = 5.0
@@ -23,10 +23,10 @@ async def test_a_replica_that_cannot_be_added_causes_a_warning_after_a_minute(
     caplog: pytest.LogCaptureFixture,
 ) -> None:
     caplog.set_level(logging.INFO)
-    async with cluster_of(3) as cluster:
+    async with cluster_of(3, **DEFAULT_TIMING) as cluster:
         leader = await cluster.leader()
         follower = cluster.others(leader)[0]
-        cluster.network.cut(follower, leader)  # The forwarded request is lost.
+        cluster.network.cut([follower], [leader])  # The forwarded request is lost.
         changes = cluster[follower].member.driver.membership_changes
         for _ in range(12):
             changes.add_replica("n9")
@@ -41,7 +41,7 @@ async def test_a_replica_that_cannot_be_added_causes_a_warning_after_a_minute(
 @in_virtual_time
 async def test_concurrent_join_requests_cause_no_warning(caplog: pytest.LogCaptureFixture) -> None:
     caplog.set_level(logging.INFO)
-    async with cluster_of(3) as cluster:
+    async with cluster_of(3, **DEFAULT_TIMING) as cluster:
         await cluster.leader()
         for node in cluster.ids:
             cluster[node].member.driver.membership_changes.add_replica("n9")

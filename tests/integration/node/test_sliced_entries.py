@@ -97,9 +97,9 @@ async def test_sliced_entries_are_atomic_and_applied_once_despite_crashes(
         while True:
             victim = await victims.get()
             seen["crashes inside an entry"] += cluster[victim].machine.is_applying
-            await cluster.crash(victim)
+            cluster.crash(victim)
             await asyncio.sleep(0.5)
-            cluster.start(victim)
+            await cluster.start(victim)
 
     async def count() -> list[int | None]:
         values = []
@@ -129,4 +129,4 @@ async def test_sliced_entries_are_atomic_and_applied_once_despite_crashes(
             fills = node.machine.get(b"fills")
             assert fills is not None
             assert (fills.version, node.machine.key_count) == (ROUNDS, 2)
-            assert cluster.disks[node.id].snapshots.newest is not None
+            assert cluster[node.id].snapshots.newest is not None

@@ -11,13 +11,15 @@ from itertools import count
 import pytest
 
 from kvorum.errors import OutcomeUnknown, Rejected
+from kvorum.mvcc.format_level import NEWEST_LEVEL
 from kvorum.mvcc.types import Status
 from kvorum.raft.types import NodeId
+from kvorum.storage.layout import read_identity
+from kvorum.testing.sim_boot import DATA
 from tests.integration.node.default_timing import default_cluster, now_s
-from tests.support.node_cluster import NodeCluster
+from tests.support.node_cluster import DELAY_S, SYNC_S, NodeCluster
 from tests.support.virtual_time import in_virtual_time
 
-FAST_SYNC_S = (0.0001, 0.001)
 _request_ids = (f"r{number}" for number in count())
 Slowdown = Callable[[NodeCluster], None]
 
@@ -31,7 +33,7 @@ def slow_disks(shortest_s: float, longest_s: float, nodes: slice = slice(None)) 
 
 
 def slow_network(cluster: NodeCluster) -> None:
-    cluster.network.delay_s = (0.49, 0.5)
+    cluster.network.configure(delay_s=(0.49, 0.5))
 
 
 SLOWDOWNS: dict[str, Slowdown] = {
@@ -49,6 +51,14 @@ async def elected(cluster: NodeCluster, within_s: float) -> NodeId:
             cluster.check()
             await asyncio.sleep(0.02)
     return leader
+
+
+async def upgraded(cluster: NodeCluster) -> None:
+    """Wait until every disk has recorded the format level, which delays writes to the log."""
+    disks = cluster.disks.values()
+    while min(read_identity(disk.fs, DATA).format_version for disk in disks) < NEWEST_LEVEL:
+        cluster.check()
+        await asyncio.sleep(0.1)
 
 
 async def write_and_read(cluster: NodeCluster, node: NodeId, rounds: int = 1) -> None:
@@ -70,6 +80,7 @@ async def test_a_cluster_that_is_slow_from_the_start_serves(slowdown: str, size:
     async with default_cluster(size) as cluster:
         SLOWDOWNS[slowdown](cluster)
         await elected(cluster, within_s=15)
+        await upgraded(cluster)
         await use_every_node(cluster, rounds=3)
 
 
@@ -82,7 +93,7 @@ async def test_a_cluster_that_becomes_slow_serves_and_fails_over(slowdown: str, 
         await cluster.level()
         SLOWDOWNS[slowdown](cluster)
         await use_every_node(cluster, rounds=3)
-        await cluster.crash(await elected(cluster, within_s=1))
+        cluster.crash(await elected(cluster, within_s=1))
         await elected(cluster, within_s=10)
         await use_every_node(cluster)
 
@@ -95,7 +106,7 @@ async def test_distant_followers_do_not_split_the_vote(seed: int) -> None:
         slow_network(cluster)
         leader = await elected(cluster, within_s=15)
         await asyncio.sleep(20)
-        await cluster.crash(leader)
+        cluster.crash(leader)
         await elected(cluster, within_s=4)
 
 
@@ -138,6 +149,7 @@ async def test_a_leader_with_the_only_slow_disk_transfers_leadership(sync_s: flo
 async def test_leadership_can_be_transferred_between_slow_nodes() -> None:
     async with default_cluster(3) as cluster:
         leader = await cluster.leader()
+        await upgraded(cluster)
         slow_disks(2.0, 2.0)(cluster)
         await use_every_node(cluster)
         target = cluster.others(leader)[0]
@@ -154,7 +166,7 @@ async def test_timeouts_return_to_normal(slowdown: str) -> None:
         ]
 
     async with default_cluster(3) as cluster:
-        await cluster.leader()
+        await upgraded(cluster)
         configured = timeouts_s(cluster.ids[0])
         assert configured == pytest.approx([0.7, 5.0])
         SLOWDOWNS[slowdown](cluster)
@@ -162,12 +174,12 @@ async def test_timeouts_return_to_normal(slowdown: str) -> None:
         election_s, request_s = timeouts_s(await cluster.leader())
         assert election_s > 2
         assert request_s > 6
-        slow_disks(*FAST_SYNC_S)(cluster)
-        cluster.network.delay_s = (0.0002, 0.002)
+        slow_disks(*SYNC_S)(cluster)
+        cluster.network.configure(delay_s=DELAY_S)
         await use_every_node(cluster, rounds=2)
         await asyncio.sleep(15)
         assert [timeouts_s(node) for node in cluster.ids] == [configured] * 3
-        await cluster.crash(await cluster.leader())
+        cluster.crash(await cluster.leader())
         await elected(cluster, within_s=0.8)
 
 
@@ -229,7 +241,7 @@ async def test_nearly_simultaneous_writes_share_a_slow_commit(slowdown: str) -> 
     """etcdctl's lock sends a renewal with its first write, and waits only 3 s for the response."""
     async with default_cluster(3) as cluster:
         service = cluster[cluster.others(await cluster.leader())[0]].service
-        await cluster.level()
+        await asyncio.sleep(1)  # The nodes' own first writes would occupy the disks.
         SLOWDOWNS[slowdown](cluster)
         await service.grant_lease(next(_request_ids), "lease", 10_000)
         write = service.put(next(_request_ids), b"k", b"1")
@@ -245,7 +257,7 @@ async def test_a_stall_of_the_leaders_event_loop_does_not_count_against_leases()
         await node.service.grant_lease(next(_request_ids), "lease", 2000)
         await asyncio.sleep(0.5)
         term = node.core.state.term
-        node.clock.ahead_s += 30
+        node.clock.leap(30)
         await asyncio.sleep(0.2)
         assert (await node.service.keep_alive(next(_request_ids), "lease")).success
         assert node.core.state.term == term

@@ -29,7 +29,7 @@ async def test_a_leader_with_extended_timeouts_does_not_keep_its_follower_fresh(
             await asyncio.sleep(delay_s)
             cluster.network.release()
             await asyncio.sleep(0.4)
-        cluster.network.isolate((leader.id, friend), others)
+        cluster.isolate(leader.id, friend)
         await cluster[await cluster.leader(others)].service.put("new", b"key", b"2")
         acknowledged_s = now_s()
         await asyncio.sleep(2 * ERROR_S_MAX)

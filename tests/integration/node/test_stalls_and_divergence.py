@@ -4,18 +4,19 @@ Time is virtual, so sleeps only order events.
 """
 
 import asyncio
-from collections.abc import Callable
+from collections.abc import Callable, Sequence
 from itertools import count
+from typing import Any
 
 import pytest
 
 from kvorum.errors import Rejected, Stopped
 from kvorum.mvcc.types import single_key
 from kvorum.node.fence import Cause
-from kvorum.raft.types import NodeId
+from kvorum.raft.types import Entry, HardState, NodeId
 from kvorum.schemas.health_issues import Kind
 from tests.integration.node.clients import value, write
-from tests.support.node_cluster import NodeCluster, cluster_of
+from tests.support.node_cluster import DEFAULT_TIMING, NodeCluster, cluster_of
 from tests.support.virtual_time import in_virtual_time
 
 _numbers = count()
@@ -76,22 +77,28 @@ async def test_a_follower_with_a_stalled_disk_is_unready_and_reported() -> None:
         assert cluster[hangs].sample("kvorum_is_disk_stalled") == 0
 
 
+def limit_throughput(cluster: NodeCluster, node: NodeId, *, bytes_per_s: float) -> None:
+    log = cluster[node].member.context.log
+    append = log.append
+
+    def slow_append(hard_state: HardState | None, entries: Sequence[Entry], *rest: Any) -> Any:
+        took_s = sum(len(entry.data) for entry in entries) / bytes_per_s
+        cluster.disks[node].stalled_until_s = asyncio.get_running_loop().time() + took_s
+        return append(hard_state, entries, *rest)
+
+    log.append = slow_append
+
+
 @in_virtual_time
 async def test_large_writes_to_slow_disks_cause_no_election() -> None:
     """Under the default timeouts, no single save may last as long as an election timeout."""
     async with cluster_of(
-        3,
-        tick_s=0.01,
-        heartbeat_ticks=10,
-        election_ticks_min=50,
-        election_ticks_max=70,
-        request_timeout_s=5,
-        pending_bytes_max=64 << 20,
+        3, request_timeout_s=5, pending_bytes_max=64 << 20, **DEFAULT_TIMING
     ) as cluster:
         leader = await cluster.leader()
         term = cluster[leader].core.state.term
-        for disk in cluster.disks.values():
-            disk.bytes_per_s = 20e6
+        for node in cluster.ids:
+            limit_throughput(cluster, node, bytes_per_s=20e6)
         text = b"x" * (1 << 20)
         writes = [
             cluster[node].service.put(f"{node}-{n}", b"%d" % n, text)
@@ -108,13 +115,19 @@ async def test_a_leader_whose_loop_was_blocked_serves_only_with_a_majority() -> 
     async with cluster_of(3) as cluster:
         leader = await cluster.leader()
         await write(cluster, leader, b"k", b"1", "w1")
-        cluster[leader].clock.ahead_s += 1.0
+        cluster[leader].clock.leap(1.0)
         assert await value(cluster, leader, b"k") == b"1"
         assert cluster.agreed_leader() == leader
-        cluster.network.isolate([leader], cluster.others(leader))
-        cluster[leader].clock.ahead_s += 1.0
+        cluster.isolate(leader)
+        cluster[leader].clock.leap(1.0)
         with pytest.raises(Rejected):
             await cluster[leader].service.get("r", b"k")
+
+
+async def diverge(cluster: NodeCluster, node: NodeId) -> None:
+    await write(cluster, node, b"k", b"1", "w0")
+    await cluster.level()
+    cluster[node].machine._store.put(b"rot", b"1")
 
 
 @in_virtual_time
@@ -122,9 +135,7 @@ async def test_a_diverged_replica_stops_serving_with_a_reason() -> None:
     async with cluster_of(3, state_check_interval_s=0.2) as cluster:
         leader = await cluster.leader()
         odd = cluster.others(leader)[0]
-        await write(cluster, leader, b"k", b"1", "w0")
-        await cluster.level()
-        cluster[odd].machine._store.put(b"rot", b"1")
+        await diverge(cluster, odd)
         for number in range(1, 40):
             await write(cluster, leader, b"k", b"1", f"w{number}")
             await asyncio.sleep(0.02)
@@ -145,12 +156,9 @@ async def test_a_diverged_replica_serves_after_a_restart_only_once_it_matches() 
     async with cluster_of(3, state_check_interval_s=0.2) as cluster:
         odd = await cluster.leader()
         others = cluster.others(odd)
-        await write(cluster, odd, b"k", b"1", "w0")
-        await cluster.level()
-        cluster[odd].machine._store.put(b"rot", b"1")
+        await diverge(cluster, odd)
         await _write_until(cluster, others[0], lambda: cluster[odd].member.fence.reason)
-        await cluster.crash(odd)
-        cluster.start(odd)
+        await cluster.restart(odd)
         for ask in (cluster[odd].service.get, cluster[odd].service.get_stale):
             with pytest.raises(Stopped, match="differs"):
                 ask("r", b"k")
@@ -164,8 +172,7 @@ async def test_a_diverged_replica_serves_after_a_restart_only_once_it_matches() 
         assert await value(cluster, odd, b"k") == b"2"
         watch.close()
         await cluster[leader].service.transfer_leadership(odd)
-        await cluster.crash(odd)
-        cluster.start(odd)
+        await cluster.restart(odd)
         assert cluster[odd].member.fence.reason is None
 
 
@@ -199,9 +206,7 @@ async def test_a_diverged_leader_steps_down() -> None:
     async with cluster_of(3, state_check_interval_s=0.2) as cluster:
         odd = await cluster.leader()
         others = cluster.others(odd)
-        await write(cluster, odd, b"k", b"1", "w0")
-        await cluster.level()
-        cluster[odd].machine._store.put(b"rot", b"1")
+        await diverge(cluster, odd)
         for number in range(1, 40):
             await write(cluster, others[0], b"k", b"1", f"w{number}")
             await asyncio.sleep(0.02)

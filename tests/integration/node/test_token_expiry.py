@@ -11,6 +11,7 @@ from kvorum.errors import Unauthenticated
 from kvorum.node.auth.login import Caller
 from kvorum.node.consensus.log_time import TOKENS_CHECKPOINT_MS
 from tests.integration.node.users_bench import ANN, bench_of
+from tests.support.node_cluster import DEFAULT_TIMING
 from tests.support.virtual_time import in_virtual_time
 
 CHECKPOINT_S = TOKENS_CHECKPOINT_MS / 1000
@@ -20,7 +21,7 @@ ELECTION_S = 1.0
 
 @in_virtual_time
 async def test_a_leader_change_extends_a_token_by_at_most_one_checkpoint() -> None:
-    async with bench_of(3) as bench:
+    async with bench_of(3, **DEFAULT_TIMING) as bench:
         cluster = bench.cluster
         ann = await bench.service(ANN)
         token = await ann.users.create_token("ann", "ci", lasts_ms=60_000)
@@ -29,9 +30,9 @@ async def test_a_leader_change_extends_a_token_by_at_most_one_checkpoint() -> No
         for _ in range(3):
             leader = await cluster.leader()
             await asyncio.sleep(18)
-            await cluster.crash(leader)
+            cluster.crash(leader)
             await cluster.leader(list(cluster.running))
-            cluster.start(leader)
+            await cluster.start(leader)
         await cluster.leader()
         machines = [node.machine for node in cluster.running.values()]
         assert all(token.id in machine.users.tokens.by_id for machine in machines)
@@ -45,15 +46,15 @@ async def test_a_token_created_on_a_restarting_node_does_not_outlive_its_parent(
     away_s: int,
 ) -> None:
     """A restarting node takes the time of its last batch as the current time."""
-    async with bench_of(3) as bench:
+    async with bench_of(3, **DEFAULT_TIMING) as bench:
         cluster, follower = bench.cluster, bench.follower
         ann = await bench.service(ANN)
         parent = await ann.users.create_token("ann", "parent", lasts_ms=80_000)
         await cluster.level()
         await asyncio.sleep(50 - away_s)
-        await cluster.crash(follower)
+        cluster.crash(follower)
         await asyncio.sleep(away_s)
-        cluster.start(follower)
+        await cluster.start(follower)
         known = cluster[follower].machine.users.tokens.by_id
         await cluster.until(lambda: parent.id in known)
         found = await bench.service(Caller(parent.text.encode()), follower)
@@ -70,7 +71,7 @@ async def test_a_token_created_on_a_restarting_node_does_not_outlive_its_parent(
 
 @in_virtual_time
 async def test_an_idle_cluster_writes_checkpoints_only_for_expiring_tokens() -> None:
-    async with bench_of(3) as bench:
+    async with bench_of(3, **DEFAULT_TIMING) as bench:
         log = bench.cluster[bench.leader].core.state.log
         ann = await bench.service(ANN)
         await ann.users.create_token("ann", "endless", lasts_ms=0)

@@ -4,7 +4,7 @@ Time is virtual, so sleeps only order events.
 """
 
 import asyncio
-from typing import Final, NoReturn
+from typing import NoReturn
 
 import pytest
 
@@ -16,14 +16,13 @@ from kvorum.node.auth.permissions import UserPermissions
 from kvorum.node.auth.security import MergedRoles
 from kvorum.node.service import KvService
 from tests.integration.node.users_bench import ANN, ROOT, Bench, bench_of
+from tests.support.node_cluster import DEFAULT_TIMING
 from tests.support.virtual_time import in_virtual_time
 
 COUNT = 20
 JOBS = prefix_range(b"jobs/")
-DISTANT: Final = {"heartbeat_ticks": 20, "election_ticks_min": 100, "election_ticks_max": 140}
-"""The default timeouts, which allow for a message latency of about 20 ms."""
 PAUSE_S = 0.25
-"""The pause between two revocations under these timeouts."""
+"""The pause between two revocations under the default timeouts."""
 
 
 async def by_token(bench: Bench, name: str) -> tuple[str, KvService]:
@@ -84,7 +83,7 @@ async def test_revoking_a_token_ends_its_watches_and_rechecks_others_once(
 @in_virtual_time
 async def test_frequent_token_revocations_do_not_delay_writes() -> None:
     """This holds even on a distant follower, whichever nodes revoke the tokens."""
-    async with bench_of(3, **DISTANT) as bench:
+    async with bench_of(3, **DEFAULT_TIMING) as bench:
         cluster, seconds = bench.cluster, asyncio.get_running_loop().time
         far = await bench.service(ROOT, bench.follower)
         anns = [await bench.service(ANN, node) for node in cluster.ids]
@@ -96,7 +95,7 @@ async def test_frequent_token_revocations_do_not_delay_writes() -> None:
                 token = await ann.users.create_token("ann", f"t{number}")
                 await ann.users.change(RevokeTokens((token.id,)))
 
-        cluster.network.delay_s = (0.02, 0.022)
+        cluster.network.configure(delay_s=(0.02, 0.022))
         async with asyncio.TaskGroup() as tasks:
             for number in range(12):
                 tasks.create_task(end_tokens(number))
@@ -109,7 +108,7 @@ async def test_frequent_token_revocations_do_not_delay_writes() -> None:
 
 @in_virtual_time
 async def test_only_consecutive_revocations_are_paced() -> None:
-    async with bench_of(1, **DISTANT) as bench:
+    async with bench_of(1, **DEFAULT_TIMING) as bench:
         seconds = asyncio.get_running_loop().time
         await bench.change(*[AddUser(f"u{number}") for number in range(COUNT)])
         await asyncio.sleep(PAUSE_S)

@@ -14,7 +14,7 @@ from kvorum.raft.messages import AppendResponse, Message, ProposeResponse, ReadI
 from kvorum.raft.types import NodeId
 from kvorum.telemetry.audit import Event
 from kvorum.telemetry.spans import SpanContext
-from tests.support.node_cluster import NodeCluster, cluster_of
+from tests.support.node_cluster import DEFAULT_TIMING, NodeCluster, cluster_of
 from tests.support.recorded_spans import TRACE, Recorded, RecordedSpans
 from tests.support.virtual_time import in_virtual_time
 
@@ -60,7 +60,7 @@ class NodeSpans(RecordedSpans):
         return int(asyncio.get_running_loop().time() * 1e9)
 
     def _new_context(self) -> SpanContext:
-        return SpanContext(TRACE, (self.number + 1) * 1_000_000 + len(self.made))
+        return SpanContext(TRACE, (self.number + 2) * 1_000_000 + len(self.made))
 
 
 def put(
@@ -72,7 +72,7 @@ def put(
 
 
 def forgets_everything(cluster: NodeCluster) -> bool:
-    return all(cluster.network.traces[node].is_idle for node in cluster.running)
+    return all(cluster[node].tracing.is_idle for node in cluster.running)
 
 
 def acknowledges(message: Message) -> bool:
@@ -143,15 +143,14 @@ async def test_other_writes_of_a_follower_batch_link_to_its_append_span() -> Non
 @in_virtual_time
 async def test_a_deposed_leader_ends_its_open_spans() -> None:
     spans = ClusterSpans()
-    async with cluster_of(3, spans.make) as cluster:
+    async with cluster_of(3, spans.make, **DEFAULT_TIMING) as cluster:
         leader = await cluster.leader()
         await cluster.level()
         cluster.network.hold(acknowledges)
         future = put(cluster, spans, leader, "a")
         await cluster.until(lambda: len(cluster.network.held) >= 2)
-        cluster.network.isolate([leader], cluster.others(leader))
+        cluster.isolate(leader)
         cluster.network.drop_held()
-        cluster.network.release()
         await cluster.leader(cluster.others(leader))
         await cluster.until(lambda: not cluster[leader].leadership.is_leader)
         [append] = spans.named("kvorum.append")
@@ -170,18 +169,18 @@ async def test_a_deposed_leader_ends_its_open_spans() -> None:
 @in_virtual_time
 async def test_a_peer_that_is_away_gets_a_span_that_fails() -> None:
     spans = ClusterSpans()
-    async with cluster_of(3, spans.make) as cluster:
+    async with cluster_of(3, spans.make, **DEFAULT_TIMING) as cluster:
         leader = await cluster.leader()
         await cluster.level()
         away = cluster.others(leader)[0]
-        cluster.network.isolate([away], cluster.others(away))
+        cluster.isolate(away)
         await put(cluster, spans, leader, "a")
         await asyncio.sleep(AGE_S)
         found = {str(s.attributes["kvorum.peer"]): s for s in spans.named("kvorum.replicate")}
         assert found.pop(away).error == "timeout"
         [other] = found.values()
         assert not other.error
-        assert cluster.network.traces[leader].is_idle
+        assert cluster[leader].tracing.is_idle
 
 
 @in_virtual_time
@@ -194,7 +193,6 @@ async def test_a_lost_receipt_leaves_nothing_behind() -> None:
         follower = cluster.others(leader)[0]
         assert (await put(cluster, spans, follower, "a")).success
         cluster.network.drop_held()
-        cluster.network.release()
         await asyncio.sleep(AGE_S)
         assert forgets_everything(cluster)
 
@@ -266,7 +264,7 @@ async def test_a_read_without_a_leader_fails_in_its_span_too() -> None:
     async with cluster_of(3, spans.make) as cluster:
         leader = await cluster.leader()
         follower = cluster.others(leader)[0]
-        cluster.network.isolate([follower], cluster.others(follower))
+        cluster.isolate(follower)
         with spans.of[follower].of_request():
             future = cluster[follower].service.get("r", b"k")
         with pytest.raises(Rejected):
@@ -283,7 +281,7 @@ async def test_no_span_stays_open_under_faults(seed: int) -> None:
     spans = ClusterSpans()
     async with cluster_of(5, spans.make, seed=seed) as cluster:
         await cluster.leader()
-        cluster.network.loss = 0.05
+        cluster.network.configure(loss=0.05)
         futures: list[asyncio.Future[Outcome]] = []
         for round_ in range(12):
             for number in range(10):
@@ -292,14 +290,13 @@ async def test_no_span_stays_open_under_faults(seed: int) -> None:
             await asyncio.sleep(0.05)
             victim = cluster.random.choice([*cluster.running])
             if round_ % 3 == 0:
-                await cluster.crash(victim)
-                cluster.start(victim)
+                await cluster.restart(victim)
             elif round_ % 3 == 1:
-                cluster.network.isolate([victim], cluster.others(victim))
+                cluster.isolate(victim)
             else:
                 cluster.network.heal()
         cluster.network.heal()
-        cluster.network.loss = 0
+        cluster.network.configure(loss=0)
         await asyncio.gather(*futures, return_exceptions=True)
         await cluster.level()
         await asyncio.sleep(AGE_S)

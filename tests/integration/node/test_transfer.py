@@ -51,20 +51,17 @@ async def test_leadership_moves_to_the_target_and_no_write_fails(through: str) -
 
 @pytest.mark.parametrize("seed", range(8))
 @in_virtual_time
-async def test_a_leader_isolated_during_a_transfer_reports_its_staleness(
-    seed: int, monkeypatch: pytest.MonkeyPatch
-) -> None:
+async def test_a_leader_isolated_during_a_transfer_reports_its_staleness(seed: int) -> None:
     async with cluster_of(3, seed=seed) as cluster:
         old = await cluster.leader()
-        others, send, loop = cluster.others(old), cluster.network.send, asyncio.get_running_loop()
+        others, loop = cluster.others(old), asyncio.get_running_loop()
         await asyncio.sleep(0.3 + seed * 0.0037)
 
         def cut_off_after_the_handover(messages: Sequence[Message]) -> None:
-            send(messages)
             if any(isinstance(message, TimeoutNow) for message in messages):
-                loop.call_later(0.002, cluster.network.isolate, [old], others)
+                loop.call_later(0.002, cluster.isolate, old)
 
-        monkeypatch.setattr(cluster.network, "send", cut_off_after_the_handover)
+        cluster.network.note = cut_off_after_the_handover
         moving = asyncio.create_task(cluster[old].service.transfer_leadership(others[0]))
         commit = cluster[old].core.state.log.commit
         await cluster.until(lambda: cluster[others[0]].core.state.log.commit > commit)
@@ -160,7 +157,7 @@ async def test_a_transfer_to_an_unreachable_target_fails_no_write() -> None:
         leader = await cluster.leader()
         [target, other] = cluster.others(leader)
         await cluster.level()
-        cluster.network.isolate([target], [leader, other])
+        cluster.isolate(target)
         moving = asyncio.ensure_future(cluster[leader].service.transfer_leadership(target))
         await asyncio.sleep(0.001)
         outcome = await cluster[other].service.put("w", b"k", b"1")

@@ -43,7 +43,7 @@ async def test_requests_of_each_user_are_limited() -> None:
         )
         with pytest.raises(UserLimited, match="USER_REQUESTS_PER_S_MAX") as refused:
             await auth.service_for(ANN)
-        assert 0 < refused.value.retry_after_s <= 0.05
+        assert refused.value.retry_after_s == pytest.approx(0.05)
         token = await auth.internal.users.create_token("ann", "other")
         assert await _served(bench, Caller(token.text.encode()), 1) == 0, "the user counts"
         assert await _served(bench, ROOT, 5) == 5

@@ -48,7 +48,7 @@ from kvorum.node.auth.login import UNTRUSTED_MAX, Caller
 from kvorum.node.auth.security import MergedRanges
 from kvorum.raft.membership import AddLearner
 from tests.integration.node.users_bench import ANN, HOUR_MS, JOBS, ROOT, Bench, bench_of
-from tests.support.node_cluster import OPTIONS, cluster_of
+from tests.support.node_cluster import DEFAULT_TIMING, OPTIONS, cluster_of
 from tests.support.virtual_time import in_virtual_time
 
 MINUTE_MS = 60_000
@@ -228,7 +228,7 @@ async def test_a_front_end_can_check_all_permissions_of_a_request_at_once() -> N
 
 @in_virtual_time
 async def test_users_manage_their_own_tokens_and_root_manages_all() -> None:
-    async with bench_of(1) as bench:
+    async with bench_of(1, **DEFAULT_TIMING) as bench:
         ann, root = await bench.service(ANN), await bench.service(ROOT)
         token = await ann.users.create_token("ann", "ci")
         [shown] = await ann.users.tokens("ann")
@@ -271,11 +271,11 @@ async def test_a_token_revoked_during_its_creation_raises_a_conflict() -> None:
 @in_virtual_time
 async def test_a_token_never_outlives_its_parent() -> None:
     """This covers new tokens, rotated secrets, chains of tokens, and previous secrets."""
-    async with bench_of(1) as bench:
+    async with bench_of(1, **DEFAULT_TIMING) as bench:
         ann = await bench.service(ANN)
         first = await ann.users.create_token("ann", "found", lasts_ms=MINUTE_MS)
         endless = await ann.users.create_token("ann", "endless", lasts_ms=0)
-        assert first.ends_in_ms == MINUTE_MS
+        assert first.ends_in_ms in (MINUTE_MS, MINUTE_MS - 1), "its commit takes up to 1 ms"
         found = await bench.service(Caller(first.text.encode()))
         second = await found.users.create_token("ann", "second", lasts_ms=0)
         third = await (await bench.service(Caller(second.text.encode()))).users.create_token(
@@ -377,7 +377,7 @@ async def test_permissions_are_merged_once_for_all_users_who_have_the_same_roles
 
 @in_virtual_time
 async def test_a_login_lasts_while_a_watch_is_open() -> None:
-    async with bench_of(1, token_ttl_s=60) as bench:
+    async with bench_of(1, token_ttl_s=60, **DEFAULT_TIMING) as bench:
         auth = bench.cluster[bench.leader].member.auth
         auth._verifier.check_password = _known_user(bench)  # type: ignore[method-assign]
         watching, idle = await auth.login("ann", "secret"), await auth.login("ann", "secret")
@@ -427,16 +427,16 @@ async def test_a_token_works_on_restarted_and_new_nodes() -> None:
     """One node was down when the token was created, and the other is new."""
     async with bench_of(3, snapshot_entries=5) as bench:
         cluster, follower = bench.cluster, bench.follower
-        await cluster.crash(follower)
+        cluster.crash(follower)
         root = await bench.service(ROOT)
         token = Caller((await root.users.create_token("ann", "ci")).text.encode())
         for _ in range(20):  # so that they get it by a snapshot
             assert await bench.put(token, b"jobs/1") is Status.SUCCESS
-        cluster.start(follower)
+        await cluster.start(follower)
         await root.change_members(AddLearner("n9"))
         new = cluster[bench.leader].core.membership.at_address("n9")
         assert new is not None
-        cluster.join(new)
+        await cluster.start(new)
         for node in (follower, new):
             await cluster.level()
             service = await bench.service(token, node)
@@ -483,13 +483,11 @@ async def test_an_isolated_node_still_serves_stale_reads_in_optional_mode() -> N
 async def test_a_user_change_names_the_member_that_is_too_old() -> None:
     async with cluster_of(3) as cluster:
         one, old, _ = cluster.ids
-        await cluster.crash(old)
-        cluster.network.levels[old] = OUTCOMES_BYTES_LEVEL
-        cluster.start(old)
+        await cluster.restart(old, level_max=OUTCOMES_BYTES_LEVEL)
         await cluster.leader()
         await cluster.until(lambda: cluster[one].machine.level == OUTCOMES_BYTES_LEVEL)
         with pytest.raises(Conflict, match=f"{old} runs a release without"):
             await cluster[one].service.users.change(AddUser("ann"))
-        await cluster.crash(old)
+        cluster.crash(old)
         with pytest.raises(Conflict, match="requires format level 5"):
             await cluster[one].service.users.change(AddUser("ann"))

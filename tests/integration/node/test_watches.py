@@ -18,7 +18,7 @@ from kvorum.node.kv.watches.watch import Watch
 from kvorum.raft.messages import AppendEntries
 from kvorum.raft.types import NodeId
 from tests.integration.node.clients import write
-from tests.support.node_cluster import NodeCluster, cluster_of
+from tests.support.node_cluster import DEFAULT_TIMING, NodeCluster, cluster_of
 from tests.support.virtual_time import in_virtual_time
 
 ALL = prefix_range(b"")
@@ -81,9 +81,9 @@ async def test_resumed_watches_match_the_log_while_nodes_are_killed(seed: int) -
         for number in range(5):
             await write_on(cluster, 40, f"up{number}")
             victim = cluster.random.choice(sorted(cluster.running))
-            await cluster.crash(victim)
+            cluster.crash(victim)
             await write_on(cluster, 40, f"down{number}")
-            cluster.start(victim)
+            await cluster.start(victim)
         await cluster.leader()
         await write(cluster, cluster.ids[0], b"end", b"1", "end")
         await cluster.level()
@@ -114,7 +114,7 @@ async def fall_behind(cluster: NodeCluster, writes: int) -> tuple[NodeId, NodeId
     late = cluster.others(leader)[0]
     await write(cluster, late, b"first", b"1", "first")
     watch = cluster[late].service.watch(ALL)
-    cluster.network.isolate([late], cluster.others(late))
+    cluster.isolate(late)
     for number in range(writes):
         await write(cluster, leader, b"a", b"%d" % number, f"w{number}")
     await cluster.until(lambda: cluster[leader].core.state.log.first_index > 10)
@@ -178,9 +178,9 @@ async def watched(cluster: NodeCluster) -> tuple[NodeId, list[NodeId], list[Watc
 @in_virtual_time
 async def test_a_node_that_cannot_reach_its_leader_cancels_its_watches() -> None:
     """The leader sends it heartbeats, but no entries beyond the flow control window."""
-    async with cluster_of(3) as cluster:
+    async with cluster_of(3, **DEFAULT_TIMING) as cluster:
         leader, (cut, _), (lone, well) = await watched(cluster)
-        cluster.network.cut(cut, leader)
+        cluster.network.cut([cut], [leader])
         with pytest.raises(WatchEnded) as ended:
             await lone.next(60.0)
         assert (ended.value.reason, ended.value.resume_revision) == ("stopping", 2)
@@ -212,7 +212,7 @@ async def test_a_watch_does_not_start_on_a_lagging_node() -> None:
 @in_virtual_time
 async def test_a_node_with_a_stalled_disk_cancels_its_watches() -> None:
     """It acknowledges nothing, so the leader soon stops sending it entries."""
-    async with cluster_of(3) as cluster:
+    async with cluster_of(3, **DEFAULT_TIMING) as cluster:
         leader, (hangs, _), (lone, well) = await watched(cluster)
         cluster.disks[hangs].sync_s = (600.0, 600.0)
         await write(cluster, leader, b"k", b"2", "w2")
@@ -233,10 +233,12 @@ async def test_a_node_that_cannot_install_a_snapshot_cancels_its_watches(
     async def refuse(*_: object) -> None:
         raise OSError(errno.ENOSPC, "no space left")
 
-    async with cluster_of(3, snapshot_entries=20, snapshot_keep_entries=5) as cluster:
-        leader, (late, other), (lone, well) = await watched(cluster)
-        monkeypatch.setattr(cluster.disks[late].snapshots, "receive", refuse)
-        cluster.network.isolate([late], [leader, other])
+    async with cluster_of(
+        3, snapshot_entries=20, snapshot_keep_entries=5, **DEFAULT_TIMING
+    ) as cluster:
+        leader, (late, _), (lone, well) = await watched(cluster)
+        monkeypatch.setattr(cluster[late].snapshots, "receive", refuse)
+        cluster.isolate(late)
         for number in range(60):
             await write(cluster, leader, b"k", b"1", f"v{number}")
         cluster.network.heal()
@@ -250,13 +252,13 @@ async def test_a_node_that_cannot_install_a_snapshot_cancels_its_watches(
 
 @in_virtual_time
 async def test_an_isolated_node_cancels_its_watches() -> None:
-    async with cluster_of(3) as cluster:
+    async with cluster_of(3, **DEFAULT_TIMING) as cluster:
         leader, (cut, other), (lone, well) = await watched(cluster)
         sent_away: list[str] = []
         for node in (cut, other):
             tell = partial(lambda node, _has_leader: sent_away.append(node), node)
             cluster[node].member.kv.isolation.shed_clients = tell
-        cluster.network.isolate([cut], [leader, other])
+        cluster.isolate(cut)
         with pytest.raises(WatchEnded) as ended:
             await lone.next(60.0)
         assert (ended.value.reason, ended.value.resume_revision) == ("stopping", 2)
@@ -271,9 +273,9 @@ async def test_an_isolated_node_cancels_its_watches() -> None:
 @in_virtual_time
 async def test_a_watch_started_on_an_isolated_node_is_soon_cancelled() -> None:
     """This holds however long the node has been cut off."""
-    async with cluster_of(3) as cluster:
-        leader, (cut, other), _ = await watched(cluster)
-        cluster.network.isolate([cut], [leader, other])
+    async with cluster_of(3, **DEFAULT_TIMING) as cluster:
+        _, (cut, _), _ = await watched(cluster)
+        cluster.isolate(cut)
         for pause_s in (12.0, 25.0, 50.0):
             await asyncio.sleep(pause_s)
             watch = cluster[cut].service.watch(ALL)

@@ -81,7 +81,7 @@ async def test_a_watch_outlives_the_leader_without_gap_or_repetition() -> None:
             await client.event()
             writing = asyncio.create_task(_write_all(app, 40))
             reported = await changes(client, 10)
-            await cluster.crash(leader)
+            cluster.crash(leader)
             reported += await changes(client, 30)
             await writing
         assert [int(last_id or 0) for last_id, _ in reported] == list(range(1, 41))
@@ -125,7 +125,7 @@ async def test_a_lock_passes_on_when_its_holder_is_silent() -> None:
         await cluster.until(
             lambda: cluster[cluster.others(leader)[1]].service.store_info().watchers
         )
-        await cluster.crash(leader)
+        cluster.crash(leader)
         await cluster.until(lambda: waiting.is_complete, timeout_s=30)
         response = json.loads(await waiting.end())
         assert response["held"] is True

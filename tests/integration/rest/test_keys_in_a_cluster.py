@@ -84,7 +84,7 @@ async def test_the_pages_of_a_listing_fit_together_on_different_nodes() -> None:
             await front.fill(node, [*wanted[::10], f"k{len(found):03}x"], len(found))
             if len(found) > 50 and not crashed:
                 crashed = True
-                await cluster.crash(leader)
+                cluster.crash(leader)
                 await cluster.leader()
         assert [item["key"] for item in found] == wanted
         assert {item["value"] for item in found} == {0}
@@ -190,7 +190,7 @@ async def test_a_node_without_a_quorum_rejects_requests_and_changes_nothing() ->
         await front.put(leader, "a", 1)
         await cluster.level()
         [lonely, _] = cluster.others(leader)
-        cluster.network.isolate([lonely], cluster.others(lonely))
+        cluster.isolate(lonely)
         requests = [
             ("GET", "/keys", None),
             ("GET", "/keys?countOnly", None),
@@ -225,7 +225,7 @@ async def test_a_stale_read_catches_up_with_the_revision_that_it_names(target: s
         [lagging, _] = cluster.others(leader)
         await front.fill(leader, "ab", 1)
         await cluster.level()
-        cluster.network.isolate([lagging], cluster.others(lagging))
+        cluster.isolate(lagging)
         await front.put(leader, "a", 2)
         page = (await front.request(leader, "GET", "/keys?limit=1")).json
         cluster.network.heal()
@@ -241,7 +241,7 @@ async def test_a_stale_read_cannot_catch_up_without_a_leader() -> None:
         [lonely, _] = cluster.others(leader)
         await front.fill(leader, "ab", 1)
         await cluster.level()
-        cluster.network.isolate([lonely], cluster.others(lonely))
+        cluster.isolate(lonely)
         await front.put(leader, "a", 2)
         page = (await front.request(leader, "GET", "/keys?limit=1")).json
         target = f"/keys?consistency=stale&cursor={page['cursor']}"
@@ -256,7 +256,7 @@ async def test_a_stale_history_needs_no_leader() -> None:
         [lonely, _] = cluster.others(leader)
         await front.put(leader, "a", 1)
         await cluster.level()
-        cluster.network.isolate([lonely], cluster.others(lonely))
+        cluster.isolate(lonely)
         await front.put(leader, "a", 2)
         for _ in ("it has just lost its leader", "it knows"):
             target = "/history?key=a&before=3&consistency=stale"
@@ -280,7 +280,7 @@ async def test_a_new_watch_on_a_lagging_node_omits_old_changes() -> None:
         [lagging, _] = cluster.others(leader)
         await front.put(leader, "switch", "off")
         await cluster.level()
-        cluster.network.isolate([lagging], cluster.others(lagging))
+        cluster.isolate(lagging)
         await front.put(leader, "switch", "old")
         cluster.network.heal()
         async with streaming(front.app(lagging), b"/watch?key=switch") as watch:
@@ -294,12 +294,12 @@ async def test_a_new_watch_on_a_lagging_node_omits_old_changes() -> None:
 async def test_a_watch_does_not_start_while_a_restarted_node_is_far_behind() -> None:
     async with three_nodes() as (cluster, front, leader):
         [restarted, _] = cluster.others(leader)
-        await cluster.crash(restarted)
+        cluster.crash(restarted)
         await front.put(leader, "a", 1)
         cluster.network.hold(
             lambda message: message.to == restarted and bool(getattr(message, "entries", ()))
         )
-        cluster.start(restarted)
+        await cluster.start(restarted)
         reply = await front.request(restarted, "GET", "/watch?key=a")
         assert (reply.status, reply.json["type"]) == (503, "urn:kvorum:problem:no-leader")
 
@@ -310,7 +310,7 @@ async def test_a_watch_opens_without_a_leader() -> None:
         [lonely, _] = cluster.others(leader)
         await front.put(leader, "a", 1)
         await cluster.level()
-        cluster.network.isolate([lonely], cluster.others(lonely))
+        cluster.isolate(lonely)
         async with streaming(front.app(lonely), b"/watch?key=a") as watch:
             assert (await watch.event()).data == {"revision": 1}
             end = await watch.event()

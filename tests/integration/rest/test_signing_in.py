@@ -385,7 +385,7 @@ async def test_an_applied_user_change_is_returned_even_if_the_quorum_is_then_los
     async with cluster_of(3) as cluster:
         ask = await client_of(cluster)
         leader = await cluster.leader()
-        cluster.network.delay_s = (0.01, 0.02)
+        cluster.network.configure(delay_s=(0.01, 0.02))
         table = cluster[leader].machine.users
 
         def is_after(revision: int) -> bool:
@@ -400,7 +400,7 @@ async def test_an_applied_user_change_is_returned_even_if_the_quorum_is_then_los
             revision = table.counters.revision
             changing = asyncio.ensure_future(ask(method, target, body, status=status))
             await cluster.until(partial(is_after, revision))
-            cluster.network.isolate([leader], cluster.others(leader))
+            cluster.isolate(leader)
             assert "name" in (await changing).json
             cluster.network.heal()
 

@@ -15,6 +15,7 @@ from kvorum.raft.membership import Membership
 from kvorum.raft.messages import InstallSnapshot, Snapshot, StateHash
 from kvorum.raft.types import CoreOptions, EntryId, HardState, Index, NodeId, Term
 from kvorum.schemas.health_issues import LAG_MAX
+from tests.support.memory_snapshots import done
 from tests.support.node.fakes import (
     OTHER,
     SELF,
@@ -25,7 +26,6 @@ from tests.support.node.fakes import (
     options,
     settle,
 )
-from tests.support.node_cluster import MemoryMark
 from tests.unit.node.service_bench import ServiceBench
 
 # --- Readiness ------------------------------------------------------------------------
@@ -113,6 +113,16 @@ async def test_a_restarted_node_is_not_ready_while_it_receives_a_snapshot() -> N
 
 
 # --- State comparison -----------------------------------------------------------------
+
+
+class MemoryMark:
+    """The part of a ``RepairStore`` that records a divergence."""
+
+    wrong_at: Index | None = None
+
+    def mark_diverged(self, wrong_at: Index | None) -> "Future[None]":
+        self.wrong_at = wrong_at
+        return done(None)
 
 
 class CheckBench:

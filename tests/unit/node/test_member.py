@@ -74,15 +74,15 @@ async def test_the_margin_falls_with_each_voter_that_is_lost() -> None:
         await cluster.until(lambda: margin() == 2)
         assert node.sample("kvorum_active_voters") == 5
         assert node.sample("kvorum_leader", leader=leader) == 1
-        await cluster.crash(others[0])
+        cluster.crash(others[0])
         await cluster.until(lambda: margin() == 1)
-        await cluster.crash(others[1])
+        cluster.crash(others[1])
         await cluster.until(lambda: margin() == 0)
         assert node.sample("kvorum_active_voters") == 3
         follower = cluster[others[2]]
         assert follower.sample("kvorum_leader", leader=leader) == 1
         assert follower.sample("kvorum_quorum_margin") is None
-        await cluster.crash(others[2])
+        cluster.crash(others[2])
         await cluster.until(lambda: node.sample("kvorum_has_leader") == 0)
         assert margin() is None
         assert node.sample("kvorum_leader", leader=leader) is None
@@ -95,7 +95,10 @@ async def test_a_transfer_without_a_target_prefers_the_near_voter(position: int)
         leader = await cluster.leader()
         others = cluster.others(leader)
         near, far = others[position], others[1 - position]
-        cluster.network.extra_delay_s[far] = 0.03
-        await asyncio.sleep(2)  # Virtual time, in which heartbeats measure the round trips.
+        cluster.network.hold(lambda message: message.to == far)
+        for _ in range(40):  # Virtual time, in which heartbeats measure the round trips.
+            await asyncio.sleep(0.05)
+            cluster.network.release(lambda _: True)
+        cluster.network.release()
         await cluster[leader].member.hand_over()
         assert await cluster.leader() == near

@@ -2,8 +2,11 @@
 
 from kvorum.mvcc.format_level import CLUSTER_UID_LEVEL
 from kvorum.node.bootstrap.cluster_uid import NO_TAG
+from kvorum.storage.layout import bootstrap_cluster_id
 from tests.support.node_cluster import NodeCluster, cluster_of
 from tests.support.virtual_time import in_virtual_time
+
+CLUSTER = bootstrap_cluster_id(("n1", "n2", "n3")).encode()
 
 
 def tags(cluster: NodeCluster) -> set[bytes]:
@@ -23,20 +26,19 @@ async def test_the_uid_survives_restarts_and_differs_from_the_next_clusters() ->
     async with cluster_of(3) as cluster:
         assert tags(cluster) == {NO_TAG}
         first = await tag_when_ready(cluster)
-        await cluster.crash(*cluster.ids)
-        cluster.start()
+        await cluster.restart()
         assert await tag_when_ready(cluster) == first
     async with cluster_of(3, seed=1) as cluster:
         second = await tag_when_ready(cluster)
-    assert first.startswith(b"cluster:")
-    assert second.startswith(b"cluster:")
+    assert first.startswith(CLUSTER + b":")
+    assert second.startswith(CLUSTER + b":")
     assert first != second
 
 
 @in_virtual_time
 async def test_an_initial_uid_is_recorded() -> None:
     async with cluster_of(3, initial_cluster_uid="given") as cluster:
-        assert await tag_when_ready(cluster) == b"cluster:given"
+        assert await tag_when_ready(cluster) == CLUSTER + b":given"
         await cluster.until(lambda: cluster[cluster.ids[0]].machine.cluster_uid == "given")
 
 
@@ -44,12 +46,8 @@ async def test_an_initial_uid_is_recorded() -> None:
 async def test_a_mixed_cluster_is_ready_without_a_uid_until_it_is_upgraded() -> None:
     async with cluster_of(3) as cluster:
         old = cluster.ids[0]
-        await cluster.crash(old)
-        cluster.network.levels[old] = CLUSTER_UID_LEVEL - 1
-        cluster.start(old)
-        assert await tag_when_ready(cluster) == b"cluster"
-        await cluster.crash(old)
-        del cluster.network.levels[old]
-        cluster.start(old)
-        await cluster.until(lambda: all(tag.startswith(b"cluster:") for tag in tags(cluster)))
+        await cluster.restart(old, level_max=CLUSTER_UID_LEVEL - 1)
+        assert await tag_when_ready(cluster) == CLUSTER
+        await cluster.restart(old)
+        await cluster.until(lambda: all(tag.startswith(CLUSTER + b":") for tag in tags(cluster)))
         assert len(tags(cluster)) == 1
