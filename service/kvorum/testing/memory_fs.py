@@ -74,9 +74,14 @@ class _Content:
     def write_back(self, offset: int, end: int) -> None:
         """Make the range from ``offset`` to ``end`` durable, extending the file if necessary."""
         self.durable.extend(bytes(max(0, end - len(self.durable))))
-        for sector in self._dirty.intersection(_sectors(offset, end)):
-            self._put_on_disk(sector)
-            self._dirty.discard(sector)
+        sectors = _sectors(offset, end)
+        dirty = self._dirty.intersection(sectors)
+        self._dirty -= dirty
+        if dirty and len(dirty) == len(sectors):
+            self._put_on_disk(sectors[0], len(sectors))
+        else:
+            for sector in dirty:
+                self._put_on_disk(sector)
 
     def forget_cached(self) -> None:
         """Replace the page cache with the contents on disk."""
@@ -110,11 +115,11 @@ class _Content:
         end = sector + SECTOR_BYTES
         return self.data[sector:end] != self.durable[sector:end]
 
-    def _put_on_disk(self, sector: int) -> None:
-        """Copy a sector to disk without extending the durable file."""
-        end = min(sector + SECTOR_BYTES, len(self.durable))
+    def _put_on_disk(self, sector: int, count: int = 1) -> None:
+        """Copy consecutive sectors to disk without extending the durable file."""
+        end = min(sector + count * SECTOR_BYTES, len(self.durable))
         self.durable[sector:end] = self.data[sector:end].ljust(max(0, end - sector), b"\0")
-        self._written.add(sector)
+        self._written.update(_sectors(sector, sector + count * SECTOR_BYTES))
 
 
 def _sectors(offset: int, end: int) -> range:
