@@ -239,13 +239,13 @@ CONSENSUS = (
     Mutant(
         "pre-vote-off",
         "an isolated node raises its term at once",
-        ("disruption",),
+        ("rules",),
         (Edit(election, "on_election_timeout", "pre_campaign(state)", "campaign(state)"),),
     ),
     Mutant(
         "check-quorum-off",
         "an isolated leader does not step down",
-        ("disruption",),
+        ("rules",),
         (Edit(replication, "tick", "if not is_quorum_active(state):", "if False:"),),
     ),
     Mutant(

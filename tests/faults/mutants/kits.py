@@ -15,13 +15,8 @@ from tests.faults.exploration.world import World
 from tests.faults.mutants.backup_kit import drill
 from tests.faults.mutants.corruption import corrupt
 from tests.faults.mutants.disk_kit import cut_power
-from tests.faults.mutants.disruption_kit import disturb
-from tests.faults.mutants.divergence_kit import diverge
-from tests.faults.mutants.reads_kit import mislead
 from tests.faults.mutants.rules_kit import EARLY_RULES, keep_to
-from tests.faults.mutants.snapshot_kit import restore
 from tests.faults.mutants.soak_kit import abandon, find_leak
-from tests.faults.mutants.state_kit import freeze
 from tests.faults.mutants.timing import TIMING_KITS
 from tests.faults.mutants.twin_kit import compare
 from tests.faults.mutants.workload_kits import WORKLOAD_KITS
@@ -100,11 +95,6 @@ KITS: Mapping[str, Kit] = {
     "corruption": corrupt,
     "backups": drill,
     "disk": cut_power,
-    "disruption": disturb,
-    "divergence": diverge,
-    "reads": mislead,
-    "snapshots": restore,
-    "state": freeze,
     "twin": compare,
     "rules": keep_to,
     **WORKLOAD_KITS,

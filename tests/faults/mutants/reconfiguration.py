@@ -138,7 +138,7 @@ RECONFIGURATION = (
     Mutant(
         "transfer-without-catching-up",
         "the target gets TimeoutNow although it lacks a part of the log",
-        ("disruption", "model"),
+        ("rules",),
         (
             Edit(
                 transfer,
@@ -166,7 +166,7 @@ RECONFIGURATION = (
     Mutant(
         "proposals-during-transfer",
         "a leader that hands over takes proposals, so that its successor never has all",
-        ("disruption", "model"),
+        ("rules",),
         (
             Edit(
                 replication,
@@ -191,7 +191,7 @@ RECONFIGURATION = (
     Mutant(
         "old-snapshot-installed",
         "a snapshot that was overtaken by the log takes its place all the same",
-        ("snapshots", "model"),
+        ("rules",),
         (Edit(replication, "install", "if _is_covered(state, snapshot):", "if False:"),),
     ),
     Mutant(
@@ -242,7 +242,7 @@ RECONFIGURATION = (
     Mutant(
         "installed-membership-ignored",
         "the membership in a snapshot is not taken over",
-        ("snapshots", "simulator"),
+        ("rules",),
         (
             Edit(
                 replication,

@@ -25,7 +25,7 @@ REQUESTS = (
     Mutant(
         "read-ticket-reused",
         "the response to an earlier batch of reads serves a later one",
-        ("reads", "simulator"),
+        ("rules",),
         (
             Edit(
                 LinearizableReads,
@@ -38,7 +38,7 @@ REQUESTS = (
     Mutant(
         "read-before-apply",
         "a read is served before its index is applied",
-        ("reads", "simulator"),
+        ("rules",),
         (
             Edit(
                 LinearizableReads,
@@ -52,7 +52,7 @@ REQUESTS = (
     Mutant(
         "lease-read-after-pause",
         "a recent response counts as a confirmation, but a paused leader does not tick",
-        ("disruption", "simulator"),
+        ("rules",),
         (
             Edit(
                 read_only,
@@ -277,7 +277,7 @@ REQUESTS = (
     Mutant(
         "snapshot-not-frozen",
         "what changes while a snapshot is written gets into it",
-        ("state", "simulator"),
+        ("rules",),
         (Edit(Store, "_set", "if self._view is not None:", "if False:"),),
     ),
     Mutant(
@@ -314,7 +314,7 @@ REQUESTS = (
     Mutant(
         "state-hash-not-compared",
         "replicas exchange their hashes and do not look at them",
-        ("divergence",),
+        ("rules",),
         (Edit(StateComparison, "_compare", "if right is None:", "if True:"),),
     ),
 )

@@ -32,7 +32,7 @@ SAMPLE = (
 HARMLESS = Mutant(
     "harmless",
     "nothing is different",
-    ("disruption",),
+    ("rules",),
     (Edit(membership, "majority", "return voters // 2 + 1", "return 1 + voters // 2"),),
 )
 
@@ -89,7 +89,7 @@ def test_text_that_is_not_there_is_an_error() -> None:
 
 def test_a_mutant_that_changes_nothing_survives() -> None:
     verdict = Verdict("harmless")
-    assert [fails(HARMLESS, "disruption", seed) for seed in range(1, 7)] == [""] * 6
+    assert [fails(HARMLESS, "rules", seed) for seed in range(1, 7)] == [""] * 6
     assert "SURVIVES" in row(verdict)
 
 
