@@ -50,7 +50,7 @@ async def test_a_learner_is_not_promoted_before_it_has_introduced_itself() -> No
 async def test_a_replacement_is_no_voter_and_not_ready_before_its_introduction() -> None:
     async with cluster_of(3) as cluster:
         leader = await cluster.leader()
-        [lost, _] = cluster.others(leader)
+        [lost, other] = cluster.others(leader)
         await cluster.level()
         cluster.crash(lost)
         await asyncio.sleep(1)
@@ -67,3 +67,5 @@ async def test_a_replacement_is_no_voter_and_not_ready_before_its_introduction()
         await cluster.until(lambda: cluster[heir].service.is_ready()[0])
         membership = cluster[leader].core.membership
         assert (heir in membership.voters, membership.is_joint) == (True, False)
+        cluster.crash(other)
+        await write(cluster, heir, b"k", b"1", "w")

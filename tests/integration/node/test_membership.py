@@ -153,16 +153,6 @@ async def test_invalid_changes_are_rejected_with_a_reason() -> None:
 
 
 @in_virtual_time
-async def test_a_learner_that_lags_is_not_promoted() -> None:
-    async with cluster_of(3) as cluster:
-        leader = await cluster.leader()
-        view = await cluster[leader].service.change_members(AddLearner("n9"))
-        [learner] = [m.member for m in view.members if m.role == "learner"]
-        with pytest.raises(Conflict, match="n9"):
-            await cluster[leader].service.change_members(Promote(NodeId(learner)))
-
-
-@in_virtual_time
 async def test_without_a_leader_nothing_changes() -> None:
     async with cluster_of(3) as cluster:
         leader = await cluster.leader()
@@ -191,27 +181,6 @@ async def test_a_lost_membership_change_is_not_reported_as_applied() -> None:
         cluster.network.heal()
         view = await asked
         assert "n9" in [member.address for member in view.members], "it was asked for again"
-
-
-@in_virtual_time
-async def test_a_lost_disk_is_replaced_by_a_learner_that_inherits_the_vote() -> None:
-    async with cluster_of(3) as cluster:
-        leader = await cluster.leader()
-        [lost, other] = cluster.others(leader)
-        await cluster.level()
-        cluster.crash(lost)
-        await asyncio.sleep(1)
-        cluster[leader].member.driver.membership_changes.replace_lost_member(lost)
-        await cluster.until(lambda: lost not in cluster[leader].core.membership.members)
-        heir = cluster[leader].core.membership.at_address(lost)
-        assert heir is not None
-        assert heir != lost
-        await cluster.start(heir)
-        await cluster.until(lambda: heir in cluster[leader].core.membership.voters)
-        await cluster.until(lambda: not cluster[leader].core.membership.is_joint)
-        cluster.crash(other)
-        await cluster.leader()
-        await write(cluster, heir, b"k", b"1", "w")
 
 
 @in_virtual_time

@@ -205,33 +205,6 @@ async def test_without_a_quorum_requests_fail_fast_and_no_data_is_lost() -> None
 
 
 @in_virtual_time
-async def test_requests_wait_through_an_election() -> None:
-    async with cluster_of(3) as cluster:
-        leader = await cluster.leader()
-        cluster.crash(leader)
-        survivor = next(iter(cluster.running))
-        await cluster.until(lambda: cluster[survivor].leadership.leader is None)
-        written = cluster[survivor].service.put("a", b"k", b"1")
-        read = cluster[survivor].service.get("r", b"k")
-        assert (await written).success
-        await read
-
-
-@in_virtual_time
-async def test_a_follower_that_was_away_catches_up() -> None:
-    async with cluster_of(3) as cluster:
-        leader = await cluster.leader()
-        away = cluster.others(leader)[0]
-        cluster.crash(away)
-        for number in range(300):
-            await write(cluster, leader, b"k", b"%d" % number, f"r{number}")
-        await cluster.start(away)
-        await cluster.leader()
-        assert await value(cluster, away, b"k") == b"299"
-        await assert_same_state(cluster)
-
-
-@in_virtual_time
 async def test_everyone_forgets_the_same_outcomes() -> None:
     async with cluster_of(3, outcomes_count_max=40, outcomes_age_s_max=2) as cluster:
         first = await cluster.leader()

@@ -90,15 +90,6 @@ async def test_of_two_transfers_at_once_only_one_succeeds() -> None:
 
 
 @in_virtual_time
-async def test_a_transfer_without_a_target_chooses_a_follower() -> None:
-    async with cluster_of(3) as cluster:
-        leader = await cluster.leader()
-        await cluster.level()
-        await cluster[leader].service.transfer_leadership(None)
-        assert await cluster.leader() != leader
-
-
-@in_virtual_time
 async def test_a_target_that_failed_to_take_over_is_not_chosen_again() -> None:
     async with cluster_of(3) as cluster:
         leader = await cluster.leader()

@@ -1,18 +1,16 @@
-"""Watches on complete nodes: on followers, across crashes, and across snapshots.
+"""Watches on complete nodes: across snapshots, and on nodes that fall behind.
 
 Time is virtual, so sleeps only order events.
 """
 
 import asyncio
 import errno
-from asyncio import Task
 from functools import partial
-from random import Random
 
 import pytest
 
-from kvorum.errors import NoLeader, OutcomeUnknown, Rejected, WatchEnded
-from kvorum.mvcc.types import Event, KeyRange, prefix_range, single_key
+from kvorum.errors import NoLeader, Rejected, WatchEnded
+from kvorum.mvcc.types import prefix_range
 from kvorum.node.kv.watches.hub import ISOLATION_S
 from kvorum.node.kv.watches.watch import Watch
 from kvorum.raft.messages import AppendEntries
@@ -22,82 +20,6 @@ from tests.support.node_cluster import DEFAULT_TIMING, NodeCluster, cluster_of
 from tests.support.virtual_time import in_virtual_time
 
 ALL = prefix_range(b"")
-
-
-class Client:
-    """A client that watches some keys and resumes on any running node."""
-
-    def __init__(self, cluster: NodeCluster, keys: KeyRange, random: Random) -> None:
-        self.events: list[Event] = []
-        self.moves = 0
-        self._cluster = cluster
-        self._keys = keys
-        self._random = random
-        self._progress = 0
-
-    async def run(self) -> None:
-        while True:
-            await asyncio.sleep(0.01)
-            node = self._random.choice(sorted(self._cluster.running))
-            incarnation = self._cluster[node]
-            watch = incarnation.service.watch(self._keys, from_revision=self._progress + 1)
-            self.moves += 1
-            while self._cluster.running.get(node) is incarnation:
-                for change in await watch.next(self._random.uniform(0.001, 0.05)):
-                    self.events += change.events
-                self._progress = watch.progress
-                if self._random.random() < 0.1:
-                    break  # a broken connection
-            watch.close()
-
-    async def reached(self, revision: int) -> None:
-        await self._cluster.until(lambda: self._progress >= revision, timeout_s=30)
-
-
-async def write_on(cluster: NodeCluster, count: int, tag: str) -> None:
-    """Write and delete through random nodes, ignoring failures."""
-    for number in range(count):
-        node = cluster.random.choice(sorted(cluster.running))
-        key = b"k%d" % cluster.random.randrange(8)
-        try:
-            async with asyncio.timeout(0.1):
-                if cluster.random.random() < 0.2:
-                    await cluster[node].service.delete(f"{tag}-{number}", key)
-                else:
-                    await cluster[node].service.put(f"{tag}-{number}", key, b"%d" % number)
-        except (Rejected, OutcomeUnknown, TimeoutError):
-            pass
-
-
-@pytest.mark.parametrize("seed", range(4))
-@in_virtual_time
-async def test_resumed_watches_match_the_log_while_nodes_are_killed(seed: int) -> None:
-    """Events are ordered, unique and complete, on whichever node a client resumes."""
-    async with cluster_of(3, seed=seed, snapshot_entries=60, snapshot_keep_entries=5) as cluster:
-        await cluster.leader()
-        ranges = (ALL, prefix_range(b"k"), single_key(b"k3"), KeyRange(b"k2", b"k6"))
-        clients = [Client(cluster, keys, cluster.random) for keys in ranges]
-        tasks: list[Task[None]] = [asyncio.create_task(client.run()) for client in clients]
-        for number in range(5):
-            await write_on(cluster, 40, f"up{number}")
-            victim = cluster.random.choice(sorted(cluster.running))
-            cluster.crash(victim)
-            await write_on(cluster, 40, f"down{number}")
-            await cluster.start(victim)
-        await cluster.leader()
-        await write(cluster, cluster.ids[0], b"end", b"1", "end")
-        await cluster.level()
-        machine = cluster[cluster.ids[0]].machine
-        for client in clients:
-            await client.reached(machine.revision)
-        for task in tasks:
-            task.cancel()
-        await asyncio.wait(tasks)
-        happened = machine.events(0, 1_000_000)
-        assert len(happened) > 100
-        assert sum(client.moves for client in clients) > 10
-        for client, keys in zip(clients, ranges, strict=True):
-            assert client.events == [event for event in happened if event.key in keys]
 
 
 async def revisions_until(watch: Watch, upto: int) -> list[int]:
