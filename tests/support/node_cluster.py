@@ -19,8 +19,8 @@ from kvorum.node.member import Member, Ports
 from kvorum.node.options import NodeOptions
 from kvorum.node.ports import Origin
 from kvorum.node.transport_view import Assignment
-from kvorum.raft.membership import address_of
-from kvorum.raft.messages import Message
+from kvorum.raft.membership import AddLearner, address_of
+from kvorum.raft.messages import AppendEntries, InstallSnapshot, Message
 from kvorum.raft.types import Index, NodeId
 from kvorum.storage.layout import bootstrap_cluster_id
 from kvorum.telemetry.metrics.all_metrics import MemberMetrics
@@ -80,6 +80,17 @@ class Network(SimulatedNetwork["Transport"]):
     def hold(self, wanted: Wanted) -> None:
         """Hold matching messages until :meth:`release`."""
         self.holds = wanted
+
+    def hold_data(self, to: NodeId | None = None) -> None:
+        """Hold entries and snapshots, for one node or for all, but let heartbeats through."""
+
+        def carries_data(message: Message) -> bool:
+            has_entries = isinstance(message, AppendEntries) and bool(message.entries)
+            return to in (None, message.to) and (
+                has_entries or isinstance(message, InstallSnapshot)
+            )
+
+        self.hold(carries_data)
 
     def release(self, wanted: Wanted | None = None) -> None:
         """Send the matching held messages. Without ``wanted``, send all and stop holding."""
@@ -262,6 +273,13 @@ class NodeCluster:
         """Partition ``nodes`` from the other initial members until the network is healed."""
         self.network.divide(nodes, self.others(*nodes))
 
+    async def add_learner(self, asked: NodeId, address: str = "n9") -> NodeId:
+        """Add a learner through the node ``asked`` without starting it, and return its ID."""
+        view = await self[asked].member.auth.internal.change_members(AddLearner(address))
+        [added] = [member for member in view.members if member.address == address]
+        assert added.role == "learner"
+        return NodeId(added.member)
+
     async def close(self) -> None:
         """End the tasks of all nodes, including those that have crashed."""
         tasks = []
@@ -301,6 +319,17 @@ class NodeCluster:
         leader = self.agreed_leader(among)
         assert leader is not None
         return leader
+
+    async def roles(self) -> list[NodeId]:
+        """Wait for a leader, and return the initial members with the leader first."""
+        leader = await self.leader()
+        return [leader, *self.others(leader)]
+
+    async def settled(self) -> list[NodeId]:
+        """Return the :meth:`roles`, once all nodes have applied the leader's log."""
+        roles = await self.roles()
+        await self.level()
+        return roles
 
     def others(self, *nodes: NodeId) -> list[NodeId]:
         """Return the initial members except ``nodes``."""

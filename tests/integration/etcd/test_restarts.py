@@ -6,15 +6,12 @@
 import asyncio
 from collections.abc import AsyncIterator
 from contextlib import asynccontextmanager
-from functools import partial
 
 import pytest
 from google.protobuf.message import Message
 
 from kvorum.etcd.pb import etcd_pb2 as pb
 from kvorum.net.http2.calls import CallFailed, Handlers
-from kvorum.raft.messages import AppendEntries
-from kvorum.raft.messages import Message as PeerMessage
 from kvorum.raft.types import NodeId
 from tests.integration.node.clients import write
 from tests.support.etcd.fake_calls import FakeStreamCall, ask
@@ -25,11 +22,6 @@ from tests.support.virtual_time import in_virtual_time
 KEY = b"leader"
 MISSED = 5
 """Revisions that were made while the node was down."""
-
-
-def is_news(node: NodeId, message: PeerMessage) -> bool:
-    """Return whether the message carries entries to ``node``. Heartbeats do not match."""
-    return message.to == node and isinstance(message, AppendEntries) and bool(message.entries)
 
 
 async def write_twice(cluster: NodeCluster, leader: NodeId) -> None:
@@ -49,7 +41,7 @@ async def restarted() -> AsyncIterator[tuple[NodeCluster, Handlers]]:
         cluster.crash(node)
         for number in range(MISSED):
             await write(cluster, leader, KEY, b'"new"', f"missed {number}")
-        cluster.network.hold(partial(is_news, node))
+        cluster.network.hold_data(node)
         await cluster.start(node)
         await cluster.until(lambda: cluster[node].machine.revision)
         yield cluster, authenticated_services(cluster[node].member.auth)

@@ -6,8 +6,7 @@ import pytest
 
 from kvorum.node.fence import Cause
 from kvorum.node.status.readiness import Serving
-from kvorum.raft.membership import AddLearner, Remove
-from kvorum.raft.messages import AppendEntries, InstallSnapshot, Message
+from kvorum.raft.membership import Remove
 from kvorum.raft.types import NodeId
 from tests.integration.node.clients import write
 from tests.support.node_cluster import NodeCluster, cluster_of
@@ -32,16 +31,6 @@ def changes_of(cluster: NodeCluster, *nodes: NodeId) -> list[Serving]:
     return changes
 
 
-def hold_data(cluster: NodeCluster, node: NodeId) -> None:
-    """Let heartbeats reach ``node``, but no entries or snapshots."""
-
-    def carries_data(message: Message) -> bool:
-        has_entries = isinstance(message, AppendEntries) and bool(message.entries)
-        return message.to == node and (has_entries or isinstance(message, InstallSnapshot))
-
-    cluster.network.hold(carries_data)
-
-
 @pytest.mark.parametrize("snapshot_entries", [100_000, 10], ids=["log", "snapshot"])
 @pytest.mark.parametrize("cause", ["restart", "partition", "join", "slow link"])
 @in_virtual_time
@@ -57,9 +46,8 @@ async def test_a_follower_does_not_serve_while_it_catches_up(
         elif cause == "partition":
             cluster.isolate(node)
         elif cause == "join":
-            view = await cluster[leader].service.change_members(AddLearner("n4"))
-            [node] = (NodeId(each.member) for each in view.members if each.role == "learner")
-        hold_data(cluster, node)
+            node = await cluster.add_learner(leader)
+        cluster.network.hold_data(node)
         for number in range(30):
             await write(cluster, leader, b"k", b"1", f"w{number}")
         await asyncio.sleep(LONG_S)

@@ -12,7 +12,6 @@ import pytest
 from kvorum.errors import OutcomeUnknown, Rejected
 from kvorum.mvcc.commands import Put
 from kvorum.mvcc.types import Outcome
-from kvorum.raft.messages import AppendEntries
 from tests.integration.node.clients import assert_same_state, value
 from tests.support.node_cluster import NodeCluster, cluster_of
 from tests.support.virtual_time import in_virtual_time
@@ -36,8 +35,7 @@ async def test_every_node_takes_writes_and_reads(size: int) -> None:
 @in_virtual_time
 async def test_many_writes_at_once_share_few_entries() -> None:
     async with cluster_of(3) as cluster:
-        leader = await cluster.leader()
-        await cluster.level()
+        leader, *_ = await cluster.settled()
         before = cluster[leader].core.state.log.last_index
         writes = [
             cluster[node].service.put(f"{node}-{number}", b"k", b"1")
@@ -111,11 +109,9 @@ async def _assert_nothing_waits(cluster: NodeCluster) -> None:
 async def test_a_node_that_lags_takes_new_writes() -> None:
     """The leader has already evicted the outcomes of entries that this node has not applied."""
     async with cluster_of(3, outcomes_count_max=10, outcomes_age_s_max=1) as cluster:
-        leader = await cluster.leader()
-        await cluster.level()
-        late = cluster.others(leader)[0]
+        leader, late, *_ = await cluster.settled()
         network, machine = cluster.network, cluster[leader].machine
-        network.hold(lambda m: m.to == late and isinstance(m, AppendEntries) and bool(m.entries))
+        network.hold_data(late)
         for number in range(3):
             assert (await cluster[leader].service.put(f"{number}", b"k", b"1")).success
             await asyncio.sleep(2)

@@ -71,8 +71,7 @@ async def test_a_snapshot_damaged_before_a_transfer_is_replaced(late: int) -> No
 @in_virtual_time
 async def test_a_snapshot_damaged_during_a_transfer_is_detected_on_retry() -> None:
     async with cluster_of(3, seed=1, **SMALL) as cluster:
-        leader = await cluster.leader()
-        [slow, _] = cluster.others(leader)
+        leader, slow, _ = await cluster.roles()
         cluster.crash(slow)
         await write_many(cluster, leader, LARGE)
         cluster.network.hold(lambda message: isinstance(message, InstallSnapshot))
@@ -92,8 +91,7 @@ async def test_a_snapshot_damaged_during_a_transfer_is_detected_on_retry() -> No
 async def test_a_damaged_snapshot_is_rewritten_even_if_the_state_is_unchanged() -> None:
     """Nothing was applied since, so the new snapshot has the same name and intended content."""
     async with cluster_of(3, seed=1, **SMALL, state_check_interval_s=0) as cluster:
-        leader = await cluster.leader()
-        [slow, _] = cluster.others(leader)
+        leader, slow, _ = await cluster.roles()
         await write_many(cluster, leader)  # so that it need not introduce itself again
         cluster.crash(slow)
         store = cluster[leader].snapshots
@@ -122,8 +120,7 @@ async def test_replacing_damaged_snapshots_is_rate_limited(
 ) -> None:
     """Replacements are at least one snapshot retry interval apart."""
     async with cluster_of(3, seed=1, **SMALL, **DEFAULT_TIMING) as cluster:
-        leader = await cluster.leader()
-        [slow, _] = cluster.others(leader)
+        leader, slow, _ = await cluster.roles()
         cluster.crash(slow)
         await asyncio.sleep(2)  # Until the absent node no longer pins the log.
         await write_many(cluster, leader)

@@ -4,7 +4,7 @@ import asyncio
 from collections.abc import Awaitable
 
 from kvorum.mvcc.format_level import EARLY_COMMIT_LEVEL
-from kvorum.raft.messages import AppendEntries, AppendResponse, Message
+from kvorum.raft.messages import AppendResponse
 from kvorum.raft.types import NodeId
 from tests.integration.node.clients import value, write
 from tests.support.node_cluster import NodeCluster, cluster_of
@@ -19,10 +19,10 @@ async def settled(cluster: NodeCluster) -> list[NodeId]:
     # With exactly equal delays, two nodes that call each other would never finish a handshake.
     cluster.network.configure(delay_s=(0.999 * DELAY_S, DELAY_S))
     set_sync(cluster, SYNC_S, *cluster.ids)
-    leader = await cluster.leader()
-    await write(cluster, leader, b"k", b"old", "first")
+    nodes = await cluster.roles()
+    await write(cluster, nodes[0], b"k", b"old", "first")
     await asyncio.sleep(0.5)  # The format level rises meanwhile.
-    return [leader, *cluster.others(leader)]
+    return nodes
 
 
 def set_sync(cluster: NodeCluster, seconds: float, *nodes: NodeId) -> None:
@@ -36,10 +36,6 @@ async def round_trips(request: Awaitable[object]) -> int:
     start_s = loop.time()
     await request
     return int((loop.time() - start_s) / (2 * DELAY_S) + 0.01)
-
-
-def has_entries(message: Message) -> bool:
-    return isinstance(message, AppendEntries) and bool(message.entries)
 
 
 @in_virtual_time
@@ -101,7 +97,7 @@ async def test_reads_resume_if_the_reported_entries_are_lost_with_the_leader() -
     async with cluster_of(3) as cluster:
         leader, writer, reader = await settled(cluster)
         log = cluster[leader].core.state.log
-        cluster.network.hold(has_entries)
+        cluster.network.hold_data()
         writes = []
         for number in range(4):  # More entries than the next leader will append.
             last = log.last_index

@@ -8,7 +8,7 @@ import asyncio
 import pytest
 
 from kvorum.errors import Conflict
-from kvorum.raft.membership import AddLearner, Promote, address_of
+from kvorum.raft.membership import Promote, address_of
 from kvorum.raft.messages import Message, Propose
 from tests.integration.node.clients import write
 from tests.support.node_cluster import NodeCluster, cluster_of
@@ -33,9 +33,7 @@ async def test_a_learner_is_not_promoted_before_it_has_introduced_itself() -> No
     async with cluster_of(3) as cluster:
         leader = await cluster.leader()
         cluster.network.hold(_from_newcomer)
-        await cluster[leader].service.change_members(AddLearner(NEW))
-        learner = cluster[leader].core.membership.at_address(NEW)
-        assert learner is not None
+        learner = await cluster.add_learner(leader, NEW)
         await cluster.start(learner)
         await _is_caught_up(cluster)
         with pytest.raises(Conflict, match="has not introduced itself yet"):
@@ -49,9 +47,7 @@ async def test_a_learner_is_not_promoted_before_it_has_introduced_itself() -> No
 @in_virtual_time
 async def test_a_replacement_is_no_voter_and_not_ready_before_its_introduction() -> None:
     async with cluster_of(3) as cluster:
-        leader = await cluster.leader()
-        [lost, other] = cluster.others(leader)
-        await cluster.level()
+        leader, lost, other = await cluster.settled()
         cluster.crash(lost)
         await asyncio.sleep(1)
         cluster[leader].member.driver.membership_changes.replace_lost_member(lost)

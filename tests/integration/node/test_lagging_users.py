@@ -33,8 +33,6 @@ from kvorum.node.auth.login import Caller
 from kvorum.node.kv.txn_results import Get, Transaction
 from kvorum.node.service import KvService
 from kvorum.raft.membership import AddLearner
-from kvorum.raft.messages import AppendEntries, InstallSnapshot, Message
-from kvorum.raft.types import NodeId
 from kvorum.rest.app import create_app
 from kvorum.rest.types import RestOptions
 from tests.integration.node.users_bench import ANN, JOBS, ROOT, bench_of
@@ -46,11 +44,6 @@ async def keys_of_lease(service: KvService) -> object:
     """Catch up and then read the lease's keys, as the front ends do."""
     await service.catch_up()
     return service.lease("l", keys_max=9)
-
-
-def is_news(node: NodeId, message: Message) -> bool:
-    """Return whether the message carries entries to ``node``. Heartbeats do not match."""
-    return message.to == node and isinstance(message, AppendEntries) and bool(message.entries)
 
 
 # --- one node ------------------------------------------------------------------------------
@@ -115,7 +108,7 @@ async def test_a_lagging_node_stops_serving_stale_reads_despite_heartbeats() -> 
         assert await bench.put(ANN, b"jobs/1") is Status.SUCCESS
         await cluster.level()
         ann = await bench.service(ANN, follower)
-        cluster.network.hold(partial(is_news, follower))
+        cluster.network.hold_data(follower)
         await bench.change(RevokeRole("ann", "jobs"))
         await asyncio.sleep(4)
         assert ann.get_stale("a", b"jobs/1").record is not None, "by the node's own table"
@@ -139,7 +132,7 @@ async def test_a_starting_node_serves_no_stale_reads_before_it_has_caught_up() -
         await cluster.level()
         cluster.crash(follower)
         await bench.change(RevokeRole("ann", "jobs"))
-        cluster.network.hold(partial(is_news, follower))
+        cluster.network.hold_data(follower)
         await cluster.start(follower)
         machine = cluster[follower].machine
         await cluster.until(lambda: machine.users.mode is Mode.ON)
@@ -330,15 +323,8 @@ async def test_a_lagging_new_member_does_not_reject_user_changes_as_conflicts() 
     """It does not yet know that all members support users, which must not cause a conflict."""
     async with bench_of(3) as bench:
         cluster = bench.cluster
-        cluster.network.hold(
-            lambda message: (
-                message.to not in cluster.ids
-                and (isinstance(message, InstallSnapshot) or is_news(message.to, message))
-            )
-        )
-        await (await bench.service(ROOT)).change_members(AddLearner("n4"))
-        members = cluster[bench.leader].core.membership.members
-        new = next(one for one in members if one not in cluster.ids)
+        new = await cluster.add_learner(bench.leader)
+        cluster.network.hold_data(new)
         await cluster.start(new)
         await cluster.until(lambda: cluster[new].leadership.leader)
         root = await bench.service(ROOT, new)

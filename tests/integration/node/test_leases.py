@@ -39,8 +39,7 @@ async def test_a_lease_expires_on_time_in_an_idle_cluster() -> None:
 @in_virtual_time
 async def test_a_lease_that_is_kept_alive_does_not_end() -> None:
     async with cluster_of(3, lease_checkpoint_s=CHECKPOINT_S, **DEFAULT_TIMING) as cluster:
-        leader = await cluster.leader()
-        [follower, _] = cluster.others(leader)
+        leader, follower, _ = await cluster.roles()
         await grant(cluster, follower, "l", 2)
         await attach(cluster, follower, b"k", "l")
         for number in range(10):
@@ -94,8 +93,7 @@ async def test_lease_time_pauses_in_an_outage_and_resumes_from_the_checkpoint() 
 @in_virtual_time
 async def test_an_idle_cluster_without_leases_writes_nothing() -> None:
     async with cluster_of(3, **DEFAULT_TIMING) as cluster:
-        leader = await cluster.leader()
-        await cluster.level()
+        leader, *_ = await cluster.settled()
         await asyncio.sleep(1)
         before = cluster[leader].core.state.log.last_index
         await asyncio.sleep(30)

@@ -9,8 +9,7 @@ import logging
 import pytest
 
 from kvorum.mvcc.format_level import CLIENT_ADDRESSES_LEVEL, FIRST_LEVEL, NEWEST_LEVEL, USERS_LEVEL
-from kvorum.raft.membership import AddLearner
-from kvorum.raft.types import EntryKind, NodeId
+from kvorum.raft.types import EntryKind
 from kvorum.storage.layout import read_identity
 from kvorum.testing.sim_boot import DATA
 from tests.integration.node.clients import assert_same_state, write
@@ -50,7 +49,7 @@ async def test_the_level_rises_when_the_last_old_member_is_upgraded() -> None:
 async def test_a_learner_counts_too() -> None:
     async with cluster_of(1, level_max=FIRST_LEVEL) as cluster:
         leader = await cluster.leader()
-        new = await added(cluster, leader)
+        new = await cluster.add_learner(leader)
         await cluster.restart(leader, level_max=NEWEST_LEVEL)
         await cluster.leader()
         await asyncio.sleep(LONG_S)
@@ -67,7 +66,7 @@ async def test_a_new_member_learns_it_from_a_snapshot() -> None:
         for number in range(60):
             await write(cluster, leader, b"k", b"%d" % number, f"w{number}")
         await cluster.until(lambda: cluster[leader].core.state.log.first_index > 20)
-        new = await added(cluster, leader)
+        new = await cluster.add_learner(leader)
         await cluster.start(new)
         await cluster.until(lambda: levels(cluster) == {NEWEST_LEVEL})
         assert read_identity(cluster.disks[new].fs, DATA).format_version == NEWEST_LEVEL
@@ -128,14 +127,7 @@ async def test_a_new_member_does_not_log_earlier_format_upgrades(
         await cluster.until(lambda: levels(cluster) == {NEWEST_LEVEL})
         await asyncio.sleep(LONG_S)
         assert logged_levels(caplog) == [NEWEST_LEVEL]
-        await cluster.start(await added(cluster, leader))
+        await cluster.start(await cluster.add_learner(leader))
         await asyncio.sleep(LONG_S)
         assert levels(cluster) == {NEWEST_LEVEL}
         assert logged_levels(caplog) == []
-
-
-async def added(cluster: NodeCluster, leader: NodeId) -> NodeId:
-    """Add a learner without starting it, and return its ID."""
-    view = await cluster[leader].service.change_members(AddLearner("n9"))
-    [new] = [m.member for m in view.members if m.member != leader]
-    return NodeId(new)

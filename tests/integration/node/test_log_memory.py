@@ -8,7 +8,6 @@ import asyncio
 import pytest
 
 from kvorum.errors import NoLeader
-from kvorum.raft.membership import AddLearner
 from kvorum.raft.messages import Snapshot
 from kvorum.raft.types import Index, NodeId
 from kvorum.storage.recovery import recover
@@ -51,9 +50,7 @@ async def test_a_large_key_that_is_overwritten_leaves_little_of_the_log() -> Non
             kept = log.page(log.first_index, log.last_index)
             assert sum(len(entry.data) for entry in kept) <= log_bytes(cluster, node) <= LOG_BYTES
             assert recover(cluster.disks[node].fs, WAL).entries[0].index == 1, "the disk has all"
-        await cluster[leader].service.change_members(AddLearner("n9"))
-        learner = cluster[leader].core.membership.at_address("n9")
-        assert learner is not None
+        learner = await cluster.add_learner(leader)
         await cluster.start(learner)
         await cluster.until(lambda: cluster[learner].machine.key_count == 1)
         await overwrite(cluster, leader, 1, tag="after")
@@ -64,8 +61,7 @@ async def test_a_large_key_that_is_overwritten_leaves_little_of_the_log() -> Non
 async def test_a_node_that_was_away_for_a_moment_gets_entries() -> None:
     """The entries that it lacks stay in memory, over the limit, until a snapshot covers them."""
     async with cluster_of(3) as cluster:
-        leader = await cluster.leader()
-        [late, _] = cluster.others(leader)
+        leader, late, _ = await cluster.roles()
         await overwrite(cluster, leader, 20)
         await cluster.level()
         cluster.crash(late)
@@ -83,8 +79,7 @@ async def test_a_node_that_was_away_for_a_moment_gets_entries() -> None:
 async def test_log_memory_stays_bounded_while_a_node_is_down() -> None:
     limit = 8 << 20
     async with cluster_of(3, snapshot_bytes=limit, snapshot_keep_entries=10_000) as cluster:
-        leader = await cluster.leader()
-        [late, _] = cluster.others(leader)
+        leader, late, _ = await cluster.roles()
         cluster.crash(late)
         for part in range(6):
             await overwrite(cluster, leader, 15, tag=f"part{part}-")
@@ -102,8 +97,7 @@ async def test_the_log_stays_near_the_store_size_while_a_node_is_down() -> None:
     """A memory limit of 2.5 times the quota is enough, because the log uses half of the rest."""
     limits = {"log_memory_bytes": 1 << 16, "snapshot_bytes": 1 << 20, "history_bytes_max": 1}
     async with cluster_of(3, **limits, snapshot_keep_entries=10_000) as cluster:
-        leader = await cluster.leader()
-        [late, _] = cluster.others(leader)
+        leader, late, _ = await cluster.roles()
         await fill(cluster, leader, KEYS, tag="before")
         await cluster.level()
         cluster.crash(late)
@@ -121,8 +115,7 @@ async def test_a_follower_gets_entries_if_they_are_smaller_than_a_snapshot() -> 
     """A snapshot covers them, but under steady load one snapshot would follow another."""
     limits = {"log_memory_bytes": 1 << 16, "snapshot_bytes": 1 << 20, "history_bytes_max": 1}
     async with cluster_of(3, **limits) as cluster:
-        leader = await cluster.leader()
-        [late, _] = cluster.others(leader)
+        leader, late, _ = await cluster.roles()
         await fill(cluster, leader, KEYS, tag="before")
         await cluster.until(lambda: cluster[leader].snapshots.newest is not None)
         before = cluster[leader].snapshots.newest
@@ -154,9 +147,7 @@ async def test_a_snapshot_older_than_the_log_triggers_another(
         cluster[leader].member.driver.taker.request_snapshot(Index(1))
         await asyncio.sleep(0)
         await overwrite(cluster, leader, 30, tag="while")
-        await cluster[leader].service.change_members(AddLearner("n9"))
-        learner = cluster[leader].core.membership.at_address("n9")
-        assert learner is not None
+        learner = await cluster.add_learner(leader)
         await cluster.start(learner)
         await cluster.until(lambda: cluster[leader].core.lacks_snapshot)
         await asyncio.sleep(1)

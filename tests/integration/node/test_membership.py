@@ -19,10 +19,7 @@ from tests.support.virtual_time import in_virtual_time
 
 async def add(cluster: NodeCluster, asked: NodeId, address: str) -> NodeId:
     """Add and start a learner, and return its ID."""
-    view = await cluster[asked].service.change_members(AddLearner(address))
-    [member] = [m for m in view.members if m.address == address]
-    assert member.role == "learner"
-    node = NodeId(member.member)
+    node = await cluster.add_learner(asked, address)
     await cluster.start(node)
     return node
 
@@ -101,9 +98,7 @@ async def test_every_member_is_replaced_while_a_client_writes() -> None:
 @in_virtual_time
 async def test_a_leader_removes_itself_and_stops_campaigning() -> None:
     async with cluster_of(3) as cluster:
-        leader = await cluster.leader()
-        others = cluster.others(leader)
-        await cluster.level()
+        leader, *others = await cluster.settled()
         await cluster[leader].service.change_members(Remove(leader))
         await cluster.until(lambda: cluster.agreed_leader(others))
         await cluster.until(lambda: cluster[leader].member.fence.reason)
@@ -121,8 +116,7 @@ async def test_a_leader_removes_itself_and_stops_campaigning() -> None:
 @in_virtual_time
 async def test_a_node_removed_while_down_does_not_disrupt_the_cluster() -> None:
     async with cluster_of(3) as cluster:
-        leader = await cluster.leader()
-        [gone, other] = cluster.others(leader)
+        leader, gone, other = await cluster.roles()
         cluster.crash(gone)
         await cluster[other].service.change_members(Remove(gone))
         term = cluster[leader].core.state.term
@@ -135,8 +129,7 @@ async def test_a_node_removed_while_down_does_not_disrupt_the_cluster() -> None:
 @in_virtual_time
 async def test_invalid_changes_are_rejected_with_a_reason() -> None:
     async with cluster_of(3) as cluster:
-        leader = await cluster.leader()
-        [one, two] = cluster.others(leader)
+        leader, one, two = await cluster.roles()
         for node in (leader, one):
             service = cluster[node].service
             with pytest.raises(Conflict, match="address"):
@@ -155,8 +148,7 @@ async def test_invalid_changes_are_rejected_with_a_reason() -> None:
 @in_virtual_time
 async def test_without_a_leader_nothing_changes() -> None:
     async with cluster_of(3) as cluster:
-        leader = await cluster.leader()
-        [one, two] = cluster.others(leader)
+        leader, one, two = await cluster.roles()
         cluster.crash(leader, one)
         await cluster.until(lambda: cluster[two].leadership.leader is None)
         with pytest.raises(NoLeader):
@@ -167,9 +159,7 @@ async def test_without_a_leader_nothing_changes() -> None:
 async def test_a_lost_membership_change_is_not_reported_as_applied() -> None:
     """A snapshot replaced the entry, so the node cannot know the outcome of the change."""
     async with cluster_of(3, snapshot_entries=5, snapshot_keep_entries=0) as cluster:
-        old = await cluster.leader()
-        await cluster.level()
-        others = cluster.others(old)
+        old, *others = await cluster.settled()
         cluster.isolate(old)
         asked = asyncio.ensure_future(cluster[old].service.change_members(AddLearner("n9")))
         await cluster.until(lambda: cluster.agreed_leader(others))

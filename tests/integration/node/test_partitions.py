@@ -35,9 +35,7 @@ async def test_an_isolated_leader_rejects_reads() -> None:
 @in_virtual_time
 async def test_a_node_with_a_one_way_link_from_its_leader_is_not_ready() -> None:
     async with cluster_of(3) as cluster:
-        leader = await cluster.leader()
-        follower, other = cluster.others(leader)
-        await cluster.level()
+        leader, follower, other = await cluster.settled()
         await cluster.until(lambda: all(cluster[n].service.is_ready()[0] for n in cluster.ids))
         service, loop = cluster[follower].service, asyncio.get_running_loop()
         cluster.network.cut([follower], [leader])
@@ -56,9 +54,7 @@ async def test_a_node_with_a_one_way_link_from_its_leader_is_not_ready() -> None
 async def test_a_node_is_never_ready_before_it_has_reached_its_leader() -> None:
     """Otherwise a rolling upgrade would proceed to the next node."""
     async with cluster_of(3) as cluster:
-        leader = await cluster.leader()
-        follower, _ = cluster.others(leader)
-        await cluster.level()
+        leader, follower, _ = await cluster.settled()
         cluster.network.moved[leader] = "elsewhere"  # It can still call, but not be called.
         await cluster.restart(follower)
         service, loop = cluster[follower].service, asyncio.get_running_loop()
@@ -106,8 +102,7 @@ async def test_an_isolated_leader_reports_its_staleness_after_the_others_restart
 @in_virtual_time
 async def test_an_isolated_leader_acknowledges_nothing() -> None:
     async with cluster_of(3) as cluster:
-        old = await cluster.leader()
-        rest = cluster.others(old)
+        old, *rest = await cluster.roles()
         cluster.isolate(old)
         lost = cluster[old].service.put("lost", b"k", b"1")
         with pytest.raises(OutcomeUnknown):
@@ -125,9 +120,7 @@ async def test_an_isolated_leader_acknowledges_nothing() -> None:
 async def test_an_isolated_leaders_clients_get_their_writes_done_afterwards() -> None:
     """The new leader overwrites each entry, which is then proposed again."""
     async with cluster_of(3, request_timeout_s=30.0) as cluster:
-        old = await cluster.leader()
-        rest = cluster.others(old)
-        await cluster.level()
+        old, *rest = await cluster.settled()
         cluster.isolate(old)
         writes = []
         for number in range(4):
@@ -144,10 +137,8 @@ async def test_an_isolated_leaders_clients_get_their_writes_done_afterwards() ->
 async def test_a_forwarded_write_that_died_with_its_leader_is_soon_proposed_again() -> None:
     """Its index is after the new leader's no-op, and an idle cluster never overwrites it."""
     async with cluster_of(3, request_timeout_s=30.0) as cluster:
-        leader = await cluster.leader()
-        follower = cluster.others(leader)[0]
-        await cluster.level()
-        cluster.network.hold(lambda m: isinstance(m, AppendEntries) and bool(m.entries))
+        leader, follower, *_ = await cluster.settled()
+        cluster.network.hold_data()
         own = cluster[leader].service.put("own", b"k", b"1")
         await cluster.until(lambda: cluster.network.held)
         forwarded = cluster[follower].service.put("forwarded", b"k", b"2")
@@ -163,8 +154,7 @@ async def test_a_forwarded_write_that_died_with_its_leader_is_soon_proposed_agai
 async def test_a_lost_forwarded_write_is_soon_proposed_again() -> None:
     """A broken connection loses its messages even though the leader stays the same."""
     async with cluster_of(3, request_timeout_s=30.0) as cluster:
-        leader = await cluster.leader()
-        follower = cluster.others(leader)[0]
+        _, follower, *_ = await cluster.roles()
         cluster.network.hold(lambda message: isinstance(message, Propose))
         written = cluster[follower].service.put("a", b"k", b"1")
         await cluster.until(lambda: cluster.network.held)
@@ -178,8 +168,7 @@ async def test_reads_and_writes_work_on_a_network_slower_than_the_heartbeat() ->
     """Every response takes longer than the retry interval."""
     async with cluster_of(3) as cluster:
         cluster.network.configure(delay_s=(0.014, 0.016))
-        leader = await cluster.leader()
-        follower = cluster.others(leader)[0]
+        _, follower, *_ = await cluster.roles()
         assert (await cluster[follower].service.put("a", b"k", b"1")).success
         result = await cluster[follower].service.get("r", b"k")
         assert result.record is not None
@@ -228,9 +217,7 @@ async def test_everyone_forgets_the_same_outcomes() -> None:
 async def test_a_read_index_from_before_a_restart_does_not_serve_a_later_read() -> None:
     """A follower requests a read index, restarts and retries. The first response is late."""
     async with cluster_of(3) as cluster:
-        leader = await cluster.leader()
-        follower, _ = cluster.others(leader)
-        await cluster.level()
+        leader, follower, _ = await cluster.settled()
         cluster.network.hold(lambda message: isinstance(message, ReadIndexResponse))
         asked = cluster[follower].service.get("first", b"k")
         await cluster.until(lambda: len(cluster.network.held) == 1)

@@ -24,8 +24,7 @@ async def test_a_replica_that_cannot_be_added_causes_a_warning_after_a_minute(
 ) -> None:
     caplog.set_level(logging.INFO)
     async with cluster_of(3, **DEFAULT_TIMING) as cluster:
-        leader = await cluster.leader()
-        follower = cluster.others(leader)[0]
+        leader, follower, *_ = await cluster.roles()
         cluster.network.cut([follower], [leader])  # The forwarded request is lost.
         changes = cluster[follower].member.driver.membership_changes
         for _ in range(12):

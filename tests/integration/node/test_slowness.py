@@ -123,8 +123,7 @@ async def test_an_election_succeeds_however_long_a_vote_takes(size: int, nodes: 
 @in_virtual_time
 async def test_a_leader_stays_if_no_other_voter_is_faster(size: int) -> None:
     async with default_cluster(size) as cluster:
-        leader = await cluster.leader()
-        await cluster.level()
+        leader, *_ = await cluster.settled()
         term = cluster[leader].core.state.term
         slow_disks(1.0, 2.0)(cluster)
         await use_every_node(cluster, rounds=5)
@@ -136,8 +135,7 @@ async def test_a_leader_stays_if_no_other_voter_is_faster(size: int) -> None:
 @in_virtual_time
 async def test_a_leader_with_the_only_slow_disk_transfers_leadership(sync_s: float) -> None:
     async with default_cluster(3) as cluster:
-        leader = await cluster.leader()
-        await cluster.level()
+        leader, *_ = await cluster.settled()
         cluster.disks[leader].sync_s = (sync_s, sync_s)
         others, start_s = cluster.others(leader), now_s()
         while cluster.agreed_leader(others) not in others:

@@ -112,8 +112,7 @@ async def test_no_idle_snapshot_is_taken_while_writes_continue() -> None:
 @in_virtual_time
 async def test_a_node_that_missed_too_much_gets_a_snapshot(loss: float) -> None:
     async with cluster_of(3, **SMALL) as cluster:
-        leader = await cluster.leader()
-        [late, other] = cluster.others(leader)
+        leader, late, other = await cluster.roles()
         cluster.crash(late)
         await write_many(cluster, leader, 100)
         assert cluster[leader].core.state.log.first_index > 10
@@ -133,8 +132,7 @@ async def test_a_node_that_missed_too_much_gets_a_snapshot(loss: float) -> None:
 @in_virtual_time
 async def test_a_node_recovers_from_a_crash_during_a_snapshot_transfer() -> None:
     async with cluster_of(3, **SMALL) as cluster:
-        leader = await cluster.leader()
-        [late, _] = cluster.others(leader)
+        leader, late, _ = await cluster.roles()
         cluster.crash(late)
         await write_many(cluster, leader, 100)
         end = cluster[leader].applied
@@ -159,8 +157,7 @@ async def test_a_transfer_that_lasts_longer_than_a_snapshot_interval_ends(
     async with cluster_of(
         3, snapshot_entries=100, snapshot_keep_entries=10, snapshot_chunk_bytes=64
     ) as cluster:
-        leader = await cluster.leader()
-        [late, _] = cluster.others(leader)
+        leader, late, _ = await cluster.roles()
         for number in range(30):
             await write(cluster, leader, b"big%d" % number, b'"%s"' % (b"x" * 1000), f"b{number}")
         cluster.crash(late)
@@ -179,9 +176,7 @@ async def test_a_transfer_that_lasts_longer_than_a_snapshot_interval_ends(
 async def test_a_write_applied_through_a_snapshot_gets_its_outcome() -> None:
     """The follower never sees the write's entry, and finds the outcome in the snapshot."""
     async with cluster_of(3, **SMALL) as cluster:
-        leader = await cluster.leader()
-        [late, _] = cluster.others(leader)
-        await cluster.level()
+        leader, late, _ = await cluster.settled()
         mine = cluster[late].service.put("mine", b"mine", b"1")
         await asyncio.sleep(0.0021)  # the proposal is on its way to the leader
         cluster.isolate(late)

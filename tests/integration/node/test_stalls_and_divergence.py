@@ -25,9 +25,7 @@ _numbers = count()
 @in_virtual_time
 async def test_a_leader_with_a_stalled_disk_steps_down_and_recovers() -> None:
     async with cluster_of(3) as cluster:
-        leader = await cluster.leader()
-        others = cluster.others(leader)
-        await cluster.level()
+        leader, *others = await cluster.settled()
         usual_s, cluster.disks[leader].sync_s = cluster.disks[leader].sync_s, (5.0, 5.0)
         stuck = asyncio.create_task(write(cluster, leader, b"k", b"1", "w1"))
         await cluster.until(lambda: cluster.agreed_leader(others) in others)
@@ -42,9 +40,7 @@ async def test_a_leader_with_a_stalled_disk_steps_down_and_recovers() -> None:
 @in_virtual_time
 async def test_a_node_whose_disk_stalls_does_not_campaign() -> None:
     async with cluster_of(3) as cluster:
-        leader = await cluster.leader()
-        [slow, other] = cluster.others(leader)
-        await cluster.level()
+        leader, slow, other = await cluster.settled()
         cluster.disks[slow].sync_s = (8.0, 8.0)
         await write(cluster, leader, b"k", b"1", "w1")
         await asyncio.sleep(1)
@@ -56,9 +52,7 @@ async def test_a_node_whose_disk_stalls_does_not_campaign() -> None:
 @in_virtual_time
 async def test_a_follower_with_a_stalled_disk_is_unready_and_reported() -> None:
     async with cluster_of(3) as cluster:
-        leader = await cluster.leader()
-        hangs = cluster.others(leader)[0]
-        await cluster.level()
+        leader, hangs, *_ = await cluster.settled()
         assert (await cluster[leader].service.overviews.collect()).findings == ()
         cluster.disks[hangs].sync_s = (60.0, 60.0)
         await write(cluster, leader, b"k", b"1", "w1")
@@ -133,8 +127,7 @@ async def diverge(cluster: NodeCluster, node: NodeId) -> None:
 @in_virtual_time
 async def test_a_diverged_replica_stops_serving_with_a_reason() -> None:
     async with cluster_of(3, state_check_interval_s=0.2) as cluster:
-        leader = await cluster.leader()
-        odd = cluster.others(leader)[0]
+        leader, odd, *_ = await cluster.roles()
         await diverge(cluster, odd)
         for number in range(1, 40):
             await write(cluster, leader, b"k", b"1", f"w{number}")
@@ -154,16 +147,14 @@ async def test_a_diverged_replica_stops_serving_with_a_reason() -> None:
 @in_virtual_time
 async def test_a_diverged_replica_serves_after_a_restart_only_once_it_matches() -> None:
     async with cluster_of(3, state_check_interval_s=0.2) as cluster:
-        odd = await cluster.leader()
-        others = cluster.others(odd)
+        odd, *others = await cluster.roles()
         await diverge(cluster, odd)
         await _write_until(cluster, others[0], lambda: cluster[odd].member.fence.reason)
         await cluster.restart(odd)
         for ask in (cluster[odd].service.get, cluster[odd].service.get_stale):
             with pytest.raises(Stopped, match="differs"):
                 ask("r", b"k")
-        leader = await cluster.leader()
-        await cluster.level()
+        leader, *_ = await cluster.settled()
         with pytest.raises(Rejected):
             await cluster[leader].service.transfer_leadership(odd)
         await _write_until(cluster, others[0], lambda: cluster[odd].member.fence.reason is None)
@@ -204,8 +195,7 @@ async def _write_until(cluster: NodeCluster, node: NodeId, condition: Callable[[
 @in_virtual_time
 async def test_a_diverged_leader_steps_down() -> None:
     async with cluster_of(3, state_check_interval_s=0.2) as cluster:
-        odd = await cluster.leader()
-        others = cluster.others(odd)
+        odd, *others = await cluster.roles()
         await diverge(cluster, odd)
         for number in range(1, 40):
             await write(cluster, others[0], b"k", b"1", f"w{number}")

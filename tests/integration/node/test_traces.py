@@ -83,8 +83,7 @@ def acknowledges(message: Message) -> bool:
 async def test_the_spans_of_a_write_form_the_expected_tree() -> None:
     spans = ClusterSpans()
     async with cluster_of(3, spans.make) as cluster:
-        leader = await cluster.leader()
-        await cluster.level()
+        leader, *_ = await cluster.settled()
         assert not spans.all, "no request was traced"
         await put(cluster, spans, cluster.others(leader)[0], "a")
         await cluster.level()
@@ -113,8 +112,7 @@ async def test_a_write_through_a_follower_outruns_the_leaders_own_disk() -> None
     """The two followers commit the write while ``kvorum.append`` is still open."""
     spans = ClusterSpans()
     async with cluster_of(3, spans.make) as cluster:
-        leader = await cluster.leader()
-        await cluster.level()
+        leader, *_ = await cluster.settled()
         cluster.disks[leader].sync_s = (0.05, 0.05)
         await put(cluster, spans, cluster.others(leader)[0], "a")
         [append], [commit] = spans.named("kvorum.append"), spans.named("kvorum.commit")
@@ -127,9 +125,7 @@ async def test_a_write_through_a_follower_outruns_the_leaders_own_disk() -> None
 async def test_other_writes_of_a_follower_batch_link_to_its_append_span() -> None:
     spans = ClusterSpans()
     async with cluster_of(3, spans.make) as cluster:
-        leader = await cluster.leader()
-        follower = cluster.others(leader)[0]
-        await cluster.level()
+        _, follower, *_ = await cluster.settled()
         await asyncio.gather(*(put(cluster, spans, follower, f"k{n}") for n in range(5)))
         first, *others = spans.named("kvorum.propose")
         [append] = spans.named("kvorum.append")
@@ -144,8 +140,7 @@ async def test_other_writes_of_a_follower_batch_link_to_its_append_span() -> Non
 async def test_a_deposed_leader_ends_its_open_spans() -> None:
     spans = ClusterSpans()
     async with cluster_of(3, spans.make, **DEFAULT_TIMING) as cluster:
-        leader = await cluster.leader()
-        await cluster.level()
+        leader, *_ = await cluster.settled()
         cluster.network.hold(acknowledges)
         future = put(cluster, spans, leader, "a")
         await cluster.until(lambda: len(cluster.network.held) >= 2)
@@ -170,9 +165,7 @@ async def test_a_deposed_leader_ends_its_open_spans() -> None:
 async def test_a_peer_that_is_away_gets_a_span_that_fails() -> None:
     spans = ClusterSpans()
     async with cluster_of(3, spans.make, **DEFAULT_TIMING) as cluster:
-        leader = await cluster.leader()
-        await cluster.level()
-        away = cluster.others(leader)[0]
+        leader, away, *_ = await cluster.settled()
         cluster.isolate(away)
         await put(cluster, spans, leader, "a")
         await asyncio.sleep(AGE_S)
@@ -187,8 +180,7 @@ async def test_a_peer_that_is_away_gets_a_span_that_fails() -> None:
 async def test_a_lost_receipt_leaves_nothing_behind() -> None:
     spans = ClusterSpans()
     async with cluster_of(3, spans.make) as cluster:
-        leader = await cluster.leader()
-        await cluster.level()
+        leader, *_ = await cluster.settled()
         cluster.network.hold(lambda message: isinstance(message, ProposeResponse))
         follower = cluster.others(leader)[0]
         assert (await put(cluster, spans, follower, "a")).success
@@ -201,9 +193,7 @@ async def test_a_lost_receipt_leaves_nothing_behind() -> None:
 async def test_reads_of_a_batch_each_have_their_spans() -> None:
     spans = ClusterSpans()
     async with cluster_of(3, spans.make) as cluster:
-        leader = await cluster.leader()
-        follower = cluster.others(leader)[0]
-        await cluster.level()
+        leader, follower, *_ = await cluster.settled()
         with spans.of[follower].of_request():
             reads = [cluster[follower].service.get(f"r{n}", b"k") for n in range(3)]
         await asyncio.gather(*reads)
@@ -239,9 +229,7 @@ async def test_a_range_has_its_spans_whatever_the_audit_log_records(has_reads: b
 async def test_a_retried_read_index_stays_in_the_trace_of_its_reads() -> None:
     spans = ClusterSpans()
     async with cluster_of(3, spans.make) as cluster:
-        leader = await cluster.leader()
-        follower = cluster.others(leader)[0]
-        await cluster.level()
+        _, follower, *_ = await cluster.settled()
         cluster.network.hold(lambda message: isinstance(message, ReadIndex))
         with spans.of[follower].of_request():
             reads = [cluster[follower].service.get("r0", b"k")]
@@ -262,8 +250,7 @@ async def test_a_retried_read_index_stays_in_the_trace_of_its_reads() -> None:
 async def test_a_read_without_a_leader_fails_in_its_span_too() -> None:
     spans = ClusterSpans()
     async with cluster_of(3, spans.make) as cluster:
-        leader = await cluster.leader()
-        follower = cluster.others(leader)[0]
+        _, follower, *_ = await cluster.roles()
         cluster.isolate(follower)
         with spans.of[follower].of_request():
             future = cluster[follower].service.get("r", b"k")

@@ -21,8 +21,7 @@ from tests.support.virtual_time import in_virtual_time
 @in_virtual_time
 async def test_leadership_moves_to_the_target_and_no_write_fails(through: str) -> None:
     async with cluster_of(3) as cluster:
-        leader = await cluster.leader()
-        [target, third] = cluster.others(leader)
+        leader, target, third = await cluster.roles()
         asked = {"leader": leader, "target": target, "third": third}[through]
         writes = []
         longest_s = 0.0
@@ -92,8 +91,7 @@ async def test_of_two_transfers_at_once_only_one_succeeds() -> None:
 @in_virtual_time
 async def test_a_target_that_failed_to_take_over_is_not_chosen_again() -> None:
     async with cluster_of(3) as cluster:
-        leader = await cluster.leader()
-        await cluster.level()
+        leader, *_ = await cluster.settled()
         unfit = cluster[leader].core.membership.peers_of(leader)[0]
         cluster[unfit].member.fence.raise_for(Cause.UNVERIFIED, "it is not well")
         start_s = asyncio.get_running_loop().time()
@@ -108,8 +106,7 @@ async def test_a_target_that_failed_to_take_over_is_not_chosen_again() -> None:
 @in_virtual_time
 async def test_a_stopping_leader_tries_another_target_if_the_first_is_fenced() -> None:
     async with cluster_of(3) as cluster:
-        leader = await cluster.leader()
-        await cluster.level()
+        leader, *_ = await cluster.settled()
         unfit, fit = cluster[leader].core.membership.peers_of(leader)
         cluster[unfit].member.fence.raise_for(Cause.UNVERIFIED, "it is not well")
         await cluster[leader].member.hand_over()
@@ -119,8 +116,7 @@ async def test_a_stopping_leader_tries_another_target_if_the_first_is_fenced() -
 @in_virtual_time
 async def test_a_stopping_leader_gives_up_the_transfer_if_no_follower_is_healthy() -> None:
     async with cluster_of(3) as cluster:
-        leader = await cluster.leader()
-        await cluster.level()
+        leader, *_ = await cluster.settled()
         for unfit in cluster.others(leader):
             cluster[unfit].member.fence.raise_for(Cause.UNVERIFIED, "it is not well")
         start_s = asyncio.get_running_loop().time()
@@ -145,9 +141,7 @@ async def test_a_transfer_to_an_unknown_member_or_the_leader_is_rejected() -> No
 @in_virtual_time
 async def test_a_transfer_to_an_unreachable_target_fails_no_write() -> None:
     async with cluster_of(3) as cluster:
-        leader = await cluster.leader()
-        [target, other] = cluster.others(leader)
-        await cluster.level()
+        leader, target, other = await cluster.settled()
         cluster.isolate(target)
         moving = asyncio.ensure_future(cluster[leader].service.transfer_leadership(target))
         await asyncio.sleep(0.001)

@@ -46,7 +46,6 @@ from kvorum.net.tls.peer_certificate import PeerCertificate
 from kvorum.node.auth.admin import NewUser, UsersStatus
 from kvorum.node.auth.login import UNTRUSTED_MAX, Caller
 from kvorum.node.auth.security import MergedRanges
-from kvorum.raft.membership import AddLearner
 from tests.integration.node.users_bench import ANN, HOUR_MS, JOBS, ROOT, Bench, bench_of
 from tests.support.node_cluster import DEFAULT_TIMING, OPTIONS, cluster_of
 from tests.support.virtual_time import in_virtual_time
@@ -433,9 +432,7 @@ async def test_a_token_works_on_restarted_and_new_nodes() -> None:
         for _ in range(20):  # so that they get it by a snapshot
             assert await bench.put(token, b"jobs/1") is Status.SUCCESS
         await cluster.start(follower)
-        await root.change_members(AddLearner("n9"))
-        new = cluster[bench.leader].core.membership.at_address("n9")
-        assert new is not None
+        new = await cluster.add_learner(bench.leader)
         await cluster.start(new)
         for node in (follower, new):
             await cluster.level()

@@ -13,7 +13,6 @@ from kvorum.errors import NoLeader, Rejected, WatchEnded
 from kvorum.mvcc.types import prefix_range
 from kvorum.node.kv.watches.hub import ISOLATION_S
 from kvorum.node.kv.watches.watch import Watch
-from kvorum.raft.messages import AppendEntries
 from kvorum.raft.types import NodeId
 from tests.integration.node.clients import write
 from tests.support.node_cluster import DEFAULT_TIMING, NodeCluster, cluster_of
@@ -32,8 +31,7 @@ async def revisions_until(watch: Watch, upto: int) -> list[int]:
 
 async def fall_behind(cluster: NodeCluster, writes: int) -> tuple[NodeId, NodeId, Watch]:
     """Isolate a follower until it needs a snapshot. Return the leader, it, and a watch on it."""
-    leader = await cluster.leader()
-    late = cluster.others(leader)[0]
+    leader, late, *_ = await cluster.roles()
     await write(cluster, late, b"first", b"1", "first")
     watch = cluster[late].service.watch(ALL)
     cluster.isolate(late)
@@ -115,14 +113,8 @@ async def test_a_node_that_cannot_reach_its_leader_cancels_its_watches() -> None
 async def test_a_watch_does_not_start_on_a_lagging_node() -> None:
     """The watch would report previously acknowledged writes as new."""
     async with cluster_of(3) as cluster:
-        leader = await cluster.leader()
-        late = cluster.others(leader)[0]
-        await cluster.level()
-        cluster.network.hold(
-            lambda message: (
-                message.to == late and isinstance(message, AppendEntries) and bool(message.entries)
-            )
-        )
+        leader, late, *_ = await cluster.settled()
+        cluster.network.hold_data(late)
         await write(cluster, leader, b"k", b"1", "w1")
         with pytest.raises(NoLeader):
             await cluster[late].service.try_catch_up()

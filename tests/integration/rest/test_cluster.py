@@ -74,8 +74,7 @@ async def test_followers_serve_watches() -> None:
 @in_virtual_time
 async def test_a_watch_outlives_the_leader_without_gap_or_repetition() -> None:
     async with cluster_of(3, seed=5) as cluster:
-        leader = await cluster.leader()
-        follower = cluster.others(leader)[0]
+        leader, follower, *_ = await cluster.roles()
         app = app_of(cluster, follower)
         async with streaming(app, b"/watch?prefix=") as client:
             await client.event()
@@ -111,8 +110,7 @@ async def test_a_watch_resumes_on_another_node() -> None:
 @in_virtual_time
 async def test_a_lock_passes_on_when_its_holder_is_silent() -> None:
     async with cluster_of(3, seed=3) as cluster:
-        leader = await cluster.leader()
-        followers = cluster.others(leader)
+        leader, *followers = await cluster.roles()
         first, second = (app_of(cluster, node) for node in followers)
         held = await send(first, "POST", b"/locks/n", {"ttlSeconds": 3})
         waiting = StreamClient(
@@ -154,8 +152,7 @@ async def test_observers_on_every_node_see_the_same_leaders() -> None:
 @in_virtual_time
 async def test_compaction_shows_everywhere() -> None:
     async with cluster_of(3, seed=6) as cluster:
-        leader = await cluster.leader()
-        follower = cluster.others(leader)[0]
+        leader, follower, *_ = await cluster.roles()
         app = app_of(cluster, follower)
         for number in range(6):
             await send(app, "PUT", b"/key/k", {"value": number})

@@ -296,9 +296,7 @@ async def test_a_watch_does_not_start_while_a_restarted_node_is_far_behind() -> 
         [restarted, _] = cluster.others(leader)
         cluster.crash(restarted)
         await front.put(leader, "a", 1)
-        cluster.network.hold(
-            lambda message: message.to == restarted and bool(getattr(message, "entries", ()))
-        )
+        cluster.network.hold_data(restarted)
         await cluster.start(restarted)
         reply = await front.request(restarted, "GET", "/watch?key=a")
         assert (reply.status, reply.json["type"]) == (503, "urn:kvorum:problem:no-leader")
