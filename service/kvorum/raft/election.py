@@ -235,7 +235,7 @@ def _defer_to(state: State, request: RequestVote) -> None:
 
     When a campaign takes longer than the random part of the timeout, all nodes would become
     candidates and split the vote. Among concurrent pre-candidates, the one with the latest log and
-    then the highest id continues. A node defers once per term, because the other node may be
+    then the highest id continues. A node defers once per election, because the other node may be
     unable to receive.
     """
     if not state.delays.election_ticks or state.has_deferred:

@@ -135,7 +135,7 @@ class State:
         self._startup_ticks = options.heartbeat_ticks if options.has_run else 0
         self.delays = Delays()
         self.is_contested = False  # the timer is waiting for the outcome of an election
-        self.has_deferred = False  # to another node's pre-vote, in this term
+        self.has_deferred = False  # to another node's pre-vote, in this election
         self.election_timeout = 0
         self.restart_election_timer()
 
@@ -395,6 +395,7 @@ class State:
         """Record the leader of the current term, and emit an event if it is new."""
         if leader is not None and leader != self.leader:
             self.emit(EventKind.FOLLOW, leader)
+            self.has_deferred = False
             if self._startup_ticks:
                 self.restart_election_timer(is_contested=True)
         self.leader = leader

@@ -97,6 +97,19 @@ def test_a_node_defers_only_once_per_term() -> None:
     assert core.state.role is Role.CANDIDATE
 
 
+def test_a_node_defers_again_after_it_has_followed_a_leader() -> None:
+    core = make_core(2, term=1)
+    core.state.delays = SLOW
+    request = vote_request(3, to=2, term=2, pre=True)
+    feed(core, request)
+    feed(core, append_entries(1, to=2, term=1))
+    tick(core, core.state.election_deadline)
+    assert core.state.role is Role.PRE_CANDIDATE
+    feed(core, request)
+    grant(core, 3, term=2, pre=True)
+    assert core.state.role is not Role.CANDIDATE
+
+
 def test_a_follower_waits_longer_for_a_slow_leader() -> None:
     core = make_core(term=1)
     core.state.delays = SLOW
