@@ -7,6 +7,7 @@ import sys
 
 import pytest
 
+from kvorum.testing.groups import measure
 from kvorum.testing.groups.__main__ import main
 from kvorum.testing.groups.clients import Load
 from kvorum.testing.groups.ranges import Range
@@ -15,12 +16,14 @@ from kvorum.testing.groups.witness import Violation
 from kvorum.testing.groups.world import World, WorldOptions
 
 
-def test_the_table(capsys: pytest.CaptureFixture[str]) -> None:
+def test_the_table(capsys: pytest.CaptureFixture[str], monkeypatch: pytest.MonkeyPatch) -> None:
+    monkeypatch.setattr(measure, "HOT_WRITES_PER_S", 250.0)  # Enough to split and merge ranges.
     assert main(["--groups", "5", "--nodes", "4"]) == 0
     message = capsys.readouterr().out
     assert "until every range has a leader" in message
     [writes] = re.findall(r"writes acknowledged, and lost +([\d,]+), 0", message)
-    assert int(writes.replace(",", "")) > 10_000
+    assert int(writes.replace(",", "")) > 10 * measure.HOT_WRITES_PER_S
+    assert len(re.findall(r"(?:splits|merges) +[1-9]", message)) == 2
 
 
 def test_a_trial_with_random_faults_passes() -> None:
