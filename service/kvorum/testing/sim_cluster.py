@@ -247,12 +247,8 @@ class SimulatedCluster:
         return self._decided[1]
 
     def close(self) -> None:
-        """Unblock all current and killed processes so that their tasks can be cancelled."""
         for machine in self.machines:
-            machine.disk.bury()
-            for process in (*machine.buried, machine.process):
-                if process is not None:
-                    process.gate.bury()
+            machine.bury()
 
 
 def _term(machine: SimulatedMachine) -> int:

@@ -21,7 +21,7 @@ from kvorum.testing.sim_clients import Actor, Ask, ClientOptions, Line, Machine
 from kvorum.testing.told import Claimed, Item, RangeRead, Told, Write
 from kvorum.testing.trace import Trace
 
-T = TypeVar("T")
+T = TypeVar("T", bound=Outcome | TxnResult)
 
 PREFIX: Final = b"t/"
 EVERYTHING: Final = prefix_range(PREFIX)
@@ -82,7 +82,6 @@ class Coordinator(Actor):
         result = await self._write(
             request_id,
             lambda service: ensure_future(service.txn(request_id, compares, then, orelse)),
-            lambda result: result.outcome,
         )
         if result is not None:
             self._keep_reads(result)
@@ -154,7 +153,7 @@ class Coordinator(Actor):
         if self._revision < 20 or self._random.random() < 0.5:
             return
         request_id, revision = self._new_id(), self._revision - 15
-        await self._write(request_id, lambda service: service.compact(request_id, revision), _same)
+        await self._write(request_id, lambda service: service.compact(request_id, revision))
 
     # --- Leases ---
 
@@ -163,7 +162,7 @@ class Coordinator(Actor):
         if not self._leases or self._random.random() < 0.3:
             lease, ttl_ms = f"{self.name}-{self._count}", self._random.choice(TTLS_MS)
             outcome = await self._write(
-                request_id, lambda service: service.grant_lease(request_id, lease, ttl_ms), _same
+                request_id, lambda service: service.grant_lease(request_id, lease, ttl_ms)
             )
             if outcome is not None and outcome.status is Status.SUCCESS:
                 self._leases = [*self._leases[-2:], lease]
@@ -171,7 +170,7 @@ class Coordinator(Actor):
         lease = self._random.choice(self._leases)
         key, value = PREFIX + b"x" + str(self._random.randrange(4)).encode(), b'"leased"'
         await self._write(
-            request_id, lambda service: service.put(request_id, key, value, lease=lease), _same
+            request_id, lambda service: service.put(request_id, key, value, lease=lease)
         )
 
     async def _tend_lease(self) -> None:
@@ -180,9 +179,7 @@ class Coordinator(Actor):
             return
         request_id, lease = self._new_id(), self._random.choice(self._leases)
         if self._random.random() < 0.1:
-            await self._write(
-                request_id, lambda service: service.revoke_lease(request_id, lease), _same
-            )
+            await self._write(request_id, lambda service: service.revoke_lease(request_id, lease))
             return
         for _ in range(self._random.randrange(1, 6)):
             await self._renew(lease)
@@ -219,9 +216,7 @@ class Coordinator(Actor):
 
     # --- Helpers ---
 
-    async def _write(
-        self, request_id: str, ask: Ask[T], outcome_of: Callable[[T], Outcome]
-    ) -> T | None:
+    async def _write(self, request_id: str, ask: Ask[T]) -> T | None:
         """Send a write with retries and record its outcome. Return None if there is no result."""
         unsure, start = False, self._loop.time()
         for _ in range(self._options.attempts_max):
@@ -233,7 +228,7 @@ class Coordinator(Actor):
                 unsure = unsure or isinstance(error, OutcomeUnknown)
                 await asyncio.sleep(self._random.random() * 0.3)
                 continue
-            outcome = outcome_of(response)
+            outcome = response.outcome if isinstance(response, TxnResult) else response
             self._responses.writes.append(Write(request_id, outcome.status, outcome.revision))
             made = Answer.OK if outcome.changed else Answer.MISSING
             self._note(Kind.PUT, made, start, outcome.revision)
@@ -248,10 +243,6 @@ class Coordinator(Actor):
         self._revision = max(self._revision, revision)
         end = self._loop.time()
         self.operations.append(Operation(self.name, "", kind, (), made, start, end, revision))
-
-
-def _same(outcome: Outcome) -> Outcome:
-    return outcome
 
 
 def _items(page: RangePage) -> list[Item]:

@@ -257,6 +257,12 @@ class SimulatedMachine:
             process.gone()
         self.disk.crash(power=power)
 
+    def bury(self) -> None:
+        """Unblock the current and all killed processes, so that their tasks can be cancelled."""
+        self.disk.bury()
+        for process in filter(None, (*self.buried, self.process)):
+            process.gate.bury()
+
     def examine(self) -> None:
         """Raise ``InvariantBroken`` if the disk lacks anything that was reported as durable."""
         if self._durable is None or self.node is None or self.is_damaged:

@@ -97,12 +97,6 @@ class Clone(SimulatedMachine):
             raise self.failure
         require(not self.has_connected, "a clone never counts as its member", self.image.member)
 
-    def bury(self) -> None:
-        self.disk.bury()
-        for process in (*self.buried, self.process):
-            if process is not None:
-                process.gate.bury()
-
 
 def _ignore(_assignment: Assignment) -> None:
     """Keep a clone from taking a new member ID, which would make it a machine of the cluster."""
