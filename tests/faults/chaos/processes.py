@@ -254,13 +254,6 @@ class Processes:
 
         return await eventually("the nodes agree on a leader", agreed, within_s=within_s)
 
-    async def leader_now(self) -> int | None:
-        """Return the node that claims to lead in the highest term, or None."""
-        infos = [await self.info(node) for node in self.running]
-        leading = [info["info"] for info in infos if info and info["isLeader"]]
-        latest = max(leading, key=lambda info: int(info["currentTerm"]), default=None)
-        return int(latest["nodeId"].removeprefix("Node-")) if latest else None
-
     async def ready(self, nodes: Collection[int] = (), *, within_s: float = 40.0) -> None:
         """Wait until ``nodes`` (default: all running) know a leader and have caught up."""
         for node in nodes or self.running:

@@ -24,7 +24,7 @@ from typing import Self
 from tests.faults.chaos.launch import PROCESSORS
 
 LAUNCH = Path(__file__).parent / "launch.py"
-NOTIFICATION_BYTES, RESPONSE_BYTES = 80, 24  # struct seccomp_notif, struct seccomp_notif_resp
+NOTIFICATION_BYTES = 80  # struct seccomp_notif
 RECEIVE = 0xC0502100  # SECCOMP_IOCTL_NOTIF_RECV
 RESPOND = 0xC0182101  # SECCOMP_IOCTL_NOTIF_SEND
 CONTINUE = 1  # SECCOMP_USER_NOTIF_FLAG_CONTINUE

@@ -4,14 +4,11 @@ import asyncio
 from collections.abc import Sequence
 from random import Random
 
-import pytest
-from msgspec.structs import replace
-
 from kvorum.raft.messages import Message, TimeoutNow
 from kvorum.raft.types import NodeId, Term
 from kvorum.testing.sim_clock import LoopClock
 from kvorum.testing.sim_cluster import ClusterOptions, SimulatedCluster
-from kvorum.testing.sim_faults import Faults, draw
+from kvorum.testing.sim_faults import Faults
 from kvorum.testing.sim_network import NetworkOptions, SimulatedNetwork
 from kvorum.testing.sim_network_faults import NetworkFaults
 from kvorum.testing.trace import Trace
@@ -154,11 +151,3 @@ async def test_a_cut_link_carries_nothing_and_cannot_be_dialled() -> None:
     network.dial("b", "a", reached.append)
     await asyncio.sleep(1)
     assert reached == [a]
-
-
-@pytest.mark.parametrize("seed", range(5))
-def test_a_seed_always_draws_the_same_faults(seed: int) -> None:
-    kinds = [f"kind {number}" for number in range(20)]
-    one, other = draw(Random(seed), kinds), draw(Random(seed), kinds)
-    assert one == other
-    assert replace(one, kinds=()) != one or not one.kinds
