@@ -7,6 +7,7 @@ works.
 import pickle
 from asyncio import Future
 from collections.abc import Callable
+from typing import Any
 
 import pytest
 
@@ -18,6 +19,9 @@ from kvorum.node.types import KeyQuery, ReadResult
 from kvorum.raft.state import State
 from kvorum.testing import simulate
 from kvorum.testing.memory_fs import MemoryFile
+from kvorum.testing.sim_clients import ClientOptions
+from kvorum.testing.sim_cluster import ClusterOptions
+from kvorum.testing.sim_faults import FaultOptions
 from kvorum.testing.simulation import Failed, Focus, run_seed
 
 SEEDS = range(3, 18)  # The first two are slow.
@@ -63,11 +67,6 @@ def believes_old_rights(monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setattr(state_machine, "_is_outdated", lambda _batch, _users: False)
 
 
-def lets_everybody_read(monkeypatch: pytest.MonkeyPatch) -> None:
-    """Let any authenticated user read any key."""
-    monkeypatch.setattr(UserPermissions, "check_key", lambda _permissions, _key: None)
-
-
 @pytest.mark.parametrize(
     ("sabotage", "verdict"),
     [
@@ -76,7 +75,6 @@ def lets_everybody_read(monkeypatch: pytest.MonkeyPatch) -> None:
         (reads_locally, "not linearizable|revision"),
         (forgets_requests, "executed|log says|outcome"),
         (believes_old_rights, "not in the log|log says|without permission"),
-        (lets_everybody_read, "guest was banned"),
     ],
 )
 def test_each_sabotage_is_detected(
@@ -87,9 +85,17 @@ def test_each_sabotage_is_detected(
         hunt()
 
 
-def hunt() -> None:
+def hunt(**focus: Any) -> None:
     for seed in SEEDS:
-        run_seed(seed, seconds=SECONDS, focus=Focus(workloads=()))
+        run_seed(seed, seconds=SECONDS, focus=Focus(workloads=(), **focus))
+
+
+def test_a_read_without_permission_is_detected(monkeypatch: pytest.MonkeyPatch) -> None:
+    """This needs no faults, only many reads while their user is banned."""
+    monkeypatch.setattr(UserPermissions, "check_key", lambda _permissions, _key: None)
+    cluster = ClusterOptions(nodes=1, clients=ClientOptions(clients=0, coordinators=0, guests=6))
+    with pytest.raises(Failed, match="guest was banned"):
+        hunt(faults=FaultOptions(kinds=()), configure=lambda _: cluster)
 
 
 def test_a_failure_travels_between_processes() -> None:
