@@ -39,7 +39,8 @@ class Rule(Struct, rename={"for_": "for"}):
 
 
 def read_yaml(path: Path) -> Any:
-    return yaml.load(path.read_text(encoding="utf-8"), Loader=yaml.CSafeLoader)
+    """Read every scalar as text: the series ``0x400`` is not a hexadecimal number."""
+    return yaml.load(path.read_text(encoding="utf-8"), Loader=yaml.CBaseLoader)
 
 
 def rules(path: Path = RULES) -> list[Rule]:
