@@ -98,11 +98,13 @@ async def test_reads_resume_if_the_reported_entries_are_lost_with_the_leader() -
         leader, writer, reader = await settled(cluster)
         log = cluster[leader].core.state.log
         cluster.network.hold_data()
+        cluster.network.cut([leader], [reader])  # So that it first hears of the last of them.
         writes = []
         for number in range(4):  # More entries than the next leader will append.
             last = log.last_index
             writes.append(asyncio.create_task(write(cluster, writer, b"x", b"1", f"w{number}")))
             await cluster.until(lambda last=last: log.stable > last)
+        cluster.network.heal()
         read = asyncio.create_task(value(cluster, reader, b"k"))
         await asyncio.sleep(4 * DELAY_S)
         assert not read.done()
