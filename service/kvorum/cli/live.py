@@ -10,7 +10,7 @@ from time import monotonic
 from typing import TextIO
 
 from kvorum.cli.console import Console
-from kvorum.cli.output import InterruptibleEvent
+from kvorum.cli.output import SIGNAL_POLL_S, InterruptibleEvent
 
 PLAIN, BOLD, RED, YELLOW = "\x1b[0m", "\x1b[1m", "\x1b[1;31m", "\x1b[33m"
 _HOME, _ERASE_LINE, _ERASE_BELOW = "\x1b[H", "\x1b[2K", "\x1b[J"
@@ -69,7 +69,10 @@ def _is_in_background(terminal: int) -> bool:
 
 def _quits_within(keyboard: int, seconds: float) -> bool:
     end_s = monotonic() + seconds
-    while select([keyboard], [], [], max(0.0, end_s - monotonic()))[0]:
-        if os.read(keyboard, 1) in (b"q", b"Q", b""):
-            return True
-    return False
+    while True:
+        left_s = max(0.0, end_s - monotonic())
+        if select([keyboard], [], [], min(left_s, SIGNAL_POLL_S))[0]:
+            if os.read(keyboard, 1) in (b"q", b"Q", b""):
+                return True
+        elif left_s <= SIGNAL_POLL_S:
+            return False

@@ -78,7 +78,7 @@ def value_text(item: KeyValue) -> str:
 
 # --- Interruptible waits ---------------------------------------------------------------------
 
-_POLL_S: Final = 0.2
+SIGNAL_POLL_S: Final = 0.2
 """The longest single wait. A signal that arrives just before a wait is handled after it."""
 
 
@@ -104,9 +104,9 @@ class InterruptibleEvent:
         while True:
             left_s = max(0.0, end_s - monotonic())
             try:
-                self._waits.get(timeout=min(left_s, _POLL_S))
+                self._waits.get(timeout=min(left_s, SIGNAL_POLL_S))
             except Empty:
-                if left_s <= _POLL_S:
+                if left_s <= SIGNAL_POLL_S:
                     return False
             else:
                 return True
