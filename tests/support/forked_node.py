@@ -33,17 +33,20 @@ class ForkedNode:
     def __init__(self, environ: Mapping[str, str], log: Path) -> None:
         self._process = _SERVER.Process(target=_serve, args=(environ, log), daemon=True)
         self._process.start()
+        assert self._process.pid is not None, "it has started"
         self.pid = self._process.pid
 
-    def poll(self) -> int | None:
+    @property
+    def returncode(self) -> int | None:
         return self._process.exitcode
 
-    returncode = property(poll)
+    def poll(self) -> int | None:
+        return self.returncode
 
     def wait(self, timeout: float | None = None) -> int:
         self._process.join(timeout)
         if self.returncode is None:
-            raise subprocess.TimeoutExpired("kvorum serve", timeout)
+            raise subprocess.TimeoutExpired("kvorum serve", timeout or 0)
         return self.returncode
 
     def send_signal(self, number: int) -> None:

@@ -85,6 +85,7 @@ class Processes:
             process.command = [*self.places.inside(node), *launch, *self._command(node)]
             process.environ = self._environment(node)
             process.launch()
+            assert isinstance(process.process, subprocess.Popen), "it has a command"
             self._running[node] = process.process
             if self._slow_disks:
                 self.disks[node].start()
