@@ -8,7 +8,7 @@ client resumes reading or disconnects.
 
 from collections.abc import Awaitable, Callable, Iterable, Iterator
 from contextlib import closing
-from typing import NamedTuple, Protocol
+from typing import Any, NamedTuple, Protocol
 
 from kvorum.errors import (
     Compacted,
@@ -36,13 +36,6 @@ HEARTBEAT_S_MAX = 300
 
 PART_BYTES = 1 << 20
 """A larger change is split into several responses, each with at least one event."""
-
-_REASONS = {
-    "compacted": pb.WatchCancelled.REASON_COMPACTED,
-    "lagging": pb.WatchCancelled.REASON_LAGGING,
-    "stopping": pb.WatchCancelled.REASON_STOPPING,
-    "forbidden": pb.WatchCancelled.REASON_FORBIDDEN,
-}
 
 
 class WatchRequest(NamedTuple):
@@ -99,21 +92,8 @@ def _keys(request: pb.WatchRequest) -> KeyRange:
     return single_key(request.key)
 
 
-def encode_opened(revision: int) -> bytes:
-    opened = pb.WatchOpened(revision=revision)
-    return pb.WatchResponse(opened=opened).SerializeToString()
-
-
-def encode_heartbeat(revision: int) -> bytes:
-    heartbeat = pb.WatchHeartbeat(revision=revision)
-    return pb.WatchResponse(heartbeat=heartbeat).SerializeToString()
-
-
-def encode_cancelled(reason: str, resume_revision: int, detail: str) -> bytes:
-    cancelled = pb.WatchCancelled(
-        reason=_REASONS[reason], resume_revision=resume_revision, detail=detail
-    )
-    return pb.WatchResponse(cancelled=cancelled).SerializeToString()
+def _response(**kind: Any) -> bytes:
+    return pb.WatchResponse(**kind).SerializeToString()
 
 
 def encode_change(change: Change, *, previous: bool) -> Iterator[bytes]:
@@ -143,7 +123,7 @@ def _encode_part(revision: int, events: list[Event], *, previous: bool, continue
             record=_record(event.record),
             previous=_record(event.previous) if previous else None,
         )
-    return pb.WatchResponse(change=change).SerializeToString()
+    return _response(change=change)
 
 
 def _record(record: Record | None) -> pb.Record | None:
@@ -253,7 +233,7 @@ class WatchService:
             raise _call_error(error) from error
 
     async def _send_changes(self, watch: Watch, request: WatchRequest, send: Send) -> None:
-        await send(encode_opened(watch.revision))
+        await send(_response(opened=pb.WatchOpened(revision=watch.revision)))
         try:
             while True:
                 changes = await watch.next(request.heartbeat_s)
@@ -263,10 +243,12 @@ class WatchService:
                         del part  # free it now: the next change may be far off
                     del change
                 if not changes:
-                    await send(encode_heartbeat(watch.progress))
+                    await send(_response(heartbeat=pb.WatchHeartbeat(revision=watch.progress)))
                 del changes
         except WatchEnded as end:
-            await send(encode_cancelled(end.reason, end.resume_revision, str(end)))
+            cancelled = pb.WatchCancelled(resume_revision=end.resume_revision, detail=str(end))
+            cancelled.reason = pb.WatchCancelled.Reason.Value(f"REASON_{end.reason.upper()}")
+            await send(_response(cancelled=cancelled))
 
 
 def _call_error(error: InvalidRequest | Rejected) -> CallFailed:
