@@ -7,6 +7,7 @@ files into timelines.
 from collections import defaultdict
 from contextlib import suppress
 
+import pytest
 from hypothesis import Phase, settings
 from hypothesis import strategies as st
 from hypothesis.stateful import RuleBasedStateMachine, initialize, precondition, rule
@@ -16,6 +17,8 @@ from kvorum.backup.choice import TOLERANCE_MS, Request
 from kvorum.backup.files import File
 from kvorum.util.reporting import ToolError
 from tests.support.backup.world import RecordingCluster, World
+
+pytestmark = pytest.mark.system
 
 ADDRESSES = st.sampled_from([0, 0, 0, 1])
 PROCESSES = st.sampled_from([0, 0, 1])

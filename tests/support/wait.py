@@ -31,3 +31,9 @@ async def soon(condition: Callable[[], object], *, within_s: float = 60.0) -> No
     async with asyncio.timeout(within_s):
         while not condition():  # noqa: ASYNC110 - what tests look at has no event
             await asyncio.sleep(0.001)
+
+
+async def turns() -> None:
+    """Run the event loop until all ready work is done."""
+    for _ in range(100):
+        await asyncio.sleep(0)

@@ -7,7 +7,7 @@ import msgspec
 from kvorum.raft.membership import address_of
 from kvorum.raft.types import Index, NodeId
 from kvorum.transport.handshake import Handshake
-from kvorum.transport.hello import Hello, HelloReply, Rejection
+from kvorum.transport.hello import Hello, HelloReply, Rejection, RejectionKind
 from kvorum.transport.options import TransportOptions
 from tests.support.transport.fakes import FakeOwnFacts
 
@@ -99,3 +99,10 @@ def member_one(**state: object) -> Party:
 def fresh(member: NodeId, **state: object) -> Party:
     """Return a node with an empty data directory."""
     return Party(member, **{"has_empty_log": True, "uid": "uid-new", **state})  # type: ignore[arg-type]
+
+
+def rejected(rejection: Rejection | None, kind: RejectionKind) -> Rejection:
+    """Assert that there is a rejection of this kind, and return it."""
+    assert rejection is not None
+    assert rejection.kind == kind
+    return rejection

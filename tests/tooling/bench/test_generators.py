@@ -1,10 +1,9 @@
 """Parsing of wrk and h2load reports, and protobuf encoding of etcd requests."""
 
 import pytest
-from google.protobuf import descriptor_pb2, descriptor_pool, message_factory
-from google.protobuf.message import Message
 
 from bench.generators import Run, grpc_frame, parse_h2load, parse_wrk, put_request, range_request
+from kvorum.etcd.pb import etcd_pb2 as pb
 
 WRK = """Running 1s test @ http://127.0.0.1:18081
   1 threads and 64 connections
@@ -42,27 +41,14 @@ def test_a_report_that_reads_differently_is_rejected(missing: str) -> None:
         parse_h2load(H2LOAD.replace(missing, "…"))
 
 
-def message_of(name: str, fields: tuple[str, ...]) -> type[Message]:
-    """Build a message type with bytes fields numbered in order, as in etcd's rpc.proto."""
-    file = descriptor_pb2.FileDescriptorProto(name=f"{name}.proto", syntax="proto3")
-    message = file.message_type.add(name=name)
-    for number, field in enumerate(fields, start=1):
-        message.field.add(name=field, number=number, type=12, label=1)
-    pool = descriptor_pool.DescriptorPool()
-    pool.Add(file)
-    return message_factory.GetMessageClass(pool.FindMessageTypeByName(name))
-
-
 @pytest.mark.parametrize("size", [1, 127, 128, 256, 65536])
 def test_puts_are_protobuf(size: int) -> None:
-    kind = message_of("PutRequest", ("key", "value"))
-    expected = kind(key=b"k" * 20, value=b"v" * size).SerializeToString()
+    expected = pb.PutRequest(key=b"k" * 20, value=b"v" * size).SerializeToString()
     assert put_request(b"k" * 20, b"v" * size) == expected
 
 
 def test_ranges_are_protobuf() -> None:
-    kind = message_of("RangeRequest", ("key",))
-    assert range_request(b"key") == kind(key=b"key").SerializeToString()
+    assert range_request(b"key") == pb.RangeRequest(key=b"key").SerializeToString()
 
 
 def test_a_frame_says_how_long_its_message_is() -> None:

@@ -26,6 +26,8 @@ from tests.support.rest.fake_service import FakeService
 from tests.support.wait import soon
 from tests.unit.app.identity import IDENTITY
 
+pytestmark = pytest.mark.system  # Real sockets and timeouts.
+
 REQUEST = b"GET /version HTTP/1.1\r\nhost: localhost\r\n\r\n"
 
 
@@ -107,7 +109,6 @@ def test_a_lease_outlasts_a_change_of_the_leader(timeout_ms: int, least: int) ->
     assert ttl_s_min(timeout_ms) == least
 
 
-@pytest.mark.system
 async def test_a_drain_completes_calls_and_closes_their_connections() -> None:
     listening = socket.create_server(("127.0.0.1", 0))
     service = FakeService()

@@ -259,12 +259,14 @@ def server(tmp_path: Path) -> Iterator[IssuerServer]:
         yield server
 
 
+@pytest.mark.system
 async def test_the_issuer_is_discovered_from_its_url(server: IssuerServer) -> None:
     name = f"{server.url}/"
     server.documents[DISCOVERY] = {"issuer": name, "jwks_uri": server.url + JWKS}
     assert await Issuer(name, ca_file=server.ca).fetch() == KeySet(name, [OLD.public])
 
 
+@pytest.mark.system
 async def test_kubernetes_is_reached_at_another_address_with_a_rotating_token(
     server: IssuerServer, tmp_path: Path
 ) -> None:
@@ -276,6 +278,7 @@ async def test_kubernetes_is_reached_at_another_address_with_a_rotating_token(
         assert await issuer.fetch() == KeySet(ISSUER, [OLD.public])
 
 
+@pytest.mark.system
 async def test_the_public_issuer_is_asked_if_the_api_server_lacks_the_signing_key(
     server: IssuerServer, tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
@@ -299,6 +302,7 @@ async def test_the_public_issuer_is_asked_if_the_api_server_lacks_the_signing_ke
         assert (await issuer.fetch()).published is None
 
 
+@pytest.mark.system
 async def test_keys_are_fetched_through_the_proxy_unless_the_issuer_is_exempt(
     server: IssuerServer, monkeypatch: pytest.MonkeyPatch
 ) -> None:
@@ -312,6 +316,7 @@ async def test_keys_are_fetched_through_the_proxy_unless_the_issuer_is_exempt(
     assert requests == [(server.url.removeprefix("https://"), None)]
 
 
+@pytest.mark.system
 async def test_the_bearer_token_is_not_sent_to_a_discovered_host(
     server: IssuerServer, tmp_path: Path
 ) -> None:
@@ -322,6 +327,7 @@ async def test_the_bearer_token_is_not_sent_to_a_discovered_host(
     assert server.requests == [(DISCOVERY, "Bearer secret"), (JWKS, None)]
 
 
+@pytest.mark.system
 async def test_a_failed_fetch_says_why(server: IssuerServer, tmp_path: Path) -> None:
     async def check(reason: str, name: str = "", ca: Path = server.ca) -> None:
         with pytest.raises(FetchFailed, match=reason):

@@ -72,6 +72,7 @@ async def test_few_requests_are_parsed_ahead_and_no_more_is_read(request_sent: b
 
 @pytest.mark.parametrize("arrived", [11, -3], ids=["in its head", "in its body"])
 @pytest.mark.parametrize("before", [1, 3])
+@in_virtual_time
 async def test_a_request_behind_others_is_not_blamed_for_being_late(
     before: int, arrived: int
 ) -> None:
@@ -99,6 +100,7 @@ async def test_a_request_behind_others_is_not_blamed_for_being_late(
     protocol.connection_lost(None)
 
 
+@in_virtual_time
 async def test_a_connection_that_was_refused_has_no_deadline_to_miss() -> None:
     failures: list[dict[str, Any]] = []
     asyncio.get_running_loop().set_exception_handler(lambda _, failure: failures.append(failure))
@@ -115,6 +117,7 @@ async def test_a_connection_that_was_refused_has_no_deadline_to_miss() -> None:
 
 
 @pytest.mark.parametrize("is_late", [False, True], ids=["together", "later"])
+@in_virtual_time
 async def test_a_watch_ends_with_its_client_also_if_a_request_waits_behind(is_late: bool) -> None:
     service = FakeService()
     protocol, transport = connected(framework_app(service), None)
@@ -127,6 +130,7 @@ async def test_a_watch_ends_with_its_client_also_if_a_request_waits_behind(is_la
     await soon(lambda: not service.hub.watchers)
 
 
+@in_virtual_time
 async def test_a_connection_that_was_reset_is_freed_at_once() -> None:
     protocol, transport = connected(EncodedResponse(200, b"ok"), None)
     protocol.data_received(b"GET / HTTP/1.1\r\nhost: k\r\n\r\n")

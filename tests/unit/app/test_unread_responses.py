@@ -103,6 +103,7 @@ class Behind(MemoryTransport):
 
 
 @pytest.mark.parametrize("is_direct", [True, False])
+@in_virtual_time
 async def test_a_large_response_is_rejected_while_unread_responses_fill_the_limit(
     *, is_direct: bool
 ) -> None:
@@ -176,6 +177,7 @@ async def test_a_waiting_watch_keeps_its_position_across_heartbeats() -> None:
         each.protocol.connection_lost(None)
 
 
+@in_virtual_time
 async def test_a_large_change_reaches_all_watchers_within_the_memory_limit() -> None:
     bytes_max = 8 * LARGE_BYTES
     service, limiter = FakeService(), ConnectionLimiter(100)

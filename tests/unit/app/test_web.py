@@ -111,6 +111,7 @@ async def test_a_request_that_does_not_arrive_is_ended(beginning: bytes) -> None
         writer.close()
 
 
+@pytest.mark.system
 async def test_a_request_in_pieces_and_an_idle_connection_are_left_alone() -> None:
     async with _impatient(30) as port, asyncio.timeout(10):
         reader, writer = await asyncio.open_connection("127.0.0.1", port)
@@ -187,6 +188,7 @@ async def _status(port: int, path: str = "/") -> int:
     return int(line.split()[1])
 
 
+@pytest.mark.system
 async def test_open_connections_and_probes_are_served_above_the_connection_limit() -> None:
     async with _impatient(30, connections_max=40) as port, asyncio.timeout(20):
         first, crowd = _Client(port), _Client(port)

@@ -25,8 +25,7 @@ def segments_with(world: World, revision: int) -> list[File]:
     return list({one.series: one for one in reversed(later)}.values())
 
 
-def test_a_point_knows_the_clusters_of_later_restores() -> None:
-    world = started()
+def test_a_point_knows_the_clusters_of_later_restores(world: World) -> None:
     world.restore(Request(revision := world.write("a")))
     world.run()
 
@@ -41,8 +40,9 @@ def test_a_point_knows_the_clusters_of_later_restores() -> None:
 
 @pytest.mark.parametrize("skew_ms", [HOUR_MS, -HOUR_MS, 10**11])
 @pytest.mark.parametrize("restarts", [False, True])
-def test_a_briefly_wrong_clock_spoils_only_its_own_period(skew_ms: int, *, restarts: bool) -> None:
-    world = started()
+def test_a_briefly_wrong_clock_spoils_only_its_own_period(
+    world: World, skew_ms: int, *, restarts: bool
+) -> None:
     before_ms = write_and_note_time(world, "before")
     for skew, value in ((skew_ms, "during"), (0, "wanted")):
         world.clock.step(skew)
@@ -56,8 +56,7 @@ def test_a_briefly_wrong_clock_spoils_only_its_own_period(skew_ms: int, *, resta
         world.read(time_ms=during_ms)
 
 
-def test_a_time_that_the_clock_showed_twice_is_rejected() -> None:
-    world = started()
+def test_a_time_that_the_clock_showed_twice_is_rejected(world: World) -> None:
     world.run(20)
     twice_ms = write_and_note_time(world, "first")
     world.clock.step(-8000)
@@ -68,8 +67,7 @@ def test_a_time_that_the_clock_showed_twice_is_rejected() -> None:
     assert world.read(time_ms=once_ms) == 2
 
 
-def test_a_write_around_an_outage_is_reported_with_its_bounds() -> None:
-    world = started()
+def test_a_write_around_an_outage_is_reported_with_its_bounds(world: World) -> None:
     world.write("old")
     revision, written_ms = world.cluster.write("k", "new"), world.clock.unix_ms()
     world.cluster.stall(HOUR_MS)
@@ -96,8 +94,7 @@ def test_log_time_dates_the_writes_made_while_no_process_ran() -> None:
 
 
 @pytest.mark.parametrize("damaged", [0, 1])
-def test_the_intact_copy_of_a_second_process_is_used(damaged: int) -> None:
-    world = started()
+def test_the_intact_copy_of_a_second_process_is_used(world: World, damaged: int) -> None:
     world.start(1)
     world.run()
     revision = world.write("a")
@@ -130,8 +127,9 @@ def test_a_merged_file_is_used_up_to_its_damage() -> None:
 
 
 @pytest.mark.parametrize("lost", range(3))
-def test_status_reports_any_lost_full_backup_that_changes_depend_on(lost: int) -> None:
-    world = started()
+def test_status_reports_any_lost_full_backup_that_changes_depend_on(
+    world: World, lost: int
+) -> None:
     for value in range(2):
         world.write(value)
         make_gap(world)
@@ -142,8 +140,7 @@ def test_status_reports_any_lost_full_backup_that_changes_depend_on(lost: int) -
     assert f"the full backup {name} is missing" in world.archive().problems("", reads_files=True)
 
 
-def test_a_file_that_cannot_be_read_now_is_not_reported_as_lost() -> None:
-    world = started()
+def test_a_file_that_cannot_be_read_now_is_not_reported_as_lost(world: World) -> None:
     revision = world.write("a")
     world.write("b")
     world.target.unreadable.add(segments_with(world, revision)[0].name)
@@ -170,8 +167,7 @@ def test_unchanged_users_cause_no_warning(names: list[str]) -> None:
     assert world.log == []
 
 
-def test_the_latest_users_are_those_of_the_last_restored_cluster() -> None:
-    world = started()
+def test_the_latest_users_are_those_of_the_last_restored_cluster(world: World) -> None:
     world.cluster.toggle_user("ann")
     revision = world.write("a")
     for _ in range(2):
@@ -185,8 +181,7 @@ def test_the_latest_users_are_those_of_the_last_restored_cluster() -> None:
     assert "changed after this point" in world.log[-1]
 
 
-def test_the_latest_users_are_not_guessed_across_a_lost_segment() -> None:
-    world = started()
+def test_the_latest_users_are_not_guessed_across_a_lost_segment(world: World) -> None:
     world.cluster.toggle_user("ann")
     revision = world.write("a")
     world.write("b")

@@ -45,8 +45,9 @@ def test_an_emptied_cluster_keeps_the_alert_firing_until_the_data_is_restored() 
     assert (world.read(), world.archive().problems("", reads_files=True)) == ("precious", [])
 
 
-def test_a_copy_that_runs_beside_its_original_makes_the_newest_state_ambiguous() -> None:
-    world = started()
+def test_a_copy_that_runs_beside_its_original_makes_the_newest_state_ambiguous(
+    world: World,
+) -> None:
     world.write("original")
     world.restore(Request(), address=1)
     world.start(1, address=1)
@@ -55,8 +56,7 @@ def test_a_copy_that_runs_beside_its_original_makes_the_newest_state_ambiguous()
         world.read()
 
 
-def test_a_restore_supersedes_changes_that_a_second_process_stores_late() -> None:
-    world = started()
+def test_a_restore_supersedes_changes_that_a_second_process_stores_late(world: World) -> None:
     world.start(1)
     point = world.write("restored")
     world.cluster.write("k", "the old cluster's last write")
@@ -78,8 +78,7 @@ def test_a_gap_stays_on_the_timeline_and_its_old_chain_expires() -> None:
     assert (len(timeline.fulls), len(timeline.runs), world.read()) == (1, 1, "new")
 
 
-def test_deleting_every_key_does_not_end_the_timeline() -> None:
-    world = started()
+def test_deleting_every_key_does_not_end_the_timeline(world: World) -> None:
     good = world.write("good")
     for key in list(world.cluster.states[-1].records):
         world.cluster.delete(key.decode())
@@ -104,8 +103,7 @@ def test_a_timeline_of_format_1_gets_its_mark_before_the_second_poll() -> None:
     assert (world.log, sum(file.is_full for file in world.target.files)) == ([], 1)
 
 
-def test_a_mark_that_reached_an_emptied_cluster_is_ignored() -> None:
-    world = started()
+def test_a_mark_that_reached_an_emptied_cluster_is_ignored(world: World) -> None:
     revision = world.write("old")
     timeline = world.target.files[0].timeline
     world.empty()
@@ -188,8 +186,7 @@ def test_retention_lists_the_target_before_it_relies_on_a_full_backup() -> None:
     assert oldest in world.target.files
 
 
-def test_a_lost_full_backup_is_replaced() -> None:
-    world = started()
+def test_a_lost_full_backup_is_replaced(world: World) -> None:
     world.write("kept")
     world.target.remove(next(file.name for file in world.target.files if file.is_full))
     world.run(2, pause_ms=LIST_MS)

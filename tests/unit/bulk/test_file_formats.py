@@ -55,9 +55,6 @@ class TestJson:
             Entry(5, "d", b'"x\\ny"'),
         ]
 
-    def test_an_empty_object(self) -> None:
-        assert read(" {} ", "json") == []
-
     @pytest.mark.parametrize(
         ("text", "line", "words"),
         [
@@ -236,8 +233,8 @@ class TestPrinted:
         assert isinstance(entry, Entry)
         assert (cut.line, entry.key) == (1, "b")
 
-    def test_an_empty_array(self) -> None:
-        assert read("[\n]\n", "json") == read(" []", "jsonl") == []
+    def test_an_empty_array_or_object(self) -> None:
+        assert read("[\n]\n", "json") == read(" []", "jsonl") == read(" {} ", "json") == []
 
     @pytest.mark.parametrize(
         ("text", "content"),

@@ -6,18 +6,11 @@ from pathlib import Path
 from typing import cast
 
 import pytest
-from hypothesis import given
+from hypothesis import example, given
 from hypothesis import strategies as st
 
 from kvorum.bulk.batching import BATCH_BYTES_MAX, Batch, batches
-from kvorum.bulk.importer import (
-    Failure,
-    Importer,
-    ImportState,
-    Job,
-    load_state,
-    save_state,
-)
+from kvorum.bulk.importer import Failure, Importer, ImportState, Job, load_state, save_state
 from kvorum.bulk.readers import Entry
 from kvorum.client import Client
 from kvorum.client.errors import ClientError, Full, InvalidRequest, NotSignedIn, Unavailable
@@ -47,17 +40,15 @@ class TestBatches:
         given_ = [(at, Entry(at, str(at), large)) for at in range(3)]
         assert shapes(batches(given_, 9)) == [(0, "0"), (1, "1"), (2, "2")]
 
-    def test_no_entries_give_no_batch(self) -> None:
-        assert shapes(batches([], 9)) == []
-
     @given(st.lists(st.sampled_from("abcd")), st.integers(1, 5))
+    @example([], 1)
     def test_nothing_is_lost_and_the_order_stays(self, keys: list[str], count_max: int) -> None:
         found = list(batches(entries(*keys), count_max))
         assert [entry for batch in found for entry in batch.entries] == [
             entry for _, entry in entries(*keys)
         ]
         for batch in found:
-            assert len(batch.keys) == len(batch.entries) <= count_max
+            assert 0 < len(batch.keys) == len(batch.entries) <= count_max
             assert batch.entries[0].line == batch.first + 1
 
 

@@ -2,7 +2,6 @@
 
 import base64
 import json
-from functools import partial
 from typing import Any, TypedDict
 
 import httpx
@@ -191,15 +190,11 @@ async def test_each_problem_type_raises_its_own_error(kind: str) -> None:
         (httpx.Response(302, headers={"location": "/login"}), UnexpectedAnswer),
     ]
     for response, error in cases:
-        async with entered(make_client(kind, Log(partial(_always, response)))) as client:
+        async with entered(make_client(kind, lambda _, given=response: given)) as client:
             with pytest.raises(error) as caught:
                 await settled(client.delete("k"))
             assert getattr(caught.value, "mod_revision", 12) == 12
             assert getattr(caught.value, "oldest_revision", 30) == 30
-
-
-def _always(response: httpx.Response, _request: httpx.Request) -> httpx.Response:
-    return response
 
 
 async def test_deleting_what_is_not_there_can_be_fine(kind: str) -> None:

@@ -3,7 +3,7 @@
 import asyncio
 import socket
 import threading
-from collections.abc import Iterator
+from collections.abc import AsyncIterator, Callable, Iterator
 from itertools import cycle
 from typing import Any
 
@@ -27,6 +27,20 @@ from tests.unit.client.byte_node import BODY, OPENED, WHOLE, raw_problem
 pytestmark = pytest.mark.system  # Real sockets and timeouts.
 
 
+@pytest.fixture
+async def open_client(kind: str) -> AsyncIterator[Callable[..., Any]]:
+    """Yield a function that creates a client, which is closed after the test."""
+    clients: list[Any] = []
+
+    def create(endpoints: str, **options: Any) -> Any:
+        clients.append(client_of(kind, endpoints, **options))
+        return clients[-1]
+
+    yield create
+    for client in clients:
+        await settled(client.close())
+
+
 async def value(client: Any) -> object:
     return await settled(client.value("k"))
 
@@ -46,29 +60,28 @@ async def value(client: Any) -> object:
     ],
     ids=["in pieces", "after another head", "in chunks", "up to the end", "of HTTP/1.0"],
 )
-async def test_every_response_framing_is_parsed(kind: str, response: Any, start: Any) -> None:
-    client = client_of(kind, start(response).url)
+async def test_every_response_framing_is_parsed(
+    open_client: Any, response: Any, start: Any
+) -> None:
+    client = open_client(start(response).url)
     assert await value(client) == "v"
-    await settled(client.close())
 
 
-async def test_a_connection_serves_one_call_after_the_other(kind: str, start: Any) -> None:
+async def test_a_connection_serves_one_call_after_the_other(open_client: Any, start: Any) -> None:
     node = start((WHOLE,), (WHOLE,), (WHOLE,))
-    client = client_of(kind, node.url)
+    client = open_client(node.url)
     assert [await value(client) for _ in range(3)] == ["v"] * 3
-    await settled(client.close())
     assert node.connections == 1
     assert node.requests[0].startswith(b"GET /key/k HTTP/1.1\r\nhost: 127.0.0.1:")
 
 
-async def test_a_rejected_token_is_renewed(kind: str, start: Any) -> None:
+async def test_a_rejected_token_is_renewed(open_client: Any, start: Any) -> None:
     rejection = raw_problem(401, "unauthenticated")
     node = start((rejection,), (WHOLE,), (WHOLE,), (rejection,))
-    client = client_of(kind, node.url, token="old", renew_token=lambda: "new")
+    client = open_client(node.url, token="old", renew_token=lambda: "new")
     assert [await value(client) for _ in range(2)] == ["v"] * 2
     with pytest.raises(NotSignedIn):  # There is no other token.
         await value(client)
-    await settled(client.close())
     sent = [request.partition(b"Bearer ")[2][:3] for request in node.requests]
     assert sent == [b"old", b"new", b"new", b"new"]
 
@@ -79,62 +92,58 @@ async def test_a_rejected_token_is_renewed(kind: str, start: Any) -> None:
     ids=["closed", "to be closed"],
 )
 async def test_a_connection_closed_by_the_node_is_not_reused(
-    kind: str, end: Any, start: Any
+    open_client: Any, end: Any, start: Any
 ) -> None:
     node = start(end, (WHOLE,))
-    client = client_of(kind, node.url)
+    client = open_client(node.url)
     assert await value(client) == "v"
     assert await asyncio.to_thread(node.ended.wait, 10)
     assert await value(client) == "v"
-    await settled(client.close())
     assert (node.connections, len(node.requests)) == (2, 2)
 
 
 @pytest.mark.parametrize("status", [503, 504])
 async def test_a_node_that_cannot_serve_is_not_asked_again_over_its_connection(
-    kind: str, status: int, start: Any
+    open_client: Any, status: int, start: Any
 ) -> None:
     """Behind a load balancer, only a new connection can reach another node."""
     node = start((raw_problem(status, "no-leader"), b""), (WHOLE,))
-    client = client_of(kind, node.url)
+    client = open_client(node.url)
     assert await value(client) == "v"
-    await settled(client.close())
     assert node.connections == 2
 
 
 async def test_a_stream_leaves_no_connection_to_a_node_that_refused_it(
-    kind: str, start: Any
+    open_client: Any, start: Any
 ) -> None:
     node = start((raw_problem(503, "no-leader"), b""), (OPENED, b""))
-    client = client_of(kind, node.url)
+    client = open_client(node.url)
     async with entered(client.watch("k")) as watch:
         assert watch.revision == 4
-    await settled(client.close())
     assert node.connections == 2
 
 
-async def test_an_unsolicited_response_discards_the_connection(kind: str, start: Any) -> None:
+async def test_an_unsolicited_response_discards_the_connection(
+    open_client: Any, start: Any
+) -> None:
     node = start((WHOLE + WHOLE.replace(b'"v"', b'"w"'), b""), (WHOLE,))
-    client = client_of(kind, node.url)
+    client = open_client(node.url)
     assert [await value(client) for _ in range(2)] == ["v"] * 2
-    await settled(client.close())
     assert node.connections == 2
 
 
 REFUSED = b"HTTP/1.1 412 No\r\ncontent-length: 0\r\n\r\n"
 
 
-async def test_trailing_data_does_not_change_the_status(kind: str, start: Any) -> None:
-    client = client_of(kind, start((WHOLE + REFUSED[:20], b""), (WHOLE + REFUSED, b"")).url)
+async def test_trailing_data_does_not_change_the_status(open_client: Any, start: Any) -> None:
+    client = open_client(start((WHOLE + REFUSED[:20], b""), (WHOLE + REFUSED, b"")).url)
     assert [await value(client) for _ in range(2)] == ["v"] * 2
-    await settled(client.close())
 
 
-async def test_a_call_is_retried_after_a_dropped_connection(kind: str, start: Any) -> None:
+async def test_a_call_is_retried_after_a_dropped_connection(open_client: Any, start: Any) -> None:
     node = start((WHOLE[:-5], None), (None,), (WHOLE[:25], None), (WHOLE,))
-    client = client_of(kind, node.url)
+    client = open_client(node.url)
     assert await value(client) == "v"
-    await settled(client.close())
     assert node.connections == 4
 
 
@@ -144,12 +153,11 @@ async def test_a_call_is_retried_after_a_dropped_connection(kind: str, start: An
     ids=["malformed", "another protocol"],
 )
 async def test_an_invalid_response_makes_a_write_unknown(
-    kind: str, response: Any, start: Any
+    open_client: Any, response: Any, start: Any
 ) -> None:
-    client = client_of(kind, start(*[(*response, b"")] * 50).url, timeout_s=1)
+    client = open_client(start(*[(*response, b"")] * 50).url, timeout_s=1)
     with pytest.raises(WriteUnconfirmed, match="not valid HTTP"):
         await settled(client.put("k", 1))
-    await settled(client.close())
 
 
 async def test_a_request_that_is_rejected_before_its_end_is_sent_once(kind: str) -> None:
@@ -179,24 +187,22 @@ async def test_a_request_that_is_rejected_before_its_end_is_sent_once(kind: str)
     assert requests == [1]
 
 
-async def test_a_port_of_something_else_is_named(kind: str, start: Any) -> None:
+async def test_a_port_of_something_else_is_named(open_client: Any, start: Any) -> None:
     node = start(*[(b"\0\0\x12\x04\0\0\0\0\0", b"")] * 50)
-    client = client_of(kind, node.url, timeout_s=0.3)
+    client = open_client(node.url, timeout_s=0.3)
     with pytest.raises(Unavailable, match="does not speak plain HTTP"):
         await settled(client.put("k", 1))
-    await settled(client.close())
 
 
-async def test_a_port_without_tls_is_named(kind: str, start: Any) -> None:
+async def test_a_port_without_tls_is_named(open_client: Any, start: Any) -> None:
     rejection = b"HTTP/1.1 400 Bad Request\r\nconnection: close\r\n\r\n"
     node = start(*[(rejection, None)] * 2)
-    client = client_of(kind, node.url.replace("http:", "https:"))
+    client = open_client(node.url.replace("http:", "https:"))
     with pytest.raises(Unavailable, match="does not use TLS: use http://"):
         await value(client)
     with pytest.raises(Unavailable, match="does not use TLS: use http://"):
         async with entered(client.watch("k")) as watch:
             await first_of(watch)
-    await settled(client.close())
 
 
 async def test_an_abandoned_connection_is_reset_and_an_idle_one_is_not(
@@ -212,16 +218,15 @@ async def test_an_abandoned_connection_is_reset_and_an_idle_one_is_not(
     assert (silent.resets, healthy.resets) == (1, 0)
 
 
-async def test_a_silent_node_times_out(kind: str, start: Any) -> None:
-    client = client_of(kind, start((b"",)).url, timeout_s=0.2)
+async def test_a_silent_node_times_out(open_client: Any, start: Any) -> None:
+    client = open_client(start((b"",)).url, timeout_s=0.2)
     with pytest.raises(Exception, match=r"no response within 0\.\d* s"):
         await value(client)
-    await settled(client.close())
 
 
 @pytest.mark.parametrize("over_httpx", [False, True])
 async def test_a_response_may_take_longer_than_the_read_timeout(
-    kind: str, start: Any, over_httpx: bool
+    open_client: Any, kind: str, start: Any, over_httpx: bool
 ) -> None:
     """The response trickles in, as over a slow link."""
     transports = {"sync": httpx.HTTPTransport, "async": httpx.AsyncHTTPTransport}
@@ -229,17 +234,15 @@ async def test_a_response_may_take_longer_than_the_read_timeout(
     pieces = [WHOLE[:-10], *(bytes([byte]) for byte in WHOLE[-10:])]
     node = start(pieces)
     node.pause_s = 0.1
-    client = client_of(kind, node.url, attempt_timeout_s=0.6, **options)
+    client = open_client(node.url, attempt_timeout_s=0.6, **options)
     assert await value(client) == "v"
-    await settled(client.close())
     assert len(node.requests) == 1
 
 
-async def test_a_stalled_response_ends_the_attempt(kind: str, start: Any) -> None:
+async def test_a_stalled_response_ends_the_attempt(open_client: Any, start: Any) -> None:
     node = start((WHOLE[:-5], b""), (WHOLE,))
-    client = client_of(kind, node.url, attempt_timeout_s=0.1)
+    client = open_client(node.url, attempt_timeout_s=0.1)
     assert await value(client) == "v"
-    await settled(client.close())
 
 
 async def test_closing_ends_a_call_that_waits(kind: str, start: Any) -> None:
@@ -273,13 +276,12 @@ async def test_closing_during_a_write_gives_an_unknown_outcome(kind: str, start:
 
 
 async def test_an_oversized_response_is_rejected(
-    kind: str, start: Any, monkeypatch: pytest.MonkeyPatch
+    open_client: Any, start: Any, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     monkeypatch.setattr(http, "RESPONSE_BYTES_MAX", 20)
-    client = client_of(kind, start((WHOLE, b"")).url)
+    client = open_client(start((WHOLE, b"")).url)
     with pytest.raises(UnexpectedAnswer, match="larger than 20 bytes"):
         await value(client)
-    await settled(client.close())
 
 
 @pytest.fixture
@@ -294,46 +296,36 @@ def deaf() -> Iterator[Any]:
         yield full.getsockname()
 
 
-async def test_a_host_that_takes_no_connections_did_not_get_the_write(kind: str, deaf: Any) -> None:
-    client = client_of(kind, f"http://127.0.0.1:{deaf[1]}", timeout_s=0.3)
+async def test_a_host_that_takes_no_connections_did_not_get_the_write(
+    open_client: Any, deaf: Any
+) -> None:
+    client = open_client(f"http://127.0.0.1:{deaf[1]}", timeout_s=0.3)
     with pytest.raises(Unavailable, match=r"cannot be reached: timed out.*Nothing was applied"):
         await settled(client.put("k", 1))
-    await settled(client.close())
 
 
-async def test_an_address_that_is_dead_does_not_hide_the_next_one(
-    kind: str, start: Any, deaf: Any, monkeypatch: pytest.MonkeyPatch
+@pytest.mark.parametrize("use", ["call", "watch"])
+async def test_a_dead_address_does_not_hide_the_next_one(
+    open_client: Any, use: str, start: Any, deaf: Any, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    port = int(start((WHOLE,)).url.rpartition(":")[2])
-    found = [
-        (socket.AF_INET, socket.SOCK_STREAM, 0, "", address)
-        for address in (deaf, ("127.0.0.1", port))
-    ]
-    monkeypatch.setattr(socket, "getaddrinfo", lambda *_, **_options: found)
-    client = client_of(kind, f"http://two.example:{port}", connect_timeout_s=0.2, timeout_s=10)
-    assert await value(client) == "v"
-    await settled(client.close())
-
-
-async def test_a_dead_address_does_not_hide_the_next_one_from_a_watch(
-    kind: str, start: Any, deaf: Any, monkeypatch: pytest.MonkeyPatch
-) -> None:
-    node = start((OPENED, b""))
+    node = start((WHOLE,) if use == "call" else (OPENED, b""))
     port = int(node.url.rpartition(":")[2])
     found = [
         (socket.AF_INET, socket.SOCK_STREAM, 0, "", address)
         for address in (deaf, ("127.0.0.1", port))
     ]
     monkeypatch.setattr(socket, "getaddrinfo", lambda *_, **_options: found)
-    client = client_of(kind, f"http://two.example:{port}", connect_timeout_s=0.2, timeout_s=10)
-    async with entered(client.watch("k")) as watch:
-        assert watch.revision == 4
-    await settled(client.close())
+    client = open_client(f"http://two.example:{port}", connect_timeout_s=0.2, timeout_s=10)
+    if use == "call":
+        assert await value(client) == "v"
+    else:
+        async with entered(client.watch("k")) as watch:
+            assert watch.revision == 4
     assert f"host: two.example:{port}\r\n".encode() in node.requests[0].lower()
 
 
 async def test_a_node_that_cannot_serve_does_not_hide_the_next_address(
-    kind: str, start: Any, monkeypatch: pytest.MonkeyPatch
+    open_client: Any, start: Any, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     nodes = start(*[(raw_problem(503, "no-leader"), b"")] * 50), start((WHOLE, None), (OPENED, b""))
     ports = [int(node.url.rpartition(":")[2]) for node in nodes]
@@ -346,16 +338,15 @@ async def test_a_node_that_cannot_serve_does_not_hide_the_next_address(
 
     monkeypatch.setattr(socket, "getaddrinfo", both)
     monkeypatch.setattr(http, "_random", cycle([0.0, 1.0, 1.0, 0.0]).__next__)
-    client = client_of(kind, "http://two.example", timeout_s=5)
+    client = open_client("http://two.example", timeout_s=5)
     assert await value(client) == "v"
     async with entered(client.watch("k")) as watch:
         assert watch.revision == 4
-    await settled(client.close())
     assert [len(node.requests) for node in nodes] == [2, 2]
 
 
 async def test_a_look_up_may_take_longer_than_connecting(
-    kind: str, node: EchoServer, monkeypatch: pytest.MonkeyPatch
+    open_client: Any, node: EchoServer, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     resolve, never = socket.getaddrinfo, threading.Event()
 
@@ -364,16 +355,15 @@ async def test_a_look_up_may_take_longer_than_connecting(
         return resolve(*args, **options)
 
     monkeypatch.setattr(socket, "getaddrinfo", slowly)
-    client = client_of(kind, node.url, connect_timeout_s=0.2, timeout_s=5)
+    client = open_client(node.url, connect_timeout_s=0.2, timeout_s=5)
     assert await value(client) == "k"
     async with entered(client.watch("k")) as watch:
         assert (await first_of(watch)).revision == 1
-    await settled(client.close())
 
 
 @pytest.mark.parametrize("is_late", ["resolved", "connected"])
 async def test_nothing_is_sent_when_its_time_is_over(
-    kind: str, node: EchoServer, monkeypatch: pytest.MonkeyPatch, is_late: str
+    open_client: Any, node: EchoServer, monkeypatch: pytest.MonkeyPatch, is_late: str
 ) -> None:
     slow, name = {
         "resolved": (socket, "getaddrinfo"),
@@ -386,10 +376,9 @@ async def test_nothing_is_sent_when_its_time_is_over(
         return real(*args, **options)
 
     monkeypatch.setattr(slow, name, slowly)
-    client = client_of(kind, node.url, timeout_s=0.2)
+    client = open_client(node.url, timeout_s=0.2)
     with pytest.raises(Unavailable, match="cannot be reached: timed out"):
         await settled(client.cluster.add("n4:1"))
-    await settled(client.close())
     assert not node.asked
 
 

@@ -52,15 +52,13 @@ FOUND = json_response(
 )
 
 
-def test_a_successful_response_ends_the_call_at_the_first_endpoint() -> None:
-    course = Course()
-    assert course.run(calls.get("k"), in_turn(FOUND)).value == 1
-    assert (course.asked, course.pauses) == (["a"], [])
+@pytest.fixture
+def course() -> Course:
+    return Course()
 
 
 @pytest.mark.parametrize("failure", [REFUSED, BROKEN, SILENT, NO_LEADER, UNKNOWN])
-def test_another_endpoint_is_asked_at_once(failure: Reply) -> None:
-    course = Course()
+def test_another_endpoint_is_asked_at_once(course: Course, failure: Reply) -> None:
     written = course.run(calls.put("k", 1), by_endpoint(a=failure, b=DONE, c=DONE))
     assert written.revision == 1
     assert (course.asked, course.pauses) == (["a", "b"], [])
@@ -84,8 +82,7 @@ def test_a_rejection_after_an_unknown_attempt_stays_unknown(status: int, kind: s
 
 
 @pytest.mark.parametrize("failure", [REFUSED, BROKEN, SILENT, NO_LEADER, UNKNOWN])
-def test_every_attempt_at_a_write_has_the_same_request_id(failure: Reply) -> None:
-    course = Course()
+def test_every_attempt_at_a_write_has_the_same_request_id(course: Course, failure: Reply) -> None:
     course.run(calls.put("k", 1), in_turn(failure, failure, failure, failure, DONE))
     assert len(course.sent) == 5
     ids = {dict(step.call.header_list())["idempotency-key"] for step in course.sent}
@@ -101,9 +98,8 @@ def test_a_proxy_error_page_does_not_resolve_an_unknown_attempt(status: int) -> 
 
 
 @pytest.mark.parametrize("status", [520, 524, 599])
-def test_a_write_is_repeated_after_a_status_of_a_proxy_s_own(status: int) -> None:
+def test_a_write_is_repeated_after_a_status_of_a_proxy_s_own(course: Course, status: int) -> None:
     page = Response(status, {}, b"<html>", "http://x")
-    course = Course()
     assert course.run(calls.put("k", 1), in_turn(page, DONE)).revision == 1
     with pytest.raises(WriteUnconfirmed):
         course.run(calls.put("k", 1), in_turn(page))
@@ -126,8 +122,7 @@ def test_the_cause_of_each_failure_is_kept() -> None:
     assert causes_of(caught.value) == {"a": Cause.UNREACHABLE, "b": Cause.BUSY, "c": Cause.OTHER}
 
 
-def test_the_endpoint_that_worked_is_kept() -> None:
-    course = Course()
+def test_the_endpoint_that_worked_is_kept(course: Course) -> None:
     plain = json_response(value=1, revision=1)
     course.run(calls.get("k"), by_endpoint(a=REFUSED, b=plain, c=plain))
     course.now_s += 100
@@ -149,15 +144,6 @@ def test_a_retry_after_that_is_no_number_is_ignored() -> None:
         assert course.pauses[0] < 1, text
 
 
-def test_pauses_at_a_lone_endpoint_grow_up_to_a_limit() -> None:
-    course = Course("a")
-    with pytest.raises(Unavailable):
-        course.run(calls.get("k"), in_turn(REFUSED))
-    assert course.pauses[:4] == [pytest.approx(0.05 * 2**n, abs=0.02) for n in range(4)]
-    assert max(course.pauses) <= 2.0
-    assert course.now_s - 1000 <= 10.0
-
-
 def test_the_first_attempt_ignores_the_backoff() -> None:
     course = Course("a")
     course.router.failed("a", course.now_s, retry_after_s=20)
@@ -165,8 +151,7 @@ def test_the_first_attempt_ignores_the_backoff() -> None:
     assert course.asked == ["a"]
 
 
-def test_a_write_that_no_node_accepted_is_reported_as_not_applied() -> None:
-    course = Course()
+def test_a_write_that_no_node_accepted_is_reported_as_not_applied(course: Course) -> None:
     with pytest.raises(Unavailable, match="Nothing was applied") as caught:
         course.run(calls.put("k", 1), by_endpoint(a=REFUSED, b=NO_LEADER, c=NO_LEADER))
     assert not isinstance(caught.value, OutcomeUnknown)
@@ -217,10 +202,7 @@ PROXY = Response(503, {}, b"upstream connect error or disconnect/reset", "http:/
 @pytest.mark.parametrize(
     "unsure", [BROKEN, UNKNOWN, problem(500, "internal-error"), SILENT, PROXY, json_response(429)]
 )
-def test_a_write_that_may_have_been_accepted_stays_unknown(
-    unsure: Reply,
-) -> None:
-    course = Course()
+def test_a_write_that_may_have_been_accepted_stays_unknown(course: Course, unsure: Reply) -> None:
     with pytest.raises(WriteUnconfirmed) as caught:
         course.run(calls.put("k", 1, request_id="mine"), in_turn(unsure, NO_LEADER))
     assert caught.value.request_id == "mine"
@@ -242,8 +224,7 @@ def test_a_write_is_repeated_while_the_cluster_recognises_it(before: int) -> Non
     assert course.now_s > 1500
 
 
-def test_a_timed_out_read_is_not_an_unknown_outcome() -> None:
-    course = Course()
+def test_a_timed_out_read_is_not_an_unknown_outcome(course: Course) -> None:
     with pytest.raises(DeadlineExceeded) as caught:
         course.run(calls.get("k"), in_turn(SILENT))
     assert not isinstance(caught.value, OutcomeUnknown | Unavailable)
@@ -262,8 +243,7 @@ def test_the_deadline_holds_whatever_is_tried() -> None:
         assert course.now_s - 1000 <= 2.5 + course.latency_s
 
 
-def test_a_silent_endpoint_gets_a_part_of_the_time_if_there_are_others() -> None:
-    course = Course()
+def test_a_silent_endpoint_gets_a_part_of_the_time_if_there_are_others(course: Course) -> None:
     course.run(calls.get("k"), by_endpoint(a=SILENT, b=FOUND, c=FOUND), timeout_s=2.0)
     assert course.sent[0].read_timeout_s == pytest.approx(1.0)
     assert course.asked == ["a", "b"]
@@ -285,14 +265,12 @@ def test_a_single_endpoint_gets_the_whole_timeout() -> None:
     assert course.sent[0].read_timeout_s == pytest.approx(2.0)
 
 
-def test_a_started_response_may_use_the_whole_timeout() -> None:
-    course = Course()
+def test_a_started_response_may_use_the_whole_timeout(course: Course) -> None:
     course.run(calls.get("k"), in_turn(FOUND), timeout_s=600.0)
     assert (course.sent[0].read_timeout_s, course.sent[0].total_s) == (LIMITS.attempt_s, 600.0)
 
 
-def test_a_large_request_has_time_to_arrive() -> None:
-    course = Course()
+def test_a_large_request_has_time_to_arrive(course: Course) -> None:
     large = "x" * 1_000_000  # a minute over a slow link
     course.run(calls.put("k", large), in_turn(DONE), timeout_s=600.0)
     course.run(calls.put("k", large), in_turn(DONE), timeout_s=10.0)
@@ -300,8 +278,7 @@ def test_a_large_request_has_time_to_arrive() -> None:
     assert course.sent[1].read_timeout_s == pytest.approx(5.0)
 
 
-def test_the_long_poll_time_is_added_to_the_read_timeout() -> None:
-    course = Course()
+def test_the_long_poll_time_is_added_to_the_read_timeout(course: Course) -> None:
     call = write_call("poll", "POST", "/locks/x", lambda got: got.status, long_poll_s=60.0)
     assert course.run(call, in_turn(DONE), timeout_s=2.0) == 200
     assert course.sent[0].read_timeout_s >= 61.0
@@ -316,15 +293,13 @@ def test_long_polls_end_with_the_call_too(endpoints: str) -> None:
     assert course.now_s - 1000 <= 14.0
 
 
-def test_a_rejection_is_not_retried() -> None:
-    course = Course()
+def test_a_rejection_is_not_retried(course: Course) -> None:
     with pytest.raises(NotFound):
         course.run(calls.get("k"), in_turn(problem(404, "key-not-found")))
     assert course.asked == ["a"]
 
 
-def test_a_read_is_retried_a_limited_number_of_times_after_a_server_fault() -> None:
-    course = Course()
+def test_a_read_is_retried_a_limited_number_of_times_after_a_server_fault(course: Course) -> None:
     fault = problem(500, "internal-error")
     with pytest.raises(ServerFault):
         course.run(calls.get("k"), in_turn(fault))
@@ -361,8 +336,7 @@ def test_without_a_request_id_a_broken_change_is_not_sent_twice() -> None:
     assert len(course.sent) == 3
 
 
-def test_calls_go_to_the_leader_once_it_has_shown_itself() -> None:
-    course = Course()
+def test_calls_go_to_the_leader_once_it_has_shown_itself(course: Course) -> None:
 
     def follower_or_leader(step: Send) -> Reply:
         return json_response(isLeader=step.endpoint == "b", leaderId="B", revision=1, requestId="r")
@@ -420,21 +394,20 @@ class TestUnreachableEndpoints:
 class TestRefusedCertificates:
     REFUSED = replace(NOBODY, is_permanent=True)
 
-    def test_no_endpoint_is_asked_again(self) -> None:
-        course = Course()
+    def test_no_endpoint_is_asked_again(self, course: Course) -> None:
         with pytest.raises(Unavailable):
             course.run(calls.put("k", 1), in_turn(self.REFUSED))
         assert course.asked == ["a", "b", "c"]
 
-    def test_a_rejected_certificate_is_retried_after_an_earlier_success(self) -> None:
+    def test_a_rejected_certificate_is_retried_after_an_earlier_success(
+        self, course: Course
+    ) -> None:
         """Nodes reload their certificate files while they run."""
-        course = Course()
         course.run(calls.get("k"), in_turn(FOUND))
         rejections = [self.REFUSED] * 5
         assert course.run(calls.get("k"), in_turn(*rejections, FOUND)).value == 1
 
-    def test_unreachable_endpoints_are_still_retried(self) -> None:
-        course = Course()
+    def test_unreachable_endpoints_are_still_retried(self, course: Course) -> None:
         replies: list[Reply] = [self.REFUSED, NOBODY, self.REFUSED, NOBODY, FOUND]
         assert course.run(calls.get("k"), in_turn(*replies)).value == 1
 
@@ -458,15 +431,13 @@ class TestOneRound:
 class TestBackup:
     """A node may take minutes to send the first byte of a backup."""
 
-    def test_the_snapshot_request_gets_its_whole_timeout(self) -> None:
-        course = Course()
+    def test_the_snapshot_request_gets_its_whole_timeout(self, course: Course) -> None:
         head = json_response()
         course.latency_s = 500.0
         assert course.run(calls.snapshot(600.0), in_turn(head)) is head
         assert [step.read_timeout_s for step in course.sent] == [600.0]
 
-    def test_nodes_are_looked_for_no_longer_than_for_other_calls(self) -> None:
-        course = Course()
+    def test_nodes_are_looked_for_no_longer_than_for_other_calls(self, course: Course) -> None:
         with pytest.raises(DeadlineExceeded):
             course.run(calls.snapshot(600.0), in_turn(REFUSED))
         assert course.now_s - 1000.0 <= LIMITS.timeout_s + 1
@@ -519,12 +490,6 @@ def test_endpoints(given: str | list[str], expected: tuple[str, ...]) -> None:
 def test_an_invalid_endpoint_is_rejected(given: str | list[str]) -> None:
     with pytest.raises(InvalidRequest, match="http://localhost:8081"):
         parse_endpoints(given)
-
-
-def test_the_router_keeps_the_endpoint_that_last_served() -> None:
-    chosen = router()
-    chosen.served("b")
-    assert where(chosen) == "b"
 
 
 def test_backoff_grows_with_each_failure() -> None:

@@ -117,11 +117,15 @@ async def test_changes_come_in_order(kind: str) -> None:
     assert "last-event-id" not in request.headers
 
 
-async def test_a_cut_in_the_middle_of_an_event_leaves_neither_gap_nor_duplicate(
-    kind: str, monkeypatch: pytest.MonkeyPatch
-) -> None:
-    monkeypatch.setattr(retry, "BACKOFF_S_MIN", 60.0)  # no node is asked again
+@pytest.fixture
+def long_backoff(monkeypatch: pytest.MonkeyPatch) -> None:
+    """Keep a failed node from being asked again, however slowly the test runs."""
+    monkeypatch.setattr(retry, "BACKOFF_S_MIN", 60.0)
     monkeypatch.setattr(retry, "BACKOFF_S_MAX", 60.0)
+
+
+@pytest.mark.usefixtures("long_backoff")
+async def test_a_cut_in_the_middle_of_an_event_leaves_neither_gap_nor_duplicate(kind: str) -> None:
     whole = change(6)
     for at in range(1, len(whole)):
         log = in_turn(
@@ -133,10 +137,22 @@ async def test_a_cut_in_the_middle_of_an_event_leaves_neither_gap_nor_duplicate(
         assert log.hosts == ["a", "b"]
 
 
-async def test_a_stream_that_just_ends_is_resumed(kind: str) -> None:
-    log = in_turn(streamed(opened(4), change(5)), streamed(opened(6), change(6)))
-    assert await revisions(kind, log, 2, key="k") == [5, 6]
-    assert log.header("last-event-id") == ["", "5"]
+@pytest.mark.parametrize(
+    ("rest", "place"),
+    [
+        ([CUT], "4"),
+        ([frame("bookmark", last_id=80, revision=80), CUT], "80"),
+        ([frame("cancelled", reason="lagging", resumeRevision=81, detail="…")], "80"),
+        ([frame("cancelled", reason="stopping", resumeRevision=81, detail="…")], "80"),
+    ],
+    ids=["cut", "bookmark", "lagging", "stopping"],
+)
+async def test_a_watch_resumes_at_the_last_known_revision(
+    kind: str, rest: list[Any], place: str
+) -> None:
+    log = in_turn(streamed(opened(4), *rest), streamed(opened(90), change(85)))
+    assert await revisions(kind, log, 1, key="k") == [85]
+    assert log.header("last-event-id") == ["", place]
 
 
 async def test_values_may_hold_what_ends_lines_elsewhere(kind: str) -> None:
@@ -166,12 +182,6 @@ async def test_a_rejected_certificate_is_logged_once(
     ]
 
 
-async def test_a_cut_before_the_first_change_resumes_where_it_was_opened(kind: str) -> None:
-    log = in_turn(streamed(opened(4), CUT), streamed(opened(7), change(5)))
-    assert await revisions(kind, log, 1, key="k") == [5]
-    assert log.header("last-event-id") == ["", "4"]
-
-
 async def test_a_watch_can_start_at_a_past_revision(kind: str) -> None:
     log = in_turn(streamed(opened(9), change(3), CUT), streamed(opened(9), change(4)))
     assert await revisions(kind, log, 2, key="k", from_revision=3) == [3, 4]
@@ -189,34 +199,18 @@ def test_a_watch_can_start_at_the_revision_of_a_range_without_a_none_check() -> 
     assert log.requests[1].headers["last-event-id"] == "4"
 
 
-async def test_bookmarks_move_the_place_to_resume_at(kind: str) -> None:
-    bookmark = frame("bookmark", last_id=80, revision=80)
-    log = in_turn(streamed(opened(4), bookmark, CUT), streamed(opened(90), change(85)))
-    assert await revisions(kind, log, 1, key="k") == [85]
-    assert log.header("last-event-id") == ["", "80"]
-
-
 async def test_duplicate_events_are_dropped(kind: str) -> None:
     log = in_turn(streamed(opened(4), change(5), change(5), change(4), change(6)))
     assert await revisions(kind, log, 2, key="k") == [5, 6]
 
 
-@pytest.mark.parametrize("reason", ["lagging", "stopping"])
-async def test_a_cancelled_stream_resumes_on_another_node(kind: str, reason: str) -> None:
-    end = frame("cancelled", reason=reason, resumeRevision=6, detail="…")
-    log = in_turn(streamed(opened(4), change(5), end), streamed(opened(6), change(6)))
+@pytest.mark.parametrize("reason", ["lagging", "stopping", None])
+@pytest.mark.usefixtures("long_backoff")
+async def test_an_ended_stream_resumes_on_another_node(kind: str, reason: str | None) -> None:
+    end = [frame("cancelled", reason=reason, resumeRevision=6, detail="…")] if reason else []
+    log = in_turn(streamed(opened(4), change(5), *end), streamed(opened(6), change(6)))
     assert await revisions(kind, log, 2, key="k") == [5, 6]
-    assert log.hosts == ["a", "b"]
-
-
-@pytest.mark.parametrize("reason", ["lagging", "stopping"])
-async def test_an_idle_watch_resumes_at_the_revision_that_the_node_gave(
-    kind: str, reason: str
-) -> None:
-    end = frame("cancelled", reason=reason, resumeRevision=81, detail="…")
-    log = in_turn(streamed(opened(4), end), streamed(opened(90), change(85)))
-    assert await revisions(kind, log, 1, key="k") == [85]
-    assert log.header("last-event-id") == ["", "80"]
+    assert (log.hosts, log.header("last-event-id")) == (["a", "b"], ["", "5"])
 
 
 async def test_a_compacted_revision_raises(kind: str) -> None:
@@ -344,6 +338,7 @@ def quiet() -> Iterator[QuietNode]:
     node.close()
 
 
+@pytest.mark.system
 @pytest.mark.parametrize("closes", ["watch", "client"])
 def test_closing_from_another_thread_ends_a_waiting_watch(quiet: QuietNode, closes: str) -> None:
     with Client(quiet.url) as client:

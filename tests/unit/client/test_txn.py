@@ -47,13 +47,7 @@ def test_comparisons(made: Callable[[], Comparison], fields: dict[str, Any]) -> 
     assert "contentType" not in written
     for name, value in fields.items():
         shown = written[name]
-        assert (shown if isinstance(shown, str) else _plain(shown)) == value
-
-
-def _plain(raw: Any) -> Any:
-    import json  # noqa: PLC0415  # only here
-
-    return json.loads(bytes(raw))
+        assert (shown if isinstance(shown, str) else msgspec.json.decode(shown)) == value
 
 
 def test_every_key_of_a_range_can_be_compared() -> None:

@@ -16,6 +16,7 @@ from kvorum.net.http2.calls import CallFailed, Status
 from tests.support.etcd.fake_calls import FakeStreamCall, ask
 from tests.support.etcd.node_services import node_services
 from tests.support.rest.fake_service import FakeService
+from tests.support.wait import turns
 
 _Answer = TypeVar("_Answer", bound=Message)
 
@@ -64,12 +65,6 @@ async def clients() -> AsyncIterator[Clients]:
     clients = Clients(FakeService())
     yield clients
     assert clients.node.hub.watchers == 0
-
-
-async def turns() -> None:
-    """Run the event loop until all ready work is done."""
-    for _ in range(50):
-        await asyncio.sleep(0)
 
 
 async def test_a_lock_passes_to_waiters_in_order(clients: Clients) -> None:

@@ -97,8 +97,7 @@ def test_stream_errors_have_the_fields_of_all_releases(
     }
 
 
-async def test_data_after_a_request_is_ignored() -> None:
-    node = FakeService()
+async def test_data_after_a_request_is_ignored(node: FakeService) -> None:
     body = b' {"key": "YQ", "nothing": 5} {"key": "Yg"}'
     assert (await ask(node, "POST", "/v3/kv/put", body=body)).status == 200
     assert (node.value(b"a"), node.value(b"b")) == (b"", None)
@@ -115,8 +114,7 @@ async def test_data_after_a_request_is_ignored() -> None:
         b'{"key": "-_+/"}',
     ],
 )
-async def test_bytes_that_are_no_base64_are_not_guessed(body: bytes) -> None:
-    node = FakeService()
+async def test_bytes_that_are_no_base64_are_not_guessed(node: FakeService, body: bytes) -> None:
     node.append(Put("p", b"g1", b"1"), Put("q", b"a", b"1"))
     revision = node.revision
     for path in ("/v3/kv/put", "/v3/kv/deleterange"):
@@ -129,15 +127,13 @@ async def test_bytes_that_are_no_base64_are_not_guessed(body: bytes) -> None:
 
 
 @pytest.mark.parametrize("key", ["YS8/", "YS8_", "YS8/\\n", "YS8\\r\\n/"])
-async def test_all_forms_of_base64_are_read(key: str) -> None:
-    node = FakeService()
+async def test_all_forms_of_base64_are_read(node: FakeService, key: str) -> None:
     body = f'{{"key": "{key}", "value": "YQ"}}'.encode()
     assert (await ask(node, "POST", "/v3/kv/put", body=body)).status == 200
     assert node.value(b"a/?") == b"a"
 
 
-async def test_the_standard_alphabet_is_read_in_nested_requests() -> None:
-    node = FakeService()
+async def test_the_standard_alphabet_is_read_in_nested_requests(node: FakeService) -> None:
     body = b'{"success": [{"requestPut": {"key": "YS8/", "value": "fn5+"}}]}'
     assert (await ask(node, "POST", "/v3/kv/txn", body=body)).status == 200
     assert node.value(b"a/?") == b"~~~"
@@ -184,8 +180,7 @@ def test_every_method_has_a_route() -> None:
     assert set(ROUTES.values()) == set(METHODS) - {"RangeStream"}  # gRPC only, as in etcd
 
 
-async def test_a_stream_lasts_until_the_client_leaves() -> None:
-    node = FakeService()
+async def test_a_stream_lasts_until_the_client_leaves(node: FakeService) -> None:
     client = Client("POST", "/v3/watch", b'{"create_request": {"key": "YQ"}}')
     serving = asyncio.ensure_future(app(node)(client.scope, client.receive, client.send))
     await soon(lambda: b'"created":true' in client.body)
@@ -212,8 +207,7 @@ async def test_a_stream_that_fails_later_ends_with_an_error_line() -> None:
     assert not client.has_end
 
 
-async def test_health_needs_a_leader_free_space_and_a_read() -> None:
-    node = FakeService()
+async def test_health_needs_a_leader_free_space_and_a_read(node: FakeService) -> None:
     assert (await ask(node, "GET", "/health")).json == {"health": "true", "reason": ""}
     node.failure = NoLeader("nobody answers")
     response = await ask(node, "GET", "/health")
@@ -225,15 +219,13 @@ async def test_health_needs_a_leader_free_space_and_a_read() -> None:
 
 
 @pytest.mark.parametrize("path", ["/health", "/readyz", "/readyz/linearizable_read"])
-async def test_options_also_checks_health(path: str) -> None:
-    node = FakeService()
+async def test_options_also_checks_health(node: FakeService, path: str) -> None:
     assert (await ask(node, "OPTIONS", path)).status == 200
     node.failure = NoLeader("no leader")
     assert (await ask(node, "OPTIONS", path)).status == 503
 
 
-async def test_health_responses_are_counted_by_result() -> None:
-    node = FakeService()
+async def test_health_responses_are_counted_by_result(node: FakeService) -> None:
     node.leads, node.leader_id = False, ""
     serve = app(node)
     for path, query in (
@@ -247,8 +239,7 @@ async def test_health_responses_are_counted_by_result() -> None:
     assert counts == {"etcd_server_health_success": 1, "etcd_server_health_failures": 2}
 
 
-async def test_probes() -> None:
-    node = FakeService()
+async def test_probes(node: FakeService) -> None:
     assert (await ask(node, "GET", "/livez")).body == b"ok\n"
     assert (await ask(node, "GET", "/readyz")).body == b"ok\n"
     assert (await ask(node, "GET", "/version")).json["etcdserver"] == "3.6.0"
@@ -260,8 +251,7 @@ async def test_probes() -> None:
     assert (await ask(node, "GET", "/readyz/serializable_read")).status == 200
 
 
-async def test_a_node_that_has_diverged_reports_the_corrupt_alarm() -> None:
-    node = FakeService()
+async def test_a_node_that_has_diverged_reports_the_corrupt_alarm(node: FakeService) -> None:
     node.readiness._fence.raise_for(Cause.DIVERGED, "any wording")
     assert (await ask(node, "GET", "/health")).json["reason"] == "ALARM CORRUPT"
     response = await ask(node, "GET", "/readyz/data_corruption")
@@ -323,9 +313,8 @@ async def test_a_transaction_within_its_limits_is_read_however_many_objects_it_h
     assert (response.status, len(response.json["responses"])) == (200, 60)
 
 
-async def test_an_idle_watch_gets_no_unrequested_progress() -> None:
+async def test_an_idle_watch_gets_no_unrequested_progress(node: FakeService) -> None:
     """Some clients treat every line as a change."""
-    node = FakeService()
     node.append(Put("p", b"a", b"1"))
     client = Client("POST", "/v3/watch", b'{"create_request": {"key": "YQ"}}')
     serving = asyncio.ensure_future(app(node)(client.scope, client.receive, client.send))

@@ -44,16 +44,14 @@ async def renew(node: FakeService, *numbers: int) -> list[int]:
     return [response.TTL for response in responses]
 
 
-async def test_a_chosen_id_is_positive_and_new() -> None:
-    node = FakeService()
+async def test_a_chosen_id_is_positive_and_new(node: FakeService) -> None:
     chosen = [(await grant(node, 60)).ID for _ in range(5)]
     assert len(set(chosen)) == 5
     assert min(chosen) > 0
     assert (await look(node, chosen[0])).grantedTTL == 60
 
 
-async def test_keepalive_responses_are_in_request_order() -> None:
-    node = FakeService()
+async def test_keepalive_responses_are_in_request_order(node: FakeService) -> None:
     await grant(node, 60, 7)
     await grant(node, 30, -8)
     assert await renew(node, 7, 4711, 0, -8, 7) == [60, 0, 0, 30, 60]
@@ -80,8 +78,7 @@ async def test_a_malformed_keepalive_ends_the_stream_after_earlier_ones() -> Non
     assert [response.TTL for response in call.sent(pb.LeaseKeepAliveResponse)] == [60]
 
 
-async def test_a_lease_that_ended_cannot_be_renewed() -> None:
-    node = FakeService()
+async def test_a_lease_that_ended_cannot_be_renewed(node: FakeService) -> None:
     await grant(node, 10, 7)
     node.pass_time(9)
     assert await renew(node, 7) == [10]
@@ -91,8 +88,7 @@ async def test_a_lease_that_ended_cannot_be_renewed() -> None:
     assert await renew(node, 7) == [0]
 
 
-async def test_leases_of_other_front_ends_can_be_used() -> None:
-    node = FakeService()
+async def test_leases_of_other_front_ends_can_be_used(node: FakeService) -> None:
     node.append(LeaseGrant("a", "worker", 60_000), Put("b", b"k", b"1", lease="worker"))
     number = lease_number("worker")
     listed = await ask(
@@ -107,8 +103,7 @@ async def test_leases_of_other_front_ends_can_be_used() -> None:
     assert (await look(node, number)).TTL == -1
 
 
-async def test_keys_may_have_leases_of_other_front_ends() -> None:
-    node = FakeService()
+async def test_keys_may_have_leases_of_other_front_ends(node: FakeService) -> None:
     node.append(LeaseGrant("a", "worker", 60_000))
     number, services = lease_number("worker"), node_services(node)
     put = pb.PutRequest(key=b"k", value=b"1", lease=number)
@@ -130,8 +125,7 @@ async def test_keys_may_have_leases_of_other_front_ends() -> None:
     assert node.value(b"k") is None
 
 
-async def test_a_node_without_a_leader_does_not_say_that_a_lease_is_gone() -> None:
-    node = FakeService()
+async def test_a_node_without_a_leader_does_not_say_that_a_lease_is_gone(node: FakeService) -> None:
     await grant(node, 60, 7)
     node.failure = NoLeader("nobody leads")
     with pytest.raises(CallFailed, match="no leader"):
@@ -191,8 +185,7 @@ async def test_an_expired_lease_is_not_scanned_for_on_every_write() -> None:
     assert node.value(b"l") == b"", "one that came meanwhile is found at once"
 
 
-async def test_a_cached_miss_is_rescanned_after_many_grants() -> None:
-    node = FakeService()
+async def test_a_cached_miss_is_rescanned_after_many_grants(node: FakeService) -> None:
     node.append(LeaseGrant("first", "first", 60_000))
     known, number = LeaseIndex(node), lease_number("worker")
     assert await known.find(number) is None
@@ -203,8 +196,7 @@ async def test_a_cached_miss_is_rescanned_after_many_grants() -> None:
     assert found.id == "worker"
 
 
-async def test_outdated_misses_do_not_keep_leases_in_memory() -> None:
-    node = FakeService()
+async def test_outdated_misses_do_not_keep_leases_in_memory(node: FakeService) -> None:
     node.append(LeaseGrant("first", "first", 60_000))
     known = LeaseIndex(node)
     assert [await known.find(number) for number in (1, 2)] == [None, None]
@@ -247,10 +239,9 @@ async def test_a_cancelled_lookup_leaves_the_scan_to_the_others() -> None:
 
 
 async def test_more_concurrent_lookups_than_cache_entries_succeed(
-    monkeypatch: pytest.MonkeyPatch,
+    node: FakeService, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     monkeypatch.setattr(known_leases, "CACHE_MAX", 10)
-    node = FakeService()
     names = [f"worker-{number}" for number in range(50)]
     node.append(*(LeaseGrant(name, name, 60_000) for name in names))
     known = LeaseIndex(node)

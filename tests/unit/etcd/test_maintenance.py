@@ -33,8 +33,7 @@ async def move(node: FakeService, number: int) -> None:
     await ask(node_services(node), f"{PATH}MoveLeader", request, pb.HeaderResponse)
 
 
-async def test_the_status_names_the_leader_by_its_number() -> None:
-    node = FakeService()
+async def test_the_status_names_the_leader_by_its_number(node: FakeService) -> None:
     response = await status(node)
     assert response.leader == response.header.member_id == member_number("localhost:8001")
     assert response.version == "3.6.0"
@@ -45,8 +44,7 @@ async def test_the_status_names_the_leader_by_its_number() -> None:
     assert response.errors == ["etcdserver: no leader"]
 
 
-async def test_a_full_store_is_an_alarm() -> None:
-    node = FakeService()
+async def test_a_full_store_is_an_alarm(node: FakeService) -> None:
     assert await alarms(node) == []
     node.quota_bytes = 1000
     await node.put("1", b"a", b"1" * 700)
@@ -106,8 +104,7 @@ async def test_a_backup_that_cannot_be_written_fails_with_a_status_that_is_not_r
     assert caught.value.status is Status.FAILED_PRECONDITION
 
 
-async def test_leadership_goes_to_the_member_with_that_number() -> None:
-    node = FakeService()
+async def test_leadership_goes_to_the_member_with_that_number(node: FakeService) -> None:
     await move(node, member_number("localhost:8001"))
     assert node.transfers == []
     await move(node, member_number("localhost:8002"))
@@ -116,8 +113,7 @@ async def test_leadership_goes_to_the_member_with_that_number() -> None:
         await move(node, member_number("localhost:8003"))
 
 
-async def test_the_compacted_revision_is_the_one_that_a_client_named() -> None:
-    node = FakeService()
+async def test_the_compacted_revision_is_the_one_that_a_client_named(node: FakeService) -> None:
     for number in range(5):
         await node.put(str(number), b"a", b"1")
 
@@ -134,8 +130,7 @@ async def test_the_compacted_revision_is_the_one_that_a_client_named() -> None:
         assert await compacted() == revision
 
 
-async def test_the_hash_is_of_keys_at_a_revision_whatever_came_later() -> None:
-    node = FakeService()
+async def test_the_hash_is_of_keys_at_a_revision_whatever_came_later(node: FakeService) -> None:
     for number in range(PAGE_KEYS + 1):
         await node.put(f"{number}", b"%05d" % number, b"1")
     before = await hash_keys(node, 0)
@@ -147,8 +142,7 @@ async def test_the_hash_is_of_keys_at_a_revision_whatever_came_later() -> None:
     assert (await hash_keys(node, 0)).checksum != after.checksum
 
 
-async def test_hashing_yields_to_the_event_loop() -> None:
-    node = FakeService()
+async def test_hashing_yields_to_the_event_loop(node: FakeService) -> None:
     node.append(*(Put(str(number), b"%d" % number, b"1") for number in range(2 * PAGE_KEYS)))
     hashing = asyncio.ensure_future(hash_keys(node, 0))
     await asyncio.sleep(0)
@@ -156,16 +150,16 @@ async def test_hashing_yields_to_the_event_loop() -> None:
     await hashing
 
 
-async def test_the_hash_of_a_revision_that_is_still_to_come_asks_no_other_member() -> None:
-    node = FakeService()
+async def test_the_hash_of_a_revision_that_is_still_to_come_asks_no_other_member(
+    node: FakeService,
+) -> None:
     await node.put("p", b"a", b"1")
     node.failure = NoLeader("none")
     with pytest.raises(FutureRevision):
         await hash_keys(node, 2)
 
 
-async def test_a_node_serves_while_it_is_ready() -> None:
-    node = FakeService()
+async def test_a_node_serves_while_it_is_ready(node: FakeService) -> None:
 
     async def status() -> pb.HealthCheckResponse.ServingStatus.ValueType:
         response = await ask(

@@ -17,6 +17,7 @@ from kvorum.net.http2.calls import CallFailed, Handlers, Status
 from tests.support.etcd.fake_calls import FakeStreamCall
 from tests.support.etcd.node_services import PROGRESS_S, node_services
 from tests.support.rest.fake_service import FakeService
+from tests.support.wait import turns
 
 PATH = "/etcdserverpb.Watch/Watch"
 HISTORY_AGE_S = 3600
@@ -77,12 +78,6 @@ async def client(node: FakeService) -> AsyncIterator[Client]:
 def put(node: FakeService, count: int = 1, key: bytes = b"k") -> None:
     for _ in range(count):
         node.append(Put(node.new_request_id(), key, b"1"))
-
-
-async def turns() -> None:
-    """Run the event loop until all ready work is done."""
-    for _ in range(100):
-        await asyncio.sleep(0)
 
 
 async def test_watches_of_one_stream_have_numbers_from_0_on(client: Client) -> None:

@@ -39,9 +39,12 @@ class Move:
         await self.mover.run(follows=False, replaces=replaces)
 
     @asynccontextmanager
-    async def following(self) -> AsyncIterator[None]:
+    async def following(self, *, waits: bool = True) -> AsyncIterator[None]:
+        """Follow the source during the block. With ``waits``, it starts after the first copy."""
         task = asyncio.create_task(self.mover.run(follows=True, replaces=False))
         try:
+            if waits:
+                await self.level()
             yield
             assert not task.done(), task
         finally:
@@ -53,22 +56,23 @@ class Move:
         assert self.new.values == self.old.values
 
 
-async def test_copies_as_of_one_revision_and_follows() -> None:
-    move = Move()
+@pytest.fixture
+def move() -> Move:
+    return Move()
+
+
+async def test_copies_as_of_one_revision_and_follows(move: Move) -> None:
     for number in range(10):
         await move.old.put(**{f"k{number}": "1"})
     async with move.following():
-        await move.level()
         await move.old.put(k1="2", k2="2")
         await move.old.change(Entry(b"k3", None), Entry(b"k4", b"2"))
         await move.level()
 
 
-async def test_each_state_of_the_target_is_one_of_the_source() -> None:
-    move = Move()
+async def test_each_state_of_the_target_is_one_of_the_source(move: Move) -> None:
     await move.old.put(a="0", b="0")
     async with move.following():
-        await move.level()
         for number in range(1, 20):
             await move.old.put(a=str(number), b=str(number))
         await move.level()
@@ -77,17 +81,14 @@ async def test_each_state_of_the_target_is_one_of_the_source() -> None:
         assert state[b"a"].value == state[b"b"].value
 
 
-async def test_a_revision_that_is_too_long_for_one_write_comes_in_several() -> None:
-    move = Move()
+async def test_a_revision_that_is_too_long_for_one_write_comes_in_several(move: Move) -> None:
     await move.old.put(a="1")
     async with move.following():
-        await move.level()
         await move.old.put(**{f"k{number}": "1" for number in range(10)})
         await move.level()
 
 
-async def test_an_interrupted_copy_is_completed_by_the_next() -> None:
-    move = Move()
+async def test_an_interrupted_copy_is_completed_by_the_next(move: Move) -> None:
     await move.old.put(**{f"k{number}": "1" for number in range(20)})
     page, move.old.compacts_after_pages = move.old.page, 0
 
@@ -108,8 +109,7 @@ async def test_an_interrupted_copy_is_completed_by_the_next() -> None:
     await move.level()
 
 
-async def test_unchanged_keys_are_not_written_again() -> None:
-    move = Move()
+async def test_unchanged_keys_are_not_written_again(move: Move) -> None:
     await move.old.put(a="1", b="1")
     await move.copy()
     await move.old.put(b="2")
@@ -118,8 +118,7 @@ async def test_unchanged_keys_are_not_written_again() -> None:
     assert [entry.key for entry in move.new.history[-1].entries] == [b"b", MARK]
 
 
-async def test_keys_of_others_are_replaced_only_if_asked() -> None:
-    move = Move()
+async def test_keys_of_others_are_replaced_only_if_asked(move: Move) -> None:
     await move.old.put(a="1")
     await move.new.put(a="theirs", z="theirs")
     with pytest.raises(StoreFailed, match="such as a"):
@@ -129,8 +128,7 @@ async def test_keys_of_others_are_replaced_only_if_asked() -> None:
     await move.level()
 
 
-async def test_newer_writes_in_the_target_are_not_overwritten() -> None:
-    move = Move()
+async def test_newer_writes_in_the_target_are_not_overwritten(move: Move) -> None:
     await move.old.put(a="1")
     await move.copy()
     await move.new.put(a="newer")
@@ -140,8 +138,7 @@ async def test_newer_writes_in_the_target_are_not_overwritten() -> None:
     assert move.new.values == {b"a": b"newer"}
 
 
-async def test_compaction_makes_it_compare_again() -> None:
-    move = Move()
+async def test_compaction_makes_it_compare_again(move: Move) -> None:
     await move.old.put(**{f"k{number}": "1" for number in range(20)})
     move.old.compacts_after_pages = 3
     await move.copy()
@@ -150,12 +147,10 @@ async def test_compaction_makes_it_compare_again() -> None:
 
 
 @pytest.mark.parametrize("lost", ["old", "new"])
-async def test_a_comparison_waits_for_both_stores_while_it_follows(lost: str) -> None:
-    move = Move()
+async def test_a_comparison_waits_for_both_stores_while_it_follows(move: Move, lost: str) -> None:
     store = move.old if lost == "old" else move.new
     await move.old.put(a="1")
     async with move.following():
-        await move.level()
         store.is_out_of_reach = True
         move.old.oldest = 3
         await move.old.put(b="1")
@@ -168,12 +163,11 @@ async def test_a_comparison_waits_for_both_stores_while_it_follows(lost: str) ->
     ]
 
 
-async def test_a_source_that_is_lost_just_after_the_copy_is_waited_for() -> None:
-    move = Move()
+async def test_a_source_that_is_lost_just_after_the_copy_is_waited_for(move: Move) -> None:
     move.when_copied = lambda: setattr(move.old, "is_out_of_reach", True)
     move.again()
     await move.old.put(a="1")
-    async with move.following():
+    async with move.following(waits=False):
         await soon(lambda: bool(move.notes))
         move.old.is_out_of_reach = False
         await move.old.put(a="2")
@@ -181,19 +175,16 @@ async def test_a_source_that_is_lost_just_after_the_copy_is_waited_for() -> None
     assert move.notes == ["old is out of reach; retrying"]
 
 
-async def test_a_first_copy_ends_with_a_store_that_is_out_of_reach() -> None:
-    move = Move()
+async def test_a_first_copy_ends_with_a_store_that_is_out_of_reach(move: Move) -> None:
     await move.old.put(a="1")
     move.new.is_out_of_reach = True
     with pytest.raises(Unreachable):
         await move.mover.run(follows=True, replaces=False)
 
 
-async def test_a_target_that_was_restored_gets_everything_again() -> None:
-    move = Move()
+async def test_a_target_that_was_restored_gets_everything_again(move: Move) -> None:
     await move.old.put(a="1")
     async with move.following():
-        await move.level()
         backup = [*move.new.history]
         await move.old.put(b="1")
         await move.level()
@@ -207,11 +198,9 @@ async def test_a_target_that_was_restored_gets_everything_again() -> None:
         assert any("has lost migrated data" in note for note in move.notes)
 
 
-async def test_a_rolled_back_target_is_detected_by_the_next_write() -> None:
-    move = Move()
+async def test_a_rolled_back_target_is_detected_by_the_next_write(move: Move) -> None:
     await move.old.put(a="1")
     async with move.following():
-        await move.level()
         backup = [*move.new.history]
         await move.old.put(b="1")
         await move.level()
@@ -222,11 +211,9 @@ async def test_a_rolled_back_target_is_detected_by_the_next_write() -> None:
     assert move.notes == ["new has lost migrated data: comparing all keys again"]
 
 
-async def test_confirm_clears_the_revision_if_the_target_was_rolled_back() -> None:
-    move = Move()
+async def test_confirm_clears_the_revision_if_the_target_was_rolled_back(move: Move) -> None:
     await move.old.put(a="1")
     async with move.following():
-        await move.level()
         backup = [*move.new.history]
         await move.old.put(b="1")
         await move.level()
@@ -237,11 +224,9 @@ async def test_confirm_clears_the_revision_if_the_target_was_rolled_back() -> No
     assert not move.mover.revision
 
 
-async def test_confirm_clears_the_revision_if_the_target_is_unreachable() -> None:
-    move = Move()
+async def test_confirm_clears_the_revision_if_the_target_is_unreachable(move: Move) -> None:
     await move.old.put(a="1")
     async with move.following():
-        await move.level()
         move.new.is_out_of_reach = True
     with pytest.raises(Unreachable):
         await move.mover.confirm()
@@ -250,24 +235,20 @@ async def test_confirm_clears_the_revision_if_the_target_is_unreachable() -> Non
 
 @pytest.mark.parametrize(("outage_s", "claimed"), [(3, 1), (10, 0)])
 async def test_confirm_clears_the_revision_if_a_lease_may_have_expired(
-    outage_s: float, claimed: int
+    move: Move, outage_s: float, claimed: int
 ) -> None:
-    move = Move()
     move.old.leases["7"] = 9.0
     await move.old.change(Entry(b"a", b"1", "7"))
     async with move.following():
-        await move.level()
         move.old.is_out_of_reach = True
         await asyncio.sleep(outage_s)
     await move.mover.confirm()
     assert move.mover.revision == claimed
 
 
-async def test_a_deletion_hidden_by_compaction_is_copied() -> None:
-    move = Move()
+async def test_a_deletion_hidden_by_compaction_is_copied(move: Move) -> None:
     await move.old.put(a="1", b="1")
     async with move.following():
-        await move.level()
         move.new.is_out_of_reach = True
         await move.old.put(c="1")
         await soon(lambda: bool(move.notes))
@@ -278,22 +259,19 @@ async def test_a_deletion_hidden_by_compaction_is_copied() -> None:
         await move.level()
 
 
-async def test_a_write_whose_response_is_lost_is_retried() -> None:
-    move = Move()
+async def test_a_write_whose_response_is_lost_is_retried(move: Move) -> None:
     await move.old.put(a="1")
     async with move.following():
-        await move.level()
         move.new.loses_answers = 2
         await move.old.put(a="2")
         await move.level()
     assert move.notes == ["new is silent; retrying"]
 
 
-async def test_rejected_keys_are_named_and_counted_and_the_others_copied() -> None:
-    move = Move()
+async def test_rejected_keys_are_named_and_counted_and_the_others_copied(move: Move) -> None:
     longest = "k" * 30
     await move.old.put(a="1", b="1", **{longest: "1"}, z="1")
-    async with move.following():
+    async with move.following(waits=False):
         await soon(lambda: move.mover.revision == 1)
         assert move.new.values == {b"a": b"1", b"b": b"1", b"z": b"1"}
         assert move.notes == [f"{longest}: the key is too long"]
@@ -303,12 +281,10 @@ async def test_rejected_keys_are_named_and_counted_and_the_others_copied() -> No
     assert not move.mover.failures
 
 
-async def test_leases_are_kept_as_long_as_at_the_source() -> None:
-    move = Move()
+async def test_leases_are_kept_as_long_as_at_the_source(move: Move) -> None:
     move.old.leases["7"] = 9.0
     await move.old.change(Entry(b"a", b"1", "7"))
     async with move.following():
-        await move.level()
         assert move.new.state()[b"a"].lease == "7"
         assert move.new.leases == {"7": 9.0}
         await move.new.end("7")  # It could not be renewed in time.
@@ -355,17 +331,15 @@ class Refreshed(MemoryStore):
 @pytest.mark.parametrize("after_pages", [1, 4])
 @pytest.mark.parametrize("follows", [False, True])
 async def test_a_key_that_is_put_again_under_another_lease_is_there(
-    after_pages: int, after_gets: int, *, follows: bool
+    move: Move, after_pages: int, after_gets: int, *, follows: bool
 ) -> None:
     """The old lease may expire before or after the key is copied."""
-    move = Move()
     move.old = old = Refreshed("old", after_pages=after_pages, after_gets=after_gets)
     move.again()
     await old.change(Entry(b"a", b"1", "1"))
     await old.put(**{f"k{number}": "1" for number in range(9)})
     if follows:
         async with move.following():
-            await move.level()
             await old.refresh()
             await move.level()
     else:
@@ -374,8 +348,7 @@ async def test_a_key_that_is_put_again_under_another_lease_is_there(
     assert move.new.state()[b"a"].lease == old.state()[b"a"].lease
 
 
-async def test_a_key_that_its_lease_is_about_to_delete_is_not_put() -> None:
-    move = Move()
+async def test_a_key_that_its_lease_is_about_to_delete_is_not_put(move: Move) -> None:
     await move.old.change(Entry(b"a", b"1", "1"), Entry(b"b", b"1"))
     await move.copy()
     assert move.new.values == {b"b": b"1"}
@@ -399,21 +372,18 @@ class Far(MemoryStore):
         return await super().hold(lease, ttl_s)
 
 
-async def test_many_short_leases_are_renewed_in_time() -> None:
+async def test_many_short_leases_are_renewed_in_time(move: Move) -> None:
     """Sequential renewals would take 10 s."""
-    move = Move()
     move.new = Far("new")
     move.again()
     move.old.leases = dict.fromkeys(map(str, range(500)), 3.0)
     await move.old.change(*(Entry(f"k{name}".encode(), b"1", name) for name in move.old.leases))
     async with move.following():
-        await move.level()
         await asyncio.sleep(10)
     assert 0 < move.new.longest_s < 3
 
 
-async def test_a_second_migration_into_one_store_is_detected() -> None:
-    move = Move()
+async def test_a_second_migration_into_one_store_is_detected(move: Move) -> None:
     await move.old.put(a="1")
     first = asyncio.create_task(move.mover.run(follows=True, replaces=False))
     await move.level()
@@ -424,19 +394,17 @@ async def test_a_second_migration_into_one_store_is_detected() -> None:
         await first
 
 
-async def test_each_store_keeps_the_record_of_its_own_backups() -> None:
-    move = Move()
+async def test_each_store_keeps_the_record_of_its_own_backups(move: Move) -> None:
     await move.old.put(**{"_backups/last": "old", "a": "1"})
     await move.new.put(**{"_backups/last": "new"})
-    async with move.following():
+    async with move.following(waits=False):
         await soon(lambda: move.mover.revision == 1)
         await move.old.put(**{"_backups/last": "older", "a": "2"})
         await soon(lambda: move.mover.revision == 2)
     assert move.new.values == {b"_backups/last": b"new", b"a": b"2"}
 
 
-async def test_rejected_keys_cost_the_target_hardly_any_writes() -> None:
-    move = Move()
+async def test_rejected_keys_cost_the_target_hardly_any_writes(move: Move) -> None:
     await move.old.change(
         *(Entry(b"a very long key no. %02d" % number, b"1") for number in range(40))
     )

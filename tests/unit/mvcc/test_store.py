@@ -22,6 +22,11 @@ from kvorum.mvcc.types import Folder, KeyRange, Level, Record, implicit_lease_id
 EVERYTHING = KeyRange(b"", None)
 
 
+@pytest.fixture
+def store() -> Store:
+    return Store()
+
+
 def test_a_new_record_and_its_event_share_one_revision_object() -> None:
     """Compiled code can allocate three, which adds more than 60 MiB to a million keys."""
     store = Store(compacted_revision=1000)  # Python shares all small integers anyway.
@@ -36,8 +41,7 @@ def test_a_new_record_and_its_event_share_one_revision_object() -> None:
     assert events[-1].revision is events[-2].revision
 
 
-def test_size_follows_overwrites_and_deletes() -> None:
-    store = Store()
+def test_size_follows_overwrites_and_deletes(store: Store) -> None:
     store.put(b"key", b"12345")
     assert store.size_bytes == KEY_BYTES + 8
     store.put(b"key", b"1")
@@ -52,9 +56,8 @@ def test_size_follows_overwrites_and_deletes() -> None:
     assert (len(store), store.size_bytes) == (1, KEY_BYTES)
 
 
-def test_garbage_collector_does_not_see_records() -> None:
+def test_garbage_collector_does_not_see_records(store: Store) -> None:
     """A collection must not take longer because more keys or events are stored."""
-    store = Store()
     for number in range(3000):
         store.put(b"%d" % (number % 800), b"1")
     store.delete(b"2")
@@ -92,11 +95,10 @@ def test_loaded_keys_have_the_size_and_digest_of_written_ones() -> None:
 
 
 @pytest.mark.parametrize("keys", [[b"b", b"a"], [b"a", b"a"]])
-def test_keys_are_loaded_in_order_and_once(keys: list[bytes]) -> None:
+def test_keys_are_loaded_in_order_and_once(store: Store, keys: list[bytes]) -> None:
     record = Record(b"1", 1, 1, 1)
     with pytest.raises(ValueError, match="keys are not in order"):
         Store().load(keys, [record, record])
-    store = Store()
     store.load(keys[:1], [record])
     with pytest.raises(ValueError, match="keys are not in order"):
         store.load(keys[1:], [record])
@@ -156,10 +158,9 @@ def test_a_historical_page_skips_a_bounded_number_of_newer_keys(
 
 
 def test_a_historical_page_follows_a_bounded_number_of_changes(
-    monkeypatch: pytest.MonkeyPatch,
+    store: Store, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     monkeypatch.setattr(store_reads, "STEPS_MAX", 10)
-    store = Store()
     for value in range(8):
         for key in (b"a", b"b", b"c"):
             store.put(key, b"%d" % value)
@@ -170,9 +171,8 @@ def test_a_historical_page_follows_a_bounded_number_of_changes(
 
 
 def test_the_changes_of_an_unmodified_key_need_no_search_of_later_history(
-    monkeypatch: pytest.MonkeyPatch,
+    store: Store, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    store = Store()
     for key in (b"a", b"a", b"b", b"b"):
         store.put(key, b"1")
     monkeypatch.setattr(History, "later", None)
@@ -243,8 +243,7 @@ def rewind(store: Store, step: int) -> None:
             store.delete(b"a")
 
 
-def test_a_batch_never_evicts_its_own_events() -> None:
-    store = Store()
+def test_a_batch_never_evicts_its_own_events(store: Store) -> None:
     store.begin(0)
     for number in range(6):
         store.put(b"%d" % number, b"1")
@@ -262,8 +261,7 @@ def test_a_batch_never_evicts_its_own_events() -> None:
     assert store.compacted_revision == 7, "each limit counts"
 
 
-def test_a_key_that_changed_often_is_found_from_either_side() -> None:
-    store = Store()
+def test_a_key_that_changed_often_is_found_from_either_side(store: Store) -> None:
     for number in range(1, 1001):
         store.put(b"often", b"%d" % number)
         if number % 10 == 0:
@@ -294,8 +292,7 @@ def test_a_revision_of_many_events_is_searched() -> None:
         assert [record and record.value for record in former] == [b"1", b"2", b"3"]
 
 
-def test_a_revision_without_a_change_fails_an_assertion() -> None:
-    store = Store()
+def test_a_revision_without_a_change_fails_an_assertion(store: Store) -> None:
     store.next_revision()
     with pytest.raises(AssertionError, match="a revision without a change"):
         store.put(b"a", b"1")
@@ -343,11 +340,10 @@ def test_few_large_values_are_not_kept_for_long() -> None:
 
 @pytest.mark.parametrize("reverse", [False, True])
 def test_a_recent_range_does_not_visit_keys_that_were_deleted_earlier(
-    reverse: bool, monkeypatch: pytest.MonkeyPatch
+    store: Store, reverse: bool, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     """Each attempt to take a lock reads its prefix, under which every former waiter had a key."""
     monkeypatch.setattr(store_reads, "PASSED_OVER_MAX", 10)
-    store = Store()
     for number in range(500):
         store.put(b"lock/%d" % number, b"")
         store.delete(b"lock/%d" % number)
@@ -363,8 +359,7 @@ def test_a_recent_range_does_not_visit_keys_that_were_deleted_earlier(
     assert ([key for key, _ in page.items], page.more) == (expected, False)
 
 
-def test_tombstones_are_dropped_with_their_events() -> None:
-    store = Store()
+def test_tombstones_are_dropped_with_their_events(store: Store) -> None:
     for number in range(100):
         store.put(b"%d" % number, b"1")
         store.delete(b"%d" % number)
@@ -397,8 +392,7 @@ def test_deleting_everything_gives_all_memory_back() -> None:
     assert after - before < 300_000
 
 
-def test_a_key_is_deleted_and_recreated_within_one_revision() -> None:
-    store = Store()
+def test_a_key_is_deleted_and_recreated_within_one_revision(store: Store) -> None:
     store.put(b"k", b"1")
     revision = store.next_revision()
     store.delete_at(revision, b"k")
@@ -415,8 +409,7 @@ def test_a_key_is_deleted_and_recreated_within_one_revision() -> None:
     assert [record and record.value for record in found] == [None, b"1", b"3", None, b"5"]
 
 
-def test_forgetting_one_deletion_leaves_the_next_one() -> None:
-    store = Store()
+def test_forgetting_one_deletion_leaves_the_next_one(store: Store) -> None:
     for value in (b"1", b"2"):
         store.put(b"k", value)
         store.delete(b"k")
@@ -504,8 +497,7 @@ def test_one_listing_examines_a_limited_number_of_keys(monkeypatch: pytest.Monke
     assert whole(store, b"", limit=None) == ([], [Folder(b"b/", 9, 1000)])
 
 
-def test_a_part_ends_when_its_values_are_many_bytes() -> None:
-    store = Store()
+def test_a_part_ends_when_its_values_are_many_bytes(store: Store) -> None:
     for number in range(4):
         store.begin(0)
         store.put(b"%d" % number, b"x" * 100)

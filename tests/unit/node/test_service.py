@@ -19,8 +19,6 @@ from kvorum.transport.options import TransportOptions
 from tests.support.node.fakes import OTHER, SELF, STAMP, THIRD, batch, eid, entry, options
 from tests.unit.node.service_bench import ServiceBench
 
-# --- Service --------------------------------------------------------------------------
-
 # --- invalid requests -------------------------------------------------------------------
 
 

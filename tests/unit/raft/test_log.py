@@ -3,7 +3,7 @@
 import pytest
 
 from kvorum.raft.log import FREED_MAX, RaftLog
-from kvorum.raft.types import ORIGIN, Entry, EntryId, Index
+from kvorum.raft.types import ORIGIN, EntryId, Index
 from tests.support.raft.cores import eid, entry, log_of
 
 
@@ -18,11 +18,6 @@ def test_an_empty_log() -> None:
     assert log.contains(ORIGIN)
     assert (log.unstable(1 << 20), log.take_committed(9, 1 << 30)) == ((), ())
     assert log.conflict_at(eid(1, 1)) == eid(0, 1)
-
-
-def test_recovered_entries_are_stable() -> None:
-    log = make_log(1, 2)
-    assert (log.last, log.stable, log.unstable(1 << 20)) == (eid(2, 2), 2, ())
 
 
 def test_a_commit_hint_beyond_the_log_is_a_fault_of_recovery() -> None:
@@ -50,12 +45,6 @@ def test_saved_moves_stable_only_forward_and_only_for_entries_that_are_here() ->
     assert log.stable == 2
     log.saved(eid(1, 9))
     assert log.stable == 2
-
-
-def test_truncation_takes_stable_back() -> None:
-    log = make_log(1, 1, 1)
-    assert log.splice(Index(1), log_of(2, first=2)) == 2
-    assert (log.stable, log.unstable(1 << 20)) == (1, log_of(2, first=2))
 
 
 def test_a_committed_entry_is_never_replaced() -> None:
@@ -135,14 +124,6 @@ def test_pages_are_bounded() -> None:
     assert log.page(Index(2), 1) == [entry(1, 2)]
     assert log.page(Index(3), 9) == [entry(1, 3)]
     assert log.page(Index(4), 9) == []
-
-
-def test_slices_end_with_the_log() -> None:
-    log = make_log(1, 1)
-    everything: tuple[Entry, ...] = log_of(1, 1)
-    assert log.slice(Index(1), 100) == everything
-    assert log.slice(Index(2), 0) == everything[1:]
-    assert log.slice(Index(3), 100) == ()
 
 
 def test_dropped_entries_are_freed_gradually() -> None:

@@ -12,15 +12,12 @@ from kvorum.raft.membership import (
     Promote,
     Remove,
     Replace,
-    VoteResult,
     apply_change,
     committed_index,
     decode_membership,
-    election_result,
     encode_change,
     encode_membership,
     leave_joint,
-    majority,
 )
 from kvorum.raft.types import Entry, EntryKind, Index, NodeId, Term
 from tests.support.raft.cores import entry, voters_up_to
@@ -86,31 +83,9 @@ def test_a_snapshot_replaces_the_history() -> None:
 # --- Quorums --------------------------------------------------------------------------
 
 
-@pytest.mark.parametrize(("voters", "needed"), [(1, 1), (2, 2), (3, 2), (4, 3), (5, 3), (7, 4)])
-def test_majority(voters: int, needed: int) -> None:
-    assert majority(voters) == needed
-
-
-@pytest.mark.parametrize(
-    ("match", "committed"), [([4], 4), ([4, 9], 4), ([1, 5, 9], 5), ([1, 2, 8, 9], 2)]
-)
-def test_committed_index(match: list[int], committed: int) -> None:
-    assert committed_index([Index(index) for index in match]) == committed
-
-
 def test_committed_index_requires_a_voter() -> None:
     with pytest.raises(AssertionError, match="at least one voter"):
         committed_index([])
-
-
-def test_election_result() -> None:
-    four_voters = voters_up_to(4)
-    one, two, three, four = four_voters.voters
-    assert election_result(four_voters, {}) is VoteResult.PENDING
-    assert election_result(four_voters, {one: True, two: True}) is VoteResult.PENDING
-    assert election_result(four_voters, {one: True, two: True, three: True}) is VoteResult.WON
-    assert election_result(four_voters, {one: False}) is VoteResult.PENDING
-    assert election_result(four_voters, {one: False, four: False}) is VoteResult.LOST
 
 
 A, B = NodeId("a:1"), NodeId("b:1")

@@ -15,16 +15,6 @@ def test_no_round_without_reads() -> None:
     assert (queue.round, bool(queue.checking)) == (0, False)
 
 
-def test_a_round_takes_everything_that_waits() -> None:
-    queue = ReadQueue()
-    queue.add(request(1))
-    queue.add(request(2))
-    assert queue.start_round(Index(3))
-    assert (queue.round, bool(queue.checking)) == (1, True)
-    assert queue.confirm() == (3, [request(1), request(2)])
-    assert not queue.checking
-
-
 def test_the_next_round_waits_for_the_first_and_has_its_own_number_and_index() -> None:
     queue = ReadQueue()
     queue.add(request(1))

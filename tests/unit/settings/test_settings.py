@@ -141,10 +141,6 @@ class TestValues:
         other = load(SELF_ADDRESS="c:1", OTHER_NODES="a:1,b:1")
         assert one.members == other.members == ("a:1", "b:1", "c:1")
 
-    def test_single_node_needs_no_others(self) -> None:
-        settings = load(OTHER_NODES="")
-        assert (settings.members, settings.warnings) == (("localhost:8001",), ())
-
     @pytest.mark.parametrize(("others", "warned"), [("a:1,b:1", 0), ("a:1,b:1,c:1", 1)])
     def test_even_cluster_is_a_warning_only(self, others: str, warned: int) -> None:
         assert len(load(OTHER_NODES=others).warnings) == warned
@@ -210,10 +206,6 @@ class TestForeignVariables:
         assert settings.otel_exporter_otlp_endpoint == "https://otel.example:443"
         [warning] = load(OTEL_EXPORTER_OTLP_TRACES_ENDPOINT="http://c:4318/v1/traces").warnings
         assert warning.startswith("OTEL_EXPORTER_OTLP_TRACES_ENDPOINT 'http://c:4318/v1/traces' ")
-
-    def test_an_invalid_value_in_the_env_file_is_an_error(self, write_env: WriteEnv) -> None:
-        output = file_complaint(write_env("OTEL_TRACES_SAMPLER=xray\n"))
-        assert "'xray' is not one of" in output
 
 
 class TestSingleNode:
@@ -283,15 +275,10 @@ class TestSingleNode:
     def test_other_nodes_may_be_explicitly_empty(self, others: str) -> None:
         environ = {"SELF_ADDRESS": "localhost:9001", "OTHER_NODES": others}
         settings = load_settings(None, environ, name_in=lambda _: "host")
-        assert settings.members == ("localhost:9001",)
+        assert (settings.members, settings.warnings) == (("localhost:9001",), ())
 
 
 class TestProblems:
-    def test_a_cluster_member_requires_self_id(self) -> None:
-        with pytest.raises(ConfigurationError, match="SELF_ID is missing") as caught:
-            load_settings(None, {"OTHER_NODES": "a:1", "SELF_ADDRESS": "b:1"})
-        assert "1 problem in" in str(caught.value)
-
     @pytest.mark.parametrize(
         ("name", "value", "what"),
         [
@@ -322,6 +309,9 @@ class TestProblems:
             ("REST_URL", "node1.kv.example", "is not a base URL"),
             ("REST_URL", "ftp://node1.kv.example", "is not a base URL"),
             ("PENDING_BYTES_MAX", "1000", "is less than the largest write"),
+            ("LISTEN_ADDRESS", "0.0.0.0:8081", "localhost:8081 is taken by LISTEN_ADDRESS"),
+            ("MIN_ELECTION_TIMEOUT_MS", "800", "800 is not less than MAX_ELECTION_TIMEOUT_MS, 700"),
+            ("MAX_ELECTION_TIMEOUT_MS", "x", "'x' is not a whole number"),
             ("SNAPSHOT_ENTRIES", "0", "0 is less than 1"),
             ("SNAPSHOT_BYTES", "64X", "'64X' is not a whole number"),
             ("SNAPSHOT_KEEP_ENTRIES", "-1", "-1 is less than 0"),
@@ -338,14 +328,6 @@ class TestProblems:
     def test_a_url_is_that_of_a_folder(self, url: str) -> None:
         assert load(REST_URL=url).rest_url == "https://kv.example/one/"
 
-    def test_listen_address_may_not_be_the_rest_address(self) -> None:
-        text = complaint(LISTEN_ADDRESS="0.0.0.0:8081")
-        assert "REST_ADDRESS localhost:8081 is taken by LISTEN_ADDRESS" in text
-
-    def test_election_timeouts_in_the_wrong_order(self) -> None:
-        text = complaint(MIN_ELECTION_TIMEOUT_MS="800")
-        assert "800 is not less than MAX_ELECTION_TIMEOUT_MS, 700" in text
-
     def test_election_timeout_too_near_to_the_broadcast_time(self) -> None:
         text = complaint(BROADCAST_TIME_MS="251")
         assert "500 is less than twice BROADCAST_TIME_MS, 251" in text
@@ -358,9 +340,6 @@ class TestProblems:
     def test_comparisons_survive_an_unrelated_problem(self) -> None:
         text = complaint(SELF_ID="", LOG_LEVEL="loud", MIN_ELECTION_TIMEOUT_MS="800")
         assert "3 problems" in text
-
-    def test_a_wrong_variable_is_not_blamed_twice(self) -> None:
-        assert "1 problem in" in complaint(MAX_ELECTION_TIMEOUT_MS="x")
 
 
 class TestFile:
@@ -383,20 +362,20 @@ class TestFile:
         others = {name: value for name, value in CONTRACT.items() if name != "SELF_ID"}
         assert load_settings(path, others).self_id == "Node-9"
 
-    def test_unknown_variable_names_the_nearest(self, write_env: WriteEnv) -> None:
-        text = file_complaint(write_env("\n\nOTHER_NODE=a:1\n"))
-        assert "OTHER_NODE in line 3 is unknown" in text
-        assert "Did you mean OTHER_NODES?" in text
-
-    def test_unknown_variable_without_a_near_one(self, write_env: WriteEnv) -> None:
-        assert "`kvorum variables`" in file_complaint(write_env("XYZZY=1\n"))
-
-    def test_lower_case_is_unknown_but_understood(self, write_env: WriteEnv) -> None:
-        assert "Did you mean SELF_ID?" in file_complaint(write_env("self_id=a\n"))
-
-    def test_second_setting_of_a_variable(self, write_env: WriteEnv) -> None:
-        text = file_complaint(write_env("SELF_ID=a\n\n# again\nSELF_ID=b\n"))
-        assert "SELF_ID is set a second time in line 4" in text
+    @pytest.mark.parametrize(
+        ("text", "words"),
+        [
+            ("\n\nOTHER_NODE=a:1\n", "OTHER_NODE in line 3 is unknown"),
+            ("OTHER_NODE=a:1\n", "Did you mean OTHER_NODES?"),
+            ("self_id=a\n", "Did you mean SELF_ID?"),
+            ("XYZZY=1\n", "`kvorum variables`"),
+            ("SELF_ID=a\n\n# again\nSELF_ID=b\n", "SELF_ID is set a second time in line 4"),
+            ("OTEL_TRACES_SAMPLER=xray\n", "'xray' is not one of"),
+            ('DATA_DIR="/a\nAUDIT_LOG=/b"\n', "DATA_DIR in line 1 includes AUDIT_LOG in its value"),
+        ],
+    )
+    def test_a_wrong_line_is_explained(self, write_env: WriteEnv, text: str, words: str) -> None:
+        assert words in file_complaint(write_env(text))
 
     @pytest.mark.parametrize("line", ["SELF_ID", "what is this", "=5", "SELF_ID='open"])
     def test_syntax_error_has_its_line(self, write_env: WriteEnv, line: str) -> None:
@@ -609,8 +588,3 @@ def test_a_path_with_env_file_syntax_is_used_only_if_it_exists(
 
 def test_a_path_may_contain_spaces_and_punctuation() -> None:
     assert load(DATA_DIR="/ann's data/node#1").data_dir == Path("/ann's data/node#1")
-
-
-def test_a_misplaced_quote_does_not_hide_a_variable(write_env: WriteEnv) -> None:
-    output = file_complaint(write_env('DATA_DIR="/a\nAUDIT_LOG=/b"\n'))
-    assert "DATA_DIR in line 1 includes AUDIT_LOG in its value" in output

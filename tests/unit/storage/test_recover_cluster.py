@@ -81,16 +81,19 @@ def check_old_cluster(found: Directory) -> None:
     assert storage.recovered.hard_state == state(2, "other", 38)
 
 
-async def test_everything_is_kept_and_the_survivor_decides_alone() -> None:
-    fs = await survivor()
+@pytest.fixture
+async def fs() -> MemoryFileSystem:
+    return await survivor()
+
+
+async def test_everything_is_kept_and_the_survivor_decides_alone(fs: MemoryFileSystem) -> None:
     report = force_recovery(fs)
     assert report == RecoveryReport("c2", "localhost:8001#29", at(40, term=2), at(20), 2, [])
     check_new_cluster(await reopened(fs))
     assert len(snaps(fs)) == 2
 
 
-async def test_the_state_of_a_survivor_counts_even_if_it_was_wrong() -> None:
-    fs = await survivor()
+async def test_the_state_of_a_survivor_counts_even_if_it_was_wrong(fs: MemoryFileSystem) -> None:
     member = read_identity(fs, DATA).member_id
     write_diverged_index(fs, DATA, member, Index(30))
     force_recovery(fs)
@@ -112,16 +115,14 @@ async def test_an_empty_log_can_be_recovered() -> None:
     assert [one.id for one in storage.recovered.entries] == [at(1)]
 
 
-async def test_repeating_it_changes_nothing() -> None:
-    fs = await survivor()
+async def test_repeating_it_changes_nothing(fs: MemoryFileSystem) -> None:
     force_recovery(fs)
     again = force_recovery(fs)
     assert (again.cluster_id, again.member_id) == ("c2", "localhost:8001#29")
     check_new_cluster(await reopened(fs))
 
 
-async def test_a_second_recovery_creates_another_cluster() -> None:
-    fs = await survivor()
+async def test_a_second_recovery_creates_another_cluster(fs: MemoryFileSystem) -> None:
     force_recovery(fs)
     report = force_recovery(fs, cluster_id="c3", uid="u3")
     assert report.cluster_id == "c3"
@@ -147,8 +148,9 @@ async def test_a_crash_at_any_step_leaves_the_old_or_the_new_cluster(keep: bool)
 
 
 @pytest.mark.parametrize("seed", range(40))
-async def test_an_interrupted_recovery_finishes_with_its_first_cluster_id(seed: int) -> None:
-    fs = await survivor()
+async def test_an_interrupted_recovery_finishes_with_its_first_cluster_id(
+    fs: MemoryFileSystem, seed: int
+) -> None:
     fs.fault = cut_after(12 + seed)
     with pytest.raises(PowerCut):
         force_recovery(fs)
@@ -165,8 +167,7 @@ async def test_an_interrupted_recovery_finishes_with_its_first_cluster_id(seed: 
     check_new_cluster(await reopened(after))
 
 
-async def test_a_damaged_snapshot_is_skipped() -> None:
-    fs = await survivor()
+async def test_a_damaged_snapshot_is_skipped(fs: MemoryFileSystem) -> None:
     newest = SNAPSHOTS / snaps(fs)[-1]
     fs.replace(newest, flipped(fs.read(newest), -30))
     report = force_recovery(fs)
@@ -178,8 +179,7 @@ async def test_a_damaged_snapshot_is_skipped() -> None:
     assert storage.warnings == []
 
 
-async def test_a_bad_sector_in_the_older_snapshot_stops_nothing() -> None:
-    fs = await survivor()
+async def test_a_bad_sector_in_the_older_snapshot_stops_nothing(fs: MemoryFileSystem) -> None:
     fs.fault = bad_sector(snaps(fs)[0])
     report = force_recovery(fs)
     assert (report.snapshot, report.warnings) == (at(20), [])
@@ -187,8 +187,9 @@ async def test_a_bad_sector_in_the_older_snapshot_stops_nothing() -> None:
     check_new_cluster(await reopened(fs))
 
 
-async def test_a_bad_sector_in_the_newest_snapshot_falls_back_to_the_older() -> None:
-    fs = await survivor()
+async def test_a_bad_sector_in_the_newest_snapshot_falls_back_to_the_older(
+    fs: MemoryFileSystem,
+) -> None:
     newest = snaps(fs)[-1]
     fs.fault = bad_sector(newest)
     report = force_recovery(fs)
@@ -241,8 +242,9 @@ def restored() -> MemoryFileSystem:
     return fs
 
 
-async def test_damage_that_the_snapshot_covers_does_not_prevent_the_recovery() -> None:
-    fs = await survivor()
+async def test_damage_that_the_snapshot_covers_does_not_prevent_the_recovery(
+    fs: MemoryFileSystem,
+) -> None:
     path = DATA / "wal" / min(fs.names(DATA / "wal"))
     fs.replace(path, flipped(fs.read(path), 1100))
     assert "The snapshot covers" in force_recovery(fs).warnings[0]
@@ -250,8 +252,7 @@ async def test_damage_that_the_snapshot_covers_does_not_prevent_the_recovery() -
     assert [one.index for one in storage.recovered.entries[:-1]] == KEPT
 
 
-async def test_a_damaged_log_is_not_touched() -> None:
-    fs = await survivor()
+async def test_a_damaged_log_is_not_touched(fs: MemoryFileSystem) -> None:
     path = DATA / "wal" / max(fs.names(DATA / "wal"))
     fs.replace(path, flipped(fs.read(path), 1100))
     before = fs.read(DATA / "identity.json")
@@ -260,8 +261,7 @@ async def test_a_damaged_log_is_not_touched() -> None:
     assert fs.read(DATA / "identity.json") == before
 
 
-async def test_a_running_node_cannot_be_recovered() -> None:
-    fs = await survivor()
+async def test_a_running_node_cannot_be_recovered(fs: MemoryFileSystem) -> None:
     data = directory(fs)
     with pytest.raises(DataDirectoryError, match="in use by process"):
         force_recovery(fs)
@@ -274,16 +274,14 @@ async def test_a_foreign_directory_is_rejected() -> None:
         force_recovery(MemoryFileSystem())
 
 
-async def test_an_older_release_must_be_upgraded_first() -> None:
-    fs = await survivor()
+async def test_an_older_release_must_be_upgraded_first(fs: MemoryFileSystem) -> None:
     former = b'{"format": 1, "node_id": "Node-1", "cluster_id": "c1", "members": []}'
     fs.replace(DATA / "identity.json", former)
     with pytest.raises(DataDirectoryError, match="start its node with this one"):
         force_recovery(fs)
 
 
-async def test_a_full_disk_is_reported_and_recovery_can_be_retried() -> None:
-    fs = await survivor()
+async def test_a_full_disk_is_reported_and_recovery_can_be_retried(fs: MemoryFileSystem) -> None:
     fs.fault = fails_with(errno.ENOSPC, "create", ".snap.tmp")
     with pytest.raises(DataDirectoryError, match="ENOSPC"):
         force_recovery(fs)
@@ -293,10 +291,9 @@ async def test_a_full_disk_is_reported_and_recovery_can_be_retried() -> None:
 
 
 async def test_an_interrupted_recovery_leaves_a_truncated_log_rejected(
-    monkeypatch: pytest.MonkeyPatch,
+    fs: MemoryFileSystem, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     """If recovery is interrupted before the new cluster exists, the log is still rejected."""
-    fs = await survivor()
     last = WAL_PATH / segments(fs)[-1]
     fs.replace(last, fs.read(last)[:-512])
     with monkeypatch.context() as patches:
@@ -315,8 +312,7 @@ def _disk_full(*_: object) -> None:
     raise OSError(errno.ENOSPC, os.strerror(errno.ENOSPC), str(DATA))
 
 
-async def test_a_cluster_without_a_uid_passes_its_id_on_to_clients() -> None:
-    fs = await survivor()
+async def test_a_cluster_without_a_uid_passes_its_id_on_to_clients(fs: MemoryFileSystem) -> None:
     former = read_identity(fs, DATA).cluster_id
     force_recovery(fs)
     force_recovery(fs, "c3", "u3")

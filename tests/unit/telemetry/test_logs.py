@@ -7,21 +7,19 @@ import logging
 import pytest
 
 from kvorum.telemetry.logs import configure_logs
-
-
-class Terminal(io.StringIO):
-    def isatty(self) -> bool:
-        return True
-
+from tests.support.cli.command_line import Terminal
 
 pytestmark = pytest.mark.usefixtures("restored_logging")
-
 
 log = logging.getLogger("kvorum.raft")
 
 
-def test_json_line_holds_message_and_fields() -> None:
-    stream = io.StringIO()
+@pytest.fixture
+def stream() -> io.StringIO:
+    return io.StringIO()
+
+
+def test_json_line_holds_message_and_fields(stream: io.StringIO) -> None:
     configure_logs("info", "auto", stream, fields={"node": "Node-1"})
     log.info("became leader", extra={"term": 3, "peers": ["a:1"]})
     line = json.loads(stream.getvalue())
@@ -36,8 +34,7 @@ def test_json_line_holds_message_and_fields() -> None:
     }
 
 
-def test_json_is_one_line_even_with_a_traceback() -> None:
-    stream = io.StringIO()
+def test_json_is_one_line_even_with_a_traceback(stream: io.StringIO) -> None:
     configure_logs("info", "json", stream)
     try:
         raise ValueError("two\nlines")
@@ -47,8 +44,7 @@ def test_json_is_one_line_even_with_a_traceback() -> None:
     assert "ValueError: two\nlines" in json.loads(stream.getvalue())["exception"]
 
 
-def test_json_field_does_not_overwrite_a_standard_one() -> None:
-    stream = io.StringIO()
+def test_json_field_does_not_overwrite_a_standard_one(stream: io.StringIO) -> None:
     configure_logs("info", "json", stream)
     log.info("tick", extra={"time": 5})
     line = json.loads(stream.getvalue())
@@ -56,8 +52,7 @@ def test_json_field_does_not_overwrite_a_standard_one() -> None:
     assert line["time"] != 5
 
 
-def test_json_shows_what_it_cannot_encode_as_text() -> None:
-    stream = io.StringIO()
+def test_json_shows_what_it_cannot_encode_as_text(stream: io.StringIO) -> None:
     configure_logs("info", "json", stream)
     log.info("refused", extra={"error": ValueError("no")})
     assert json.loads(stream.getvalue())["error"] == "no"
@@ -80,8 +75,7 @@ def test_colour_only_on_a_terminal(stream: io.StringIO, coloured: bool) -> None:
     assert ("\x1b[33m" in stream.getvalue()) is coloured
 
 
-def test_human_traceback_follows_the_line() -> None:
-    stream = io.StringIO()
+def test_human_traceback_follows_the_line(stream: io.StringIO) -> None:
     configure_logs("info", "human", stream)
     try:
         raise ValueError("no")
@@ -92,8 +86,7 @@ def test_human_traceback_follows_the_line() -> None:
     assert rest[0].startswith("Traceback")
 
 
-def test_level_is_respected() -> None:
-    stream = io.StringIO()
+def test_level_is_respected(stream: io.StringIO) -> None:
     configure_logs("warning", "human", stream)
     log.info("unheard")
     log.warning("heard")
@@ -102,8 +95,7 @@ def test_level_is_respected() -> None:
 
 
 @pytest.mark.parametrize("name", ["uvicorn.access", "grpc", "litestar"])
-def test_library_logs_are_forwarded_from_warning_level(name: str) -> None:
-    stream = io.StringIO()
+def test_library_logs_are_forwarded_from_warning_level(stream: io.StringIO, name: str) -> None:
     library = logging.getLogger(name)
     library.addHandler(logging.StreamHandler(io.StringIO()))
     configure_logs("debug", "human", stream)
@@ -113,9 +105,8 @@ def test_library_logs_are_forwarded_from_warning_level(name: str) -> None:
     assert stream.getvalue().count("heard") == 1
 
 
-def test_requests_that_are_no_http_are_not_logged() -> None:
+def test_requests_that_are_no_http_are_not_logged(stream: io.StringIO) -> None:
     """Any client that can reach the port could flood the log with them."""
-    stream = io.StringIO()
     configure_logs("debug", "human", stream)
     library = logging.getLogger("uvicorn.error")
     library.warning("Invalid HTTP request received.")

@@ -38,6 +38,7 @@ from kvorum.telemetry.metrics.store import (
 from kvorum.transport.hello import RejectionKind
 from kvorum.transport.options import DropReason
 from kvorum.transport.server import MALFORMED
+from tests.support.virtual_time import in_virtual_time
 
 # --- Node metrics ----------------------------------------------------------------------------
 
@@ -145,20 +146,6 @@ def test_everything_is_valid_in_both_formats(registry: CollectorRegistry) -> Non
         helped = [line for line in lines if line.startswith("# HELP kvorum_")]
         assert len(helped) == len(set(helped)) > 25
         assert "kvorum_term 3.0" in lines
-
-
-def test_two_nodes_in_one_process_do_not_share_figures(registry: CollectorRegistry) -> None:
-    other = CollectorRegistry()
-    RaftMetrics(registry).leader_changes.inc()
-    RaftMetrics(other)
-    assert value(registry, "kvorum_leader_changes_total") == 1
-    assert value(other, "kvorum_leader_changes_total") == 0
-
-
-def test_a_name_is_taken_once_in_a_registry(registry: CollectorRegistry) -> None:
-    PeerMetrics(registry)
-    with pytest.raises(ValueError, match="kvorum_peer_connected"):
-        PeerMetrics(registry)
 
 
 def test_node_gauges_are_read_at_each_scrape(registry: CollectorRegistry) -> None:
@@ -419,6 +406,7 @@ async def measure(registry: CollectorRegistry, clock: Steps, interval_s: float) 
         await task
 
 
+@in_virtual_time
 async def test_lag_is_what_a_sleep_took_beyond_its_interval() -> None:
     registry = CollectorRegistry()
     interval_s = 1 / 1024

@@ -7,23 +7,25 @@ from tests.support.node.fakes import FakeClock
 from tests.support.node.stall_bench import TIMEOUT_S, StallBench
 
 
+def culprit(bench: StallBench) -> StallWatchdog:
+    """Stall for two seconds in this function, under a new watchdog."""
+    watchdog = StallWatchdog(0.1, bench.clock.monotonic_s)
+    bench.watch.stack_since_tick = watchdog.tick
+    bench.clock.advance(2)
+    watchdog.check()
+    return watchdog
+
+
 def test_a_stall_is_logged_with_the_stack_that_took_longest(
     caplog: pytest.LogCaptureFixture,
 ) -> None:
     bench = StallBench()
-    watchdog = StallWatchdog(0.1, bench.clock.monotonic_s)
-    bench.watch.stack_since_tick = watchdog.tick
-
-    def culprit() -> None:
-        bench.clock.advance(2)
-        watchdog.check()
-
-    culprit()
+    watchdog = culprit(bench)
     bench.clock.advance(0.1)
     watchdog.check()
     bench.watch.tick(2 * TIMEOUT_S)
     [record] = caplog.records
-    assert ".culprit (telemetry/test_stalls.py:" in vars(record)["stack"]
+    assert "culprit (telemetry/test_stalls.py:" in vars(record)["stack"]
     bench.clock.advance(0.1)
     watchdog.check()
     assert watchdog.tick() == ""
@@ -42,17 +44,10 @@ def test_a_stall_inside_a_tick_is_logged_with_its_stack_at_the_next_tick(
     caplog: pytest.LogCaptureFixture,
 ) -> None:
     bench = StallBench()
-    watchdog = StallWatchdog(0.1, bench.clock.monotonic_s)
-    bench.watch.stack_since_tick = watchdog.tick
-
-    def culprit() -> None:
-        bench.clock.advance(2)
-        watchdog.check()
-
-    culprit()  # The driver has already measured how late this tick is.
+    culprit(bench)  # The driver has already measured how late this tick is.
     bench.watch.tick(0)
     bench.watch.tick(2 * TIMEOUT_S)
     bench.watch.tick(2 * TIMEOUT_S)
     first, second = (vars(record)["stack"] for record in caplog.records)
-    assert ".culprit (telemetry/test_stalls.py:" in first
+    assert "culprit (telemetry/test_stalls.py:" in first
     assert second == ""

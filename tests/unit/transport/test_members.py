@@ -22,6 +22,7 @@ from tests.support.transport.parties import (
     fresh,
     kind_of,
     member_one,
+    rejected,
 )
 
 
@@ -151,9 +152,7 @@ def test_an_empty_caller_waits_until_the_membership_is_loaded() -> None:
 def test_an_assignment_reaches_the_newcomer() -> None:
     one = member_one(members=FIVE, index=0x17)
     four = fresh(FOUR, cluster_id="cluster-b")
-    rejection = dial(four, one)
-    assert rejection is not None
-    assert rejection.kind == RejectionKind.ASSIGNED
+    rejection = rejected(dial(four, one), RejectionKind.ASSIGNED)
     assert f"{FOUR} is member {FOUR_17} of cluster cluster-a" in rejection.text
     assert four.own_node.assigned == [Assignment(FOUR_17, "cluster-a")]
     assert not four.own_node.removed
@@ -181,14 +180,13 @@ def test_a_newcomer_without_peers_learns_its_later_id_from_a_call() -> None:
     four = fresh(FOUR_17, members=())
     later = NodeId(f"{FOUR}#2a")
     one = member_one(members=(*FIRST, later), index=0x2A)
-    rejection = four.check(one.hello(later))
-    assert rejection is not None
-    assert rejection.kind == RejectionKind.RENAMED
+    rejection = rejected(four.check(one.hello(later)), RejectionKind.RENAMED)
     assert rejection.assigned == later
     assert four.own_node.is_excluded, "before the response is sent"
-    reported = one.handshake.check_reply(later, four.handshake.reply(rejection))
-    assert reported is not None
-    assert reported.kind == RejectionKind.RENAMED
+    assert (
+        kind_of(one.handshake.check_reply(later, four.handshake.reply(rejection)))
+        == RejectionKind.RENAMED
+    )
     four.handshake.take_id(one.hello(later), rejection)
     assert four.own_node.assigned == [Assignment(later, "cluster-a")]
     assert four.own_node.is_excluded
@@ -210,9 +208,7 @@ def test_a_new_node_joins_the_cluster_that_added_it() -> None:
     two, later = fresh(TWO), NodeId(f"{TWO}#2a")
     added = (NodeId(f"{FOUR}#18"), later, NodeId(f"{THREE}#2b"))
     four = Party(added[0], added, index=0x2B, commit=99, cluster_id="cluster-recovered")
-    rejection = two.check(four.hello(later))
-    assert rejection is not None
-    assert rejection.kind == RejectionKind.RENAMED
+    rejection = rejected(two.check(four.hello(later)), RejectionKind.RENAMED)
     assert rejection.assigned == later
 
 
@@ -305,9 +301,7 @@ def test_a_pending_id_change_is_a_transient_rejection() -> None:
     four = fresh(FOUR, cluster_id="cluster-b")
     reply = four.answer(one.hello(FOUR_17))
     assert not reply.accepted
-    rejection = one.handshake.check_reply(FOUR_17, reply)
-    assert rejection is not None
-    assert rejection.kind == RejectionKind.RENAMED
+    assert kind_of(one.handshake.check_reply(FOUR_17, reply)) == RejectionKind.RENAMED
     settled = Party(FOUR, cluster_id="cluster-b")
     assert kind_of(dial(one, settled)) == RejectionKind.OTHER_CLUSTER
 
@@ -338,9 +332,7 @@ def test_a_wrong_receiver_rejection_includes_advice() -> None:
 
 def test_a_lost_disk_is_reported_by_the_dialling_node() -> None:
     one, two = member_one(), fresh(TWO)
-    rejection = dial(one, two)
-    assert rejection is not None
-    assert rejection.kind == RejectionKind.LOST_DISK
+    rejection = rejected(dial(one, two), RejectionKind.LOST_DISK)
     assert one.own_node.lost == [TWO]
     assert "`kvorum recover`" in rejection.text
 
@@ -415,9 +407,7 @@ def test_an_excluded_receiver_does_not_exclude_its_caller() -> None:
 
 def test_a_non_empty_directory_with_the_wrong_uid() -> None:
     one, two = member_one(), Party(TWO, uid="uid-9")
-    rejection = one.check(two.hello(ONE))
-    assert rejection is not None
-    assert rejection.kind == RejectionKind.OTHER_DATA
+    rejection = rejected(one.check(two.hello(ONE)), RejectionKind.OTHER_DATA)
     assert "two processes" in rejection.text
     assert kind_of(dial(one, two)) == RejectionKind.OTHER_DATA
 
@@ -515,9 +505,7 @@ def test_a_caller_that_is_no_member(
 def test_a_removed_node_is_notified() -> None:
     one = member_one(members=(ONE, THREE), index=0x20)
     two = Party(TWO, index=0x10)
-    rejection = dial(two, one)
-    assert rejection is not None
-    assert rejection.kind == RejectionKind.REMOVED
+    assert kind_of(dial(two, one)) == RejectionKind.REMOVED
     (why,) = two.own_node.removed
     assert f"member {TWO} is not among {ONE}, {THREE}, the members since entry 32" in why
     assert f"`kvorum member add {TWO}`" in why
@@ -538,9 +526,7 @@ def test_a_removed_node_learns_that_it_was_replaced() -> None:
 
 def test_a_removed_node_whose_address_was_added_again_starts_over() -> None:
     two = Party(TWO, commit=0x0F)
-    rejection = dial(two, member_one(members=READDED, index=0x1E))
-    assert rejection is not None
-    assert rejection.kind == RejectionKind.REMOVED
+    rejection = rejected(dial(two, member_one(members=READDED, index=0x1E)), RejectionKind.REMOVED)
     assert f"added again, as member {TWO_1E}" in rejection.text
     assert two.own_node.assigned == [Assignment(TWO_1E, "cluster-a", discards_data=True)]
     assert not two.own_node.removed

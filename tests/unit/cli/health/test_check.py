@@ -302,6 +302,7 @@ class TestCluster:
 class TestCommand:
     kvorum = CommandLine("")
 
+    @pytest.mark.system
     def test_a_real_disk(self, tmp_path: Path) -> None:
         options = ("--disk", str(tmp_path), "--seconds", "100ms", "-o", "json")
         ran = self.kvorum("check", *options, code=None)

@@ -4,15 +4,13 @@ import asyncio
 import json
 import threading
 from collections.abc import Callable
+from typing import Any
 
 import httpx
 import pytest
 
 from kvorum.client import leasing
-from kvorum.client.errors import (
-    LeaseNotFound,
-    NotSignedIn,
-)
+from kvorum.client.errors import LeaseNotFound, NotSignedIn
 from tests.support.client.fake_cluster import FakeCluster, until
 from tests.support.client.scripted import (
     Log,
@@ -30,14 +28,13 @@ from tests.unit.client.byte_node import ByteNode
 pytestmark = [pytest.mark.system, pytest.mark.usefixtures("steady_clock")]
 
 
-async def test_a_lease_lives_within_its_block(kind: str, cluster: FakeCluster) -> None:
-    async with entered(make_client(kind, cluster)) as client:
-        async with entered(client.lease(0.6)) as lease:
-            assert lease.id in cluster.leases
-            assert 0 < lease.remaining_s <= 0.6
-            await until(lambda: cluster.leases[lease.id] >= 3)
-            assert not lease.lost.is_set()
-        assert cluster.leases == {}
+async def test_a_lease_lives_within_its_block(client: Any, cluster: FakeCluster) -> None:
+    async with entered(client.lease(0.6)) as lease:
+        assert lease.id in cluster.leases
+        assert 0 < lease.remaining_s <= 0.6
+        await until(lambda: cluster.leases[lease.id] >= 3)
+        assert not lease.lost.is_set()
+    assert cluster.leases == {}
 
 
 async def test_a_lease_that_ends_is_reported_lost_once(kind: str, cluster: FakeCluster) -> None:
@@ -161,11 +158,8 @@ async def test_a_lost_lease_names_a_rejection_only_if_that_was_the_last_response
             cluster.is_out = log.refuses = False
 
 
-async def test_a_short_outage_loses_no_lease(kind: str, cluster: FakeCluster) -> None:
-    async with (
-        entered(make_client(kind, cluster)) as client,
-        entered(client.lease(3)) as lease,
-    ):
+async def test_a_short_outage_loses_no_lease(client: Any, cluster: FakeCluster) -> None:
+    async with entered(client.lease(3)) as lease:
         await until(lambda: cluster.leases[lease.id] >= 1)
         cluster.is_out = True
         assert not await is_set(lease.lost, 0.3)
@@ -282,11 +276,10 @@ async def test_a_failed_release_under_a_shared_lease_raises(
             await hold()
 
 
-async def test_a_revoked_lease_is_not_reported_as_lost(kind: str, cluster: FakeCluster) -> None:
-    async with entered(make_client(kind, cluster)) as client:
-        async with entered(client.lease(0.3)) as lease:
-            pass
-        assert not await is_set(lease.lost, 0.6)
+async def test_a_revoked_lease_is_not_reported_as_lost(client: Any) -> None:
+    async with entered(client.lease(0.3)) as lease:
+        pass
+    assert not await is_set(lease.lost, 0.6)
 
 
 async def test_a_reacquired_lock_is_lost_when_its_client_closes(
@@ -311,14 +304,13 @@ async def test_a_closed_client_keeps_no_lease_alive(kind: str, cluster: FakeClus
     assert cluster.leases[lease.id] <= seen + 1
 
 
-async def test_a_lease_is_granted_once(kind: str, cluster: FakeCluster) -> None:
-    async with entered(make_client(kind, cluster)) as client:
-        async with entered(client.lease(3)) as lease:
-            with pytest.raises(RuntimeError, match="create a new one"):
-                await settled(lease.grant())
-        with pytest.raises(RuntimeError, match="closed or revoked"):
-            async with entered(lease):
-                pass
+async def test_a_lease_is_granted_once(client: Any) -> None:
+    async with entered(client.lease(3)) as lease:
+        with pytest.raises(RuntimeError, match="create a new one"):
+            await settled(lease.grant())
+    with pytest.raises(RuntimeError, match="closed or revoked"):
+        async with entered(lease):
+            pass
 
 
 @pytest.mark.parametrize("has_ended", [False, True])
@@ -343,14 +335,13 @@ async def test_a_lease_that_waited_for_the_cluster_is_alive(
             assert lease.id in cluster.leases
 
 
-async def test_leases_by_hand(kind: str, cluster: FakeCluster) -> None:
-    async with entered(make_client(kind, cluster)) as client:
-        assert (await settled(client.leases.grant(5, lease_id="l"))).ttl_s == 5
-        assert (await settled(client.leases.keep_alive("l"))).remaining_s == 0.6
-        assert await settled(client.leases.revoke("l")) == 1
-        for call in (client.leases.keep_alive, client.leases.revoke, client.leases.show):
-            with pytest.raises(LeaseNotFound):
-                await settled(call("l"))
+async def test_leases_by_hand(client: Any) -> None:
+    assert (await settled(client.leases.grant(5, lease_id="l"))).ttl_s == 5
+    assert (await settled(client.leases.keep_alive("l"))).remaining_s == 0.6
+    assert await settled(client.leases.revoke("l")) == 1
+    for call in (client.leases.keep_alive, client.leases.revoke, client.leases.show):
+        with pytest.raises(LeaseNotFound):
+            await settled(call("l"))
 
 
 async def test_all_leases_are_listed_page_by_page(kind: str) -> None:

@@ -1,7 +1,6 @@
 """Locks and elections of both clients against a fake cluster."""
 
 import asyncio
-import inspect
 import threading
 from contextlib import AsyncExitStack
 from typing import Any
@@ -24,6 +23,7 @@ from tests.support.client.fake_cluster import FakeCluster, until
 from tests.support.client.scripted import (
     Handler,
     Log,
+    call,
     entered,
     is_set,
     make_client,
@@ -34,44 +34,35 @@ from tests.support.client.scripted import (
 pytestmark = [pytest.mark.system, pytest.mark.usefixtures("steady_clock")]
 
 
-async def test_a_lock_gives_a_token_and_is_released(kind: str, cluster: FakeCluster) -> None:
-    async with entered(make_client(kind, cluster)) as client:
-        lock = client.lock("jobs/nightly", ttl_s=0.6, value="me")
-        with pytest.raises(RuntimeError, match="acquire"):
-            lock.token  # noqa: B018  # reading it is the point
-        async with entered(lock):
-            assert (lock.token, lock.is_held) == (101, True)
-            queue = await settled(client.locks.show("jobs/nightly"))
-            assert (queue.holder.lease, queue.holder.value) == (lock.lease_id, "me")
-        assert not lock.is_held
-        assert cluster.leases == {}
-        async with entered(lock):  # it can be used again
-            assert lock.token == 102
+async def test_a_lock_gives_a_token_and_is_released(client: Any, cluster: FakeCluster) -> None:
+    lock = client.lock("jobs/nightly", ttl_s=0.6, value="me")
+    with pytest.raises(RuntimeError, match="acquire"):
+        lock.token  # noqa: B018  # reading it is the point
+    async with entered(lock):
+        assert (lock.token, lock.is_held) == (101, True)
+        queue = await settled(client.locks.show("jobs/nightly"))
+        assert (queue.holder.lease, queue.holder.value) == (lock.lease_id, "me")
+    assert not lock.is_held
+    assert cluster.leases == {}
+    async with entered(lock):  # it can be used again
+        assert lock.token == 102
 
 
-async def test_the_next_one_gets_a_greater_token(kind: str, cluster: FakeCluster) -> None:
-    async with entered(make_client(kind, cluster)) as client:
-        first, second = client.lock("l", ttl_s=3), client.lock("l", ttl_s=0.6)
-        await settled(first.acquire())
-        waiting = asyncio.create_task(_acquire(second))
-        await until(lambda: len(cluster.queues["locks/l"]) == 2)
-        await settled(first.release())
-        await waiting
-        assert second.token > 101
-        await settled(second.release())
-
-
-async def _acquire(lock: Any) -> None:
-    if inspect.iscoroutinefunction(lock.acquire):
-        await lock.acquire()
-    else:
-        await asyncio.to_thread(lock.acquire)
+async def test_the_next_one_gets_a_greater_token(client: Any, cluster: FakeCluster) -> None:
+    first, second = client.lock("l", ttl_s=3), client.lock("l", ttl_s=0.6)
+    await settled(first.acquire())
+    waiting = asyncio.create_task(call(second.acquire))
+    await until(lambda: len(cluster.queues["locks/l"]) == 2)
+    await settled(first.release())
+    await waiting
+    assert second.token > 101
+    await settled(second.release())
 
 
 async def test_a_timed_out_wait_leaves_no_lease_or_queue_entry(
-    kind: str, cluster: FakeCluster
+    client: Any, cluster: FakeCluster
 ) -> None:
-    async with entered(make_client(kind, cluster)) as client, entered(client.lock("l")) as held:
+    async with entered(client.lock("l")) as held:
         for wait_s in (0, 0.2):
             with pytest.raises(Taken):
                 await settled(client.lock("l", wait_s=wait_s).acquire())
@@ -95,23 +86,12 @@ async def test_an_unbounded_wait_logs_an_outage(
 ) -> None:
     cluster.is_out = True
     async with entered(make_client(kind, cluster, timeout_s=0.2)) as client:
-        waiting = asyncio.create_task(_acquire(client.lock("l")))
+        waiting = asyncio.create_task(call(client.lock("l").acquire))
         await until(lambda: caplog.messages)
         cluster.is_out = False
         await waiting
     assert "refused" in caplog.messages[0]
     assert caplog.messages[0].endswith("Retrying")
-
-
-async def test_a_cancelled_waiter_leaves_no_lease_or_queue_entry(cluster: FakeCluster) -> None:
-    async with make_client("async", cluster) as client, client.lock("l") as held:
-        waiting = asyncio.create_task(client.lock("l").acquire())
-        await until(lambda: len(cluster.queues["locks/l"]) == 2)
-        waiting.cancel()
-        with pytest.raises(asyncio.CancelledError):
-            await waiting
-        assert list(cluster.leases) == [held.lease_id]
-        assert len(cluster.queues["locks/l"]) == 1
 
 
 async def test_a_waiter_cancelled_in_its_first_call_leaves_the_queue(cluster: FakeCluster) -> None:
@@ -127,16 +107,22 @@ async def test_a_waiter_cancelled_in_its_first_call_leaves_the_queue(cluster: Fa
         await other.close()
 
 
-async def test_a_client_that_closes_leaves_the_queue(kind: str, cluster: FakeCluster) -> None:
+@pytest.mark.parametrize("is_out", [False, True])
+async def test_a_client_that_closes_ends_its_wait(
+    kind: str, cluster: FakeCluster, is_out: bool
+) -> None:
     async with entered(make_client(kind, cluster)) as other, entered(other.lock("l")) as held:
         client = make_client(kind, cluster)
-        waiting = asyncio.create_task(_acquire(client.lock("l")))
+        waiting = asyncio.create_task(call(client.lock("l").acquire))
         await until(lambda: len(cluster.queues["locks/l"]) == 2)
+        cluster.is_out = is_out
         await settled(client.close())
         with pytest.raises(ClientClosed):
             await waiting
-        assert list(cluster.leases) == [held.lease_id]
-        assert len(cluster.queues["locks/l"]) == 1
+        cluster.is_out = False
+        if not is_out:
+            assert list(cluster.leases) == [held.lease_id]
+            assert len(cluster.queues["locks/l"]) == 1
 
 
 async def test_closing_the_client_during_acquire_releases_the_lock(cluster: FakeCluster) -> None:
@@ -155,34 +141,21 @@ async def test_closing_the_client_during_acquire_releases_the_lock(cluster: Fake
         assert cluster.queues["locks/l"] == []
 
 
-async def test_a_client_closes_without_the_cluster_too(kind: str, cluster: FakeCluster) -> None:
-    async with entered(make_client(kind, cluster)) as other, entered(other.lock("l")):
-        client = make_client(kind, cluster)
-        waiting = asyncio.create_task(_acquire(client.lock("l")))
-        await until(lambda: len(cluster.queues["locks/l"]) == 2)
-        cluster.is_out = True
-        await settled(client.close())
-        with pytest.raises(ClientClosed):
-            await waiting
-        cluster.is_out = False
-
-
-async def test_a_lock_is_lost_with_its_lease(kind: str, cluster: FakeCluster) -> None:
+async def test_a_lock_is_lost_with_its_lease(client: Any, cluster: FakeCluster) -> None:
     reported: list[str] = []
-    async with entered(make_client(kind, cluster)) as client:
-        lock = client.lock("l", ttl_s=0.6, on_lost=lambda: reported.append("lost"))
-        async with entered(lock):
-            cluster.end(lock.lease_id)
-            assert await is_set(lock.lost)
-            assert not lock.is_held
-        await until(lambda: reported)
-        async with entered(lock):
-            assert lock.is_held
-            assert not lock.lost.is_set()
+    lock = client.lock("l", ttl_s=0.6, on_lost=lambda: reported.append("lost"))
+    async with entered(lock):
+        cluster.end(lock.lease_id)
+        assert await is_set(lock.lost)
+        assert not lock.is_held
+    await until(lambda: reported)
+    async with entered(lock):
+        assert lock.is_held
+        assert not lock.lost.is_set()
 
 
-async def test_locks_can_share_a_lease(kind: str, cluster: FakeCluster) -> None:
-    async with entered(make_client(kind, cluster)) as client, entered(client.lease(3)) as lease:
+async def test_locks_can_share_a_lease(client: Any, cluster: FakeCluster) -> None:
+    async with entered(client.lease(3)) as lease:
         async with entered(client.lock("a", lease=lease)) as a:
             async with entered(client.lock("b", lease=lease.id)) as b:
                 assert (a.lease_id, b.lease_id) == (lease.id, lease.id)
@@ -192,14 +165,14 @@ async def test_locks_can_share_a_lease(kind: str, cluster: FakeCluster) -> None:
         assert lease.id in cluster.leases
 
 
-async def test_holders_of_one_lease_exclude_each_other(kind: str, cluster: FakeCluster) -> None:
+async def test_holders_of_one_lease_exclude_each_other(client: Any, cluster: FakeCluster) -> None:
     """The cluster sees only the lease, and would treat the second holder as a retry."""
-    async with entered(make_client(kind, cluster)) as client, entered(client.lease(60)) as lease:
+    async with entered(client.lease(60)) as lease:
         first, second = client.lock("l", lease=lease), client.lock("l", lease=lease.id)
         await settled(first.acquire())
         with pytest.raises(Taken, match="the same lease"):
             await settled(client.lock("l", lease=lease, wait_s=0.01).acquire())
-        waiting = asyncio.create_task(_acquire(second))
+        waiting = asyncio.create_task(call(second.acquire))
         await settled(client.lock("other", lease=lease).acquire())
         assert not second.is_held
         await settled(first.release())
@@ -217,7 +190,7 @@ async def test_waiting_for_a_lock_held_under_the_same_lease_logs_a_warning(
     monkeypatch.setattr(leasing, "_POLLS_BEFORE_WARNING", 1)
     async with entered(make_client(kind, cluster)) as client, entered(client.lease(60)) as lease:
         await settled((first := client.lock("l", lease=lease)).acquire())
-        waiting = asyncio.create_task(_acquire(second := client.lock("l", lease=lease)))
+        waiting = asyncio.create_task(call((second := client.lock("l", lease=lease)).acquire))
         await until(lambda: caplog.messages)
         assert "'l', which this client holds under the same lease" in caplog.text
         assert not second.is_held
@@ -227,14 +200,10 @@ async def test_waiting_for_a_lock_held_under_the_same_lease_logs_a_warning(
 
 
 async def test_a_block_within_another_one_does_not_get_the_same_lock(
-    kind: str, cluster: FakeCluster
+    client: Any, kind: str, cluster: FakeCluster
 ) -> None:
     """The same thread or task may hand the stack to a worker and start the next job."""
-    async with (
-        entered(make_client(kind, cluster)) as client,
-        entered(client.lease(60)) as lease,
-        AsyncExitStack() as stack,
-    ):
+    async with entered(client.lease(60)) as lease, AsyncExitStack() as stack:
         enter: Any = stack.enter_context if kind == "sync" else stack.enter_async_context
         await settled(enter(client.lock("l", lease=lease, wait_s=0)))
         with pytest.raises(Taken, match="the same lease"):
@@ -242,42 +211,38 @@ async def test_a_block_within_another_one_does_not_get_the_same_lock(
         assert len(cluster.queues["locks/l"]) == 1
 
 
-async def test_a_revoked_lease_does_not_block_a_new_one_with_its_id(
-    kind: str, cluster: FakeCluster
-) -> None:
-    async with entered(make_client(kind, cluster)) as client:
-        kept = []
-        for _ in range(2):
-            async with entered(client.lease(60, lease_id="w")) as lease:
-                kept.append(client.lock("l", lease=lease, wait_s=0))
-                await settled(kept[-1].acquire())
+async def test_a_revoked_lease_does_not_block_a_new_one_with_its_id(client: Any) -> None:
+    kept = []
+    for _ in range(2):
+        async with entered(client.lease(60, lease_id="w")) as lease:
+            kept.append(client.lock("l", lease=lease, wait_s=0))
+            await settled(kept[-1].acquire())
 
 
 async def test_a_garbage_collected_holder_does_not_block_its_lease(
-    kind: str, cluster: FakeCluster
+    client: Any, cluster: FakeCluster
 ) -> None:
-    async with entered(make_client(kind, cluster)) as client, entered(client.lease(60)) as lease:
+    async with entered(client.lease(60)) as lease:
         for _ in range(2):
             await settled(client.lock("l", lease=lease, wait_s=0).acquire())
         assert len(cluster.queues["locks/l"]) == 1
 
 
 async def test_a_new_lease_of_the_same_id_does_not_wait_for_the_lost_one(
-    kind: str, cluster: FakeCluster
+    client: Any, cluster: FakeCluster
 ) -> None:
-    async with entered(make_client(kind, cluster)) as client:
-        former = client.lease(0.6, lease_id="fixed")
-        await settled(former.grant())
-        old = client.lock("l", lease=former)
-        await settled(old.acquire())
-        cluster.end("fixed")
-        assert await is_set(former.lost)
-        async with entered(client.lease(60, lease_id="fixed")) as lease:
-            await settled((new := client.lock("l", lease=lease, wait_s=1)).acquire())
-            with pytest.raises(LeaseNotFound):
-                await settled(client.lock("l", lease=former).acquire())
-            await settled(old.release())
-            assert [entry[1] for entry in cluster.queues["locks/l"]] == [new.token]
+    former = client.lease(0.6, lease_id="fixed")
+    await settled(former.grant())
+    old = client.lock("l", lease=former)
+    await settled(old.acquire())
+    cluster.end("fixed")
+    assert await is_set(former.lost)
+    async with entered(client.lease(60, lease_id="fixed")) as lease:
+        await settled((new := client.lock("l", lease=lease, wait_s=1)).acquire())
+        with pytest.raises(LeaseNotFound):
+            await settled(client.lock("l", lease=former).acquire())
+        await settled(old.release())
+        assert [entry[1] for entry in cluster.queues["locks/l"]] == [new.token]
 
 
 async def test_closing_ends_the_wait_for_another_holder(kind: str, cluster: FakeCluster) -> None:
@@ -285,7 +250,7 @@ async def test_closing_ends_the_wait_for_another_holder(kind: str, cluster: Fake
         client = make_client(kind, cluster)
         first = client.lock("l", lease=lease.id)
         await settled(first.acquire())
-        waiting = asyncio.create_task(_acquire(client.lock("l", lease=lease.id)))
+        waiting = asyncio.create_task(call(client.lock("l", lease=lease.id).acquire))
         await settled(client.lock("other", lease=lease.id).acquire())
         await settled(client.close())
         with pytest.raises(ClientClosed):
@@ -374,7 +339,7 @@ async def test_a_failed_withdrawal_is_retried(kind: str, cluster: FakeCluster) -
         entered(client.lease(0.6)) as lease,
     ):
         with pytest.raises(OutcomeUnknown):
-            await _acquire(client.lock("l", lease=lease, wait_s=1.5))
+            await call(client.lock("l", lease=lease, wait_s=1.5).acquire)
         assert len(cluster.queues["locks/l"]) == 2
         is_failing.clear()
         await until(lambda: len(cluster.queues["locks/l"]) == 1)
@@ -402,9 +367,9 @@ async def test_an_interrupted_release_is_retried(kind: str, cluster: FakeCluster
         lock = client.lock("l", lease=lease)
         interrupted += ["POST", "DELETE"]
         with pytest.raises(Interrupt):
-            await _acquire(lock)
+            await call(lock.acquire)
         await until(lambda: not cluster.queues["locks/l"])
-        await _acquire(lock)
+        await call(lock.acquire)
         interrupted.append("DELETE")
         with pytest.raises(Interrupt):
             await settled(lock.release())
@@ -432,7 +397,7 @@ async def test_a_late_release_takes_nothing_from_the_next_holder(
         async with entered(client.lock("l", lease=lease)):
             is_slow.set()
         again = client.lock("l", lease=lease)
-        waiting = asyncio.create_task(_acquire(again))
+        waiting = asyncio.create_task(call(again.acquire))
         is_slow.clear()
         await waiting
         renewed = cluster.leases[lease.id]
@@ -459,8 +424,8 @@ async def test_a_new_lease_of_the_same_id_does_not_wait_for_a_release(
             await settled(client.lock("l", lease=lease, wait_s=0).acquire())
 
 
-async def test_a_lock_cannot_be_acquired_twice(kind: str, cluster: FakeCluster) -> None:
-    async with entered(make_client(kind, cluster)) as client, entered(client.lock("l")) as lock:
+async def test_a_lock_cannot_be_acquired_twice(client: Any) -> None:
+    async with entered(client.lock("l")) as lock:
         with pytest.raises(RuntimeError, match="release"):
             await settled(lock.acquire())
         assert lock.is_held
@@ -474,13 +439,12 @@ def test_impossible_locks_are_rejected_at_once(kind: str, cluster: FakeCluster) 
         client.lock("l", wait_s=-1)
 
 
-async def test_a_leader_proclaims_and_resigns(kind: str, cluster: FakeCluster) -> None:
-    async with entered(make_client(kind, cluster)) as client:
-        async with entered(client.campaign("e", {"at": 1}, ttl_s=3)) as leadership:
-            await settled(leadership.proclaim({"at": 2}))
-            leader = (await settled(client.elections.show("e"))).holder
-            assert (leader.value, leader.token) == ({"at": 2}, leadership.token)
-            cluster.end(leadership.lease_id)
-            with pytest.raises(Conflict):
-                await settled(leadership.proclaim(3))
-        assert (await settled(client.elections.show("e"))).holder is None
+async def test_a_leader_proclaims_and_resigns(client: Any, cluster: FakeCluster) -> None:
+    async with entered(client.campaign("e", {"at": 1}, ttl_s=3)) as leadership:
+        await settled(leadership.proclaim({"at": 2}))
+        leader = (await settled(client.elections.show("e"))).holder
+        assert (leader.value, leader.token) == ({"at": 2}, leadership.token)
+        cluster.end(leadership.lease_id)
+        with pytest.raises(Conflict):
+            await settled(leadership.proclaim(3))
+    assert (await settled(client.elections.show("e"))).holder is None

@@ -31,6 +31,17 @@ from tests.support.net.http2_wire import (
 )
 
 
+@pytest.fixture
+def wire() -> Wire:
+    return Wire()
+
+
+def waiting_call(wire: Wire) -> UnaryCall:
+    wire.send(headers(path="/test/wait"), data(b""))
+    (call,) = wire.calls
+    return call
+
+
 def test_a_call_gets_headers_its_message_and_trailers() -> None:
     response = Wire().ask(headers(), data(b"hello"))
     opening, body, end = response
@@ -41,8 +52,7 @@ def test_a_call_gets_headers_its_message_and_trailers() -> None:
     assert end.flags == frames.END_HEADERS | frames.END_STREAM
 
 
-def test_responses_of_one_iteration_are_written_together() -> None:
-    wire = Wire()
+def test_responses_of_one_iteration_are_written_together(wire: Wire) -> None:
     wire.send(headers(1, path="/test/wait"), data(b"", 1), headers(3, path="/test/wait"))
     wire.send(data(b"", 3))
     wire.wakes = 0
@@ -54,8 +64,7 @@ def test_responses_of_one_iteration_are_written_together() -> None:
 
 
 @pytest.mark.parametrize("piece_bytes", [1, 7, 100])
-def test_pieces_may_be_cut_anywhere(piece_bytes: int) -> None:
-    wire = Wire()
+def test_pieces_may_be_cut_anywhere(wire: Wire, piece_bytes: int) -> None:
     sent = headers() + data(b"x" * 100)
     for start in range(0, len(sent), piece_bytes):
         wire.send(sent[start : start + piece_bytes])
@@ -140,10 +149,8 @@ def test_a_handler_exception_is_logged_and_not_shown(
     assert message(wire.ask(headers(3, path="/test/fine"), data(b"a", 3)), 3) == b"a"
 
 
-def test_only_the_first_response_counts() -> None:
-    wire = Wire()
-    wire.send(headers(path="/test/wait"), data(b""))
-    (call,) = wire.calls
+def test_only_the_first_response_counts(wire: Wire) -> None:
+    call = waiting_call(wire)
     call.respond(b"first")
     call.respond(b"second")
     call.fail(Status.INTERNAL, "third")
@@ -157,10 +164,6 @@ def test_an_unknown_method_is_unimplemented() -> None:
     end = trailers(response)
     assert (end["grpc-status"], end["grpc-message"]) == ("12", "unknown method /test/nothing")
     assert resets(response) == {1: ErrorCode.NO_ERROR}, "what the client still sends is in vain"
-
-
-def test_a_message_may_be_packed_by_gzip() -> None:
-    assert message(Wire().ask(packed_call(gzip.compress(b"hello")))) == b"hello"
 
 
 def test_the_limit_is_that_of_the_unpacked_message() -> None:
@@ -250,10 +253,8 @@ def test_a_request_that_is_not_grpc_gets_an_http_error(name: str, value: str, st
 
 
 class TestGivingUp:
-    def test_a_cancelled_call_notifies_once_and_gets_no_response(self) -> None:
-        wire = Wire()
-        wire.send(headers(path="/test/wait"), data(b""))
-        (call,) = wire.calls
+    def test_a_cancelled_call_notifies_once_and_gets_no_response(self, wire: Wire) -> None:
+        call = waiting_call(wire)
         reported: list[str] = []
         call.on_end(lambda: reported.append("first"))
         call.on_end(lambda: reported.append("second"))
@@ -266,10 +267,8 @@ class TestGivingUp:
         assert wire.read() == []
         assert len(reported) == 3
 
-    def test_a_completed_call_is_not_cancelled(self) -> None:
-        wire = Wire()
-        wire.send(headers(path="/test/wait"), data(b""))
-        (call,) = wire.calls
+    def test_a_completed_call_is_not_cancelled(self, wire: Wire) -> None:
+        call = waiting_call(wire)
         reported: list[str] = []
         call.on_end(lambda: reported.append("given up"))
         call.respond(b"")
@@ -278,9 +277,8 @@ class TestGivingUp:
         assert reported == []
 
     def test_a_failing_callback_does_not_stop_the_others(
-        self, caplog: pytest.LogCaptureFixture
+        self, wire: Wire, caplog: pytest.LogCaptureFixture
     ) -> None:
-        wire = Wire()
         wire.send(headers(1, path="/test/wait"), data(b"", 1))
         wire.send(headers(3, path="/test/wait"), data(b"", 3))
         reported: list[str] = []
@@ -294,8 +292,7 @@ class TestGivingUp:
         ("timeout", "seconds"),
         [("2H", 7200), ("3M", 180), ("1S", 1), ("250m", 0.25), ("500000u", 0.5), ("1n", 1e-9)],
     )
-    def test_a_call_ends_at_its_deadline(self, timeout: str, seconds: float) -> None:
-        wire = Wire()
+    def test_a_call_ends_at_its_deadline(self, wire: Wire, timeout: str, seconds: float) -> None:
         wire.send(headers(path="/test/wait", more=[("grpc-timeout", timeout)]), data(b""))
         reported: list[str] = []
         wire.calls[0].on_end(lambda: reported.append("given up"))
@@ -309,8 +306,7 @@ class TestGivingUp:
         assert reported == ["given up"]
         assert wire.connection.next_deadline_s == float("inf")
 
-    def test_the_next_deadline_is_the_earliest(self) -> None:
-        wire = Wire()
+    def test_the_next_deadline_is_the_earliest(self, wire: Wire) -> None:
         for stream_id, timeout in ((1, "9S"), (3, "5S"), (5, "7S")):
             more = [("grpc-timeout", timeout)]
             wire.send(headers(stream_id, path="/test/wait", more=more), data(b"", stream_id))
@@ -321,10 +317,8 @@ class TestGivingUp:
 
 
 class TestWindowsOfTheClient:
-    def test_a_large_response_is_sent_as_the_client_reads(self) -> None:
-        wire = Wire()
-        wire.send(headers(path="/test/wait"), data(b""))
-        wire.calls[0].respond(bytes(100_000))
+    def test_a_large_response_is_sent_as_the_client_reads(self, wire: Wire) -> None:
+        waiting_call(wire).respond(bytes(100_000))
         response = wire.read()
         assert sum(len(f.payload) for f in response if f.kind == frames.DATA) == 65535
         assert wire.ask(frames.window_update(0, 10_000)) == [], "the stream's own is closed"
@@ -336,8 +330,7 @@ class TestWindowsOfTheClient:
         assert wire.outgoing.waiting_bytes == 0
         assert not wire.connection.streams
 
-    def test_settings_change_the_windows_of_streams_that_there_are(self) -> None:
-        wire = Wire()
+    def test_settings_change_the_windows_of_streams_that_there_are(self, wire: Wire) -> None:
         wire.send(settings(INITIAL_WINDOW_SIZE=0), headers(path="/test/wait"), data(b""))
         wire.calls[0].respond(b"12345")
         opening = [frame.kind for frame in wire.read()]
@@ -350,8 +343,7 @@ class TestWindowsOfTheClient:
         assert [f.payload for f in response if f.kind == frames.DATA] == [b"2345"]
         assert trailers(response) == {"grpc-status": "0"}
 
-    def test_an_empty_response_waits_only_for_its_prefix(self) -> None:
-        wire = Wire()
+    def test_an_empty_response_waits_only_for_its_prefix(self, wire: Wire) -> None:
         wire.ask(settings(INITIAL_WINDOW_SIZE=5), frames.window_update(0, 5))
         assert message(wire.ask(headers(), data(b""))) == b""
         wire.ask(settings(INITIAL_WINDOW_SIZE=0))
@@ -360,8 +352,7 @@ class TestWindowsOfTheClient:
         assert message(response, 3) == b""
         assert trailers(response) == {"grpc-status": "0"}
 
-    def test_streams_are_served_round_robin(self) -> None:
-        wire = Wire()
+    def test_streams_are_served_round_robin(self, wire: Wire) -> None:
         for stream_id in (1, 3):
             wire.send(headers(stream_id, path="/test/wait"), data(b"", stream_id))
         wire.send(settings(INITIAL_WINDOW_SIZE=1 << 20))
@@ -373,10 +364,8 @@ class TestWindowsOfTheClient:
         assert order[:4] == [1, 3, 1, 3]
         assert message(response, 1) == message(response, 3) == bytes(40_000)
 
-    def test_a_cancelled_response_leaves_room_for_others(self) -> None:
-        wire = Wire()
-        wire.send(headers(path="/test/wait"), data(b""))
-        wire.calls[0].respond(bytes(100_000))
+    def test_a_cancelled_response_leaves_room_for_others(self, wire: Wire) -> None:
+        waiting_call(wire).respond(bytes(100_000))
         wire.read()
         assert wire.outgoing.waiting_bytes > 0
         wire.send(frames.reset(1, ErrorCode.CANCEL), frames.window_update(0, 100_000))

@@ -30,8 +30,12 @@ def load_error(found: Files) -> str:
     return str(caught.value)
 
 
-def test_errors_name_the_variable_and_the_file(tmp_path: Path) -> None:
-    authority = Authority(tmp_path)
+@pytest.fixture
+def authority(tmp_path: Path) -> Authority:
+    return Authority(tmp_path)
+
+
+def test_errors_name_the_variable_and_the_file(authority: Authority, tmp_path: Path) -> None:
     one, other = authority.node("one"), authority.node("other")
     strangers = PairFiles(one.certificate, other.key)
     assert f"TLS_KEY_FILE {other.key} does not match" in load_error(files(strangers))
@@ -46,14 +50,13 @@ def test_errors_name_the_variable_and_the_file(tmp_path: Path) -> None:
     assert f"TLS_CLIENT_CA_FILE {one.key} holds no certificate" in load_error(files(one, one.key))
 
 
-def test_a_key_with_a_password_is_rejected_without_asking_for_it(tmp_path: Path) -> None:
+def test_a_key_with_a_password_is_rejected_without_asking_for_it(authority: Authority) -> None:
     from cryptography.hazmat.primitives.serialization import (  # noqa: PLC0415
         BestAvailableEncryption,
         Encoding,
         PrivateFormat,
     )
 
-    authority = Authority(tmp_path)
     pair = authority.node()
     secret = BestAvailableEncryption(b"secret")
     key = authority.pair.key.private_bytes(Encoding.PEM, PrivateFormat.PKCS8, secret)
@@ -61,8 +64,7 @@ def test_a_key_with_a_password_is_rejected_without_asking_for_it(tmp_path: Path)
     assert "is encrypted" in load_error(files(pair))
 
 
-async def test_a_new_pair_is_in_force_for_connections_from_then_on(tmp_path: Path) -> None:
-    authority = Authority(tmp_path)
+async def test_a_new_pair_is_in_force_for_connections_from_then_on(authority: Authority) -> None:
     found = certificates(authority.node(days=10))
     context = found.context(0)
     await found.reload()
@@ -92,8 +94,7 @@ def test_a_certificate_expires_with_the_ca_that_signed_it(tmp_path: Path) -> Non
     assert days_left() == (365, 365)
 
 
-async def test_a_node_calls_others_with_its_new_certificate(tmp_path: Path) -> None:
-    authority = Authority(tmp_path)
+async def test_a_node_calls_others_with_its_new_certificate(authority: Authority) -> None:
     named = files(authority.node(), authority.ca)._replace(mutual=True)
     found = Certificates(named, [("h2",)])
     before = found.client_context
@@ -105,9 +106,8 @@ async def test_a_node_calls_others_with_its_new_certificate(tmp_path: Path) -> N
 
 
 async def test_a_pair_that_does_not_fit_leaves_the_old_one_in_force(
-    tmp_path: Path, caplog: pytest.LogCaptureFixture
+    authority: Authority, caplog: pytest.LogCaptureFixture
 ) -> None:
-    authority = Authority(tmp_path)
     pair, other = authority.node(), authority.node("other")
     found = certificates(pair)
     context = found.context(0)
@@ -131,9 +131,8 @@ async def test_a_pair_that_does_not_fit_leaves_the_old_one_in_force(
     ],
 )
 async def test_any_error_during_a_reload_keeps_the_old_certificate(
-    tmp_path: Path, monkeypatch: pytest.MonkeyPatch, error: Exception
+    authority: Authority, monkeypatch: pytest.MonkeyPatch, error: Exception
 ) -> None:
-    authority = Authority(tmp_path)
     pair, other = authority.node(), authority.node("other")
     found = certificates(pair)
     context = found.context(0)
@@ -150,9 +149,8 @@ async def test_any_error_during_a_reload_keeps_the_old_certificate(
 
 
 async def test_an_expired_certificate_only_warns(
-    tmp_path: Path, caplog: pytest.LogCaptureFixture
+    authority: Authority, caplog: pytest.LogCaptureFixture
 ) -> None:
-    authority = Authority(tmp_path)
     with caplog.at_level(logging.WARNING):
         found = certificates(authority.node(days=0))
         await found.reload()
@@ -161,9 +159,8 @@ async def test_an_expired_certificate_only_warns(
 
 
 async def test_a_certificate_for_another_use_warns_and_replaces_none(
-    tmp_path: Path, caplog: pytest.LogCaptureFixture
+    authority: Authority, caplog: pytest.LogCaptureFixture
 ) -> None:
-    authority = Authority(tmp_path)
     pair, users, servers = authority.node(), authority.user("ann"), authority.server("server")
     cases = (
         (files(users), "is not valid for server use"),
@@ -186,9 +183,8 @@ async def test_a_certificate_for_another_use_warns_and_replaces_none(
 
 
 async def test_a_valid_certificate_is_not_replaced_by_an_invalid_one(
-    tmp_path: Path, caplog: pytest.LogCaptureFixture, monkeypatch: pytest.MonkeyPatch
+    authority: Authority, caplog: pytest.LogCaptureFixture, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    authority = Authority(tmp_path)
     found = certificates(authority.node())
     context = found.context(0)
     authority.node(days=0)
@@ -203,9 +199,10 @@ async def test_a_valid_certificate_is_not_replaced_by_an_invalid_one(
     assert "keeping the previous certificate" in reported[0]
 
 
-async def test_an_expired_certificate_in_the_chain_does_not_block_a_reload(tmp_path: Path) -> None:
+async def test_an_expired_certificate_in_the_chain_does_not_block_a_reload(
+    authority: Authority,
+) -> None:
     """Cross-signed chains can contain an expired certificate."""
-    authority = Authority(tmp_path)
     ended = authority.node(days=0).certificate.read_bytes()
     pair = authority.node()
     found = certificates(pair)
@@ -216,8 +213,7 @@ async def test_an_expired_certificate_in_the_chain_does_not_block_a_reload(tmp_p
     assert found.context(0) is not context
 
 
-async def test_an_expired_certificate_may_replace_an_expired_one(tmp_path: Path) -> None:
-    authority = Authority(tmp_path)
+async def test_an_expired_certificate_may_replace_an_expired_one(authority: Authority) -> None:
     found = certificates(authority.node(days=0))
     context = found.context(0)
     authority.node(days=0)
@@ -226,10 +222,9 @@ async def test_an_expired_certificate_may_replace_an_expired_one(tmp_path: Path)
 
 
 async def test_a_nodes_own_certificate_has_to_be_for_its_address(
-    tmp_path: Path, caplog: pytest.LogCaptureFixture
+    authority: Authority, tmp_path: Path, caplog: pytest.LogCaptureFixture
 ) -> None:
     """The node checks its certificate the same way that its peers do."""
-    authority = Authority(tmp_path)
 
     def of(host: str) -> Files:
         pair = PairFiles(tmp_path / "tls.crt", tmp_path / "tls.key")
@@ -283,10 +278,9 @@ async def test_a_node_certificate_must_be_signed_by_a_peer_ca(
 
 
 def test_nodes_trust_certificates_of_ordinary_recipes(
-    tmp_path: Path, caplog: pytest.LogCaptureFixture, monkeypatch: pytest.MonkeyPatch
+    authority: Authority, caplog: pytest.LogCaptureFixture, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     check_strictly(monkeypatch)
-    authority = Authority(tmp_path)
     Certificates(files(authority.ordinary(), authority.ca)._replace(mutual=True), [("h2",)])
     assert caplog.messages == []
 

@@ -90,8 +90,12 @@ class LoginBench(UsersBench):
         return await self.verifier.identify(Caller(b"Basic " + encoded))
 
 
-async def test_a_correct_password_is_cached_for_five_minutes() -> None:
-    bench = LoginBench()
+@pytest.fixture
+def bench() -> LoginBench:
+    return LoginBench()
+
+
+async def test_a_correct_password_is_cached_for_five_minutes(bench: LoginBench) -> None:
     ann = bench.table.users["ann"]
     for _ in range(3):
         assert await bench.by_password("ann", "secret") == Identity(ann.number, ann.generation)
@@ -101,8 +105,7 @@ async def test_a_correct_password_is_cached_for_five_minutes() -> None:
     assert bench.passwords.hashed == 2
 
 
-async def test_a_correct_guess_from_another_address_is_throttled_too() -> None:
-    bench = LoginBench()
+async def test_a_correct_guess_from_another_address_is_throttled_too(bench: LoginBench) -> None:
     await bench.verifier.check_password("ann", "secret", "10.0.0.1")
     for number in range(FREE_FAILURES + 1):
         with pytest.raises(Unauthenticated):
@@ -112,8 +115,7 @@ async def test_a_correct_guess_from_another_address_is_throttled_too() -> None:
     await bench.verifier.check_password("ann", "secret", "10.0.0.1")
 
 
-async def test_a_password_change_invalidates_the_cached_password() -> None:
-    bench = LoginBench()
+async def test_a_password_change_invalidates_the_cached_password(bench: LoginBench) -> None:
     await bench.by_password("ann", "secret")
     bench.do(SetPassword("ann", "other"))
     with pytest.raises(Unauthenticated, match="authentication failed"):
@@ -121,8 +123,7 @@ async def test_a_password_change_invalidates_the_cached_password() -> None:
     await bench.by_password("ann", "other")
 
 
-async def test_unknown_users_and_wrong_passwords_look_the_same() -> None:
-    bench = LoginBench()
+async def test_unknown_users_and_wrong_passwords_look_the_same(bench: LoginBench) -> None:
     messages = []
     for user, password in (("ann", "wrong"), ("eve", "secret"), ("ann", "")):
         hashed = bench.passwords.hashed
@@ -132,16 +133,14 @@ async def test_unknown_users_and_wrong_passwords_look_the_same() -> None:
     assert len(set(messages)) == 1, messages
 
 
-async def test_a_lagging_node_catches_up_before_rejecting_a_password() -> None:
-    bench = LoginBench()
+async def test_a_lagging_node_catches_up_before_rejecting_a_password(bench: LoginBench) -> None:
     bench.later = [SetPassword("ann", "other")]
     await bench.by_password("ann", "other")
     bench.later = [AddUser("bob", "secret")]
     await bench.by_password("bob", "secret")
 
 
-async def test_a_token_identifies_its_user() -> None:
-    bench = LoginBench()
+async def test_a_token_identifies_its_user(bench: LoginBench) -> None:
     caller = Caller(b"Bearer " + token_text(TOKEN_ID, 3, SECRET).encode())
     bench.later = [AddToken(TOKEN_ID, "ann", digest_of(SECRET), "ci")]
     expected = Identity(1, token=TOKEN_ID, digest=digest_of(SECRET))
@@ -160,8 +159,7 @@ async def test_a_latin_1_password_gets_an_encoding_error() -> None:
         await LoginBench().verifier.identify(Caller(header))
 
 
-async def test_a_certificate_identifies_the_user_in_its_common_name() -> None:
-    bench = LoginBench()
+async def test_a_certificate_identifies_the_user_in_its_common_name(bench: LoginBench) -> None:
     ann = PeerCertificate("ann")
     assert await bench.verifier.identify(Caller(certificate=ann)) == Identity(1, certificate=ann)
     with pytest.raises(Unauthenticated, match="neither Basic"):
@@ -181,9 +179,8 @@ async def sign_in(bench: LoginBench, password: str, address: str = "10.0.0.1") -
     return "in"
 
 
-async def test_a_trusted_password_is_exempt_from_throttling() -> None:
+async def test_a_trusted_password_is_exempt_from_throttling(bench: LoginBench) -> None:
     """Behind a proxy, all clients share one address."""
-    bench = LoginBench()
     assert await sign_in(bench, "secret") == "in"
     bench.clock.advance(PASSWORD_CACHE_S)
     recorded = [await sign_in(bench, f"guess {number}") for number in range(FREE_FAILURES + 2)]
@@ -198,8 +195,7 @@ async def test_a_trusted_password_is_exempt_from_throttling() -> None:
     assert await sign_in(bench, "secret") == "in"
 
 
-async def test_repeating_an_old_password_does_not_throttle_others() -> None:
-    bench = LoginBench()
+async def test_repeating_an_old_password_does_not_throttle_others(bench: LoginBench) -> None:
     assert {await sign_in(bench, "old") for _ in range(99)} == {"Unauthenticated"}
     assert bench.passwords.hashed == 1
     assert await sign_in(bench, "secret") == "in"
@@ -207,8 +203,7 @@ async def test_repeating_an_old_password_does_not_throttle_others() -> None:
     assert await sign_in(bench, "old") == "in", "it is right by now, and this node did not know"
 
 
-async def test_one_password_is_hashed_once_however_many_ask() -> None:
-    bench = LoginBench()
+async def test_one_password_is_hashed_once_however_many_ask(bench: LoginBench) -> None:
     for password, recorded in (("secret", "in"), ("wrong", "Unauthenticated")):
         bench.passwords.hashed = 0
         responses = await asyncio.gather(*(sign_in(bench, password) for _ in range(99)))

@@ -1,9 +1,10 @@
-"""A running driver in each role."""
+"""A running driver in each role, and proposals and reads without one."""
 
 from collections.abc import AsyncIterator
 
 import pytest
 
+from tests.support.node.fakes import Bench
 from tests.unit.node.driver_bench import DriverBench
 
 
@@ -19,3 +20,8 @@ async def follower() -> AsyncIterator[DriverBench]:
     async with DriverBench() as bench:
         await bench.follow()
         yield bench
+
+
+@pytest.fixture
+def bench() -> Bench:
+    return Bench()

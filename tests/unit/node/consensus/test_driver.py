@@ -538,8 +538,12 @@ class Counted:
         self.taken.append(WHERE.get())
 
 
-async def test_several_wake_ups_cause_one_step() -> None:
-    kit = Counted()
+@pytest.fixture
+async def kit() -> Counted:
+    return Counted()
+
+
+async def test_several_wake_ups_cause_one_step(kit: Counted) -> None:
     async with running(kit.scheduler, kit):
         kit.scheduler.wake()
         kit.scheduler.wake()
@@ -551,8 +555,7 @@ async def test_several_wake_ups_cause_one_step() -> None:
         assert len(kit.taken) == 2
 
 
-async def test_an_immediate_step_replaces_the_scheduled_one() -> None:
-    kit = Counted()
+async def test_an_immediate_step_replaces_the_scheduled_one(kit: Counted) -> None:
     async with running(kit.scheduler, kit):
         kit.scheduler.wake()
         kit.scheduler.step_now()
@@ -607,15 +610,13 @@ async def test_an_idle_scheduler_sleeps_until_woken() -> None:
         assert taken == [0, 1, 2, 3]
 
 
-async def test_a_wake_up_before_the_start_is_not_lost() -> None:
-    kit = Counted()
+async def test_a_wake_up_before_the_start_is_not_lost(kit: Counted) -> None:
     kit.scheduler.wake()
     async with running(kit.scheduler, kit):
         assert len(kit.taken) == 1
 
 
-async def test_no_step_runs_after_cancellation() -> None:
-    kit = Counted()
+async def test_no_step_runs_after_cancellation(kit: Counted) -> None:
     async with running(kit.scheduler, kit, tick_s=0.001):
         before = len(kit.taken)
         kit.scheduler.wake()
@@ -641,9 +642,8 @@ async def test_an_exception_in_a_step_ends_the_scheduler() -> None:
     assert taken == [1]
 
 
-async def test_steps_run_in_the_drivers_context() -> None:
+async def test_steps_run_in_the_drivers_context(kit: Counted) -> None:
     """Traces and simulated processes are found by context."""
-    kit = Counted()
     WHERE.set("driver")
     async with running(kit.scheduler, kit):
         WHERE.set("request")
@@ -652,8 +652,7 @@ async def test_steps_run_in_the_drivers_context() -> None:
     assert kit.taken == ["driver"]
 
 
-async def test_writes_cause_no_step_while_a_batch_is_in_flight() -> None:
-    kit = Counted()
+async def test_writes_cause_no_step_while_a_batch_is_in_flight(kit: Counted) -> None:
     async with running(kit.scheduler, kit):
         kit.scheduler.is_batch_in_flight = True
         kit.scheduler.wake_for_writes()
@@ -712,8 +711,7 @@ async def test_a_save_is_reported_to_the_core_when_it_completes(leader: DriverBe
 # --- Batch delay ----------------------------------------------------------------------
 
 
-async def test_a_lone_client_is_not_delayed() -> None:
-    kit = Counted()
+async def test_a_lone_client_is_not_delayed(kit: Counted) -> None:
     batch_delay = BatchDelay(kit.scheduler)
     async with running(kit.scheduler, kit):
         for _ in range(3):
@@ -724,8 +722,7 @@ async def test_a_lone_client_is_not_delayed() -> None:
         assert len(kit.taken) == 3
 
 
-async def test_returning_clients_share_a_step() -> None:
-    kit = Counted()
+async def test_returning_clients_share_a_step(kit: Counted) -> None:
     batch_delay = BatchDelay(kit.scheduler)
     async with running(kit.scheduler, kit):
         batch_delay.on_responses(3)
@@ -740,8 +737,7 @@ async def test_returning_clients_share_a_step() -> None:
         assert len(kit.taken) == 1
 
 
-async def test_missing_clients_delay_one_batch_briefly() -> None:
-    kit = Counted()
+async def test_missing_clients_delay_one_batch_briefly(kit: Counted) -> None:
     batch_delay = BatchDelay(kit.scheduler)
     async with running(kit.scheduler, kit):
         batch_delay.on_responses(1000)
@@ -754,8 +750,7 @@ async def test_missing_clients_delay_one_batch_briefly() -> None:
         assert len(kit.taken) == 2
 
 
-async def test_a_trickle_of_writes_cannot_extend_the_delay() -> None:
-    kit = Counted()
+async def test_a_trickle_of_writes_cannot_extend_the_delay(kit: Counted) -> None:
     batch_delay = BatchDelay(kit.scheduler)
     async with running(kit.scheduler, kit):
         batch_delay.on_responses(1_000_000)
@@ -767,8 +762,7 @@ async def test_a_trickle_of_writes_cannot_extend_the_delay() -> None:
         assert WAIT_S_MAX <= kit.scheduler.now_s() - before_s < 2 * WAIT_S_MAX
 
 
-async def test_no_delay_while_a_batch_is_in_flight() -> None:
-    kit = Counted()
+async def test_no_delay_while_a_batch_is_in_flight(kit: Counted) -> None:
     batch_delay = BatchDelay(kit.scheduler)
     async with running(kit.scheduler, kit):
         kit.scheduler.is_batch_in_flight = True

@@ -1,5 +1,7 @@
 """The known leader, and the staleness bound."""
 
+import pytest
+
 from kvorum.node.consensus.leader import Freshness, KnownLeader
 from kvorum.raft.log import RaftLog
 from kvorum.raft.messages import ReadState
@@ -12,8 +14,12 @@ from tests.support.raft.cores import log_of
 GRACE_S = OPTIONS.leaderless_grace_s
 
 
-def test_a_fresh_node_counts_as_leaderless_only_after_the_grace() -> None:
-    clock = FakeClock()
+@pytest.fixture
+def clock() -> FakeClock:
+    return FakeClock()
+
+
+def test_a_fresh_node_counts_as_leaderless_only_after_the_grace(clock: FakeClock) -> None:
     watch = KnownLeader(OPTIONS, clock)
     clock.advance(GRACE_S - 0.001)
     assert not watch.is_leaderless()
@@ -27,8 +33,7 @@ def test_the_grace_is_twice_the_longest_election_timeout() -> None:
     assert 2 * longest_s == GRACE_S
 
 
-def test_losing_the_leader_restarts_the_grace_period() -> None:
-    clock = FakeClock()
+def test_losing_the_leader_restarts_the_grace_period(clock: FakeClock) -> None:
     watch = KnownLeader(OPTIONS, clock)
     watch.report(OTHER)
     clock.advance(100 * GRACE_S)
@@ -39,8 +44,7 @@ def test_losing_the_leader_restarts_the_grace_period() -> None:
     assert watch.is_leaderless()
 
 
-def test_repeated_reports_of_no_leader_do_not_extend_the_grace_period() -> None:
-    clock = FakeClock()
+def test_repeated_reports_of_no_leader_do_not_extend_the_grace_period(clock: FakeClock) -> None:
     watch = KnownLeader(OPTIONS, clock)
     watch.report(OTHER)
     watch.report(None)
@@ -59,8 +63,7 @@ def test_only_this_node_is_itself_the_leader() -> None:
     assert watch.is_leader
 
 
-def test_last_contact_is_unknown_then_grows_and_is_zero_on_the_leader() -> None:
-    clock = FakeClock()
+def test_last_contact_is_unknown_then_grows_and_is_zero_on_the_leader(clock: FakeClock) -> None:
     watch = KnownLeader(OPTIONS, clock)
     assert watch.last_contact_s() is None
     watch.report(OTHER)
@@ -71,8 +74,7 @@ def test_last_contact_is_unknown_then_grows_and_is_zero_on_the_leader() -> None:
     assert watch.last_contact_s() == 0
 
 
-def test_a_former_leader_counts_contact_from_the_end_of_its_leadership() -> None:
-    clock = FakeClock()
+def test_a_former_leader_counts_contact_from_the_end_of_its_leadership(clock: FakeClock) -> None:
     watch = KnownLeader(OPTIONS, clock)
     watch.report(OTHER)
     watch.on_leader_message()
@@ -120,8 +122,7 @@ def test_a_leader_can_be_known_but_unreachable() -> None:
     assert not watch.is_leader_unreachable(), "it may connect again"
 
 
-def test_a_recent_rejection_explains_a_missing_leader() -> None:
-    clock = FakeClock()
+def test_a_recent_rejection_explains_a_missing_leader(clock: FakeClock) -> None:
     watch = KnownLeader(OPTIONS, clock)
     watch.on_rejected("nobody added this node")
     assert watch.no_leader_message().startswith("no leader: nobody added this node; nothing was")
@@ -148,8 +149,7 @@ def confirm_at(freshness: Freshness, log: RaftLog, index: int) -> None:
     freshness.on_read_state(log, ReadState(ticket, Index(index)), TERM)
 
 
-def test_a_lagging_node_is_stale_despite_contact_with_the_leader() -> None:
-    clock = FakeClock()
+def test_a_lagging_node_is_stale_despite_contact_with_the_leader(clock: FakeClock) -> None:
     freshness = Freshness(OPTIONS, clock)
     log = log_with(2, 2, 2, applied=1)
     assert freshness.age_s(log) is None
@@ -166,8 +166,7 @@ def test_a_lagging_node_is_stale_despite_contact_with_the_leader() -> None:
     assert freshness.age_s(log) == 0
 
 
-def test_a_new_leader_may_not_know_yet_what_is_committed() -> None:
-    clock = FakeClock()
+def test_a_new_leader_may_not_know_yet_what_is_committed(clock: FakeClock) -> None:
     freshness = Freshness(OPTIONS, clock)
     log = log_with(1, 2, applied=1)
     freshness.on_leader_commit(log, Index(1), TERM)
@@ -178,8 +177,7 @@ def test_a_new_leader_may_not_know_yet_what_is_committed() -> None:
     assert freshness.age_s(log) == 0
 
 
-def test_messages_after_a_silence_need_confirmation() -> None:
-    clock = FakeClock()
+def test_messages_after_a_silence_need_confirmation(clock: FakeClock) -> None:
     freshness = Freshness(OPTIONS, clock)
     log = log_with(2, 2, applied=1)
     freshness.on_leader_commit(log, Index(1), TERM)
@@ -197,8 +195,7 @@ def test_messages_after_a_silence_need_confirmation() -> None:
     assert not freshness.needs_confirmation
 
 
-def test_a_leader_is_fresh_as_of_its_last_confirmed_request() -> None:
-    clock = FakeClock()
+def test_a_leader_is_fresh_as_of_its_last_confirmed_request(clock: FakeClock) -> None:
     freshness = Freshness(OPTIONS, clock)
     log = log_with(2, applied=1)
     ticket = freshness.request_confirmation()
@@ -216,17 +213,15 @@ def test_a_leader_is_fresh_as_of_its_last_confirmed_request() -> None:
     assert freshness.age_s(log) == 8, "it did not lead any more"
 
 
-def test_a_lost_confirmation_request_is_retried() -> None:
-    clock = FakeClock()
+def test_a_lost_confirmation_request_is_retried(clock: FakeClock) -> None:
     freshness = Freshness(OPTIONS, clock)
     first = freshness.request_confirmation()
     clock.advance(OPTIONS.election_timeout_s_min)
     assert freshness.request_confirmation() not in (None, first)
 
 
-def test_late_responses_count_on_a_slow_link() -> None:
+def test_late_responses_count_on_a_slow_link(clock: FakeClock) -> None:
     """Each response arrives after the next request has been sent."""
-    clock = FakeClock()
     freshness = Freshness(OPTIONS, clock)
     log = log_with(2, applied=1)
     first = freshness.request_confirmation()

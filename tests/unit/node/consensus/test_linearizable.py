@@ -66,9 +66,8 @@ async def served_readers(bench: Bench, count: int) -> None:
     bench.wakes = 0
 
 
-async def test_the_next_batch_waits_for_returning_clients() -> None:
+async def test_the_next_batch_waits_for_returning_clients(bench: Bench) -> None:
     """The batch does not start as soon as the first client returns."""
-    bench = Bench()
     await served_readers(bench, 3)
     for _ in range(2):
         submit(bench)
@@ -79,8 +78,7 @@ async def test_the_next_batch_waits_for_returning_clients() -> None:
     assert ask(bench)
 
 
-async def test_the_wait_for_returning_clients_times_out() -> None:
-    bench = Bench()
+async def test_the_wait_for_returning_clients_times_out(bench: Bench) -> None:
     await served_readers(bench, 3)
     submit(bench)
     bench.timers.run_out()
@@ -88,8 +86,7 @@ async def test_the_wait_for_returning_clients_times_out() -> None:
     assert ask(bench)
 
 
-async def test_reads_queued_during_a_round_wait_for_its_clients() -> None:
-    bench = Bench()
+async def test_reads_queued_during_a_round_wait_for_its_clients(bench: Bench) -> None:
     first = [submit(bench) for _ in range(2)]
     ticket = ask(bench)
     submit(bench)
@@ -104,8 +101,7 @@ async def test_reads_queued_during_a_round_wait_for_its_clients() -> None:
     assert ask(bench)
 
 
-async def test_an_unapplied_round_does_not_delay_the_next() -> None:
-    bench = Bench()
+async def test_an_unapplied_round_does_not_delay_the_next(bench: Bench) -> None:
     submit(bench)
     ticket = ask(bench)
     submit(bench)
@@ -116,9 +112,8 @@ async def test_an_unapplied_round_does_not_delay_the_next() -> None:
     assert ask(bench)
 
 
-async def test_no_batching_delay_starts_while_a_round_is_in_flight() -> None:
+async def test_no_batching_delay_starts_while_a_round_is_in_flight(bench: Bench) -> None:
     """Served readers batch up anyway, and an unnoticed delay would count as ineffective."""
-    bench = Bench()
     first = [submit(bench) for _ in range(3)]
     confirm_round(bench, ask(bench), 3)
     submit(bench)
@@ -129,8 +124,7 @@ async def test_no_batching_delay_starts_while_a_round_is_in_flight() -> None:
     assert bench.timers.running == []
 
 
-async def test_reads_that_arrive_together_ask_once() -> None:
-    bench = Bench()
+async def test_reads_that_arrive_together_ask_once(bench: Bench) -> None:
     reads = [submit(bench) for _ in range(5)]
     assert bench.wakes == 1
     assert bench.reads.pending == 5
@@ -142,9 +136,10 @@ async def test_reads_that_arrive_together_ask_once() -> None:
     assert bench.reads.pending == 0
 
 
-async def test_a_read_that_arrives_while_a_batch_asks_waits_for_the_next_round() -> None:
+async def test_a_read_that_arrives_while_a_batch_asks_waits_for_the_next_round(
+    bench: Bench,
+) -> None:
     """The first round's read index may precede a write that this read must see."""
-    bench = Bench()
     first = submit(bench)
     ticket = ask(bench)
     second = submit(bench)
@@ -161,8 +156,7 @@ async def test_a_read_that_arrives_while_a_batch_asks_waits_for_the_next_round()
     assert second.served == 1
 
 
-async def test_reads_do_not_wake_the_driver_during_a_round() -> None:
-    bench = Bench()
+async def test_reads_do_not_wake_the_driver_during_a_round(bench: Bench) -> None:
     submit(bench)
     ask(bench)
     wakes = bench.wakes
@@ -170,8 +164,7 @@ async def test_reads_do_not_wake_the_driver_during_a_round() -> None:
     assert bench.wakes == wakes
 
 
-async def test_the_next_batch_wakes_the_driver_when_the_first_is_confirmed() -> None:
-    bench = Bench()
+async def test_the_next_batch_wakes_the_driver_when_the_first_is_confirmed(bench: Bench) -> None:
     submit(bench)
     ticket = ask(bench)
     submit(bench)
@@ -181,8 +174,7 @@ async def test_the_next_batch_wakes_the_driver_when_the_first_is_confirmed() -> 
     assert bench.wakes == wakes + 1
 
 
-async def test_a_read_waits_until_its_index_is_applied() -> None:
-    bench = Bench()
+async def test_a_read_waits_until_its_index_is_applied(bench: Bench) -> None:
     read = submit(bench)
     confirm_round(bench, ask(bench), 7)
     bench.reads.serve(Index(6))
@@ -191,8 +183,7 @@ async def test_a_read_waits_until_its_index_is_applied() -> None:
     assert read.served == 1
 
 
-async def test_the_next_batch_asks_while_a_confirmed_one_waits_to_be_applied() -> None:
-    bench = Bench()
+async def test_the_next_batch_asks_while_a_confirmed_one_waits_to_be_applied(bench: Bench) -> None:
     first = submit(bench)
     confirm_round(bench, ask(bench), 7)
     second = submit(bench)
@@ -229,8 +220,7 @@ async def test_confirmed_but_unserved_reads_fail_on_close() -> None:
     assert bench.reads.pending == 0
 
 
-async def test_pending_reads_are_bounded_by_weight() -> None:
-    bench = Bench()
+async def test_pending_reads_are_bounded_by_weight(bench: Bench) -> None:
     most = PENDING_WEIGHT_FACTOR * bench.options.pending_reads_max
     alone = submit(bench, 2 * most)
     with pytest.raises(Overloaded, match="shorter pages"):
@@ -244,8 +234,7 @@ async def test_pending_reads_are_bounded_by_weight() -> None:
         submit(bench)
 
 
-async def test_no_request_without_reads_or_without_a_leader() -> None:
-    bench = Bench()
+async def test_no_request_without_reads_or_without_a_leader(bench: Bench) -> None:
     assert bench.reads.take_ticket() is None
     submit(bench)
     bench.leadership.report(None)
@@ -257,8 +246,7 @@ async def test_no_request_without_reads_or_without_a_leader() -> None:
 # --- attempts ----------------------------------------------------------------------------
 
 
-async def test_an_attempt_without_response_is_repeated_under_a_fresh_ticket() -> None:
-    bench = Bench()
+async def test_an_attempt_without_response_is_repeated_under_a_fresh_ticket(bench: Bench) -> None:
     read = submit(bench)
     lost = ask(bench)
     bench.reads.expire()
@@ -271,8 +259,7 @@ async def test_an_attempt_without_response_is_repeated_under_a_fresh_ticket() ->
     assert read.served == 1
 
 
-async def test_a_rejected_attempt_is_repeated_under_a_fresh_ticket() -> None:
-    bench = Bench()
+async def test_a_rejected_attempt_is_repeated_under_a_fresh_ticket(bench: Bench) -> None:
     read = submit(bench)
     refused = ask(bench)
     confirm_round(bench, refused, None)
@@ -282,8 +269,7 @@ async def test_a_rejected_attempt_is_repeated_under_a_fresh_ticket() -> None:
     assert ask(bench) != refused
 
 
-async def test_the_response_to_one_batch_never_serves_a_later_one() -> None:
-    bench = Bench()
+async def test_the_response_to_one_batch_never_serves_a_later_one(bench: Bench) -> None:
     submit(bench)
     ticket = ask(bench)
     confirm_round(bench, ticket, 1)
@@ -298,8 +284,7 @@ async def test_the_response_to_one_batch_never_serves_a_later_one() -> None:
 # --- bounds and timeouts -----------------------------------------------------------------
 
 
-async def test_without_a_leader_a_read_is_rejected_at_once() -> None:
-    bench = Bench()
+async def test_without_a_leader_a_read_is_rejected_at_once(bench: Bench) -> None:
     bench.pass_grace()
     with pytest.raises(NoLeader):
         submit(bench)
@@ -319,8 +304,7 @@ async def test_too_many_reads_are_rejected_until_one_completes() -> None:
     assert bench.reads.pending == 2
 
 
-async def test_a_read_that_waited_too_long_is_rejected_wherever_it_stands() -> None:
-    bench = Bench()
+async def test_a_read_that_waited_too_long_is_rejected_wherever_it_stands(bench: Bench) -> None:
     confirmed = submit(bench)
     confirm_round(bench, ask(bench), 99)  # never applied
     asking = submit(bench)
@@ -347,8 +331,7 @@ async def test_a_lost_leader_ends_the_waiting_of_all() -> None:
     assert isinstance(forming.waiter.exception(), NoLeader)
 
 
-async def test_a_younger_batch_outlives_an_older_one() -> None:
-    bench = Bench()
+async def test_a_younger_batch_outlives_an_older_one(bench: Bench) -> None:
     old = submit(bench)
     ask(bench)
     bench.clock.advance(bench.options.request_timeout_s / 2)
@@ -362,8 +345,7 @@ async def test_a_younger_batch_outlives_an_older_one() -> None:
     assert young.served == 1
 
 
-async def test_a_response_after_the_timeout_is_ignored() -> None:
-    bench = Bench()
+async def test_a_response_after_the_timeout_is_ignored(bench: Bench) -> None:
     read = submit(bench)
     ticket = ask(bench)
     bench.clock.advance(bench.options.request_timeout_s + 0.001)
@@ -377,8 +359,7 @@ async def test_a_response_after_the_timeout_is_ignored() -> None:
     assert later.served == 0
 
 
-async def test_a_client_that_went_away_is_not_served_and_frees_its_place() -> None:
-    bench = Bench()
+async def test_a_client_that_went_away_is_not_served_and_frees_its_place(bench: Bench) -> None:
     gone, here = submit(bench), submit(bench)
     gone.waiter.cancel()
     confirm_round(bench, ask(bench), 1)
@@ -387,8 +368,7 @@ async def test_a_client_that_went_away_is_not_served_and_frees_its_place() -> No
     assert bench.reads.pending == 0
 
 
-async def test_close_fails_all_pending_requests() -> None:
-    bench = Bench()
+async def test_close_fails_all_pending_requests(bench: Bench) -> None:
     confirmed = submit(bench)
     confirm_round(bench, ask(bench), 99)
     asking = submit(bench)
@@ -401,9 +381,8 @@ async def test_close_fails_all_pending_requests() -> None:
     assert bench.reads.pending == 0
 
 
-async def test_new_requests_are_rejected_after_close() -> None:
+async def test_new_requests_are_rejected_after_close(bench: Bench) -> None:
     """The front end may outlive the driver, which then cannot respond."""
-    bench = Bench()
     bench.reads.close()
     with pytest.raises(Rejected):
         submit(bench)
@@ -416,8 +395,9 @@ def counted(bench: Bench, name: str, **labels: str) -> float:
     return bench.registry.get_sample_value(name, labels) or 0.0
 
 
-async def test_the_time_until_leadership_is_proved_is_counted_from_the_first_attempt() -> None:
-    bench = Bench()
+async def test_the_time_until_leadership_is_proved_is_counted_from_the_first_attempt(
+    bench: Bench,
+) -> None:
     submit(bench)
     ask(bench)
     wait_for_retry(bench)

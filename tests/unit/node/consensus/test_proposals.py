@@ -52,8 +52,7 @@ def assert_empty(bench: Bench) -> None:
 # --- batches ---------------------------------------------------------------------------
 
 
-async def test_all_that_waits_becomes_one_stamped_batch_in_order() -> None:
-    bench = Bench()
+async def test_all_that_waits_becomes_one_stamped_batch_in_order(bench: Bench) -> None:
     for number in range(5):
         _ = bench.submit(f"r{number}", put_command(f"r{number}"))
     [(_, data)] = bench.proposals.take_batches(STAMP)
@@ -62,14 +61,12 @@ async def test_all_that_waits_becomes_one_stamped_batch_in_order() -> None:
     assert bench.proposals.take_batches(STAMP) == []
 
 
-async def test_a_submission_wakes_the_driver() -> None:
-    bench = Bench()
+async def test_a_submission_wakes_the_driver(bench: Bench) -> None:
     _ = bench.submit("r", put_command("r"))
     assert bench.wakes == 1
 
 
-async def test_a_batch_closes_at_its_number_of_commands() -> None:
-    bench = Bench()
+async def test_a_batch_closes_at_its_number_of_commands(bench: Bench) -> None:
     wanted = [f"r{number}" for number in range(BATCH_WEIGHT_MAX + 3)]
     for request_id in wanted:
         _ = bench.submit(request_id, put_command(request_id))
@@ -79,9 +76,8 @@ async def test_a_batch_closes_at_its_number_of_commands() -> None:
     assert ascending([ticket for ticket, _ in batches])
 
 
-async def test_a_batch_closes_at_what_its_commands_cost() -> None:
+async def test_a_batch_closes_at_what_its_commands_cost(bench: Bench) -> None:
     """An entry is applied without yielding, so a few expensive commands fill a batch."""
-    bench = Bench()
     for number, weight in enumerate((1, 400, 400, 400, 1, 5000, 1)):
         request_id = f"r{number}"
         _ = bench.submit(request_id, put_command(request_id), weight)
@@ -94,8 +90,7 @@ async def test_a_batch_closes_at_what_its_commands_cost() -> None:
     ]
 
 
-async def test_a_batch_closes_at_its_bytes() -> None:
-    bench = Bench()
+async def test_a_batch_closes_at_its_bytes(bench: Bench) -> None:
     half = b"x" * (BATCH_BYTES_MAX // 2)
     for request_id in ("a", "b", "c"):
         _ = bench.submit(request_id, put_command(request_id, half))
@@ -103,8 +98,7 @@ async def test_a_batch_closes_at_its_bytes() -> None:
     assert [ids_of(data) for _, data in batches] == [["a"], ["b"], ["c"]]
 
 
-async def test_a_command_larger_than_a_batch_goes_alone() -> None:
-    bench = Bench()
+async def test_a_command_larger_than_a_batch_goes_alone(bench: Bench) -> None:
     _ = bench.submit("small", put_command("small"))
     _ = bench.submit("huge", put_command("huge", b"x" * (2 * BATCH_BYTES_MAX)))
     _ = bench.submit("last", put_command("last"))
@@ -112,8 +106,7 @@ async def test_a_command_larger_than_a_batch_goes_alone() -> None:
     assert [ids_of(data) for _, data in batches] == [["small"], ["huge"], ["last"]]
 
 
-async def test_tickets_are_never_used_twice() -> None:
-    bench = Bench()
+async def test_tickets_are_never_used_twice(bench: Bench) -> None:
     tickets = []
     for number in range(4):
         _ = bench.submit(f"r{number}", put_command(f"r{number}"))
@@ -125,8 +118,7 @@ async def test_tickets_are_never_used_twice() -> None:
 # --- outcomes --------------------------------------------------------------------------
 
 
-async def test_the_outcome_arrives_by_request_id_and_nothing_is_left() -> None:
-    bench = Bench()
+async def test_the_outcome_arrives_by_request_id_and_nothing_is_left(bench: Bench) -> None:
     first = bench.submit("a", put_command("a"))
     second = bench.submit("b", put_command("b"))
     [(ticket, data)] = bench.proposals.take_batches(STAMP)
@@ -141,8 +133,7 @@ async def test_the_outcome_arrives_by_request_id_and_nothing_is_left() -> None:
     assert not bench.proposals.writes._by_age
 
 
-async def test_the_same_id_waits_for_the_same_outcome() -> None:
-    bench = Bench()
+async def test_the_same_id_waits_for_the_same_outcome(bench: Bench) -> None:
     first = bench.submit("a", put_command("a"))
     again = bench.submit("a", put_command("a", b"2"))
     assert bench.proposals.pending == 1
@@ -154,8 +145,9 @@ async def test_the_same_id_waits_for_the_same_outcome() -> None:
     assert first.result() == again.result() == late.result()
 
 
-async def test_a_request_id_applied_through_another_node_completes_the_local_write() -> None:
-    bench = Bench()
+async def test_a_request_id_applied_through_another_node_completes_the_local_write(
+    bench: Bench,
+) -> None:
     future = bench.submit("a", put_command("a"))
     bench.proposals.on_applied(entry(1, 1, batch("a")), [outcome("a")])
     assert future.result() == outcome("a")
@@ -163,17 +155,15 @@ async def test_a_request_id_applied_through_another_node_completes_the_local_wri
     assert_empty(bench)
 
 
-async def test_outcomes_of_unknown_requests_are_ignored() -> None:
-    bench = Bench()
+async def test_outcomes_of_unknown_requests_are_ignored(bench: Bench) -> None:
     future = bench.submit("a", put_command("a"))
     bench.proposals.on_applied(entry(1, 1, batch("x")), [outcome("x")])
     assert not future.done()
     assert bench.committed() == 0
 
 
-async def test_an_outcome_before_the_receipt_counts() -> None:
+async def test_an_outcome_before_the_receipt_counts(bench: Bench) -> None:
     """The entry may be replicated and applied here before the leader's receipt arrives."""
-    bench = Bench()
     future = bench.submit("a", put_command("a"))
     [(ticket, data)] = bench.proposals.take_batches(STAMP)
     bench.proposals.on_applied(entry(1, 1, data), [outcome("a")])
@@ -183,8 +173,7 @@ async def test_an_outcome_before_the_receipt_counts() -> None:
     assert_empty(bench)
 
 
-async def test_a_receipt_for_an_unknown_ticket_is_ignored() -> None:
-    bench = Bench()
+async def test_a_receipt_for_an_unknown_ticket_is_ignored(bench: Bench) -> None:
     bench.proposals.on_receipt(Receipt(Ticket(99), eid(1, 1)), NOTHING_APPLIED)
     bench.proposals.on_receipt(Receipt(Ticket(99), None), NOTHING_APPLIED)
     assert_empty(bench)
@@ -216,8 +205,7 @@ async def test_too_many_bytes_are_rejected_until_some_complete() -> None:
     _ = bench.submit("c", put_command("c", b""))
 
 
-async def test_bytes_return_to_zero_however_a_write_ends() -> None:
-    bench = Bench()
+async def test_bytes_return_to_zero_however_a_write_ends(bench: Bench) -> None:
     applied = bench.submit("applied", put_command("applied"))
     bench.proposals.take_batches(STAMP)
     bench.proposals.on_applied(entry(1, 1, batch("applied")), [outcome("applied")])
@@ -229,9 +217,8 @@ async def test_bytes_return_to_zero_however_a_write_ends() -> None:
     assert bench.proposals.writes.size_bytes == 0
 
 
-async def test_completed_writes_free_their_memory_while_an_older_one_waits() -> None:
+async def test_completed_writes_free_their_memory_while_an_older_one_waits(bench: Bench) -> None:
     """PENDING_BYTES_MAX bounds what is kept, not only what is counted."""
-    bench = Bench()
     _ = bench.submit("old", put_command("old"))
     for number in range(10):
         request_id = f"r{number}"
@@ -242,8 +229,7 @@ async def test_completed_writes_free_their_memory_while_an_older_one_waits() -> 
     assert kept_bytes == bench.proposals.writes.size_bytes == len(put_command("old"))
 
 
-async def test_without_a_leader_a_write_is_rejected_at_once() -> None:
-    bench = Bench()
+async def test_without_a_leader_a_write_is_rejected_at_once(bench: Bench) -> None:
     bench.pass_grace()
     with pytest.raises(NoLeader, match="nothing was applied"):
         _ = bench.submit("a", put_command("a"))
@@ -254,8 +240,7 @@ async def test_without_a_leader_a_write_is_rejected_at_once() -> None:
 # --- clients that went away -------------------------------------------------------------
 
 
-async def test_a_cancelled_write_is_not_proposed() -> None:
-    bench = Bench()
+async def test_a_cancelled_write_is_not_proposed(bench: Bench) -> None:
     bench.submit("a", put_command("a")).cancel()
     kept = bench.submit("b", put_command("b"))
     [(_, data)] = bench.proposals.take_batches(STAMP)
@@ -264,8 +249,7 @@ async def test_a_cancelled_write_is_not_proposed() -> None:
     assert kept.done()
 
 
-async def test_a_cancelled_write_that_was_sent_leaves_nothing_behind() -> None:
-    bench = Bench()
+async def test_a_cancelled_write_that_was_sent_leaves_nothing_behind(bench: Bench) -> None:
     future = bench.submit("a", put_command("a"))
     [(ticket, data)] = bench.proposals.take_batches(STAMP)
     bench.proposals.on_receipt(Receipt(ticket, eid(1, 1)), NOTHING_APPLIED)
@@ -274,9 +258,8 @@ async def test_a_cancelled_write_that_was_sent_leaves_nothing_behind() -> None:
     assert_empty(bench)
 
 
-async def test_a_cancelled_write_that_was_never_sent_leaves_nothing_behind() -> None:
+async def test_a_cancelled_write_that_was_never_sent_leaves_nothing_behind(bench: Bench) -> None:
     """Otherwise each would hold a slot and its bytes until the node restarts."""
-    bench = Bench()
     bench.submit("a", put_command("a")).cancel()
     bench.proposals.take_batches(STAMP)
     bench.clock.advance(bench.options.request_timeout_s + 0.001)
@@ -284,8 +267,7 @@ async def test_a_cancelled_write_that_was_never_sent_leaves_nothing_behind() -> 
     assert_empty(bench)
 
 
-async def test_a_request_id_can_be_used_again_after_its_client_went_away() -> None:
-    bench = Bench()
+async def test_a_request_id_can_be_used_again_after_its_client_went_away(bench: Bench) -> None:
     bench.submit("a", put_command("a")).cancel()
     again = bench.submit("a", put_command("a"))
     [(_, data)] = bench.proposals.take_batches(STAMP)
@@ -293,9 +275,8 @@ async def test_a_request_id_can_be_used_again_after_its_client_went_away() -> No
     assert again.result() == outcome("a")
 
 
-async def test_one_client_going_away_does_not_take_another_with_it() -> None:
+async def test_one_client_going_away_does_not_take_another_with_it(bench: Bench) -> None:
     """Two requests share an ID, and the first one's connection breaks."""
-    bench = Bench()
 
     async def client() -> str:
         return (await bench.submit("a", put_command("a"))).request_id
@@ -309,9 +290,8 @@ async def test_one_client_going_away_does_not_take_another_with_it() -> None:
     assert await staying == "a"
 
 
-async def test_a_write_that_reuses_a_cancelled_id_has_its_own_timeout() -> None:
+async def test_a_write_that_reuses_a_cancelled_id_has_its_own_timeout(bench: Bench) -> None:
     """The first attempt is in flight without a client, and the second must still time out."""
-    bench = Bench()
     first = bench.submit("a", put_command("a"))
     bench.proposals.take_batches(STAMP)
     first.cancel()
@@ -358,9 +338,8 @@ async def test_a_rejection_shrinks_the_next_batch() -> None:
         bench.proposals.expire()
 
 
-async def test_after_a_rejection_small_commands_come_first_in_a_small_batch() -> None:
+async def test_after_a_rejection_small_commands_come_first_in_a_small_batch(bench: Bench) -> None:
     """A busy leader still accepts small batches, and lease renewals are small commands."""
-    bench = Bench()
     for request_id in ("a", "b", "c"):
         _ = bench.submit(request_id, put_command(request_id, b"1" * 40_000))
         small = f"small {request_id}"
@@ -382,8 +361,7 @@ def hand_over(bench: Bench, receipts_after_s: float) -> int:
     return len(batches)
 
 
-async def test_after_a_rejection_slow_receipts_do_not_grow_the_window() -> None:
-    bench = Bench()
+async def test_after_a_rejection_slow_receipts_do_not_grow_the_window(bench: Bench) -> None:
     for number in range(20):
         _ = bench.submit(f"r{number}", put_command(f"r{number}", b"1" * (20 << 10)))
     [(ticket, _)] = bench.proposals.take_batches(STAMP)
@@ -457,8 +435,7 @@ def pass_request_timeout(bench: Bench) -> None:
 # --- proposed again ----------------------------------------------------------------------
 
 
-async def test_a_batch_that_was_appended_nowhere_is_proposed_again_in_order() -> None:
-    bench = Bench()
+async def test_a_batch_that_was_appended_nowhere_is_proposed_again_in_order(bench: Bench) -> None:
     for request_id in ("a", "b"):
         _ = bench.submit(request_id, put_command(request_id))
     ticket, _ = send(bench)
@@ -472,8 +449,7 @@ async def test_a_batch_that_was_appended_nowhere_is_proposed_again_in_order() ->
     assert ids_of(data) == ["a", "b", "younger"]
 
 
-async def test_an_entry_that_lost_its_place_is_proposed_again() -> None:
-    bench = Bench()
+async def test_an_entry_that_lost_its_place_is_proposed_again(bench: Bench) -> None:
     _ = bench.submit("a", put_command("a"))
     ticket, _ = send(bench)
     bench.proposals.on_receipt(Receipt(ticket, eid(1, 5)), NOTHING_APPLIED)
@@ -483,12 +459,11 @@ async def test_an_entry_that_lost_its_place_is_proposed_again() -> None:
     assert bench.failed("superseded") == 1
 
 
-async def test_an_entry_that_can_no_longer_commit_is_proposed_again_at_once() -> None:
+async def test_an_entry_that_can_no_longer_commit_is_proposed_again_at_once(bench: Bench) -> None:
     """An entry of a later term precedes it, and terms never decrease along a log.
 
     In an idle cluster, nothing else might ever be applied at its index.
     """
-    bench = Bench()
     _ = bench.submit("a", put_command("a"))
     ticket, _ = send(bench)
     bench.proposals.on_receipt(Receipt(ticket, eid(1, 5)), NOTHING_APPLIED)
@@ -497,8 +472,7 @@ async def test_an_entry_that_can_no_longer_commit_is_proposed_again_at_once() ->
     assert ids_of(data) == ["a"]
 
 
-async def test_a_receipt_for_an_applied_index_causes_a_retry() -> None:
-    bench = Bench()
+async def test_a_receipt_for_an_applied_index_causes_a_retry(bench: Bench) -> None:
     _ = bench.submit("a", put_command("a"))
     ticket, _ = send(bench)
     bench.proposals.on_receipt(Receipt(ticket, eid(1, 5)), Index(5))
@@ -506,8 +480,7 @@ async def test_a_receipt_for_an_applied_index_causes_a_retry() -> None:
     assert ids_of(data) == ["a"]
 
 
-async def test_entries_of_two_terms_at_one_index_match_their_own_batches() -> None:
-    bench = Bench()
+async def test_entries_of_two_terms_at_one_index_match_their_own_batches(bench: Bench) -> None:
     lost = bench.submit("lost", put_command("lost"))
     first, _ = send(bench)
     bench.proposals.on_receipt(Receipt(first, eid(1, 5)), NOTHING_APPLIED)
@@ -521,8 +494,7 @@ async def test_entries_of_two_terms_at_one_index_match_their_own_batches() -> No
     assert ids_of(data) == ["lost"]
 
 
-async def test_unacknowledged_writes_are_resent_to_a_new_leader() -> None:
-    bench = Bench()
+async def test_unacknowledged_writes_are_resent_to_a_new_leader(bench: Bench) -> None:
     _ = bench.submit("a", put_command("a"))
     send(bench)
     _ = bench.submit("b", put_command("b"))
@@ -534,8 +506,7 @@ async def test_unacknowledged_writes_are_resent_to_a_new_leader() -> None:
     assert decode_batch(data)[0] == STAMP
 
 
-async def test_a_batch_with_a_receipt_is_not_resent_to_a_new_leader() -> None:
-    bench = Bench()
+async def test_a_batch_with_a_receipt_is_not_resent_to_a_new_leader(bench: Bench) -> None:
     future = bench.submit("a", put_command("a"))
     ticket, data = send(bench)
     bench.proposals.on_receipt(Receipt(ticket, eid(1, 5)), NOTHING_APPLIED)
@@ -545,8 +516,7 @@ async def test_a_batch_with_a_receipt_is_not_resent_to_a_new_leader() -> None:
     assert future.result() == outcome("a")
 
 
-async def test_a_late_receipt_of_the_former_leader_changes_nothing() -> None:
-    bench = Bench()
+async def test_a_late_receipt_of_the_former_leader_changes_nothing(bench: Bench) -> None:
     future = bench.submit("a", put_command("a"))
     former, _ = send(bench)
     bench.proposals.on_new_leader()
@@ -557,9 +527,8 @@ async def test_a_late_receipt_of_the_former_leader_changes_nothing() -> None:
     assert isinstance(future.exception(), OutcomeUnknown)
 
 
-async def test_without_a_receipt_a_batch_is_repeated_less_and_less_often() -> None:
+async def test_without_a_receipt_a_batch_is_repeated_less_and_less_often(bench: Bench) -> None:
     """On a busy link, every copy delays the receipts further."""
-    bench = Bench()
     future = bench.submit("a", put_command("a"))
     sent_s = []
     while not future.done():
@@ -585,8 +554,9 @@ async def test_the_retry_interval_of_a_batch_is_capped() -> None:
 
 
 @pytest.mark.parametrize(("took", "is_repeated"), [(0.0, True), (0.9, False)])
-async def test_slow_receipts_raise_the_retry_timeout(took: float, is_repeated: bool) -> None:
-    bench = Bench()
+async def test_slow_receipts_raise_the_retry_timeout(
+    bench: Bench, took: float, is_repeated: bool
+) -> None:
     timeout_s = bench.options.election_timeout_s_max
     _ = bench.submit("a", put_command("a"))
     ticket, _ = send(bench)
@@ -602,8 +572,7 @@ async def test_slow_receipts_raise_the_retry_timeout(took: float, is_repeated: b
 # --- given up ----------------------------------------------------------------------------
 
 
-async def test_a_write_never_sent_is_rejected_for_certain() -> None:
-    bench = Bench()
+async def test_a_write_never_sent_is_rejected_for_certain(bench: Bench) -> None:
     future = bench.submit("a", put_command("a"))
     pass_request_timeout(bench)
     assert isinstance(future.exception(), NoLeader)
@@ -612,8 +581,9 @@ async def test_a_write_never_sent_is_rejected_for_certain() -> None:
 
 
 @pytest.mark.parametrize("is_former", [False, True])
-async def test_writes_rejected_until_their_timeout_fail_as_overloaded(is_former: bool) -> None:
-    bench = Bench()
+async def test_writes_rejected_until_their_timeout_fail_as_overloaded(
+    bench: Bench, is_former: bool
+) -> None:
     refused = bench.submit("a", put_command("a"))
     ticket, _ = send(bench)
     behind = bench.submit("b", put_command("b"))
@@ -629,8 +599,7 @@ async def test_writes_rejected_until_their_timeout_fail_as_overloaded(is_former:
     assert isinstance(late.exception(), NoLeader), "nothing was refused while it waited"
 
 
-async def test_no_write_times_out_early() -> None:
-    bench = Bench()
+async def test_no_write_times_out_early(bench: Bench) -> None:
     future = bench.submit("a", put_command("a"))
     bench.clock.advance(bench.options.request_timeout_s - 0.001)
     bench.proposals.expire()
@@ -638,8 +607,7 @@ async def test_no_write_times_out_early() -> None:
     assert bench.proposals.pending == 1
 
 
-async def test_only_overdue_writes_time_out() -> None:
-    bench = Bench()
+async def test_only_overdue_writes_time_out(bench: Bench) -> None:
     old = bench.submit("old", put_command("old"))
     bench.clock.advance(bench.options.request_timeout_s / 2)
     young = bench.submit("young", put_command("young"))
@@ -649,17 +617,15 @@ async def test_only_overdue_writes_time_out() -> None:
     assert not young.done()
 
 
-async def test_a_write_that_was_expired_is_not_proposed() -> None:
-    bench = Bench()
+async def test_a_write_that_was_expired_is_not_proposed(bench: Bench) -> None:
     future = bench.submit("a", put_command("a"))
     pass_request_timeout(bench)
     assert bench.proposals.take_batches(STAMP) == []
     assert isinstance(future.exception(), NoLeader)
 
 
-async def test_writes_given_up_on_do_not_pile_up_while_no_batch_is_taken() -> None:
+async def test_writes_given_up_on_do_not_pile_up_while_no_batch_is_taken(bench: Bench) -> None:
     """On a leader whose disk hangs, only writes that still have a waiter may use memory."""
-    bench = Bench()
     for number in range(5):
         _ = bench.submit(f"r{number}", put_command("r"))
         pass_request_timeout(bench)
@@ -669,8 +635,7 @@ async def test_writes_given_up_on_do_not_pile_up_while_no_batch_is_taken() -> No
     assert not last.done()
 
 
-async def test_a_lost_receipt_means_unknown_and_leaves_no_batch() -> None:
-    bench = Bench()
+async def test_a_lost_receipt_means_unknown_and_leaves_no_batch(bench: Bench) -> None:
     future = bench.submit("a", put_command("a"))
     send(bench)
     pass_request_timeout(bench)
@@ -681,8 +646,7 @@ async def test_a_lost_receipt_means_unknown_and_leaves_no_batch() -> None:
     assert_empty(bench)
 
 
-async def test_a_placed_write_that_is_not_applied_in_time_is_unknown() -> None:
-    bench = Bench()
+async def test_a_placed_write_that_is_not_applied_in_time_is_unknown(bench: Bench) -> None:
     future = bench.submit("a", put_command("a"))
     ticket, _ = send(bench)
     bench.proposals.on_receipt(Receipt(ticket, eid(1, 5)), NOTHING_APPLIED)
@@ -693,8 +657,9 @@ async def test_a_placed_write_that_is_not_applied_in_time_is_unknown() -> None:
     assert_empty(bench)
 
 
-async def test_a_superseded_write_that_finds_no_leader_is_rejected_for_certain() -> None:
-    bench = Bench()
+async def test_a_superseded_write_that_finds_no_leader_is_rejected_for_certain(
+    bench: Bench,
+) -> None:
     future = bench.submit("a", put_command("a"))
     ticket, _ = send(bench)
     bench.proposals.on_receipt(Receipt(ticket, eid(1, 5)), NOTHING_APPLIED)
@@ -704,8 +669,9 @@ async def test_a_superseded_write_that_finds_no_leader_is_rejected_for_certain()
     assert_empty(bench)
 
 
-async def test_a_write_appended_nowhere_that_finds_no_leader_is_rejected_for_certain() -> None:
-    bench = Bench()
+async def test_a_write_appended_nowhere_that_finds_no_leader_is_rejected_for_certain(
+    bench: Bench,
+) -> None:
     future = bench.submit("a", put_command("a"))
     ticket, _ = send(bench)
     bench.proposals.on_receipt(Receipt(ticket, None), NOTHING_APPLIED)
@@ -716,9 +682,10 @@ async def test_a_write_appended_nowhere_that_finds_no_leader_is_rejected_for_cer
 
 
 @pytest.mark.parametrize("second_attempt", ["queued", "refused", "superseded"])
-async def test_an_unknown_attempt_keeps_the_outcome_unknown(second_attempt: str) -> None:
+async def test_an_unknown_attempt_keeps_the_outcome_unknown(
+    bench: Bench, second_attempt: str
+) -> None:
     """The first leader never responded, so it may have appended the write."""
-    bench = Bench()
     future = bench.submit("a", put_command("a"))
     send(bench)
     bench.proposals.on_new_leader()
@@ -733,8 +700,7 @@ async def test_an_unknown_attempt_keeps_the_outcome_unknown(second_attempt: str)
     assert_empty(bench)
 
 
-async def test_unknown_outcomes_are_tracked_per_write() -> None:
-    bench = Bench()
+async def test_unknown_outcomes_are_tracked_per_write(bench: Bench) -> None:
     doubtful = bench.submit("a", put_command("a"))
     send(bench)
     bench.proposals.on_new_leader()
@@ -747,8 +713,7 @@ async def test_unknown_outcomes_are_tracked_per_write() -> None:
     assert isinstance(certain.exception(), Overloaded)
 
 
-async def test_without_a_leader_writes_fail_before_the_timeout() -> None:
-    bench = Bench()
+async def test_without_a_leader_writes_fail_before_the_timeout(bench: Bench) -> None:
     sent = bench.submit("sent", put_command("sent"))
     send(bench)
     waiting = bench.submit("waiting", put_command("waiting"))
@@ -759,8 +724,7 @@ async def test_without_a_leader_writes_fail_before_the_timeout() -> None:
     assert_empty(bench)
 
 
-async def test_a_batch_with_one_late_member_is_kept_until_the_last() -> None:
-    bench = Bench()
+async def test_a_batch_with_one_late_member_is_kept_until_the_last(bench: Bench) -> None:
     early = bench.submit("a", put_command("a"))
     bench.clock.advance(1)
     late = bench.submit("b", put_command("b"))
@@ -779,9 +743,8 @@ async def test_a_batch_with_one_late_member_is_kept_until_the_last() -> None:
 
 @pytest.mark.parametrize("batch_is", ["under way", "placed", "lost with its leader"])
 async def test_a_repetition_is_not_rejected_for_certain_while_the_first_may_be_applied(
-    batch_is: str,
+    bench: Bench, batch_is: str
 ) -> None:
-    bench = Bench()
     first = bench.submit("a", put_command("a"))
     ticket, _ = send(bench)
     if batch_is == "placed":
@@ -816,9 +779,10 @@ async def test_a_retry_in_doubt_stays_unknown_under_overload_or_shutdown() -> No
         _ = bench.submit("a", put_command("a"))
 
 
-async def test_a_repetition_is_rejected_once_the_outcome_of_the_first_is_known() -> None:
+async def test_a_repetition_is_rejected_once_the_outcome_of_the_first_is_known(
+    bench: Bench,
+) -> None:
     """A real retry gets the stored outcome from the service and never reaches this point."""
-    bench = Bench()
     _ = bench.submit("a", put_command("a"))
     send(bench)
     pass_request_timeout(bench)
@@ -859,9 +823,8 @@ async def test_as_many_unknown_writes_are_remembered_as_may_be_pending() -> None
         _ = bench.submit("0", put_command("k"))
 
 
-async def test_unknown_writes_expire_with_the_outcomes() -> None:
+async def test_unknown_writes_expire_with_the_outcomes(bench: Bench) -> None:
     """The state machine rejects a command that arrives later than that."""
-    bench = Bench()
     _ = bench.submit("a", put_command("a"))
     send(bench)
     pass_request_timeout(bench)
@@ -894,8 +857,7 @@ async def test_expiring_many_unknown_writes_is_cheap() -> None:
 # --- shutdown ----------------------------------------------------------------------------
 
 
-async def test_close_fails_all_pending_requests() -> None:
-    bench = Bench()
+async def test_close_fails_all_pending_requests(bench: Bench) -> None:
     sent = bench.submit("sent", put_command("sent"))
     send(bench)
     queued = bench.submit("queued", put_command("queued"))
@@ -907,16 +869,14 @@ async def test_close_fails_all_pending_requests() -> None:
     assert cancelled.cancelled()
 
 
-async def test_new_requests_are_rejected_after_close() -> None:
+async def test_new_requests_are_rejected_after_close(bench: Bench) -> None:
     """The front end may outlive the driver, which then cannot respond."""
-    bench = Bench()
     bench.proposals.close()
     with pytest.raises(Rejected):
         _ = bench.submit("a", put_command("a"))
 
 
-async def test_responses_after_the_timeout_are_harmless() -> None:
-    bench = Bench()
+async def test_responses_after_the_timeout_are_harmless(bench: Bench) -> None:
     future = bench.submit("a", put_command("a"))
     ticket, _ = send(bench)
     pass_request_timeout(bench)

@@ -72,12 +72,16 @@ class EntryBench:
         self.entries.saved(self.entries.saving(entries, self.now_ns), self.now_ns, error)
 
 
+@pytest.fixture
+def bench() -> EntryBench:
+    return EntryBench()
+
+
 # --- on the leader -----------------------------------------------------------------------
 
 
 @pytest.mark.parametrize("first", ["commit", "sync"])
-def test_an_append_ends_once_it_is_committed_and_durable(first: str) -> None:
-    bench = EntryBench()
+def test_an_append_ends_once_it_is_committed_and_durable(bench: EntryBench, first: str) -> None:
     span = bench.lead(1, 3)
     for step in (first, {"commit": "sync", "sync": "commit"}[first]):
         assert span.end_ns is None
@@ -89,8 +93,7 @@ def test_an_append_ends_once_it_is_committed_and_durable(first: str) -> None:
     assert (span.end_ns, span.error) == (2, "")
 
 
-def test_a_failed_sync_marks_its_span() -> None:
-    bench = EntryBench()
+def test_a_failed_sync_marks_its_span(bench: EntryBench) -> None:
     span = bench.lead(1, 3)
     bench.sync(traced_entry(1, 3), error="OSError")
     bench.entries.committed(Index(3), 1)
@@ -98,8 +101,7 @@ def test_a_failed_sync_marks_its_span() -> None:
     assert span.end_ns is None
 
 
-def test_an_entry_of_another_term_does_not_match_the_span() -> None:
-    bench = EntryBench()
+def test_an_entry_of_another_term_does_not_match_the_span(bench: EntryBench) -> None:
     bench.lead(2, 3)
     bench.sync(traced_entry(1, 3))
     bench.entries.sent(append(traced_entry(1, 3)), 0)
@@ -110,8 +112,7 @@ def test_an_entry_of_another_term_does_not_match_the_span() -> None:
     assert bench.spans.one("kvorum.append").error == "abandoned"
 
 
-def test_spans_end_only_when_the_term_changes() -> None:
-    bench = EntryBench()
+def test_spans_end_only_when_the_term_changes(bench: EntryBench) -> None:
     span = bench.lead(2, 3)
     bench.entries.leads(Term(2), is_leader=True, at_ns=1)
     assert span in bench.spans.open
@@ -123,8 +124,7 @@ def test_spans_end_only_when_the_term_changes() -> None:
 # --- sent to peers -----------------------------------------------------------------------
 
 
-def test_an_entry_is_sent_once_however_often_it_is_repeated() -> None:
-    bench = EntryBench()
+def test_an_entry_is_sent_once_however_often_it_is_repeated(bench: EntryBench) -> None:
     bench.lead(1, 3)
     for _ in range(3):
         bench.entries.sent(append(traced_entry(1, 3)), 0)
@@ -134,8 +134,7 @@ def test_an_entry_is_sent_once_however_often_it_is_repeated() -> None:
     assert bench.replication.context(PEER, eid(1, 3)) == found[0].context
 
 
-def test_an_acknowledgement_ends_all_that_it_covers() -> None:
-    bench = EntryBench()
+def test_an_acknowledgement_ends_all_that_it_covers(bench: EntryBench) -> None:
     for index in (3, 4, 5):
         bench.lead(1, index)
     bench.entries.sent(append(traced_entry(1, 3), traced_entry(1, 4), traced_entry(1, 5)), 0)
@@ -144,8 +143,7 @@ def test_an_acknowledgement_ends_all_that_it_covers() -> None:
     assert bench.replication.context(PEER, eid(1, 3)) is None
 
 
-def test_an_ack_from_an_earlier_term_or_another_peer_does_not_end_a_span() -> None:
-    bench = EntryBench()
+def test_an_ack_from_an_earlier_term_or_another_peer_does_not_end_a_span(bench: EntryBench) -> None:
     bench.lead(2, 3)
     bench.entries.sent(append(traced_entry(2, 3)), 0)
     bench.replication.acknowledged(accepted(1, 9), 7)
@@ -156,8 +154,7 @@ def test_an_ack_from_an_earlier_term_or_another_peer_does_not_end_a_span() -> No
 # --- on a follower -----------------------------------------------------------------------
 
 
-def test_a_repeated_entry_is_followed_once() -> None:
-    bench = EntryBench()
+def test_a_repeated_entry_is_followed_once(bench: EntryBench) -> None:
     bench.follow(1, 3)
     bench.follow(1, 3)
     bench.entries.reached(Index(4))
@@ -165,8 +162,7 @@ def test_a_repeated_entry_is_followed_once() -> None:
     assert len(bench.spans.named("kvorum.follow")) == 1
 
 
-def test_overwritten_entries_end_their_spans_as_abandoned() -> None:
-    bench = EntryBench()
+def test_overwritten_entries_end_their_spans_as_abandoned(bench: EntryBench) -> None:
     for index in (3, 4, 5):
         bench.follow(1, index)
     bench.follow(2, 4)
@@ -176,9 +172,8 @@ def test_overwritten_entries_end_their_spans_as_abandoned() -> None:
     assert [span.end_ns for span in found] == [9, 0, 0, 9]
 
 
-def test_an_entry_applied_before_it_is_durable_still_ends() -> None:
+def test_an_entry_applied_before_it_is_durable_still_ends(bench: EntryBench) -> None:
     """A majority of other nodes may commit it first."""
-    bench = EntryBench()
     bench.follow(1, 3)
     syncs = bench.entries.saving([traced_entry(1, 3)], 1)
     bench.entries.applied(traced_entry(1, 3), 2, 3)
@@ -192,9 +187,8 @@ def test_an_entry_applied_before_it_is_durable_still_ends() -> None:
     assert bench.entries.is_idle
 
 
-def test_a_sync_ends_before_the_acknowledgement_that_it_allows() -> None:
+def test_a_sync_ends_before_the_acknowledgement_that_it_allows(bench: EntryBench) -> None:
     """The event loop reports the end of the sync only later."""
-    bench = EntryBench()
     bench.follow(1, 3)
     saving = bench.entries.saving([traced_entry(1, 3)], 1)
     bench.entries.acknowledged(accepted(1, 3), 4)
@@ -204,9 +198,10 @@ def test_a_sync_ends_before_the_acknowledgement_that_it_allows() -> None:
 
 
 @pytest.mark.parametrize("is_led", [True, False])
-def test_an_entry_applied_before_its_sync_starts_gets_an_fsync_span(is_led: bool) -> None:
+def test_an_entry_applied_before_its_sync_starts_gets_an_fsync_span(
+    bench: EntryBench, is_led: bool
+) -> None:
     """The disk was still busy with earlier entries."""
-    bench = EntryBench()
     (bench.lead if is_led else bench.follow)(1, 3)
     bench.entries.committed(Index(3), 1)
     bench.entries.applied(traced_entry(1, 3), 2, 3)
@@ -219,8 +214,7 @@ def test_an_entry_applied_before_its_sync_starts_gets_an_fsync_span(is_led: bool
     assert bench.entries.is_idle
 
 
-def test_a_snapshot_takes_the_place_of_entries() -> None:
-    bench = EntryBench()
+def test_a_snapshot_takes_the_place_of_entries(bench: EntryBench) -> None:
     for index in (3, 4, 5):
         bench.follow(1, index)
     bench.entries.restored(Index(4), 6)
@@ -232,8 +226,7 @@ def test_a_snapshot_takes_the_place_of_entries() -> None:
 # --- bounds ------------------------------------------------------------------------------
 
 
-def test_the_number_of_traced_entries_is_bounded() -> None:
-    bench = EntryBench()
+def test_the_number_of_traced_entries_is_bounded(bench: EntryBench) -> None:
     for index in range(OPEN_MAX):
         bench.lead(1, index + 1)
     bench.entries.sent(append(*(traced_entry(1, index + 1) for index in range(OPEN_MAX))), 0)
@@ -244,8 +237,7 @@ def test_the_number_of_traced_entries_is_bounded() -> None:
     assert len(bench.spans.made) == made
 
 
-def test_old_open_spans_time_out() -> None:
-    bench = EntryBench()
+def test_old_open_spans_time_out(bench: EntryBench) -> None:
     bench.lead(1, 3)
     bench.entries.sent(append(traced_entry(1, 3)), 0)
     bench.follow(1, 4)

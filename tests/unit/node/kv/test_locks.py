@@ -46,6 +46,7 @@ from kvorum.node.types import KeyCount, KeyRead
 from tests.support.etcd.fake_calls import ask
 from tests.support.etcd.node_services import node_services
 from tests.support.rest.fake_service import FakeService
+from tests.support.wait import turns
 
 # --- Listing and limits -----------------------------------------------------------------------
 
@@ -319,12 +320,6 @@ async def test_a_queue_is_reread_when_its_watch_overflows(
         assert not task.done()
         service.append(LeaseRevoke(f"end {lease}", lease))
         await task
-
-
-async def turns() -> None:
-    """Run the event loop until all ready work is done."""
-    for _ in range(50):
-        await asyncio.sleep(0)
 
 
 async def test_the_queue_limit_applies_to_etcd_locks(

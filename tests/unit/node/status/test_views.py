@@ -3,33 +3,15 @@
 from collections.abc import Sequence
 
 import pytest
-from prometheus_client import CollectorRegistry
 
 from kvorum.mvcc.commands import encode_batch
-from kvorum.mvcc.state_machine import StateMachine
-from kvorum.node.member import Member, Ports
-from kvorum.node.ports import Origin
 from kvorum.node.service import KvService
 from kvorum.node.status import views as status
 from kvorum.node.status.views import LogEntry, LogPage, log_page
 from kvorum.raft.membership import Membership, encode_membership
 from kvorum.raft.messages import AppendEntries, VoteResponse
-from kvorum.raft.types import Entry, EntryKind, HardState, Index, Term
-from kvorum.telemetry.metrics.all_metrics import MemberMetrics
-from tests.support.memory_snapshots import MemorySnapshots
-from tests.support.node.fakes import (
-    OTHER,
-    SELF,
-    STAMP,
-    THIRD,
-    Bench,
-    ManualLog,
-    RecordingPeers,
-    batch,
-    eid,
-    entry,
-    put_command,
-)
+from kvorum.raft.types import Entry, EntryKind, Index, Term
+from tests.support.node.fakes import OTHER, SELF, STAMP, THIRD, batch, eid, entry, put_command
 from tests.unit.node.service_bench import ServiceBench
 
 # --- Status ---------------------------------------------------------------------------
@@ -84,20 +66,10 @@ BASE = 7
 
 
 def service_behind_snapshot(entries: Sequence[Entry]) -> KvService:
-    bench, machine = Bench(), StateMachine()
-    for index in range(1, BASE + 1):
-        machine.apply_noop(index)
-    ports = Ports(
-        log=ManualLog(),
-        snapshots=MemorySnapshots(),
-        peers=RecordingPeers(),
-        clock=bench.clock,
-        random_ticks=lambda _low, high: high,
-        name_of=str,
-    )
-    hard_state = HardState(Term(1), None, Index(BASE))
-    origin = Origin(MEMBERS, machine, hard_state, entries, eid(1, BASE))
-    return Member(bench.options, origin, ports, MemberMetrics(CollectorRegistry())).service
+    bench = ServiceBench([*long_log(BASE), *entries], commit=BASE, applied=BASE)
+    bench.core.state.log.take_committed(BASE, 1 << 30)
+    bench.core.state.log.compact(Index(BASE))
+    return bench.service
 
 
 def page_of(service: KvService, first_index: int, limit: int) -> LogPage:
@@ -150,15 +122,9 @@ async def test_a_noop_has_no_commands() -> None:
     assert page.next_index is None
 
 
-async def test_beyond_the_end_there_is_nothing_and_no_next_page() -> None:
-    page = page_of(ServiceBench(long_log(2)).service, 3, 10)
-    assert page.entries == ()
-    assert page.next_index is None
-
-
-@pytest.mark.parametrize("first_index", [1, 0, -5])
-async def test_an_empty_log_has_one_empty_page(first_index: int) -> None:
-    page = page_of(ServiceBench().service, first_index, 10)
+@pytest.mark.parametrize(("length", "first_index"), [(2, 3), (0, 1), (0, 0), (0, -5)])
+async def test_a_page_without_entries_is_the_last(length: int, first_index: int) -> None:
+    page = page_of(ServiceBench(long_log(length)).service, first_index, 10)
     assert page.entries == ()
     assert page.next_index is None
 
