@@ -6,12 +6,14 @@ the machine. `python -m bench.request_cost --top 50` lists the calls of real nod
 
 import asyncio
 import selectors
+import socket
 import sys
 import time
 from collections import Counter
 from collections.abc import AsyncIterator, Callable
 from contextlib import AsyncExitStack, asynccontextmanager
 from contextvars import ContextVar
+from math import inf
 from pathlib import Path
 
 import pytest
@@ -42,8 +44,8 @@ CALLS = {
     ("get", "follower"): 245,
     ("update", "leader"): 824,
     ("update", "follower"): 968,
-    ("lock", "leader"): 3214,
-    ("lock", "follower"): 3325,
+    ("lock", "leader"): 3167,
+    ("lock", "follower"): 3326,
 }
 """The calls per request. Lower a figure when the test reports that it is too high."""
 TOLERANCE = 0.05
@@ -56,12 +58,13 @@ is_node = ContextVar("is_node", default=False)
 
 
 class SkippingSelector(selectors.DefaultSelector):
-    """A selector that advances its clock instead of waiting."""
+    """A selector that advances its clock instead of waiting, by up to ``skip_s_max`` at once."""
 
     now_s = 1000.0
+    skip_s_max = inf
 
     def select(self, timeout=None):
-        events = super().select(0)
+        events = super().select(0 if timeout <= self.skip_s_max else None)
         if not events:
             self.now_s += timeout
         return events
@@ -71,11 +74,11 @@ class SkippingLoop(asyncio.SelectorEventLoop):
     """An event loop with real sockets, virtual time and no threads."""
 
     def __init__(self) -> None:
-        self._clock = SkippingSelector()
-        super().__init__(self._clock)
+        self.clock = SkippingSelector()
+        super().__init__(self.clock)
 
     def time(self) -> float:
-        return self._clock.now_s
+        return self.clock.now_s
 
     def run_in_executor(self, _executor, func, *args):
         return Worker(0).submit(lambda: func(*args))
@@ -142,13 +145,15 @@ async def running_node(
         metrics=metrics,
         assigned=print,
     )
+    [listener] = bind("127.0.0.1", port)
+    listener.setsockopt(socket.IPPROTO_TCP, socket.TCP_NODELAY, 1)  # as uvloop does
     etcd = EtcdServer(
         node,
         settings,
         identity,
         registry,
         durations=metrics.grpc.durations,
-        sockets=bind("127.0.0.1", port),
+        sockets=[listener],
         connections_max=10,
     )
     await node.transport.start()
@@ -197,11 +202,14 @@ async def measure(directory: Path) -> dict[tuple[str, str], Counter[str]]:
         is_node.set(False)
         await asyncio.sleep(45.1)  # The election is over, and a tick has just passed.
         assert nodes[0][0].member.leadership.is_leader
+        clock = asyncio.get_running_loop().clock
+        clock.skip_s_max = 0.001  # Requests wait only for disks. A late packet causes no tick.
         for load, through in CALLS:
             _, port = nodes[0 if through == "leader" else 1]
             async with connect("127.0.0.1", port) as client:
                 request = await LOADS[load](client, f"{load}-{through}".encode())
                 found[load, through] = await count_calls(request)
+        clock.skip_s_max = inf
     return found
 
 
