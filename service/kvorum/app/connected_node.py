@@ -8,7 +8,6 @@ from random import SystemRandom
 from typing import Final
 
 from kvorum.errors import Unauthenticated
-from kvorum.mvcc.types import KeyRange
 from kvorum.node.auth.login import Caller
 from kvorum.node.consensus.monitoring import labels_of
 from kvorum.node.consensus.tracing import NodeTracing
@@ -32,6 +31,7 @@ from kvorum.transport.connections import PeerConnector
 from kvorum.transport.hello import PeerAuthenticator
 from kvorum.transport.options import TransportOptions
 from kvorum.transport.transport import Transport
+from kvorum.transport.watch import WatchRequest
 
 _READINESS_INTERVAL_S = 0.1
 _READY_INTERVAL_S = 0.5
@@ -139,19 +139,12 @@ class Node:
                 self.has_been_ready.set()
             await asyncio.sleep(_READY_INTERVAL_S if is_ready else _READINESS_INTERVAL_S)
 
-    async def _open_watch(
-        self,
-        caller: Caller,
-        keys: KeyRange,
-        *,
-        from_revision: int | None,
-        puts: bool,
-        deletes: bool,
-    ) -> Watch:
+    async def _open_watch(self, caller: Caller, request: WatchRequest) -> Watch:
         if self.member.options.requires_client_certificate and caller.certificate is None:
             # Watches are also served on the peer port, which does not ask for client certificates.
             raise Unauthenticated("a client certificate is required; watch at ETCD_ADDRESS")
         service = await self.member.auth.service_for(caller)
+        keys, from_revision, puts, deletes, *_ = request
         if from_revision is None:
             await service.try_catch_up()
         return service.watch(keys, from_revision=from_revision, puts=puts, deletes=deletes)

@@ -8,7 +8,7 @@ client resumes reading or disconnects.
 
 from collections.abc import Awaitable, Callable, Iterable, Iterator
 from contextlib import closing
-from typing import Any, NamedTuple, Protocol
+from typing import Any, NamedTuple
 
 from kvorum.errors import (
     Compacted,
@@ -163,18 +163,8 @@ OLDEST_REVISION_METADATA = "kvorum-oldest-revision"
 Send = Callable[[bytes], Awaitable[None]]
 
 
-class OpenWatch(Protocol):
-    """A function that opens a watch for a client. It raises the node service's errors."""
-
-    async def __call__(
-        self,
-        caller: Caller,
-        keys: KeyRange,
-        *,
-        from_revision: int | None,
-        puts: bool,
-        deletes: bool,
-    ) -> Watch: ...
+OpenWatch = Callable[[Caller, WatchRequest], Awaitable[Watch]]
+"""A function that opens a watch for a client. It raises the node service's errors."""
 
 
 class WatchService:
@@ -224,11 +214,8 @@ class WatchService:
             self.streams -= 1
 
     async def _open(self, request: WatchRequest, caller: Caller) -> Watch:
-        keys, start, puts, deletes, *_ = request
         try:
-            return await self._open_watch(
-                caller, keys, from_revision=start, puts=puts, deletes=deletes
-            )
+            return await self._open_watch(caller, request)
         except (InvalidRequest, Rejected) as error:
             raise _call_error(error) from error
 

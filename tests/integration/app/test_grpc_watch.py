@@ -17,6 +17,7 @@ from kvorum.raft.membership import Membership
 from kvorum.raft.types import Entry, EntryKind, HardState, Index, Term
 from kvorum.transport.pb import kvorum_pb2 as pb
 from kvorum.transport.pb import kvorum_pb2_grpc
+from kvorum.transport.watch import WatchRequest
 from tests.integration.app.connected_node import running_node
 from tests.support.nodes import NodeProcess
 from tests.support.transport.parties import ONE
@@ -65,7 +66,6 @@ async def test_a_new_watch_waits_for_what_was_acknowledged() -> None:
     origin = Origin(Membership((ONE,)), StateMachine(), HardState(Term(1), ONE), log)
     async with running_node(origin) as node:
         async with asyncio.timeout(DEADLINE_S):
-            watch = await node._open_watch(
-                Caller(), prefix_range(b""), from_revision=None, puts=True, deletes=True
-            )
+            request = WatchRequest(prefix_range(b""), None, True, True, False, 15)
+            watch = await node._open_watch(Caller(), request)
         assert watch.revision == 1

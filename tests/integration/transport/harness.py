@@ -9,7 +9,6 @@ from random import Random
 
 import msgspec
 
-from kvorum.mvcc.types import KeyRange
 from kvorum.node.auth.login import Caller
 from kvorum.node.kv.watches.watch import Watch
 from kvorum.raft.messages import AppendEntries, AppendResponse, Message
@@ -18,6 +17,7 @@ from kvorum.transport.connections import PeerConnector, PeerTls
 from kvorum.transport.hello import PeerAuthenticator
 from kvorum.transport.options import DropReason, TransportOptions
 from kvorum.transport.transport import Transport
+from kvorum.transport.watch import WatchRequest
 from tests.support.fake_history import HubKit
 from tests.support.ports import free_port
 from tests.support.transport.fakes import FakeOwnFacts
@@ -164,15 +164,8 @@ class Peer:
         )
         self._running: asyncio.Task[None] | None = None
 
-    async def _open_watch(
-        self,
-        caller: Caller,
-        keys: KeyRange,
-        *,
-        from_revision: int | None,
-        puts: bool,
-        deletes: bool,
-    ) -> Watch:
+    async def _open_watch(self, caller: Caller, request: WatchRequest) -> Watch:
+        keys, from_revision, puts, deletes, *_ = request
         self.callers.append(caller)
         if self.refusal is not None:
             raise self.refusal
