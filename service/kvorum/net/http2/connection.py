@@ -323,14 +323,6 @@ class ConnectionProtocol(asyncio.Protocol, Generic[Core]):
         self._unread = b""  # input for later loop iterations, from `_unread_at` on
         self._unread_at = 0
 
-    @property
-    def is_read(self) -> bool:
-        """Whether this side is reading from the socket.
-
-        It pauses while the peer is not reading, or while earlier input awaits processing.
-        """
-        return self.outgoing.is_writable and not self._unread
-
     def connection_made(self, transport: asyncio.BaseTransport) -> None:
         self.transport = cast("asyncio.Transport", transport)
         _enable_tcp_keepalive(transport.get_extra_info("socket"))
