@@ -39,6 +39,7 @@ from kvorum.client.errors import (
 from kvorum.client.model import Event, KeyValue, Written
 from kvorum.client.request import WireKeyValue
 from kvorum.util.reporting import InvalidOption
+from kvorum.util.text import prefix_end
 
 # --- put, cas and del ------------------------------------------------------------------------
 
@@ -437,7 +438,7 @@ def own_ranges(
 
 
 def end_of_prefix(prefix: str) -> str:
-    return prefix[:-1] + chr(ord(prefix[-1]) + 1) if prefix else _AFTER_ALL
+    return prefix_end(prefix) or _AFTER_ALL
 
 
 def _list(client: Client, ranges: list[KeySpan], arguments: Namespace, console: Console) -> None:

@@ -22,10 +22,10 @@ from kvorum.etcd.remote import (
     WriteRejected,
 )
 from kvorum.migration.migrator import is_text
+from kvorum.util.text import prefix_end
 
 PAGE_KEYS: Final = 1000
 TTL_S_MAX: Final = 365 * 24 * 3600.0
-_LAST: Final = "\U0010ffff"
 _SHOWN_BYTE: Final = re.compile(rb"\\x([89a-f][0-9a-f])")
 """The escape that nodes use to display a byte of a key that is not valid UTF-8."""
 
@@ -40,7 +40,7 @@ class KvorumStore:
     def __init__(self, client: AsyncClient, prefix: str) -> None:
         self._client = client
         self._prefix = prefix
-        self._end = _prefix_end(prefix)
+        self._end = prefix_end(prefix)
         self._listing = client.range(start=prefix, end=self._end)
 
     async def cluster_id(self) -> str:
@@ -191,15 +191,6 @@ def _translated() -> Iterator[None]:
         raise Unreachable(f"kvorum: {error}") from error
     except errors.ClientError as error:
         raise StoreFailed(f"kvorum: {error}") from error
-
-
-def _prefix_end(prefix: str) -> str | None:
-    """Return the first key after all keys with this prefix, or None if there is none."""
-    stem = prefix.rstrip(_LAST)
-    if not stem:
-        return None
-    following = ord(stem[-1]) + 1
-    return stem[:-1] + chr(0xE000 if following == 0xD800 else following)
 
 
 def _entry(item: KeyValue) -> Entry:

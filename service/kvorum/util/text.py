@@ -21,6 +21,14 @@ def printable(text: str, *, keep: frozenset[str] = frozenset()) -> str:
     )
 
 
+def prefix_end(prefix: str) -> str | None:
+    """Return the first key after all keys with this prefix, or None if there is none."""
+    if not (stem := prefix.rstrip("\U0010ffff")):
+        return None
+    following = ord(stem[-1]) + 1
+    return stem[:-1] + chr(0xE000 if following == 0xD800 else following)
+
+
 def counted(count: int, noun: str, nouns: str = "") -> str:
     """Format a count with its noun, such as ``1 key`` or ``2 keys``."""
     return f"{count} {noun if count == 1 else nouns or f'{noun}s'}"
