@@ -91,7 +91,7 @@ class _Followers:
         encode_batch(messages)
         assert self.leader is not None, "nothing is sent before the member runs"
         responses = [response for each in messages if (response := _response(each)) is not None]
-        asyncio.get_running_loop().call_soon(self.leader.deliver, responses)
+        asyncio.get_running_loop().call_soon(self.leader.driver.deliver, responses)
 
     def set_members(self, index: Index, members: Sequence[NodeId]) -> None:
         """Do nothing, because the membership is fixed."""

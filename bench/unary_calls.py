@@ -21,10 +21,9 @@ from pathlib import Path
 import grpc
 import uvloop
 
-from bench.generators import parse_h2load
+from bench.generators import grpc_frame, parse_h2load
 from kvorum.net.http2.calls import Handlers, UnaryCall
 from kvorum.net.http2.server import Server
-from kvorum.net.http2.stream import framed
 
 ECHO = "/bench.Calls/Echo"
 SPENT = "/bench.Calls/Spent"
@@ -113,7 +112,7 @@ def main() -> None:
     with ExitStack() as stack:
         ports = {name: stack.enter_context(_running(serve)) for name, serve in SERVERS.items()}
         body = Path(stack.enter_context(tempfile.TemporaryDirectory())) / "body"
-        body.write_bytes(framed(bytes(100)))
+        body.write_bytes(grpc_frame(bytes(100)))
         for load, (connections, streams) in LOADS.items():
             found: dict[str, list[float]] = {name: [] for name in ports}
             for _ in range(asked.rounds):

@@ -5,8 +5,7 @@ from hypothesis import strategies as st
 
 from kvorum.net.http2 import frames, hpack
 from kvorum.net.http2.frames import ConnectionFailed, frame
-from kvorum.net.http2.stream import framed
-from tests.support.net.http2_wire import HEADERS, Wire, headers
+from tests.support.net.http2_wire import HEADERS, Wire, framed, headers
 
 IDS = st.sampled_from([0, 1, 1, 1, 2, 3, 3, 5, 7, 1 << 31 | 1])
 FLAGS = st.one_of(

@@ -3,7 +3,8 @@
 from hypothesis import given
 from hypothesis import strategies as st
 
-from kvorum.net.http2.stream import MessageReader, framed
+from kvorum.net.http2.stream import MessageReader
+from tests.support.net.http2_wire import framed
 
 
 @given(

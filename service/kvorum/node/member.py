@@ -6,7 +6,7 @@ run the same class with different ``Ports``.
 
 import logging
 from asyncio import TaskGroup
-from collections.abc import Callable, Sequence
+from collections.abc import Callable
 from functools import partial
 
 from msgspec import Struct
@@ -39,7 +39,6 @@ from kvorum.node.ports import (
 )
 from kvorum.node.service import KvService
 from kvorum.node.status.wiring import Status
-from kvorum.raft.messages import Message
 from kvorum.raft.types import RandomTicks
 from kvorum.telemetry.metrics.all_metrics import MemberMetrics
 
@@ -115,10 +114,6 @@ class Member:
         self.status.tick()
         self.kv.tick()
         self.users.tick()
-
-    def deliver(self, messages: Sequence[Message]) -> None:
-        """Pass messages from peers to the driver."""
-        self.driver.deliver(messages)
 
     def fail_pending_requests(self) -> None:
         """Fail all pending requests and watches, and reject new ones."""

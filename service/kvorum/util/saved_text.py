@@ -16,11 +16,10 @@ _MARKS = (
     (b"\xff\xfe", "utf-16"),
     (b"\xfe\xff", "utf-16"),
 )
-MARK_BYTES = 4
 
 
 def encoding_of(start: bytes) -> str:
-    """Return the codec for a text, given at least its first ``MARK_BYTES`` bytes.
+    """Return the codec for a text, given at least its first four bytes.
 
     Without a BOM, UTF-16 is recognised by a zero byte in the first character. That works because
     JSON, env files and transactions start with ASCII.

@@ -7,7 +7,7 @@ from kvorum.net.http2 import frames, hpack
 from kvorum.net.http2.calls import Handlers, HttpApp, Limits, StreamCall, UnaryCall
 from kvorum.net.http2.frames import ErrorCode
 from kvorum.net.http2.server import ServerConnection
-from kvorum.net.http2.stream import Outgoing, framed
+from kvorum.net.http2.stream import Outgoing, prefix
 
 HEADERS = (
     (":method", "POST"),
@@ -153,3 +153,7 @@ def resets(answer: Iterable[Frame]) -> dict[int, ErrorCode]:
         for frame in answer
         if frame.kind == frames.RST_STREAM
     }
+
+
+def framed(message: bytes) -> bytes:
+    return prefix(message) + message

@@ -51,10 +51,6 @@ def prefix(message: bytes) -> bytes:
     return b"\0" + NUMBER.pack(len(message))
 
 
-def framed(message: bytes) -> bytes:
-    return prefix(message) + message
-
-
 class MessageReader:
     """Reassembles one stream's messages. ``len()`` is the size of the incomplete message so far."""
 

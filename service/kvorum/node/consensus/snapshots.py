@@ -517,8 +517,7 @@ class SnapshotReceiver(_Component):
         """Make the snapshot durable and install it, unless the log has overtaken it."""
         if snapshot.last.index <= self._core.state.log.commit:
             await self._store.discard(snapshot)  # the log has caught up meanwhile
-            return
-        if await self._store.adopt(snapshot):
+        elif await self._store.adopt(snapshot):
             await self._install(snapshot, machine)
 
     async def _free(self, machine: StateMachine) -> None:

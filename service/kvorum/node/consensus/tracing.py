@@ -19,7 +19,7 @@ contexts travel between nodes as ``TraceNote`` objects beside the Raft messages.
 
 from asyncio import CancelledError, Future
 from collections import deque
-from collections.abc import Callable, Iterable, Iterator, Sequence
+from collections.abc import Callable, Iterator, Sequence
 from functools import partial
 from itertools import takewhile
 from typing import Any, TypeVar
@@ -135,19 +135,17 @@ class ReplicationTraces:
         self._waiting.pop(response.sender, None)
 
     def end_all(self, at_ns: int, error: str) -> None:
-        for peer in list(self._waiting):
-            self._end(peer, self._waiting.pop(peer).values(), at_ns, error)
+        for waiting in self._waiting.values():
+            for sent in waiting.values():
+                sent.span.end(at_ns, error)
+        self._waiting.clear()
 
     def expire(self, at_ns: int) -> None:
         """End, as timed out, the replication spans of followers that are unreachable or removed."""
-        for peer, waiting in list(self._waiting.items()):
-            self._end(peer, pop_overdue(waiting, at_ns), at_ns, TIMEOUT)
-
-    def _end(self, peer: NodeId, removed: Iterable[_Open], at_ns: int, error: str = "") -> None:
-        for sent in removed:
-            sent.span.end(at_ns, error)
-        if not self._waiting.get(peer):
-            self._waiting.pop(peer, None)
+        for waiting in self._waiting.values():
+            for sent in pop_overdue(waiting, at_ns):
+                sent.span.end(at_ns, TIMEOUT)
+        self._waiting = {peer: waiting for peer, waiting in self._waiting.items() if waiting}
 
 
 # --- Log entries ----------------------------------------------------------------------
@@ -177,9 +175,9 @@ class TracedEntry(_Open):
             self.sync = None
 
     def fail(self, at_ns: int, error: str) -> None:
-        for span in (self.span, self.commit):
-            if span is not None:
-                span.end(at_ns, error)
+        self.span.end(at_ns, error)
+        if self.commit is not None:
+            self.commit.end(at_ns, error)
 
 
 class EntryTraces:
@@ -194,7 +192,7 @@ class EntryTraces:
         self._uncommitted: deque[TracedEntry] = deque()  # as leader, by index
         self._unacknowledged: deque[TracedEntry] = deque()  # as follower
         self._led_term = Term(0)
-        self._applied = Index(0)
+        self.applied_index = Index(0)  # of any entry, traced or not
 
     @property
     def is_idle(self) -> bool:
@@ -226,7 +224,7 @@ class EntryTraces:
 
     def follow(self, entry: EntryId, context: SpanContext, at_ns: int) -> None:
         """Start the span of an entry received from the leader, unless it is a duplicate."""
-        if entry.index <= self._applied or self.find(entry.index, entry.term) is not None:
+        if entry.index <= self.applied_index or self.find(entry.index, entry.term) is not None:
             return
         waiting = self._unacknowledged
         while waiting and waiting[-1].id.index >= entry.index:  # of an earlier term
@@ -309,13 +307,9 @@ class EntryTraces:
         parent = traced.span.context
         self._spans.start("kvorum.apply", parent, start_ns, attributes=attributes).end(at_ns)
 
-    def reached(self, index: Index) -> None:
-        """Record the last applied log index, without starting or ending a span."""
-        self._applied = index
-
     def restored(self, index: Index, at_ns: int) -> None:
         """Abandon the spans of the entries that a snapshot up to ``index`` replaced."""
-        self._applied = index
+        self.applied_index = index
         for each in [each for each in self._entries if each <= index]:
             self._entries.pop(each).fail(at_ns, ABANDONED)
         for each in [each for each in self._unsaved if each <= index]:
@@ -623,7 +617,7 @@ class NodeTracing:
         """Record the apply span of a traced entry. ``start_ns`` comes from :meth:`before_apply`."""
         if start_ns is not None:
             self.entries.applied(entry, start_ns, self.spans.now_ns())
-        self.entries.reached(entry.index)
+        self.entries.applied_index = entry.index
 
     def restored(self, index: Index) -> None:
         self.entries.restored(index, self.spans.now_ns())

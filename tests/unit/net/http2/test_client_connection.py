@@ -7,8 +7,8 @@ from kvorum.net.http2.calls import CallFailed, Limits, Status
 from kvorum.net.http2.client_calls import ClientCall, ClientConnection
 from kvorum.net.http2.frames import PREFACE, ErrorCode, frame
 from kvorum.net.http2.server_calls import write_timeout
-from kvorum.net.http2.stream import Outgoing, framed
-from tests.support.net.http2_wire import Frame, data, fields, settings, split, taken
+from kvorum.net.http2.stream import Outgoing
+from tests.support.net.http2_wire import Frame, data, fields, framed, settings, split, taken
 
 ALL = frames.END_HEADERS | frames.END_STREAM
 OPENING = ((":status", "200"), ("content-type", "application/grpc"))

@@ -17,11 +17,11 @@ from kvorum.net.http2.calls import (
     UnaryCall,
 )
 from kvorum.net.http2.frames import ConnectionFailed, ErrorCode, frame
-from kvorum.net.http2.stream import framed
 from tests.support.net.http2_wire import (
     Wire,
     data,
     echo,
+    framed,
     headers,
     message,
     packed_call,

@@ -14,7 +14,7 @@ from kvorum.net.http2.client import Client
 from kvorum.net.http2.connection import Connection
 from kvorum.net.http2.frames import PREFACE, ConnectionFailed, ErrorCode, frame
 from kvorum.net.http2.server import KEPT_BYTES_MAX, FirstCall, Server
-from kvorum.net.http2.stream import framed, gunzip
+from kvorum.net.http2.stream import gunzip
 from tests.support.net.http2_wire import (
     HEADERS,
     Frame,
@@ -22,6 +22,7 @@ from tests.support.net.http2_wire import (
     data,
     echo,
     fields,
+    framed,
     headers,
     message,
     packed_call,

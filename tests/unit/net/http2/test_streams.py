@@ -9,7 +9,6 @@ from kvorum.net.http2 import frames
 from kvorum.net.http2.calls import CallFailed, Handlers, Status, StreamCall
 from kvorum.net.http2.frames import ErrorCode
 from kvorum.net.http2.server_calls import StreamServerCall
-from kvorum.net.http2.stream import framed
 from tests.support.net.http2_wire import (
     Frame,
     Wire,
@@ -17,6 +16,7 @@ from tests.support.net.http2_wire import (
     echo,
     echo_all,
     fields,
+    framed,
     headers,
     message,
     resets,
