@@ -126,7 +126,7 @@ DISKS = (
         (
             Edit(
                 SnapshotScan,
-                "_next_block",
+                "next_block",
                 "if chained_crc(self._chain, length, block) != crc:",
                 "if False:",
             ),

@@ -6,6 +6,7 @@ import pytest
 
 from tests.integration.node import test_early_commit as early_nodes
 from tests.integration.node import test_watches
+from tests.support.node.fakes import Bench
 from tests.unit.mvcc import test_snapshot
 from tests.unit.node import test_health
 from tests.unit.node.consensus import test_linearizable
@@ -24,8 +25,8 @@ from tests.unit.transport import test_members
 RULES = (
     test_disruption.test_a_leader_without_a_majority_steps_down,
     test_disruption.test_an_isolated_node_does_not_inflate_its_term,
-    test_linearizable.test_a_read_waits_until_its_index_is_applied,
-    test_linearizable.test_the_response_to_one_batch_never_serves_a_later_one,
+    lambda: test_linearizable.test_a_read_waits_until_its_index_is_applied(Bench()),
+    lambda: test_linearizable.test_the_response_to_one_batch_never_serves_a_later_one(Bench()),
     test_lost_disk.test_a_node_with_empty_state_rejects_candidates_that_have_a_log,
     test_members.test_an_empty_caller_waits_while_another_registration_is_pending,
     test_membership.test_a_truncated_membership_is_reverted,

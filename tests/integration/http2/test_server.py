@@ -113,7 +113,7 @@ async def test_a_client_that_does_not_read_is_not_read_either(server: Running) -
         writer.write(PREFACE + frames.window_update(0, 1 << 30))
         for stream_id in range(1, 2 * count, 2):
             writer.write(headers(stream_id) + data(body, stream_id))
-        await soon(lambda: any(not each.is_read for each in server.server.connections))
+        await soon(lambda: any(not one.transport.is_reading() for one in server.server.connections))
         (connection,) = server.server.connections
         assert connection.transport.get_write_buffer_size() < 1 << 20
         end = frames.header_frames(2 * count - 1, server_calls.SUCCESS, end_stream=True)
