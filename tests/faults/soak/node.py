@@ -16,6 +16,7 @@ from typing import Any
 
 from kvorum.cli.main import main
 from kvorum.mvcc.leases import Leases
+from kvorum.mvcc.snapshot import Kind
 from kvorum.node.status.load.accounts import SOURCES_MAX
 from kvorum.node.status.load.exchange import LoadExchange
 from kvorum.node.status.load.sketch import TopK
@@ -44,6 +45,11 @@ def _bounded_caches() -> list[Any]:
     return found
 
 
+def _is_event_row(one: object) -> bool:
+    """Recognize the rows of a snapshot block, which a paused scrub or snapshot holds briefly."""
+    return type(one) is tuple and len(one) == 6 and type(one[3]) is Kind
+
+
 def write_census(file: Path) -> None:
     """Count the live objects by type. Those that the first census has frozen are omitted."""
     for each in _bounded_caches():  # They would look like leaks until they are full.
@@ -56,7 +62,7 @@ def write_census(file: Path) -> None:
         load._own, load._received = None, {}
     gc.collect()
     blocks = sys.getallocatedblocks()
-    types = Counter(map(type, gc.get_objects()))
+    types = Counter(type(each) for each in gc.get_objects() if not _is_event_row(each))
     counts = Counter({BLOCKS: blocks})
     for kind, count in types.items():
         counts[f"objects of {kind.__module__}.{kind.__qualname__}"] += count
