@@ -2,8 +2,8 @@
 
 A write makes 14 spans in a cluster of three, and the SDK's tracer takes about as long for one as a
 node takes to serve a put. Spans are therefore plain records on the event loop. The export thread
-converts them to the SDK's spans, and passes those to OpenTelemetry's exporter. Nothing global is
-set, and an unsampled request costs one random number or one look at its ``traceparent``.
+encodes them as OTLP, and OpenTelemetry's exporter sends them. Nothing global is set, and an
+unsampled request costs one random number or one look at its ``traceparent``.
 """
 
 import logging
@@ -21,10 +21,10 @@ from msgspec import Struct
 from opentelemetry import trace
 from opentelemetry.attributes import BoundedAttributes
 from opentelemetry.exporter.otlp.proto.grpc.trace_exporter import OTLPSpanExporter
-from opentelemetry.sdk.resources import Resource
-from opentelemetry.sdk.trace import ReadableSpan, SpanLimits
+from opentelemetry.proto.collector.trace.v1.trace_service_pb2 import ExportTraceServiceRequest
+from opentelemetry.proto.trace.v1 import trace_pb2 as otlp
+from opentelemetry.sdk.trace import SpanLimits
 from opentelemetry.sdk.trace.export import SpanExportResult
-from opentelemetry.sdk.util.instrumentation import InstrumentationScope
 
 from kvorum.telemetry.spans import LINKS_MAX, Attributes, Kind, Span, SpanContext, TracingOptions
 from kvorum.util.logs import Throttle
@@ -69,51 +69,53 @@ class SpanRecord(Struct, eq=False):
 
 
 _ERROR_TYPE: Final = "error.type"
-_KINDS: Final = {kind: trace.SpanKind[kind.name] for kind in Kind}
-_SAMPLED_FLAGS: Final = trace.TraceFlags(trace.TraceFlags.SAMPLED)
-_NO_STATE: Final = trace.TraceState()
-_SUCCEEDED: Final = trace.Status()
-_FAILED: Final = trace.Status(trace.StatusCode.ERROR)
+_KINDS: Final = {kind: otlp.Span.SpanKind.Value(f"SPAN_KIND_{kind.name}") for kind in Kind}
+_NOT_REMOTE: Final = otlp.SPAN_FLAGS_CONTEXT_HAS_IS_REMOTE_MASK
 
 
-class SpanConverter:
-    """Converts span records to the SDK's spans, within the limits of the OTEL_*_LIMIT variables.
+class SpanEncoder:
+    """Encodes span records as OTLP, within the limits of the OTEL_*_LIMIT variables.
 
-    Creating it raises ``ValueError`` if one of those is invalid.
+    The SDK's own encoder takes eight times as long. Creating this class raises ``ValueError`` if
+    a limit is invalid.
     """
 
     def __init__(self, options: TracingOptions) -> None:
         self._limits = SpanLimits()
-        self._scope = InstrumentationScope("kvorum", options.service_version)
-        self._resource = Resource(
-            {
-                **options.attributes,
-                "service.name": options.service_name,
-                "service.version": options.service_version,
-                "service.instance.id": options.instance_id,
-                "telemetry.sdk.language": "python",
-                "telemetry.sdk.name": "opentelemetry",
-            }
-        )
+        self._version = options.service_version
+        self._resource = {
+            **options.attributes,
+            "service.name": options.service_name,
+            "service.version": options.service_version,
+            "service.instance.id": options.instance_id,
+            "telemetry.sdk.language": "python",
+            "telemetry.sdk.name": "opentelemetry",
+        }
 
-    def convert(self, span: SpanRecord) -> ReadableSpan:
-        trace_id, state = span.context.trace_id, _NO_STATE
+    def encode(self, spans: Sequence[SpanRecord]) -> ExportTraceServiceRequest:
+        request = ExportTraceServiceRequest()
+        of_node = request.resource_spans.add()
+        _add_attributes(of_node.resource.attributes, self._resource)
+        scope = of_node.scope_spans.add(scope={"name": "kvorum", "version": self._version})
+        for span in spans:
+            self._fill(scope.spans.add(name=span.name, flags=_NOT_REMOTE), span)
+        return request
+
+    def _fill(self, wire: otlp.Span, span: SpanRecord) -> None:
+        wire.trace_id, wire.span_id = _ids(span.context)
+        wire.kind = _KINDS[span.kind]
+        wire.start_time_unix_nano, wire.end_time_unix_nano = span.start_ns, span.end_ns or 0
+        if span.parent_id:
+            wire.parent_span_id = span.parent_id.to_bytes(8)
         if span.trace_state:
-            state = trace.TraceState.from_header([span.trace_state])
-        links = span.links[: self._limits.max_links]
-        return ReadableSpan(
-            span.name,
-            _context(trace_id, span.context.span_id, state),
-            _context(trace_id, span.parent_id) if span.parent_id else None,
-            self._resource,
-            self._attributes(span),
-            links=[trace.Link(_context(each.trace_id, each.span_id)) for each in links],
-            kind=_KINDS[span.kind],
-            status=_FAILED if _ERROR_TYPE in span.attributes else _SUCCEEDED,
-            start_time=span.start_ns,
-            end_time=span.end_ns,
-            instrumentation_scope=self._scope,
-        )
+            wire.trace_state = trace.TraceState.from_header([span.trace_state]).to_header()
+        if _ERROR_TYPE in span.attributes:
+            wire.status.code = otlp.Status.STATUS_CODE_ERROR
+        for trace_id, span_id in map(_ids, span.links[: self._limits.max_links]):
+            wire.links.add(trace_id=trace_id, span_id=span_id, flags=_NOT_REMOTE)
+        attributes = self._attributes(span)
+        _add_attributes(wire.attributes, attributes)
+        wire.dropped_attributes_count = len(span.attributes) - len(attributes)
 
     def _attributes(self, span: SpanRecord) -> Mapping[str, Any]:
         """Return a span's attributes. Bounding them is slow, so it is skipped where possible."""
@@ -124,8 +126,16 @@ class SpanConverter:
         return BoundedAttributes(count_max, span.attributes, max_value_len=length_max)
 
 
-def _context(trace_id: int, span_id: int, state: trace.TraceState = _NO_STATE) -> trace.SpanContext:
-    return trace.SpanContext(trace_id, span_id, False, _SAMPLED_FLAGS, state)
+def _ids(context: SpanContext) -> tuple[bytes, bytes]:
+    return context.trace_id.to_bytes(16), context.span_id.to_bytes(8)
+
+
+def _add_attributes(wire: Any, attributes: Attributes) -> None:
+    for name, value in attributes.items():
+        if isinstance(value, str):  # Variables and host names need not be valid UTF-8.
+            wire.add(key=name).value.string_value = value.encode(errors="replace")
+        else:
+            wire.add(key=name).value.int_value = value
 
 
 # --- Export to the collector -----------------------------------------------------------------
@@ -161,6 +171,15 @@ class SpanExporter(Protocol):
     def shutdown(self) -> None: ...
 
 
+class _RecordExporter(OTLPSpanExporter):
+    """OpenTelemetry's exporter, with its retries and settings, for span records."""
+
+    encoder: SpanEncoder
+
+    def _translate_data(self, data: Sequence[Any]) -> ExportTraceServiceRequest:
+        return self.encoder.encode(data)
+
+
 class Exporter:
     """An OTLP exporter that raises on failure instead of logging, so that logs can be throttled.
 
@@ -168,17 +187,18 @@ class Exporter:
     """
 
     def __init__(self, options: TracingOptions) -> None:
-        self._converter = SpanConverter(options)
+        encoder = SpanEncoder(options)
         _exporter_log.setLevel(logging.WARNING)
         if _reasons not in _exporter_log.filters:
             # This must precede the exporter's own filter, which drops repeated messages.
             _exporter_log.filters.insert(0, _reasons)
-        self._exporter = OTLPSpanExporter(endpoint=options.endpoint)
+        self._exporter = _RecordExporter(endpoint=options.endpoint)
+        self._exporter.encoder = encoder
 
     def export(self, spans: Sequence[SpanRecord]) -> SpanExportResult:
         """Export spans. Raise ``ExportFailed`` if that fails with a known reason."""
         _reasons.text = ""
-        result = self._exporter.export([self._converter.convert(span) for span in spans])
+        result = self._exporter.export(spans)  # type: ignore[arg-type]  # it takes records
         if result is not SpanExportResult.SUCCESS and _reasons.text:
             raise ExportFailed(_reasons.text)
         return result
@@ -194,7 +214,7 @@ _log = logging.getLogger("kvorum.tracing")
 QUEUE_MAX = 8192
 """The maximum number of queued spans, which take about 0.5 KiB each."""
 BATCH_MAX = 256
-"""The maximum number of spans per export. Encoding them takes a few milliseconds in the thread."""
+"""The maximum number of spans per export. Encoding them takes about 1 ms in the thread."""
 DELAY_S = 0.5
 """A batch that is not full is exported once no span has ended for this long."""
 DELAYS_MAX = 10

@@ -10,7 +10,12 @@ from unittest.mock import Mock
 
 import msgspec
 import pytest
+from opentelemetry import trace
+from opentelemetry.exporter.otlp.proto.common.trace_encoder import encode_spans
+from opentelemetry.sdk.resources import Resource
+from opentelemetry.sdk.trace import ReadableSpan
 from opentelemetry.sdk.trace.export import SpanExportResult
+from opentelemetry.sdk.util.instrumentation import InstrumentationScope
 
 from kvorum.telemetry.otel import (
     BATCH_MAX,
@@ -18,7 +23,7 @@ from kvorum.telemetry.otel import (
     WARNING_INTERVAL_S,
     Exporter,
     ExportFailed,
-    SpanConverter,
+    SpanEncoder,
     SpanQueue,
     SpanRecord,
     Tracing,
@@ -257,10 +262,49 @@ def reason(endpoint: str, span: SpanRecord) -> str:
 def test_the_limits_of_opentelemetry_apply(monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setenv("OTEL_ATTRIBUTE_VALUE_LENGTH_LIMIT", "3")
     monkeypatch.setenv("OTEL_SPAN_LINK_COUNT_LIMIT", "1")
+    monkeypatch.setenv("OTEL_SPAN_ATTRIBUTE_COUNT_LIMIT", "1")
     span = ended_span()
-    span.attributes, span.links = {"name": "abcdef"}, (PARENT, PARENT)
-    converted = SpanConverter(OPTIONS).convert(span)
-    assert (dict(converted.attributes), len(converted.links)) == ({"name": "abc"}, 1)
+    span.attributes, span.links = {"one": "abcdef", "two": "abcdef"}, (PARENT, PARENT)
+    wire = encoded(span)
+    assert [each.value.string_value for each in wire.attributes] == ["abc"]
+    assert (wire.dropped_attributes_count, len(wire.links)) == (1, 1)
+
+
+def encoded(span: SpanRecord):
+    return SpanEncoder(OPTIONS).encode([span]).resource_spans[0].scope_spans[0].spans[0]
+
+
+def test_text_that_is_not_utf_8_does_not_fail_the_export() -> None:
+    span = ended_span()
+    span.attributes = {"kvorum.peer": "caf\udce9"}
+    assert encoded(span).attributes[0].value.string_value == "caf?"
+
+
+@pytest.mark.parametrize("kind", Kind)
+def test_spans_are_encoded_as_the_sdk_encodes_them(kind: Kind) -> None:
+    def context(span_id: int, state: str = "") -> trace.SpanContext:
+        parsed = trace.TraceState.from_header([state])
+        return trace.SpanContext(PARENT.trace_id, span_id, False, trace.TraceFlags(1), parsed)
+
+    attributes = {"kvorum.index": 7, "kvorum.peer": "Knoten-ä", "error.type": "timeout"}
+    link, state = SpanContext(PARENT.trace_id, 9), "a=1, b=2"
+    span = SpanRecord(print, "span", PARENT, 5, kind, 1, attributes, (link,), state, 2)
+    request = SpanEncoder(OPTIONS).encode([span])
+    resource = request.resource_spans[0].resource.attributes
+    expected = ReadableSpan(
+        "span",
+        context(PARENT.span_id, state),
+        context(5),
+        Resource({each.key: each.value.string_value for each in resource}),
+        attributes,
+        links=[trace.Link(context(9))],
+        kind=trace.SpanKind[kind.name],
+        status=trace.Status(trace.StatusCode.ERROR),
+        start_time=1,
+        end_time=2,
+        instrumentation_scope=InstrumentationScope("kvorum", OPTIONS.service_version),
+    )
+    assert request == encode_spans([expected])
 
 
 def test_an_unreachable_collector_is_reported(
