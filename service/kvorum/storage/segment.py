@@ -103,7 +103,8 @@ def encode(
     if entries:
         _encode_entries(entries, parts)
     body = b"".join(parts)
-    if _ZERO_RUN in body:
+    # Every run includes one of the sampled bytes, which rules most bodies out without a search.
+    if 0 in body[len(_ZERO_RUN) - 1 :: len(_ZERO_RUN)] and _ZERO_RUN in body:
         flags |= _STUFFED
         body = _stuff(body)
     payload = body + _PADDING * (2 + -(len(body) + 2) % ALIGNMENT)

@@ -263,15 +263,18 @@ def encode_batch(messages: Sequence[Message], notes: Sequence[TraceNote] = ()) -
 
 
 class FrameEncoder:
-    """A frame encoder that caches the last AppendEntries.
+    """A frame encoder that caches the last AppendEntries, and reuses a frame for responses.
 
-    All links of a node share one, so an append that goes to every follower is encoded once.
+    All links of a node share one, so an append that goes to every follower is encoded once. Only a
+    frame of numbers can be reused: protobuf frees replaced strings together with their message.
     """
 
     def __init__(self, frame_bytes_max: int) -> None:
         self._frame_bytes_max = frame_bytes_max
         self._append: AppendEntries | None = None
         self._frame = b""
+        self._response_frame = pb.PeerFrame()
+        self._response = self._response_frame.batch.messages.add().appendResponse
 
     def encode(self, messages: Sequence[Message], notes: Sequence[TraceNote] = ()) -> bytes:
         """Encode Raft messages as one frame. Omit the trace ``notes`` if they do not fit."""
@@ -280,6 +283,9 @@ class FrameEncoder:
             if len(frame) <= self._frame_bytes_max:
                 return frame
         first = messages[0]
+        if len(messages) == 1 and type(first) is AppendResponse and first.conflict is None:
+            fill_append_response(self._response, first)
+            return self._response_frame.SerializeToString()
         if len(messages) > 1 or type(first) is not AppendEntries:
             return encode_batch(messages)
         if self._append is None or not _encode_identically(first, self._append):
@@ -543,8 +549,6 @@ def decode_batch(
     Raises MalformedMessage.
     """
     frame = parse(pb.PeerFrame, raw)
-    if not frame.HasField("batch"):
-        malformed("a frame after the first must be a batch")
     batch = frame.batch
     if traces is not None and batch.traces:
         traces.incoming(sender, tuple(_decode_notes(batch.traces)))
@@ -557,6 +561,8 @@ def decode_batch(
     for note in batch.statusNotes[:]:
         found = StatusNote(to=to, sender=sender, term=_term(note.term), report=note.report)
         messages.append(found)
+    if not messages and not frame.HasField("batch"):
+        malformed("a frame after the first must be a batch")
     return messages
 
 

@@ -72,6 +72,13 @@ def test_no_sector_of_a_record_is_nearly_zero(size: int, byte: bytes) -> None:
             assert len(sector) - sector.count(0) >= 2
 
 
+@pytest.mark.parametrize(("zeros", "is_stuffed"), [(255, False), (256, True)])
+def test_a_run_of_zeros_is_found_at_every_offset(zeros: int, is_stuffed: bool) -> None:
+    for offset in range(1, 600):
+        data = b"x" * offset + bytes(zeros)
+        assert (bytes(zeros) not in encode(1, 0, None, [entry(1, data=data)]).payload) == is_stuffed
+
+
 def test_index_gap_is_rejected() -> None:
     with pytest.raises(ValueError, match="expected entry 2, found entry 3"):
         encode(1, 0, None, [entry(1), entry(3)])

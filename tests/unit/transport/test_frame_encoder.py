@@ -3,7 +3,7 @@
 import pytest
 from msgspec.structs import replace
 
-from kvorum.raft.messages import AppendEntries, Message, ReadIndex
+from kvorum.raft.messages import AppendEntries, AppendResponse, Message, ReadIndex
 from kvorum.raft.types import Entry, EntryId, EntryKind, Index, NodeId, Term, Ticket
 from kvorum.transport.codec import FrameEncoder, encode_batch
 
@@ -50,3 +50,18 @@ def test_different_appends_get_different_frames(encoder: FrameEncoder, other: Me
     encoder.encode([APPEND])
     assert encoder.encode([other]) == encode_batch([other]) != encode_batch([APPEND])
     assert encoder.encode([APPEND, other]) == encode_batch([APPEND, other])
+
+
+def test_a_response_keeps_nothing_of_the_previous_one(encoder: FrameEncoder) -> None:
+    def response(term: int, **fields) -> AppendResponse:
+        return AppendResponse(to=NodeId("a"), sender=NodeId("b"), term=Term(term), **fields)
+
+    responses = [
+        response(3, success=True, match=300, round=7),
+        response(4, success=False, rejected=9, conflict=EntryId(2, 5)),
+        response(4, success=False, rejected=8),
+        response(0, success=True),
+    ]
+    assert [encoder.encode([one]) for one in responses] == [
+        encode_batch([one]) for one in responses
+    ]

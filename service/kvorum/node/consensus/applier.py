@@ -107,8 +107,9 @@ class Applier:
 
     def _notify(self, entry: Entry, outcomes: Sequence[Outcome], start_ns: int | None) -> None:
         self._proposals.on_applied(entry, outcomes)
+        index, size_bytes = entry.index, len(entry.data)
         for listener in self.listeners:
-            listener.applied(entry.index, len(entry.data))
+            listener.applied(index, size_bytes)
         if self._tracing is not None:
             self._tracing.after_apply(entry, start_ns)
 

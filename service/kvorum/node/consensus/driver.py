@@ -437,15 +437,15 @@ class Driver:
 
     def _process(self, ready: Ready) -> None:
         """Send the core's messages, and pass its other output to the components."""
-        state = self._state
+        state, messages = self._state, ready.messages
         if self._tracing is not None:
             self._tracing.ready(ready, state)
-        if ready.messages:
-            self._peers.send(ready.messages)  # Overlaps with the sync (§10.2.1).
+        if messages:
+            self._peers.send(messages)  # Overlaps with the sync (§10.2.1).
             if state.leader is None:
-                self._monitor.sent(ready.messages)
+                self._monitor.sent(messages)
         if state.role is Role.LEADER:
-            self._timing.update(ready.messages)
+            self._timing.update(messages)
             self._schedule_notice()
         self._saving = ready.save or self._saving
         for event in ready.events:
