@@ -30,12 +30,11 @@ from bench.programs import ensure_programs
 from bench.progress import Progress, minutes
 from bench.results import Results, Row, from_json, to_json, updated
 from bench.stage import Effort, Stage, Step, open_stage
-from bench.tables import PICTURE, for_report, for_terminal, replace_figures
+from bench.tables import for_report, for_terminal, replace_figures
 from tools.ensure_programs import ROOT, MissingError
 
 RESULTS = ROOT / "bench" / "results"
 DOCUMENT = ROOT / "docs" / "internals" / "performance.md"
-IMAGES = ROOT / "docs" / "images"
 REPORT = RESULTS / "shown.md"
 DISTURBED_MAX = 3
 FAILURES = (
@@ -141,7 +140,7 @@ def report(arguments: argparse.Namespace) -> None:
         DOCUMENT.write_text(replace_figures(DOCUMENT.read_text(), results))
         REPORT.write_text(for_report(results))
         keep(results, shown)
-        draw(results, IMAGES / PICTURE)
+        draw(results, REPORT.with_suffix(""))
     else:
         print(for_terminal(results))
 

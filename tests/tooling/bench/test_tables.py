@@ -3,11 +3,11 @@
 import pytest
 from msgspec.structs import replace
 
-from bench.__main__ import DOCUMENT, IMAGES, REPORT
+from bench.__main__ import DOCUMENT, REPORT
 from bench.go_client import GoClient
 from bench.plan import full_plan
 from bench.results import Results, Row, from_json, to_json, updated
-from bench.tables import PICTURE, SUMMARY_ROWS, for_document, for_report, name_of, replace_figures
+from bench.tables import SUMMARY_ROWS, for_document, for_report, name_of, replace_figures
 from tests.tooling.bench.samples import RESULTS
 
 RIVALS = {"kvorum": [8000.0, 9000.0], "etcd": [4000.0, 3000.0], "etcd gRPC": [4000.0, 6000.0]}
@@ -32,7 +32,7 @@ def test_the_document_summarises_rows_measured_for_both_systems() -> None:
 def test_the_published_pages_can_take_new_figures() -> None:
     text = DOCUMENT.read_text(encoding="utf-8")
     assert replace_figures(text, FULL) != text
-    assert (IMAGES / f"{PICTURE}.svg").exists()
+    assert REPORT.with_suffix(".svg").exists()
 
 
 def test_every_summary_row_names_a_published_or_planned_load() -> None:
