@@ -21,7 +21,7 @@ from asyncio import CancelledError, Future
 from collections import deque
 from collections.abc import Callable, Iterator, Sequence
 from functools import partial
-from itertools import takewhile
+from itertools import chain, takewhile
 from typing import Any, TypeVar
 
 from msgspec import Struct
@@ -104,10 +104,7 @@ class ReplicationTraces:
         self._spans = spans
         self._name_of = name_of
         self._waiting: dict[NodeId, dict[EntryId, _Open]] = {}  # oldest first
-
-    @property
-    def is_idle(self) -> bool:
-        return not self._waiting
+        self.tables = (self._waiting,)
 
     def sent(self, peer: NodeId, entry: EntryId, append: SpanContext, at_ns: int) -> None:
         waiting = self._waiting.get(peer, {})
@@ -142,10 +139,11 @@ class ReplicationTraces:
 
     def expire(self, at_ns: int) -> None:
         """End, as timed out, the replication spans of followers that are unreachable or removed."""
-        for waiting in self._waiting.values():
+        for peer, waiting in list(self._waiting.items()):
             for sent in pop_overdue(waiting, at_ns):
                 sent.span.end(at_ns, TIMEOUT)
-        self._waiting = {peer: waiting for peer, waiting in self._waiting.items() if waiting}
+            if not waiting:
+                del self._waiting[peer]
 
 
 # --- Log entries ----------------------------------------------------------------------
@@ -193,10 +191,7 @@ class EntryTraces:
         self._unacknowledged: deque[TracedEntry] = deque()  # as follower
         self._led_term = Term(0)
         self.applied_index = Index(0)  # of any entry, traced or not
-
-    @property
-    def is_idle(self) -> bool:
-        return not (self._entries or self._unsaved or self._uncommitted or self._unacknowledged)
+        self.tables = (self._entries, self._unsaved, self._uncommitted, self._unacknowledged)
 
     def find(self, index: Index, term: Term) -> TracedEntry | None:
         entry = self._entries.get(index)
@@ -392,10 +387,7 @@ class ConfirmTraces:
     def __init__(self, spans: Spans) -> None:
         self._spans = spans
         self._open: dict[tuple[NodeId, Ticket], _Open] = {}  # oldest first
-
-    @property
-    def is_idle(self) -> bool:
-        return not self._open
+        self.tables = (self._open,)
 
     def asked(self, peer: NodeId, ticket: Ticket, context: SpanContext, at_ns: int) -> None:
         if len(self._open) < OPEN_MAX and (peer, ticket) not in self._open:
@@ -447,10 +439,7 @@ class WriteTraces:
         self._spans = spans
         self._open: dict[str, list[Span]] = {}  # by request id
         self._taken: dict[Ticket, TakenBatch] = {}  # oldest first
-
-    @property
-    def is_idle(self) -> bool:
-        return not self._taken
+        self.tables = (self._taken,)
 
     @property
     def has_open(self) -> bool:
@@ -511,7 +500,8 @@ _Proposals = dict[tuple[NodeId, Ticket], _Proposed]
 class NodeTracing:
     """All trace state of one node. Use it only on the event loop.
 
-    It implements :class:`~kvorum.telemetry.spans.FrameTraces` for the transport.
+    It implements :class:`~kvorum.telemetry.spans.FrameTraces` for the transport. Most calls find
+    the ``tables`` of open spans empty, and return at once. Those tables are never replaced.
     """
 
     def __init__(self, spans: Spans, name_of: Callable[[str], str]) -> None:
@@ -524,24 +514,19 @@ class NodeTracing:
         self._proposed: _Proposals = {}  # forwarded, not yet appended; oldest first
         self._responding: _Proposals = {}  # appended, receipt not yet sent; oldest first
         self._expired_ns = 0
+        parts = (self.entries, self._replication, self.writes, self._confirms)
+        self._tables = [self._proposed, self._responding, *chain(*(each.tables for each in parts))]
 
     @property
     def is_idle(self) -> bool:
         """Whether no sampled request is waiting for the core, the disk or a peer."""
-        return (
-            self.entries.is_idle
-            and self._replication.is_idle
-            and self.writes.is_idle
-            and self._confirms.is_idle
-            and not self._proposed
-            and not self._responding
-        )
+        return not any(self._tables)
 
     # --- From the driver ---------------------------------------------------------------
 
     def ready(self, ready: Ready, state: State) -> None:
         """Start and end the spans for a Raft ``Ready``, just before the driver processes it."""
-        if self.is_idle:
+        if not any(self._tables):
             return
         at_ns = self.spans.now_ns()
         self.entries.leads(state.term, is_leader=state.role is Role.LEADER, at_ns=at_ns)
@@ -594,7 +579,7 @@ class NodeTracing:
 
     def saving(self, entries: Sequence[Entry], written: "Future[None]") -> None:
         """Start fsync spans for the traced entries of a log write, to end when ``written`` does."""
-        if self.entries.is_idle:
+        if not any(self.entries.tables):
             return
         saving = self.entries.saving(entries, self.spans.now_ns())
         if saving:
@@ -607,7 +592,7 @@ class NodeTracing:
 
     def before_apply(self, entry: Entry) -> int | None:
         """Return the start time of the entry's apply span, or None if nothing is being traced."""
-        if self.entries.is_idle:
+        if not any(self.entries.tables):
             return None
         start_ns = self.spans.now_ns()
         self.entries.committed(entry.index, start_ns)
@@ -624,7 +609,7 @@ class NodeTracing:
 
     def delivered(self, messages: Sequence[Message]) -> None:
         """End the replication spans of the entries that incoming Raft messages acknowledge."""
-        if self._replication.is_idle:
+        if not any(self._replication.tables):
             return
         at_ns = self.spans.now_ns()
         for message in messages:
@@ -638,7 +623,7 @@ class NodeTracing:
         notes: list[TraceNote] = []
         for message in messages:
             if type(message) is AppendEntries:
-                if message.entries and not self._replication.is_idle:
+                if message.entries and any(self._replication.tables):
                     notes += self._entry_notes(peer, message.entries)
             elif type(message) is Propose and (batch := self.writes.find(message.ticket)):
                 contexts = batch.contexts

@@ -184,7 +184,7 @@ def test_an_entry_applied_before_it_is_durable_still_ends(bench: EntryBench) -> 
         3,
         5,
     )
-    assert bench.entries.is_idle
+    assert not any(bench.entries.tables)
 
 
 def test_a_sync_ends_before_the_acknowledgement_that_it_allows(bench: EntryBench) -> None:
@@ -205,13 +205,13 @@ def test_an_entry_applied_before_its_sync_starts_gets_an_fsync_span(
     (bench.lead if is_led else bench.follow)(1, 3)
     bench.entries.committed(Index(3), 1)
     bench.entries.applied(traced_entry(1, 3), 2, 3)
-    assert not bench.entries.is_idle
+    assert any(bench.entries.tables)
     bench.now_ns = 4
     bench.sync(traced_entry(1, 3))
     bench.entries.acknowledged(accepted(1, 3), 5)
     assert bench.spans.one("kvorum.fsync").end_ns == 4
     assert not bench.spans.open
-    assert bench.entries.is_idle
+    assert not any(bench.entries.tables)
 
 
 def test_a_snapshot_takes_the_place_of_entries(bench: EntryBench) -> None:
@@ -251,8 +251,8 @@ def test_old_open_spans_time_out(bench: EntryBench) -> None:
     assert bench.spans.one("kvorum.append").error == "timeout"
     assert bench.spans.one("kvorum.replicate").error == "timeout"
     bench.entries.expire(2 * AGE_NS_MAX + 1)
-    assert bench.entries.is_idle
-    assert bench.replication.is_idle
+    assert not any(bench.entries.tables)
+    assert not any(bench.replication.tables)
 
 
 async def test_traced_writes_are_bounded_and_released() -> None:
@@ -326,7 +326,7 @@ def test_spans_of_follower_reads_are_bounded_and_expire() -> None:
     assert [span.error for span in spans.made[:3]] == ["", "not_leader", ""]
     assert [span.end_ns for span in spans.made[:3]] == [5, 5, None]
     confirms.expire(AGE_NS_MAX + 1)
-    assert confirms.is_idle
+    assert not any(confirms.tables)
     assert spans.made[2].error == "timeout"
 
 
