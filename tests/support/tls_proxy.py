@@ -71,7 +71,8 @@ async def _pump(source: asyncio.StreamReader, sink: asyncio.StreamWriter) -> Non
             sink.write(part)
             await sink.drain()
     finally:
-        sink.close()
+        if not sink.is_closing():  # In Python 3.11.2, a second close() breaks abort().
+            sink.close()
 
 
 async def _end(server: asyncio.Server, writers: Sequence[asyncio.StreamWriter]) -> None:
