@@ -76,7 +76,7 @@ _NOT_REMOTE: Final = otlp.SPAN_FLAGS_CONTEXT_HAS_IS_REMOTE_MASK
 class SpanEncoder:
     """Encodes span records as OTLP, within the limits of the OTEL_*_LIMIT variables.
 
-    The SDK's own encoder takes eight times as long. Creating this class raises ``ValueError`` if
+    The SDK's own encoder takes six times as long. Creating this class raises ``ValueError`` if
     a limit is invalid.
     """
 
@@ -179,6 +179,10 @@ class _RecordExporter(OTLPSpanExporter):
     def _translate_data(self, data: Sequence[Any]) -> ExportTraceServiceRequest:
         return self.encoder.encode(data)
 
+    def export(self, spans: Sequence[Any]) -> SpanExportResult:
+        """Send span records. The base class passes them to ``_translate_data`` unread."""
+        return super().export(spans)
+
 
 class Exporter:
     """An OTLP exporter that raises on failure instead of logging, so that logs can be throttled.
@@ -198,7 +202,7 @@ class Exporter:
     def export(self, spans: Sequence[SpanRecord]) -> SpanExportResult:
         """Export spans. Raise ``ExportFailed`` if that fails with a known reason."""
         _reasons.text = ""
-        result = self._exporter.export(spans)  # type: ignore[arg-type]  # it takes records
+        result = self._exporter.export(spans)
         if result is not SpanExportResult.SUCCESS and _reasons.text:
             raise ExportFailed(_reasons.text)
         return result
@@ -214,7 +218,7 @@ _log = logging.getLogger("kvorum.tracing")
 QUEUE_MAX = 8192
 """The maximum number of queued spans, which take about 0.5 KiB each."""
 BATCH_MAX = 256
-"""The maximum number of spans per export. Encoding them takes about 1 ms in the thread."""
+"""The maximum number of spans per export. Encoding them takes 1 to 2 ms in the thread."""
 DELAY_S = 0.5
 """A batch that is not full is exported once no span has ended for this long."""
 DELAYS_MAX = 10
