@@ -3,10 +3,11 @@
 import json
 import threading
 from base64 import b64encode
-from collections.abc import Iterator
+from collections.abc import Callable, Iterator
 from functools import partial
 from typing import Any
 
+import httpx
 import pytest
 
 from tests.compat.etcd.programs.cluster import NODES, EtcdCluster
@@ -77,6 +78,18 @@ def config_map(number: int) -> dict[str, Any]:
     return {"metadata": {"name": f"c{number:03}"}, "data": {"number": str(number)}}
 
 
+def write_after_kill(write: Callable[[], httpx.Response]) -> httpx.Response:
+    """Write once more if the API server used its connection to the node that was just killed.
+
+    It may not have noticed yet that the connection is closed, and it never retries a write.
+    """
+    response = write()
+    was_closed = ("error reading from server", "broken pipe", "connection reset")
+    if response.status_code == 500 and any(cause in response.text for cause in was_closed):
+        return write()
+    return response
+
+
 def test_objects_outlast_every_node(cluster: EtcdCluster, kubernetes: Kubernetes) -> None:
     """A watch reports each object once and in order, and a paginated list is complete."""
     api, seen = kubernetes.api, []
@@ -95,11 +108,12 @@ def test_objects_outlast_every_node(cluster: EtcdCluster, kubernetes: Kubernetes
     watching.start()
     for number in range(COUNT):
         node, made = divmod(number, COUNT // len(NODES))
+        create = partial(api.post, f"{SHOP}/configmaps", json=config_map(number))
         if made == 50:
             cluster.kill(node)
         if made == 80:
             cluster.resume(node)
-        created = api.post(f"{SHOP}/configmaps", json=config_map(number))
+        created = write_after_kill(create) if made == 50 else create()
         assert created.status_code == 201, created.text
     watching.join(60)
     names = [f"c{number:03}" for number in range(COUNT)]
@@ -149,7 +163,9 @@ def test_controllers_survive_the_loss_of_any_node(
         cluster.kill(number)
         patch = json.dumps({"spec": {"replicas": 5 + number}})
         merge = {"Content-Type": "application/merge-patch+json"}
-        assert api.patch(f"{deployments}/web", content=patch, headers=merge).is_success
+        scale = partial(api.patch, f"{deployments}/web", content=patch, headers=merge)
+        scaled = write_after_kill(scale)
+        assert scaled.is_success, scaled.text
         eventually("the deployment has scaled up", partial(has_pods, 5 + number))
         cluster.resume(number)
     assert api.delete(SHOP).is_success
