@@ -8,7 +8,6 @@ from pathlib import Path
 import pytest
 
 from kvorum.cli import output
-from kvorum.testing.virtual_time import VirtualTimeLoop
 
 IN_VIRTUAL_TIME = ("etcd", "migration", "node", "rest")
 """The folders whose async tests need no sockets or threads."""
@@ -20,6 +19,9 @@ def pytest_asyncio_loop_factories(
     """Run async tests in virtual time where possible, so that no timeout can expire by itself."""
     folder = item.path.relative_to(Path(__file__).parent).parts[0]
     if folder in IN_VIRTUAL_TIME and not item.get_closest_marker("system"):
+        # `make installs` runs the client's tests with kvorum-client, which lacks this module.
+        from kvorum.testing.virtual_time import VirtualTimeLoop  # noqa: PLC0415
+
         return {"virtual": VirtualTimeLoop}
     return {"real": asyncio.new_event_loop}
 
