@@ -35,6 +35,16 @@ SETTINGS = {
     "LOG_FORMAT": "json",
 }
 _DISK_FAILURE = re.compile(r'"level":"critical".*"stopping after a fatal error.*\[Errno (5|28)\]')
+_CANCELLED_AT_STOP = "Task cancelled, timeout graceful shutdown exceeded"
+
+
+def _is_expected(traceback: str) -> bool:
+    """Return whether a disk failed, or an old release cancelled a slow request as it stopped."""
+    if _DISK_FAILURE.search(traceback):
+        return True
+    files = re.findall(r'File \\"([^"]*/kvorum/rest/[^"]*)\\"', traceback)
+    is_released = bool(files) and not Path(files[0]).is_relative_to(SERVICE)
+    return is_released and _CANCELLED_AT_STOP in traceback
 
 
 class Processes:
@@ -166,10 +176,7 @@ class Processes:
         ]
 
     def new_tracebacks(self) -> list[str]:
-        """Describe each traceback that a node has logged since the last call.
-
-        Only the last words of a node whose disk has failed may have one.
-        """
+        """Describe each unexpected traceback that a node has logged since the last call."""
         found = []
         for node in (one for one in MACHINES if self.log_file(one).exists()):
             log = self.log_file(node).read_bytes()
@@ -178,7 +185,7 @@ class Processes:
             found += [
                 f"node {node} logged a traceback: {each}"
                 for each in tracebacks(new.decode(errors="replace"))
-                if not _DISK_FAILURE.search(each)
+                if not _is_expected(each)
             ]
         return found
 
