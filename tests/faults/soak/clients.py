@@ -12,6 +12,8 @@ from kvorum.net.http2.calls import Limits
 from kvorum.net.http2.client import Client
 
 HOST = "127.0.0.1"
+STEP_S_MAX = 120
+"""The time limit of a step, and so the TTL of each lease that must last until the step ends it."""
 _LIMITS = Limits(message_bytes_max=1 << 26)
 
 

@@ -15,6 +15,7 @@ from kvorum.net.http2.calls import CallFailed, Status
 from kvorum.net.http2.client import Client
 from kvorum.transport.pb import kvorum_pb2
 from tests.faults.soak.clients import (
+    STEP_S_MAX,
     Endpoint,
     Http,
     Unavailable,
@@ -229,7 +230,7 @@ async def _keys(etcd: Etcd, unique: str) -> None:
 
 async def _leases(etcd: Etcd, unique: str) -> None:
     name = f"e/{unique}".encode()
-    lease = (await etcd("LeaseGrant", TTL=5)).ID
+    lease = (await etcd("LeaseGrant", TTL=STEP_S_MAX)).ID
     await etcd("Put", key=b"e/leased", lease=lease)
     await etcd("LeaseKeepAlive", ID=lease)
     await etcd("LeaseTimeToLive", ID=lease, keys=True)

@@ -5,7 +5,14 @@ import re
 from collections.abc import Mapping
 from typing import Any
 
-from tests.faults.soak.clients import Endpoint, Http, abandon, check_status, http_request
+from tests.faults.soak.clients import (
+    STEP_S_MAX,
+    Endpoint,
+    Http,
+    abandon,
+    check_status,
+    http_request,
+)
 from tests.faults.soak.cluster import PASSWORD, ROOT
 
 OPERATIONS = [
@@ -131,7 +138,7 @@ async def _ranges(rest: Rest, _unique: str) -> None:
 
 
 async def _leases(rest: Rest, unique: str) -> None:
-    lease = (await rest("POST /leases", {"ttlSeconds": 5}, 201))["id"]
+    lease = (await rest("POST /leases", {"ttlSeconds": STEP_S_MAX}, 201))["id"]
     await rest("PUT /key/r/leased", {"value": 1, "lease": lease})
     await rest(f"POST /leases/{lease}/keepalive")
     await rest(f"GET /leases/{lease}?keys=true")
@@ -143,7 +150,7 @@ async def _leases(rest: Rest, unique: str) -> None:
 async def _locks(rest: Rest, unique: str) -> None:
     for kind in ("locks", "elections"):
         path = f"/{kind}/{unique}"
-        lease = (await rest(f"POST {path}", {"ttlSeconds": 5}))["lease"]
+        lease = (await rest(f"POST {path}", {"ttlSeconds": STEP_S_MAX}))["lease"]
         await rest(f"POST {path}", {"ttlSeconds": 5, "queue": False}, 409)
         await rest(f"GET {path}")
         await rest(f"GET /{kind}")

@@ -14,7 +14,7 @@ from pathlib import Path
 from typing import Any
 
 from kvorum.etcd.api import METHODS
-from tests.faults.soak.clients import Unavailable, abandon_dials
+from tests.faults.soak.clients import STEP_S_MAX, Unavailable, abandon_dials
 from tests.faults.soak.cluster import DESCRIPTORS, RESIDENT, SERIES, SoakCluster
 from tests.faults.soak.etcd_requests import (
     fill_tables,
@@ -33,7 +33,6 @@ WARM_UP_ROUNDS_MIN = 4
 ROUNDS_PER_OUTAGE = 11
 SETTLED_S = 60
 """A shorter warm-up leaves request outcomes growing, because they are kept for at least 20 s."""
-STEP_S_MAX = 120
 REPORT_S = 120
 INTERRUPTED_SHARE_MAX = 0.1
 """Elections on a busy machine may interrupt some steps, but not so many that a leak could hide."""
