@@ -32,6 +32,7 @@ MEMBERS = {
     "level-7": 1,
     "f4641ce": 1,
     "01887309": 1,
+    "b2bd5afe": 1,
 }
 """The number of data directories in each data set."""
 
