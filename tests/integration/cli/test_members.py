@@ -2,6 +2,7 @@
 
 import io
 import json
+import re
 import socket
 import threading
 from collections.abc import Iterator
@@ -248,4 +249,7 @@ class TestConventions:
             port = silent.getsockname()[1]
             run = kvorum("--timeout 50ms member list", f"http://127.0.0.1:{port}")
         assert run.code == 5
-        assert "failed: no response within 0.05 s" in run.err
+        # The message names the time that was left for the attempt, such as 0.0499 s.
+        waited = re.search(r"failed: no response within (\S+) s", run.err)
+        assert waited, run.err
+        assert 0 < float(waited[1]) <= 0.05
