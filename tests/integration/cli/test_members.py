@@ -2,11 +2,12 @@
 
 import io
 import json
-import re
+import select
 import socket
 import threading
 from collections.abc import Iterator
 from contextlib import contextmanager
+from types import SimpleNamespace
 
 import pytest
 
@@ -244,12 +245,16 @@ class TestConventions:
     def test_raw_output_prints_the_response_unchanged(self, endpoint: str) -> None:
         assert kvorum("member list -o raw", endpoint).out.count("\n") == 1
 
-    def test_a_time_limit(self) -> None:
+    def test_a_time_limit(self, monkeypatch: pytest.MonkeyPatch) -> None:
         with socket.create_server(("127.0.0.1", 0)) as silent:
+
+            def clock() -> float:
+                """Stay at 0 until the client connects, so that its attempt gets the whole limit."""
+                pending, _, _ = select.select([silent], [], [], 0)
+                return 0.05 if pending else 0.0
+
+            monkeypatch.setattr("kvorum.client.state.time", SimpleNamespace(monotonic=clock))
             port = silent.getsockname()[1]
             run = kvorum("--timeout 50ms member list", f"http://127.0.0.1:{port}")
         assert run.code == 5
-        # The message names the time that was left for the attempt, such as 0.0499 s.
-        waited = re.search(r"failed: no response within (\S+) s", run.err)
-        assert waited, run.err
-        assert 0 < float(waited[1]) <= 0.05
+        assert "failed: no response within 0.05 s" in run.err
