@@ -534,6 +534,9 @@ def attempts(
     all of them. ``outer_clock`` must keep running while the machine is suspended, as the cluster's
     does.
 
+    The first attempt waits for a backoff only if that ends in the first half of the timeout. Calls
+    share the backoff, so the failures of others could otherwise leave this one no time to be sent.
+
     Raises a ``ClientError`` on failure. To abort the call, throw in ``ClientClosed``; it becomes
     ``WriteCutOff`` if a write may have been applied.
     """
@@ -549,12 +552,13 @@ def attempts(
 
 def _attempts(state: _RetryState[T], limits: Limits, outer_clock: Callable[[], float]) -> Steps[T]:
     call, router, clock = state.call, state.router, state.clock
+    halfway_s = (state.started_s + state.deadline_s - call.long_poll_s) / 2
     while True:
         left_s = min(state.deadline_s - clock(), state.retry_until_s - outer_clock())
         choice = router.choose(clock(), prefers_leader=call.prefers_leader, failures=state.failures)
         if left_s <= 0 or (choice.wait_s + ATTEMPT_S_MIN > left_s and state.attempts):
             raise state.timed_out()
-        if 0 < choice.wait_s < left_s:
+        if choice.wait_s > 0 and (state.attempts or clock() + choice.wait_s < halfway_s):
             yield Pause(choice.wait_s)
             continue
         state.attempts += 1

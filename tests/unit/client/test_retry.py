@@ -24,9 +24,11 @@ from kvorum.client.request import Call, Response
 from kvorum.client.retry import (
     BACKOFF_S_MAX,
     Cause,
+    Pause,
     Reply,
     Router,
     Send,
+    attempts,
     causes_of,
     parse_endpoints,
 )
@@ -149,6 +151,30 @@ def test_the_first_attempt_ignores_the_backoff() -> None:
     course.router.failed("a", course.now_s, retry_after_s=20)
     course.run(calls.get("k"), in_turn(FOUND), timeout_s=1.0)
     assert course.asked == ["a"]
+
+
+@pytest.mark.parametrize("long_poll_s", [0.0, 10.0])
+@pytest.mark.parametrize(("backoff_s", "pauses"), [(0.75, [0.75]), (1.25, []), (1.999, [])])
+def test_the_first_attempt_keeps_half_of_the_timeout(
+    long_poll_s: float, backoff_s: float, pauses: list[float]
+) -> None:
+    course = Course("a")
+    course.router.failed("a", course.now_s, retry_after_s=backoff_s)
+    call = write_call("poll", "POST", "/locks/x", lambda got: got.status, long_poll_s=long_poll_s)
+    course.run(call, in_turn(DONE), timeout_s=2.0)
+    assert course.pauses == pauses
+    assert course.sent[0].total_s >= long_poll_s + 1.0
+
+
+def test_other_calls_that_keep_failing_do_not_starve_a_keepalive() -> None:
+    course = Course("a")
+    keep_alive = calls.keep_alive("l")
+    steps = attempts(keep_alive, course.router, LIMITS, course.clock, course.clock, timeout_s=3.01)
+    course.router.failed("a", course.now_s, retry_after_s=1)
+    while isinstance(step := next(steps), Pause):
+        course.now_s += step.seconds + 0.004  # Timers fire late.
+        course.router.failed("a", course.now_s, retry_after_s=1)
+    assert step.total_s > 1.5
 
 
 def test_a_write_that_no_node_accepted_is_reported_as_not_applied(course: Course) -> None:
