@@ -8,6 +8,8 @@ name: kvorum
 
 x-settings: &settings
   OTHER_NODES: node1:8001,node2:8001,node3:8001
+  # Empty nodes must not form a second cluster while a node with data is down.
+  WAIT_FOR_ALL_NODES: "true"
   # Reject other host names, so that a web page cannot reach the nodes by DNS rebinding.
   ALLOWED_HOSTS: node1,node2,node3,host.docker.internal
 

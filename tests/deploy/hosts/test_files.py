@@ -24,6 +24,7 @@ def test_the_compose_nodes_form_one_cluster_on_separate_volumes() -> None:
     for name, service in NODES.items():
         settings = load_settings(None, service["environment"])
         assert not settings.warnings
+        assert settings.wait_for_all_nodes
         assert (settings.self_id, settings.self_address) == (name, f"{name}:8001")
         assert sorted(settings.members) == [f"{node}:8001" for node in NODES]
         assert service["volumes"] == [f"{name}:/var/lib/kvorum"]
@@ -83,6 +84,7 @@ def test_the_unit_and_the_env_file_match() -> None:
     assert int(service["RestartPreventExitStatus"]) == Exit.USAGE
     settings = load_settings(UNIT.with_name("node.env"), {})
     assert not settings.warnings
+    assert settings.wait_for_all_nodes
     assert settings.data_dir == Path("/var/lib", service["StateDirectory"])
     assert Path(settings.audit_log).parent == Path("/var/log", service["LogsDirectory"])
     assert f"\n{settings.audit_log} {{" in UNIT.with_name("logrotate.conf").read_text()
