@@ -3,6 +3,7 @@
 import os
 import re
 import secrets
+import shlex
 import socket
 import stat
 from argparse import Namespace
@@ -182,11 +183,24 @@ def make_node(directory: Path, hosts: Sequence[str], days: int) -> str:
 
     Raises OSError or ToolError.
     """
+    former = _former_hosts(directory)
+    names = tuple(hosts) or former or tuple(dict.fromkeys((*LOCAL, socket.gethostname().lower())))
+    _require_former_hosts(directory / f"{NODE}.crt", former, names)
     ca = _load_or_create_ca(directory, NODES, "kvorum authority")
-    names = tuple(hosts) or _former_hosts(directory)
-    names = names or tuple(dict.fromkeys((*LOCAL, socket.gethostname().lower())))
     certificate = _write(directory, NODE, for_node(ca, names, days))
     return f"{printable(str(certificate))}: for {', '.join(names)}, {days} days"
+
+
+def _require_former_hosts(certificate: Path, former: Sequence[str], hosts: Sequence[str]) -> None:
+    """Raise ToolError if a certificate for ``hosts`` would drop a host of the one it replaces."""
+    kept = {_host(host.lower()) for host in hosts}
+    if dropped := [host for host in former if _host(host.lower()) not in kept]:
+        every = shlex.quote(",".join([*dropped, *hosts]))
+        raise ToolError(
+            f"{certificate} is valid for {', '.join(dropped)}, which --host does not list",
+            hint=f"To add hosts, pass --host {every}. To drop hosts, or to give each node its "
+            f"own certificate, first move {NODE}.crt and {NODE}.key away.",
+        )
 
 
 def _make_users(directory: Path, users: Sequence[str], days: int) -> list[str]:

@@ -56,6 +56,22 @@ def test_a_renewal_keeps_the_ca_and_the_hosts(tmp_path: Path) -> None:
     assert (tmp_path / "tls.crt").read_bytes() != before
 
 
+def test_a_new_host_does_not_replace_the_others(tmp_path: Path) -> None:
+    certs(tmp_path, "--host", "node1,Node2,::1")
+    before = {path: path.read_bytes() for path in tmp_path.iterdir()}
+    error = certs(tmp_path, "--host", "node4,node2,0::1", code=1).err
+    assert "is valid for node1, which --host does not list" in error
+    assert {path: path.read_bytes() for path in tmp_path.iterdir()} == before
+    suggested = error.partition("pass --host ")[2].partition(". ")[0]
+    assert "for node1, node4, node2, 0::1," in certs(tmp_path, "--host", suggested).out
+
+
+def test_hosts_can_be_dropped_after_the_certificate_is_moved_away(tmp_path: Path) -> None:
+    certs(tmp_path, "--host", "node1")
+    (tmp_path / "tls.crt").rename(tmp_path / "node1.crt")
+    assert "for node2, 365 days" in certs(tmp_path, "--host", "node2").out
+
+
 def test_private_keys_are_readable_only_by_their_owner(tmp_path: Path) -> None:
     certs(tmp_path)
     modes = {path.name: path.stat().st_mode & 0o077 for path in tmp_path.iterdir()}
