@@ -7,15 +7,29 @@ adds two files that point there:
 - `kvorum.py` serves imports. Python prefers a directory `kvorum/` to it, so the full package takes
   precedence whenever it is installed. Unlike a .pth file, it also works with `pip --target`.
 - `_kvorum_client.pth` serves type checkers and editors, which do not run `kvorum.py`.
+
+The sources are in `../service` in a checkout, and in `service` in an sdist. No symlink joins the
+two, because Git for Windows checks symlinks out as text files.
 """
 
 import runpy
 import shutil
 from pathlib import Path
 
-from setuptools import setup
+from setuptools import find_packages, setup
 from setuptools.command.build_py import build_py
+from setuptools.command.sdist import sdist
 
+SOURCE = "service" if Path("PKG-INFO").exists() else "../service"
+PACKAGES = (
+    "kvorum",
+    "kvorum.bulk",
+    "kvorum.cli*",
+    "kvorum.client*",
+    "kvorum.rollout",
+    "kvorum.schemas",
+    "kvorum.util",
+)
 DIRECTORY = "_kvorum_client"
 REDIRECT = f'''\
 """The Python client of kvorum. Its modules are in {DIRECTORY}/kvorum."""
@@ -41,7 +55,22 @@ class BuildInOwnDirectory(build_py):
         (built / f"{DIRECTORY}.pth").write_text(f"{DIRECTORY}\n")
 
 
+class SdistWithSources(sdist):
+    def make_release_tree(self, base_dir: str, files: list[str]) -> None:
+        """Copy the files of `../service` to `service` in the archive."""
+        outside = [Path(file) for file in files if Path(file).parts[0] == ".."]
+        super().make_release_tree(base_dir, [file for file in files if Path(file) not in outside])
+        for file in outside:
+            copy = base_dir / file.relative_to("..")
+            copy.parent.mkdir(parents=True, exist_ok=True)
+            shutil.copy(file, copy)
+
+
+version = runpy.run_path(f"{SOURCE}/kvorum/version.py")
 setup(
-    cmdclass={"build_py": BuildInOwnDirectory},
-    options=runpy.run_path("service/kvorum/version.py")["build_options"](),
+    version=version["VERSION"],
+    package_dir={"": SOURCE},
+    packages=find_packages(SOURCE, include=PACKAGES),
+    cmdclass={"build_py": BuildInOwnDirectory, "sdist": SdistWithSources},
+    options=version["build_options"](),
 )

@@ -14,17 +14,46 @@ from tools.release.chart import package_chart
 IMPORT = "import sys; sys.path[:0] = sys.argv[1:]; import kvorum.client as c; print(c.__file__)"
 
 
+def build(kind: str, project: Path) -> Path:
+    script = f"from setuptools import build_meta; build_meta.build_{kind}('{kind}')"
+    subprocess.run([sys.executable, "-c", script], cwd=project, check=True)
+    [built] = (project / kind).iterdir()
+    return built
+
+
 @pytest.fixture(scope="module")
-def client_wheel(tmp_path_factory: pytest.TempPathFactory) -> Path:
-    copy = tmp_path_factory.mktemp("release") / "client"
+def client_project(tmp_path_factory: pytest.TempPathFactory) -> Path:
+    checkout = tmp_path_factory.mktemp("release")
     ignored = shutil.ignore_patterns("__pycache__", "*.egg-info", "build")
-    shutil.copytree(ROOT / "client", copy, ignore=ignored)
-    (copy / "build/lib/kvorum").mkdir(parents=True)
-    (copy / "build/lib/kvorum/left_by_an_earlier_build.py").touch()
-    script = "from setuptools import build_meta; build_meta.build_wheel('dist')"
-    subprocess.run([sys.executable, "-c", script], cwd=copy, check=True)
-    [wheel] = copy.glob("dist/*.whl")
-    return wheel
+    for name in ("client", "service"):
+        shutil.copytree(ROOT / name, checkout / name, ignore=ignored)
+    return checkout / "client"
+
+
+@pytest.fixture(scope="module")
+def client_wheel(client_project: Path) -> Path:
+    (client_project / "build/lib/kvorum").mkdir(parents=True)
+    (client_project / "build/lib/kvorum/left_by_an_earlier_build.py").touch()
+    return build("wheel", client_project)
+
+
+def test_the_client_needs_no_symlink() -> None:
+    """Git for Windows checks a symlink out as a text file with the path of its target."""
+    assert [path for path in (ROOT / "client").iterdir() if path.is_symlink()] == []
+    assert (ROOT / "client/LICENSE").read_bytes() == (ROOT / "LICENSE").read_bytes()
+
+
+def test_the_client_sdist_builds_the_same_wheel(
+    client_project: Path, client_wheel: Path, tmp_path: Path
+) -> None:
+    sdist = build("sdist", client_project)
+    subprocess.run(["tar", "-xf", sdist, "--strip-components=1"], cwd=tmp_path, check=True)
+    with (
+        zipfile.ZipFile(client_wheel) as direct,
+        zipfile.ZipFile(build("wheel", tmp_path)) as built,
+    ):
+        assert sorted(built.namelist()) == sorted(direct.namelist())
+        assert "_kvorum_client/kvorum/py.typed" in built.namelist()
 
 
 def test_the_packaged_chart_runs_the_released_image(tmp_path: Path) -> None:

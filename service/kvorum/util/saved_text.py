@@ -10,6 +10,8 @@ from contextlib import suppress
 from io import StringIO
 from typing import NamedTuple
 
+from kvorum.util.reporting import ToolError
+
 _MARKS = (
     (b"\xff\xfe\x00\x00", "utf-32"),  # Must come first: it starts with the UTF-16 BOM.
     (b"\x00\x00\xfe\xff", "utf-32"),
@@ -70,7 +72,11 @@ def assignments(text: str) -> Iterator[Assignment]:
 
     python-dotenv would discard everything from an unclosed quote to the next quote.
     """
-    from dotenv.parser import Reader, parse_binding  # noqa: PLC0415  # not in kvorum-client
+    try:
+        from dotenv.parser import Reader, parse_binding  # noqa: PLC0415  # not in kvorum-client
+    except ModuleNotFoundError as error:
+        advice = "run `pip install python-dotenv`"
+        raise ToolError(f"reading an env file requires python-dotenv: {advice}") from error
 
     reader = Reader(StringIO(_LEADING_MARK.sub("", text)))  # `cat` leaves BOMs in the middle
     while reader.has_next():

@@ -9,6 +9,7 @@ from typing import Any
 import pytest
 
 from kvorum.cli.arguments import NEEDS_SERVER_PACKAGE, TOPICS
+from tests.support.ports import free_port
 
 ROOT = Path(__file__).resolve().parents[3]
 
@@ -127,6 +128,23 @@ def test_another_command_says_what_to_install(command: str) -> None:
     assert line.startswith("kvorum: this command needs the full kvorum package (module ")
     assert "pip install kvorum" not in line, "a package index may have an unrelated package"
     assert line.endswith(" missing). See docs/getting-started/install.md in the kvorum repository.")
+
+
+@pytest.mark.parametrize(
+    ("command", "name", "package"),
+    [
+        ("import", "a.env", "python-dotenv"),
+        ("import", "a.yaml", "pyyaml"),
+        ("auth apply", "a.yaml", "pyyaml"),
+    ],
+)
+def test_a_file_format_names_the_library_that_it_needs(
+    command: str, name: str, package: str, tmp_path: Path
+) -> None:
+    (file := tmp_path / name).write_text("A=1\n" if name == "a.env" else "a: 1\n")
+    done = alone(MAIN, *command.split(), str(file), "--endpoint", f"127.0.0.1:{free_port()}")
+    assert done.returncode == 1
+    assert f"`pip install {package}`" in done.stderr
 
 
 def test_both_projects_are_of_one_version() -> None:
