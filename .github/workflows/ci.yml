@@ -22,14 +22,13 @@ jobs:
     container:
       image: python:3.15-bookworm
       options: --privileged --init
-    env: # The checkout belongs to the runner's user, and Git runs as root.
-      GIT_CONFIG_COUNT: 1
-      GIT_CONFIG_KEY_0: safe.directory
-      GIT_CONFIG_VALUE_0: "*"
     steps:
       - uses: actions/checkout@3d3c42e5aac5ba805825da76410c181273ba90b1 # v7.0.1
         with:
           persist-credentials: false
+      # The checkout belongs to the runner's user, and Git runs as root. GIT_CONFIG_* variables
+      # would not reach the process that reads the source of a local clone.
+      - run: git config --system --add safe.directory '*'
       - run: PATH="/usr/bin:$PATH" make ci
 
   release:
