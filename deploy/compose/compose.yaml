@@ -10,6 +10,7 @@ x-settings: &settings
   OTHER_NODES: node1:8001,node2:8001,node3:8001
   # Empty nodes must not form a second cluster while a node with data is down.
   WAIT_FOR_ALL_NODES: "true"
+  ETCD_ADDRESS: 0.0.0.0:2379 # published from port 23791, so that a real etcd can keep 2379
   # Reject other host names, so that a web page cannot reach the nodes by DNS rebinding.
   ALLOWED_HOSTS: node1,node2,node3,host.docker.internal
 
@@ -45,7 +46,8 @@ services:
       SELF_ID: node1
       SELF_ADDRESS: node1:8001
       REST_URL: http://localhost:8081/
-    ports: ["127.0.0.1:8081:8081"]
+      ETCD_ADVERTISE_ADDRESS: localhost:23791
+    ports: ["127.0.0.1:8081:8081", "127.0.0.1:23791:2379"]
     volumes: [node1:/var/lib/kvorum]
 
   node2:
@@ -55,7 +57,8 @@ services:
       SELF_ID: node2
       SELF_ADDRESS: node2:8001
       REST_URL: http://localhost:8082/
-    ports: ["127.0.0.1:8082:8081"]
+      ETCD_ADVERTISE_ADDRESS: localhost:23792
+    ports: ["127.0.0.1:8082:8081", "127.0.0.1:23792:2379"]
     volumes: [node2:/var/lib/kvorum]
 
   node3:
@@ -65,7 +68,8 @@ services:
       SELF_ID: node3
       SELF_ADDRESS: node3:8001
       REST_URL: http://localhost:8083/
-    ports: ["127.0.0.1:8083:8081"]
+      ETCD_ADVERTISE_ADDRESS: localhost:23793
+    ports: ["127.0.0.1:8083:8081", "127.0.0.1:23793:2379"]
     volumes: [node3:/var/lib/kvorum]
 
   prometheus:

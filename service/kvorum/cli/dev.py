@@ -45,6 +45,16 @@ class NodePlan(NamedTuple):
     env_file: Path
     command: tuple[str, ...]
     directory: Path
+    added_etcd_address: str = ""
+    """The ETCD_ADDRESS that `kvorum dev` chose, because the node's settings have none."""
+
+    @property
+    def added_environ(self) -> dict[str, str]:
+        return {"ETCD_ADDRESS": self.added_etcd_address} if self.added_etcd_address else {}
+
+    @property
+    def etcd_address(self) -> str:
+        return self.settings.etcd_address or self.added_etcd_address
 
     @property
     def name(self) -> str:
@@ -80,9 +90,9 @@ class NodePlan(NamedTuple):
     @property
     def restart_command(self) -> str:
         """The shell command that starts this node manually, from any directory."""
-        if len(self.command) == 1:
-            return shlex.quote(self.command[0])
-        return f"kvorum serve --env-file {shlex.quote(str(self.env_file))}"
+        variables = [f"{name}={value}" for name, value in self.added_environ.items()]
+        serve = ("kvorum", "serve", "--env-file", str(self.env_file))
+        return shlex.join([*variables, *(self.command if len(self.command) == 1 else serve)])
 
 
 def find_env_files(directory: Path) -> list[Path]:
@@ -115,6 +125,23 @@ def _plan(env_file: Path, settings: Settings) -> NodePlan:
     here = (sys.executable, "-m", "kvorum.cli.main", "serve", "--env-file", str(env_file))
     command = (str(script),) if script.is_file() else here
     return NodePlan(settings, env_file, command, env_file.parent)
+
+
+_ADDED_ETCD_PORTS = range(23791, 24000)
+"""Not 2379, so that the same commands work beside a real etcd, and never write to it."""
+
+
+def with_etcd_api(nodes: Sequence[NodePlan], is_taken: Callable[[str], bool]) -> list[NodePlan]:
+    """Give a free etcd port to each node that does not set ETCD_ADDRESS, not even to ""."""
+    configured = {split_address(address)[1] for node in nodes for _, address in _listeners(node)}
+    candidates = (f"localhost:{port}" for port in _ADDED_ETCD_PORTS if port not in configured)
+    free = (address for address in candidates if not is_taken(address))
+    return [
+        node
+        if "etcd_address" in node.settings.model_fields_set
+        else node._replace(added_etcd_address=next(free, ""))
+        for node in nodes
+    ]
 
 
 def nearby(path: Path) -> Path:
@@ -152,7 +179,7 @@ class Child:
             process = await asyncio.create_subprocess_exec(
                 *plan.command,
                 cwd=plan.directory,
-                env=dict(environ),
+                env={**environ, **plan.added_environ},
                 stdin=asyncio.subprocess.DEVNULL,
                 stdout=log,
                 stderr=log,
@@ -423,7 +450,7 @@ def welcome(children: Sequence[Child], leader: str) -> str:
         f"  Metrics:           {curl} {first}/metrics",
         f"  Logs:              tail -f {logs}/*.log",
     ]
-    if served := ",".join(filter(None, (child.plan.settings.etcd_address for child in children))):
+    if served := ",".join(filter(None, (child.plan.etcd_address for child in children))):
         trusted = f" ETCDCTL_CACERT={etcd_ca}" if (etcd_ca := _typed(plan.ca_file)) else ""
         user = f' ETCDCTL_USER="root:$(cat {password})"' if password else ""
         lines.append(f"  etcd clients:      export ETCDCTL_ENDPOINTS={served}{trusted}{user}")
@@ -577,6 +604,7 @@ def run_dev(arguments: Namespace, console: Console) -> int:
         console.warn("\n  ".join(["kvorum: the cluster cannot start:", *busy]))
         console.warn("Is another cluster running? `ss -ltnp` shows which process is using a port.")
         return Exit.FAILED
+    nodes = with_etcd_api(nodes, is_taken)
     # Developers read these logs directly, so default to the human-readable format.
     supervisor = Supervisor(nodes, {"LOG_FORMAT": "human", **os.environ}, console)
     return asyncio.run(supervisor.run())

@@ -28,8 +28,11 @@ def test_the_compose_nodes_form_one_cluster_on_separate_volumes() -> None:
         assert (settings.self_id, settings.self_address) == (name, f"{name}:8001")
         assert sorted(settings.members) == [f"{node}:8001" for node in NODES]
         assert service["volumes"] == [f"{name}:/var/lib/kvorum"]
-        (published,) = service["ports"]
-        assert f":{published.split(':')[1]}" in settings.rest_url
+        published = {port.split(":")[2]: port.split(":")[1] for port in service["ports"]}
+        assert f":{published['8081']}" in settings.rest_url
+        assert settings.etcd_address == "0.0.0.0:2379"
+        assert settings.etcd_advertise_address == f"localhost:{published['2379']}"
+        assert settings.etcd_advertise_address in (ROOT / "README.md").read_text()
 
 
 def test_compose_publishes_ports_only_on_localhost() -> None:
@@ -85,6 +88,7 @@ def test_the_unit_and_the_env_file_match() -> None:
     settings = load_settings(UNIT.with_name("node.env"), {})
     assert not settings.warnings
     assert settings.wait_for_all_nodes
+    assert settings.etcd_address
     assert settings.data_dir == Path("/var/lib", service["StateDirectory"])
     assert Path(settings.audit_log).parent == Path("/var/log", service["LogsDirectory"])
     assert f"\n{settings.audit_log} {{" in UNIT.with_name("logrotate.conf").read_text()

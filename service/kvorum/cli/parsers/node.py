@@ -43,8 +43,9 @@ examples:
 DEV = """\
 Start a local development cluster. With N, create N nodes and keep their env files and data in
 kvorum-dev for the next run. Without N, start one node per env file, using the script runN.sh if
-there is one next to N.env. The command waits for a leader, prints example commands, reports nodes
-that exit, and stops all nodes on Ctrl-C.
+there is one next to N.env. Nodes that do not set ETCD_ADDRESS serve the etcd API on localhost, from
+port 23791. The command waits for a leader, prints example commands, reports nodes that exit, and
+stops all nodes on Ctrl-C.
 
 examples:
   kvorum dev 3
@@ -407,8 +408,8 @@ Create TLS certificates for a test or a small installation: a CA (ca.crt, ca.key
 certificate (tls.crt, tls.key), which all nodes can share. Keep the keys secret: anyone who has
 ca.key can impersonate a node.
 
-Run the command again to renew the certificate with the same CA and, unless you pass --host, the
-same hosts. Running nodes reload it automatically.
+Run the command again to renew the certificate with the same CA and hosts. Running nodes reload it
+automatically. To add a host, pass --host with the new one and all that the certificate has.
 
 With --user, create client certificates instead. They are signed by a separate CA, users-ca.crt,
 which you configure as the nodes' TLS_CLIENT_CA_FILE.

@@ -6,7 +6,7 @@ from pathlib import Path
 
 import pytest
 
-from kvorum.cli.dev import find_env_files, generated_files, plan_nodes
+from kvorum.cli.dev import find_env_files, generated_files, plan_nodes, with_etcd_api
 from kvorum.errors import ConfigurationError
 from kvorum.util.addresses import rest_url
 from tests.support.cli.command_line import CommandLine
@@ -182,3 +182,17 @@ def test_wildcard_rest_address_is_reached_over_loopback() -> None:
     assert rest_url("0.0.0.0:8081") == "http://localhost:8081"
     assert rest_url("[::]:8081") == "http://localhost:8081"
     assert rest_url("[fe80::1]:8081") == "http://[fe80::1]:8081"
+
+
+def test_nodes_without_an_etcd_address_get_a_free_one(directory: Directory) -> None:
+    nodes = plan_nodes(find_env_files(directory.path), {})
+    served = with_etcd_api(nodes, lambda address: address == "localhost:23792")
+    assert [node.etcd_address for node in served] == [f"localhost:2379{n}" for n in (1, 3, 4)]
+
+
+def test_a_configured_etcd_address_is_kept_even_if_empty(directory: Directory) -> None:
+    directory.write_env(2, ETCD_ADDRESS="localhost:23791")
+    directory.write_env(3, ETCD_ADDRESS="")
+    nodes = with_etcd_api(plan_nodes(find_env_files(directory.path), {}), lambda _: False)
+    assert [node.etcd_address for node in nodes] == ["localhost:23792", "localhost:23791", ""]
+    assert [node.added_environ for node in nodes[1:]] == [{}, {}]

@@ -89,7 +89,8 @@ async def test_next_steps_use_the_real_addresses(
     assert f"http://127.0.0.1:{first}/swagger/index.html" in dev.seen
     assert f'    export PATH="{Path(sys.executable).parent}:$PATH"' in dev.seen
     assert f"    export KVORUM_ENDPOINT=http://127.0.0.1:{first}" in dev.seen
-    way_back = f"Restart it:        {fakes.path}/run2.sh"
+    etcd = (await dev.until("export ETCDCTL_ENDPOINTS=(.*)"))[1].split(",")
+    way_back = f"Restart it:        ETCD_ADDRESS={etcd[1]} {fakes.path}/run2.sh"
     assert f"kill -9 {await fakes.pid(2)}\n  {way_back}" in dev.seen
     assert f"tail -f {fakes.path}/data/*.log" in dev.seen
 
@@ -113,7 +114,7 @@ async def test_a_killed_node_is_reported_and_the_others_keep_running(
     await dev.until("Ctrl-C to stop all nodes")
     os.kill(await fakes.pid(3), signal.SIGKILL)
     await dev.until("Node-3 was killed by SIGKILL; 2 of 3 nodes are running")
-    await dev.until("restart it with: /.*/run3\\.sh")
+    await dev.until("restart it with: ETCD_ADDRESS=\\S+ /.*/run3\\.sh")
     assert is_alive(await fakes.pid(1))
 
 
