@@ -24,7 +24,7 @@ paths:
       - name: key
         in: path
         required: true
-        description: 'Percent-encoded UTF-8, at most KEY_BYTES_MAX bytes (default 1024) after decoding.
+        description: 'Percent-encoded UTF-8, at most KEY_BYTES_MAX bytes (default 4096) after decoding.
           It may contain `/`, encoded or not, and is never normalized: `a//b` and `a/b` are two keys.'
         example: colour
         schema:
@@ -160,7 +160,7 @@ paths:
       - name: key
         in: path
         required: true
-        description: 'Percent-encoded UTF-8, at most KEY_BYTES_MAX bytes (default 1024) after decoding.
+        description: 'Percent-encoded UTF-8, at most KEY_BYTES_MAX bytes (default 4096) after decoding.
           It may contain `/`, encoded or not, and is never normalized: `a//b` and `a/b` are two keys.'
         example: colour
         schema:
@@ -294,7 +294,7 @@ paths:
       - name: key
         in: path
         required: true
-        description: 'Percent-encoded UTF-8, at most KEY_BYTES_MAX bytes (default 1024) after decoding.
+        description: 'Percent-encoded UTF-8, at most KEY_BYTES_MAX bytes (default 4096) after decoding.
           It may contain `/`, encoded or not, and is never normalized: `a//b` and `a/b` are two keys.'
         example: colour
         schema:
@@ -424,7 +424,7 @@ paths:
       - name: key
         in: path
         required: true
-        description: 'Percent-encoded UTF-8, at most KEY_BYTES_MAX bytes (default 1024) after decoding.
+        description: 'Percent-encoded UTF-8, at most KEY_BYTES_MAX bytes (default 4096) after decoding.
           It may contain `/`, encoded or not, and is never normalized: `a//b` and `a/b` are two keys.'
         example: colour
         schema:
@@ -525,7 +525,7 @@ paths:
       - name: key
         in: path
         required: true
-        description: 'Percent-encoded UTF-8, at most KEY_BYTES_MAX bytes (default 1024) after decoding.
+        description: 'Percent-encoded UTF-8, at most KEY_BYTES_MAX bytes (default 4096) after decoding.
           It may contain `/`, encoded or not, and is never normalized: `a//b` and `a/b` are two keys.'
         example: colour
         schema:
@@ -636,7 +636,7 @@ paths:
       - name: key
         in: path
         required: true
-        description: 'Percent-encoded UTF-8, at most KEY_BYTES_MAX bytes (default 1024) after decoding.
+        description: 'Percent-encoded UTF-8, at most KEY_BYTES_MAX bytes (default 4096) after decoding.
           It may contain `/`, encoded or not, and is never normalized: `a//b` and `a/b` are two keys.'
         example: colour
         schema:

@@ -15,7 +15,7 @@ class RestOptions(Struct, frozen=True, kw_only=True):
     """The settings of the REST API."""
 
     version: str
-    key_bytes_max: int = 1024
+    key_bytes_max: int = 4096
     value_bytes_max: int = 1536 * 1024
     log_bytes_max: int = 8 << 20
     """The approximate size limit of one ``/cluster/log`` response."""

@@ -260,7 +260,7 @@ class Settings(BaseSettings):
     """File for the audit log, in JSON lines. -: standard output. Empty: disabled."""
     audit_reads: bool = False
     """If true, AUDIT_LOG also records reads and watches."""
-    key_bytes_max: int = Field(1024, ge=1, le=65_535)
+    key_bytes_max: int = Field(4096, ge=1, le=65_535)
     """Maximum size of a key, in UTF-8 bytes."""
     value_bytes_max: int = Field(1_572_864, ge=1, le=4 * MIB)
     """Maximum size of a value, in bytes."""

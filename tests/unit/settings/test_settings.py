@@ -87,11 +87,15 @@ class TestValues:
         text = (ROOT / "1.env").read_text(encoding="utf-8")
         assert re.findall(r"^(\w+)=", text, re.MULTILINE) == list(CONTRACT)
 
+    def test_a_queue_sized_for_keys_of_one_kib_is_still_valid(self) -> None:
+        smallest = 1024 + 2 * 1_572_864
+        assert load(PENDING_BYTES_MAX=str(smallest)).pending_bytes_max == smallest
+
     def test_eight_variables_suffice(self) -> None:
         settings = load()
         assert settings.data_dir == Path("data/Node-1")
         assert settings.listen_address == "localhost:8001"
-        assert settings.key_bytes_max == 1024
+        assert settings.key_bytes_max == 4096
         assert settings.value_bytes_max == 1_572_864
         assert settings.pending_bytes_max == 64 << 20
         assert (settings.snapshot_entries, settings.snapshot_bytes) == (100_000, 64 << 20)
@@ -291,7 +295,7 @@ class TestProblems:
             ("SELF_ID", "x" * 65, "is not 1 to 64 letters"),
             ("SELF_ID", "", "'' is not 1 to 64 letters"),
             ("EXECUTED_COMMANDS_KEY", "", "is empty"),
-            ("EXECUTED_COMMANDS_KEY", "я" * 513, "has 1026 bytes, more than KEY_BYTES_MAX, 1024"),
+            ("EXECUTED_COMMANDS_KEY", "я" * 2049, "has 4098 bytes, more than KEY_BYTES_MAX, 4096"),
             ("DATA_DIR", "", "is empty"),
             ("SELF_ADDRESS", "localhost", "must end in a port"),
             ("SELF_ADDRESS", "0.0.0.0:8001", "cannot be reached from another node"),

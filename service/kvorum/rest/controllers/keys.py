@@ -113,7 +113,7 @@ Key = Annotated[
     str,
     in_path(
         "key",
-        "Percent-encoded UTF-8, at most KEY_BYTES_MAX bytes (default 1024) after decoding. It may "
+        "Percent-encoded UTF-8, at most KEY_BYTES_MAX bytes (default 4096) after decoding. It may "
         "contain `/`, encoded or not, and is never normalized: `a//b` and `a/b` are two keys.",
         "colour",
     ),

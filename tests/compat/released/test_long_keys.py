@@ -1,0 +1,27 @@
+"""Keys above the last release's default limit are safe in a cluster that still runs it."""
+
+from pathlib import Path
+
+from tests.compat.released.kept import Released
+from tests.support.nodes import LocalCluster
+
+KEY = "k" * 4096
+
+
+def test_released_nodes_replicate_and_keep_a_long_key(
+    latest_release: Released, tmp_path: Path
+) -> None:
+    with LocalCluster(tmp_path) as cluster:
+        upgraded, *released = cluster.nodes
+        for node in released:
+            node.environ["PYTHONPATH"] = str(latest_release.path)
+        cluster.start_all()
+        assert upgraded.put(KEY, "long").status_code == 200
+        for node in released:
+            assert [item["key"] for item in node.request("GET", "/keys").json()["items"]] == [KEY]
+            assert node.request("GET", f"/key/{KEY}").status_code == 413
+
+        # A rollback keeps the key reachable with the setting that the upgrade notes give.
+        upgraded.stop()
+        upgraded.start(PYTHONPATH=str(latest_release.path), KEY_BYTES_MAX="4096")
+        assert upgraded.request("GET", f"/key/{KEY}").json()["value"] == "long"
