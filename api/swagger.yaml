@@ -4259,6 +4259,7 @@ paths:
                 term: 3
                 lastContactMs: 12
                 isJoint: false
+                margin: 1
                 store:
                   keys: 1204
                   sizeBytes: 98304
@@ -4282,6 +4283,11 @@ paths:
                   role: voter
                   state: leader
                   answers: true
+                  isCutOff: false
+                  unreachable:
+                  - text
+                  marginIfRemoved: 0
+                  marginIfPromoted: 1
                   ageMs: 120
                   refusal: null
                   mismatches: 0
@@ -4346,6 +4352,7 @@ paths:
                 clusterId: 5f0c2a9e3b7d1846
                 index: 31
                 isJoint: false
+                margin: 1
                 members:
                 - id: localhost:8006#1f
                   name: Node-6
@@ -4392,6 +4399,7 @@ paths:
                 clusterId: 5f0c2a9e3b7d1846
                 index: 31
                 isJoint: false
+                margin: 1
                 members:
                 - id: localhost:8006#1f
                   name: Node-6
@@ -4458,6 +4466,7 @@ paths:
                 clusterId: 5f0c2a9e3b7d1846
                 index: 31
                 isJoint: false
+                margin: 1
                 members:
                 - id: localhost:8006#1f
                   name: Node-6
@@ -4517,6 +4526,7 @@ paths:
                 clusterId: 5f0c2a9e3b7d1846
                 index: 31
                 isJoint: false
+                margin: 1
                 members:
                 - id: localhost:8006#1f
                   name: Node-6
@@ -4548,7 +4558,7 @@ paths:
       - cluster
       summary: Remove a member
       description: Its node stops serving permanently. A removed leader hands over when the change completes.
-        Returns 409 for the last voter.
+        Returns 409 for the last voter, or if the remaining voters would have no quorum.
       operationId: removeMember
       parameters:
       - name: id
@@ -4573,6 +4583,7 @@ paths:
                 clusterId: 5f0c2a9e3b7d1846
                 index: 31
                 isJoint: false
+                margin: 1
                 members:
                 - id: localhost:8006#1f
                   name: Node-6
@@ -5297,6 +5308,13 @@ components:
           examples:
           - false
           type: boolean
+        margin:
+          description: How many voters can fail while the others can still elect a leader, given the links
+            that work. Negative if too few are healthy and connected already.
+          examples:
+          - 1
+          type: integer
+          format: int64
         store:
           $ref: '#/components/schemas/StoreItem'
         members:
@@ -5322,6 +5340,7 @@ components:
       - term
       - lastContactMs
       - isJoint
+      - margin
       - store
       - members
       - findings
@@ -7213,6 +7232,32 @@ components:
         answers:
           description: Whether it responds to this node or to the leader.
           type: boolean
+        isCutOff:
+          description: Whether it is running, but has no contact with the cluster's leader.
+          examples:
+          - false
+          type: boolean
+        unreachable:
+          description: Ids of the running voters to which this voter cannot connect.
+          type: array
+          items:
+            type: string
+        marginIfRemoved:
+          description: 'For a voter: the cluster''s `margin` after its removal.'
+          examples:
+          - 0
+          anyOf:
+          - type: integer
+            format: int64
+          - type: 'null'
+        marginIfPromoted:
+          description: 'For a learner: the cluster''s `margin` after its promotion.'
+          examples:
+          - 1
+          anyOf:
+          - type: integer
+            format: int64
+          - type: 'null'
         ageMs:
           description: Milliseconds since either heard from it. 0 for this node.
           examples:
@@ -7339,6 +7384,10 @@ components:
       - role
       - state
       - answers
+      - isCutOff
+      - unreachable
+      - marginIfRemoved
+      - marginIfPromoted
       - ageMs
       - refusal
       - mismatches
@@ -7419,6 +7468,16 @@ components:
           examples:
           - false
           type: boolean
+        margin:
+          description: How many voters can fail while the others can still elect a leader, given the links
+            that work. Negative if too few are healthy and connected already. Null without a leader, or
+            if its release is too old.
+          examples:
+          - 1
+          anyOf:
+          - type: integer
+            format: int64
+          - type: 'null'
         member:
           description: The member that was added or promoted.
           $ref: '#/components/schemas/Member'
@@ -7432,6 +7491,7 @@ components:
       - clusterId
       - index
       - isJoint
+      - margin
       - members
     ModeBody:
       title: ModeBody

@@ -20,6 +20,12 @@ export interface MemberStatus {
   role: string;
   state: State;
   answers: boolean | null;
+  /** Whether it is running, but has no contact with the leader. Absent up to release 0.7. */
+  isCutOff?: boolean;
+  /** For a voter: the cluster's margin after its removal. Absent up to release 0.7. */
+  marginIfRemoved?: number | null;
+  /** For a learner: the cluster's margin after its promotion. Absent up to release 0.7. */
+  marginIfPromoted?: number | null;
   ageMs: number | null;
   /** Why the member stopped serving requests. */
   refusal: string | null;
@@ -65,6 +71,8 @@ export interface ClusterStatus {
   term: number;
   lastContactMs: number | null;
   isJoint: boolean;
+  /** How many voters can fail, given the links that work. Absent up to release 0.7. */
+  margin?: number;
   store: Store;
   members: MemberStatus[];
   findings: HealthIssue[];

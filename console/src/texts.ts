@@ -26,10 +26,19 @@ export function staleNote(receivedAt: number, node: string): string {
     : "This node has not responded yet. Retrying every second.";
 }
 
+/** Return the name of the cluster's leader, even if the responding node is cut off from it, or "". */
+function leaderOf({ leaderId, members, nodeId }: ClusterStatus): string {
+  const isCutOff = members.some((member) => member.name === nodeId && member.isCutOff);
+  return leaderId || (isCutOff && members.find((member) => member.state === "leader")?.name) || "";
+}
+
 export function leaderlessNote(status: ClusterStatus, node: string): string {
   const since =
     status.lastContactMs === null ? "" : ` ${node} last heard from a leader ${duration(status.lastContactMs)} ago.`;
-  return `The cluster has no leader, so writes are unavailable.${since} The data shown may be stale.`;
+  const problem = leaderOf(status)
+    ? `${node} is cut off from the leader, so use another node for writes.`
+    : "The cluster has no leader, so writes are unavailable.";
+  return `${problem}${since} The data shown may be stale.`;
 }
 
 /** Turn a phrase into a sentence. If it starts with one of `names`, that name keeps its case. */
@@ -44,7 +53,7 @@ export const majority = (voters: number): number => Math.floor(voters / 2) + 1;
 export const isVoter = (member: MemberStatus): boolean => member.role !== "learner";
 
 /** Return whether a member can persist log entries, and so counts towards the quorum. */
-export const canStore = (member: MemberStatus): boolean => member.answers !== false && !member.isDiskStalled;
+export const canStore = (member: MemberStatus): boolean => member.answers !== false && !member.isCutOff && !member.isDiskStalled;
 
 const isHealthy = (member: MemberStatus): boolean => canStore(member) && !member.refusal;
 
@@ -70,22 +79,24 @@ export function headline(status: ClusterStatus, staleSince = 0): Headline {
   if (staleSince) return pastHeadline(status, staleSince);
   const voters = status.members.filter(isVoter);
   const healthy = voters.filter(isHealthy).length;
-  const spare = healthy - majority(voters.length);
+  const spare = status.margin ?? healthy - majority(voters.length);
+  const leader = leaderOf(status);
   const healthyVoters = `${healthy} of ${plural(voters.length, "voter is healthy", "voters are healthy")}`;
-  if (!status.leaderId) {
+  if (!leader) {
     return {
       title: "No leader",
       detail: `${healthyVoters}; ${majority(voters.length)} are needed to elect a leader.`,
     };
   }
-  const leads = `${status.leaderId} is the leader in term ${count(status.term)}`;
+  const leads = `${leader} is the leader in term ${count(status.term)}`;
   const mayFail =
     spare > 0
       ? `The cluster can tolerate ${plural(spare, "failure", "failures")}.`
       : voters.filter(canStore).length < majority(voters.length)
         ? "Writes cannot be committed."
         : "The cluster cannot tolerate a failure.";
-  if (!status.members.every(isHealthy)) return { title: leads, detail: `${healthyVoters}. ${mayFail}` };
+  const hasBrokenLink = status.findings.some((issue) => issue.kind === "broken-link");
+  if (hasBrokenLink || !status.members.every(isHealthy)) return { title: leads, detail: `${healthyVoters}. ${mayFail}` };
   const title = status.members.length === 1 ? "The only member is healthy" : `All ${status.members.length} members are healthy`;
   return { title, detail: `${leads}. ${voters.length === 1 ? "With a single voter, there is no fault tolerance." : mayFail}` };
 }

@@ -44,6 +44,18 @@ test("a learner is removed without confirmation, and promoted only if it respond
   equal(promotion(silent, silent[3]!).off, "The member is not responding.");
 });
 
+test("a broken link disables only the removals that leave no quorum", () => {
+  const [leader, second, third] = members("+++") as [MemberStatus, MemberStatus, MemberStatus];
+  const all = [leader, second, third];
+  leader.marginIfRemoved = -1;
+  second.marginIfRemoved = 0;
+  equal(removal(all, leader).off, "The voters would have too few working links to elect a leader.");
+  equal(removal(all, second).off, undefined);
+  third.isCutOff = true;
+  leader.marginIfRemoved = 0;
+  equal(removal(all, leader).off, undefined, "the link goes with the leader");
+});
+
 test("a member whose disk is stalled does not count", () => {
   const three = members("+++");
   three[2]!.isDiskStalled = true;

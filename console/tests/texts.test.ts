@@ -1,13 +1,14 @@
 import { deepEqual, equal } from "node:assert/strict";
 import { test } from "node:test";
 
-import type { ClusterStatus, MemberStatus } from "../src/status.ts";
-import { headline, sentence } from "../src/texts.ts";
+import type { ClusterStatus, HealthIssue, MemberStatus } from "../src/status.ts";
+import { headline, leaderlessNote, sentence } from "../src/texts.ts";
 
 const cluster = (...members: Partial<MemberStatus>[]): ClusterStatus =>
   ({
     leaderId: "Node-1",
     term: 3,
+    findings: [] as HealthIssue[],
     members: members.map((member) => ({ role: "voter", answers: true, ...member })),
   }) as ClusterStatus;
 
@@ -24,6 +25,22 @@ test("only healthy members count towards fault tolerance", () => {
   // A member that rejects client requests still stores log entries.
   const rejecting = { refusal: "its state differs" };
   equal(headline(cluster({}, rejecting, stalled)).detail, "1 of 3 voters are healthy. The cluster cannot tolerate a failure.");
+});
+
+test("a broken link lowers the fault tolerance of healthy members", () => {
+  const status = { ...cluster({}, {}, {}), margin: 0, findings: [{ kind: "broken-link" } as HealthIssue] };
+  deepEqual(headline(status), {
+    title: "Node-1 is the leader in term 3",
+    detail: "3 of 3 voters are healthy. The cluster cannot tolerate a failure.",
+  });
+});
+
+test("a node that is cut off shows the same headline as the others", () => {
+  const status = { ...cluster({ name: "Node-1", state: "leader" }, {}, { name: "Node-3", isCutOff: true }), margin: 0 };
+  const own = { ...status, nodeId: "Node-3", leaderId: "", lastContactMs: null };
+  deepEqual(headline(own), headline(status));
+  equal(headline(own).detail, "2 of 3 voters are healthy. The cluster cannot tolerate a failure.");
+  equal(leaderlessNote(own, "Node-3"), "Node-3 is cut off from the leader, so use another node for writes. The data shown may be stale.");
 });
 
 test("a name at the start of a sentence keeps its case", () => {

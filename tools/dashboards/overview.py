@@ -50,9 +50,9 @@ _HEALTH = (
     ),
     _figure(
         "Failure tolerance",
-        "Active voters minus the quorum size. With all nodes up, it is 1 for three voters, 2 for "
-        "five and 0 for one. At 0, one more failure stops all writes, so restore the failed "
-        "voters.",
+        "How many voters may fail. With all nodes up and connected, it is 1 for three voters, 2 "
+        "for five and 0 for one. At 0, one more failure can stop all writes, so restore the failed "
+        "voters or links.",
         [Query("max(kvorum_quorum_margin{@})")],
         steps=above((1, GREEN), base=RED),
         nothing="no leader",

@@ -97,11 +97,12 @@ function Figures({ store }: { store: Store }) {
 }
 
 function badge(member: MemberStatus): IconName {
-  if (member.answers === false) return "cross";
+  if (member.answers === false || member.isCutOff) return "cross";
   return member.state === "leader" ? "crown" : "dot";
 }
 
 function standing(member: MemberStatus): string {
+  if (member.isCutOff) return "cut off from the leader";
   if (member.answers === false) {
     return member.ageMs === null ? "never reached" : `not responding for ${duration(member.ageMs)}`;
   }
@@ -116,7 +117,7 @@ function MemberRow({ member, onOpen }: { member: MemberStatus; onOpen: () => voi
   const isSilent = member.answers === false;
   const known = <T,>(value: T | null): T | null => (isSilent ? null : value);
   return (
-    <tr class={isSilent ? "silent" : member.state}>
+    <tr class={isSilent || member.isCutOff ? "silent" : member.state}>
       <th scope="row">
         <span class="badge">
           <Icon name={badge(member)} size={16} />

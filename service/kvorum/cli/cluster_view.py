@@ -29,7 +29,15 @@ class ClusterStatus(Struct, rename="camel", kw_only=True):
     members: tuple[MemberStatusItem, ...]
     findings: tuple[HealthIssue, ...] = ()
     notices: tuple[HealthIssue, ...] = ()
+    margin: int | None = None  # not reported by releases up to 0.7
     is_old: bool = False  # built by _status_of_old_node
+
+    @property
+    def leader(self) -> str:
+        """The name of the cluster's leader, even if the node is cut off from it, or ""."""
+        if self.leader_id or not self.own.is_cut_off:
+            return self.leader_id
+        return next((each.name or each.id for each in self.members if each.state == "leader"), "")
 
     @property
     def knows_others(self) -> bool:

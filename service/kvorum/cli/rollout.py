@@ -2,7 +2,7 @@
 
 import os
 from argparse import Namespace
-from collections.abc import Callable, Mapping
+from collections.abc import Callable
 from dataclasses import dataclass, field
 from datetime import UTC, datetime
 from time import monotonic
@@ -20,7 +20,7 @@ from kvorum.client.environment import ClientOptions
 from kvorum.client.model import Members
 from kvorum.client.request import Call
 from kvorum.rollout.phases import NodeSet, Phases, RolloutOptions, may_exist, nothing_to_prepare
-from kvorum.rollout.plan import REPLICAS_MAX, Ordinals, short_name
+from kvorum.rollout.plan import REPLICAS_MAX, Ordinals, Reported, short_name
 from kvorum.util.reporting import InvalidOption, ToolError, Unavailable
 from kvorum.util.text import json_line, printable
 
@@ -60,17 +60,18 @@ class LeaderView:
             raise Unavailable(f"{direct.options['endpoints'][0]} is not the leader")
         return own
 
-    def read_status(self) -> tuple[Mapping[str, str], int]:
+    def read_status(self) -> Reported:
         status = self._cluster.ask(status_call())
         if status is None:
-            return {}, 0
+            return Reported()
         found = {}
         for member in status.members:
             if member.refusal:
                 found[member.id] = f"rejects requests: {member.refusal}"
             elif member.is_disk_stalled:
                 found[member.id] = "has a stalled disk"
-        return found, status.store.get("formatLevel") or 0
+        links = tuple((one.id, other) for one in status.members for other in one.unreachable)
+        return Reported(found, status.store.get("formatLevel") or 0, links)
 
     def drain(self, address: str, member: str, seconds: float) -> None:
         self._direct(address, "must be drained").ask(calls.drain_member(member, seconds))

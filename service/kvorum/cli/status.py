@@ -61,7 +61,8 @@ def _best_informed(endpoints: Sequence[Endpoint]) -> ClusterStatus | None:
 
     def rank(status: ClusterStatus) -> tuple[int, ...]:
         own, has_leader = status.own, bool(status.leader_id)
-        progress = status.term, own.state == "leader", own.commit_index or 0
+        knows_links = status.margin is not None
+        progress = status.term, knows_links, own.state == "leader", own.commit_index or 0
         return not own.refusal, has_leader, not status.is_old, *progress
 
     return max((each.status for each in endpoints if each.status), key=rank, default=None)
@@ -72,6 +73,7 @@ def rows_of(endpoints: Sequence[Endpoint], view: ClusterStatus | None) -> list[R
 
     They are matched by name, because a member has a peer address and an endpoint a REST address.
     If one member is down and one unknown endpoint fails, they are assumed to be the same node.
+    If there are more, they cannot be paired, and the endpoints get no rows of their own.
     """
     left, matched = list(endpoints), dict[str, Endpoint]()
     members = view.members if view else ()
@@ -83,7 +85,9 @@ def rows_of(endpoints: Sequence[Endpoint], view: ClusterStatus | None) -> list[R
     down = [each for each in members if each.id not in matched and not each.answers]
     failed = [each for each in left if each.status is None]
     if len(down) == len(failed) == 1:
-        matched[down[0].id] = left.pop(left.index(failed[0]))
+        matched[down[0].id] = failed[0]
+    if down:
+        left = [each for each in left if each not in failed]
     knows_others = view is not None and view.knows_others
     rows = [_row(each, matched.get(each.id), knows_others=knows_others) for each in members]
     return [*rows, *(_row(None, each) for each in left)]
@@ -97,11 +101,15 @@ def _row(
         state = health_of(member) if knows_others or member.refusal else Health.UNKNOWN
         return Row(state, member, None, member)
     if endpoint.status is None:
-        state = Health.NOT_SERVING if endpoint.cause is Cause.BUSY else Health.UNREACHABLE
-        return Row(state, member, endpoint, member)
+        return Row(_state_of_failed(endpoint), member, endpoint, member)
     own = endpoint.status.own
-    is_cut_off = member is not None and not member.answers and not own.refusal
-    return Row(Health.SILENT if is_cut_off else health_of(own), member, endpoint, own)
+    if member is not None and not own.refusal and (member.is_cut_off or not member.answers):
+        return Row(Health.CUT_OFF if member.is_cut_off else Health.SILENT, member, endpoint, own)
+    return Row(health_of(own), member, endpoint, own)
+
+
+def _state_of_failed(endpoint: Endpoint) -> Health:
+    return Health.NOT_SERVING if endpoint.cause is Cause.BUSY else Health.UNREACHABLE
 
 
 # --- Health issues ---------------------------------------------------------------------------
@@ -139,9 +147,8 @@ def _reported(rows: Sequence[Row], view: ClusterStatus) -> list[HealthIssue]:
     ]
 
 
-def _check_endpoints(rows: Sequence[Row]) -> Iterator[HealthIssue]:
+def _check_endpoints(endpoints: Sequence[Endpoint], rows: Sequence[Row]) -> Iterator[HealthIssue]:
     """Report the endpoints that returned no status, and those of different clusters."""
-    endpoints = [row.endpoint for row in rows if row.endpoint]
     statuses = [each.status for each in endpoints if each.status]
     causes = {each.cause for each in endpoints}
     if not statuses:
@@ -158,11 +165,16 @@ def _check_endpoints(rows: Sequence[Row]) -> Iterator[HealthIssue]:
     if len(clusters) > 1:
         text = f"the endpoints belong to several clusters: {', '.join(clusters)}"
         yield HealthIssue(Kind.SEVERAL_CLUSTERS, text)
-    for row in rows:
-        if (endpoint := row.endpoint) and endpoint.status is None:
-            where = endpoint.url.removeprefix("http://")
-            where = f"{row.name} ({where})" if row.member or endpoint.name else where
-            kind = Kind.UNREACHABLE if row.state is Health.UNREACHABLE else Kind.NOT_SERVING
+    names = {row.endpoint.url: row.name for row in rows if row.endpoint and row.member}
+    for endpoint in endpoints:
+        if endpoint.status is None:
+            where, name = (
+                endpoint.url.removeprefix("http://"),
+                names.get(endpoint.url, endpoint.name),
+            )
+            where = f"{name} ({where})" if name else where
+            is_running = _state_of_failed(endpoint) is Health.NOT_SERVING
+            kind = Kind.NOT_SERVING if is_running else Kind.UNREACHABLE
             yield HealthIssue(kind, endpoint_failure(where, endpoint.error, endpoint.cause))
 
 
@@ -178,7 +190,7 @@ class Overview(Struct, frozen=True):
     def of(cls, endpoints: Sequence[Endpoint]) -> "Overview":
         view = _best_informed(endpoints)
         rows = rows_of(endpoints, view)
-        found = [*_check_endpoints(rows), *(_reported(rows, view) if view else ())]
+        found = [*_check_endpoints(endpoints, rows), *(_reported(rows, view) if view else ())]
         issues = worst_first(each for each in found if each.kind not in _SECURITY_WARNINGS)
         warnings = [each.text for each in found if each.kind in _SECURITY_WARNINGS]
         return cls(view, rows, issues, [*(_notes(view, rows) if view else ()), *warnings])
@@ -188,6 +200,17 @@ class Overview(Struct, frozen=True):
         """The number of voters, and how many of them are healthy."""
         states = [row.state for row in self.rows if row.member and row.member.role == "voter"]
         return len(states), sum(state in HEALTHY for state in states)
+
+    @property
+    def margin(self) -> int:
+        """How many voters may fail: what the node reports, unless the table shows fewer."""
+        if self.view is None or not self.view.leader:
+            return 0
+        states = [row.state for row in self.rows if row.member and row.member.role == "voter"]
+        spare = sum(state in (*HEALTHY, Health.CUT_OFF) for state in states) - (
+            len(states) // 2 + 1
+        )
+        return max(0, spare if self.view.margin is None else min(spare, self.view.margin))
 
 
 def _notes(view: ClusterStatus, rows: Sequence[Row]) -> Iterator[str]:
@@ -226,15 +249,14 @@ def headline(overview: Overview) -> str:
     if view is None:
         is_running = any(row.state is Health.NOT_SERVING for row in overview.rows)
         return "the cluster is not serving" if is_running else "no cluster"
-    leader = f"leader {view.leader_id}" if view.leader_id else "no leader"
+    leader = f"leader {view.leader}" if view.leader else "no leader"
     start = f"cluster {view.cluster_id}: {leader}, term {view.term}"
     if any(row.state is Health.UNKNOWN for row in overview.rows):
         return f"{start}, {counted(voters, 'voter')}"
     health = f"{healthy} of {voters} voters healthy"
-    if view.leader_id:
-        spare = max(0, healthy - (voters // 2 + 1))
-        health += f", {spare} may fail"
-        if spare and any(issue.kind == Kind.PLACEMENT for issue in overview.issues):
+    if view.leader:
+        health += f", {overview.margin} may fail"
+        if overview.margin and any(issue.kind == Kind.PLACEMENT for issue in overview.issues):
             health += ", but several can fail together"
     return f"{start}; {health}" if voters else start
 
@@ -299,9 +321,10 @@ def fields(overview: Overview) -> dict[str, object]:
     return {
         "clusterId": view.cluster_id if view else "",
         "clusterUid": view.cluster_uid if view else "",
-        "leaderId": view.leader_id if view else "",
+        "leaderId": view.leader if view else "",
         "voters": voters,
         "votersWell": healthy,
+        "margin": overview.margin,
         "store": view.store if view else {},
         "nodes": [_row_fields(row) for row in overview.rows],
         "alarms": [
@@ -378,7 +401,7 @@ def run_status(client: Client, arguments: Namespace, console: Console) -> int:
 
 def exit_of(overview: Overview) -> Exit:
     """Return exit code 0 without health issues, 5 without a leader, and otherwise 4."""
-    if overview.view is None or not overview.view.leader_id:
+    if overview.view is None or not overview.view.leader:
         return Exit.UNAVAILABLE
     return Exit.CONFLICT if overview.issues else Exit.DONE
 

@@ -292,7 +292,8 @@ class Member(Struct, frozen=True, rename="camel"):
 class Members(Struct, frozen=True, rename="camel"):
     """The cluster membership as the responding node sees it.
 
-    After an add or a promote, ``member`` is the affected member.
+    After an add or a promote, ``member`` is the affected member. ``margin`` is how many voters can
+    fail while the others can still elect a leader, or None if the node does not know.
     """
 
     cluster_id: str
@@ -302,6 +303,7 @@ class Members(Struct, frozen=True, rename="camel"):
     is_leader: bool = False
     leader_id: str = ""
     member: Member | None = None
+    margin: int | None = None
 
 
 # --- Users, roles and tokens -----------------------------------------------------------------

@@ -35,7 +35,7 @@ from kvorum.node.status.views import (
 )
 from kvorum.node.status.wiring import Status
 from kvorum.node.types import Action, member_change
-from kvorum.raft.membership import Change, Move
+from kvorum.raft.membership import Change, Move, Remove
 from kvorum.raft.types import NodeId
 from kvorum.schemas.load_report import ClusterLoad
 from kvorum.util.compiling import mypyc_attr
@@ -169,6 +169,10 @@ class KvService(WriteService):
         """Return the membership that is in effect on this node."""
         return members_view(self.options, self._raft, self._leadership.leader, self._name_of)
 
+    def margin(self) -> int | None:
+        """Return how many voters can fail, or None if no leader reports its links."""
+        return self._driver.links.known_margin()
+
     async def change_members(self, change: Change) -> MembersView:
         """Change the membership, and return it when the change is complete.
 
@@ -179,7 +183,10 @@ class KvService(WriteService):
             await self._check_operator(action)
             if isinstance(change, Move):
                 await self.formats.require(MOVES_LEVEL, "changing a member's address")
-            await self._driver.membership_changes.change(change)
+            if isinstance(change, Remove):
+                await self._driver.removals.remove(change)
+            else:
+                await self._driver.membership_changes.change(change)
             return self.members()
 
     def drain_member(self, member: NodeId, seconds: float) -> None:

@@ -5,7 +5,7 @@ repeats until done or timed out. Rejections, lost connections and unknown outcom
 handling, because the next read shows the result.
 """
 
-from collections.abc import Callable, Mapping, Sequence
+from collections.abc import Callable, Sequence
 from dataclasses import KW_ONLY, dataclass
 from time import monotonic
 from typing import Protocol, TypeVar
@@ -23,6 +23,7 @@ from kvorum.rollout.plan import (
     PromoteMember,
     RemoveMember,
     Replica,
+    Reported,
     Step,
     TransferLeadership,
     View,
@@ -62,11 +63,8 @@ class Leader(Protocol):
     def read_members(self) -> Members:
         """Return the leader's own member list, which shows who is active and how far they lag."""
 
-    def read_status(self) -> tuple[Mapping[str, str], int]:
-        """Return the problems that members report about themselves, by ID, and the format level.
-
-        Releases without ``/cluster/status`` report no problems, and the level 0.
-        """
+    def read_status(self) -> Reported:
+        """Return what the members report. It is empty for releases without ``/cluster/status``."""
 
     def change(self, call: Call[T]) -> T: ...
 
@@ -170,8 +168,8 @@ class Rollout:
         while True:
             try:
                 members = self.cluster.read_members()
-                problems, level = self.cluster.read_status()
-                return View(self.ordinals, self.replicas, members, self.beside, problems, level)
+                reported = self.cluster.read_status()
+                return View(self.ordinals, self.replicas, members, self.beside, *reported)
             except Unavailable as error:
                 message = paragraphs(
                     f"the cluster is unavailable: {error}",

@@ -6,6 +6,7 @@ concurrent changes are taken into account.
 
 import re
 from collections.abc import Mapping, Sequence
+from typing import NamedTuple
 
 from msgspec import Struct
 
@@ -119,11 +120,20 @@ class Replica(Struct, frozen=True):
         return f"{self.name} is {member.lag:,} entries behind"
 
 
+class Reported(NamedTuple):
+    """What the cluster status adds to the member list. :class:`View` describes the fields."""
+
+    problems: Mapping[str, str] = {}
+    format_level: int = 0
+    broken_links: Sequence[tuple[str, str]] = ()
+
+
 class View(Struct, frozen=True):
     """The leader's member list, combined with the desired number of replicas.
 
     ``beside`` is the other set of nodes in the rollout (voters or read replicas). ``problems`` maps
-    member IDs to self-reported problems.
+    member IDs to self-reported problems. ``broken_links`` has the pairs of running voters in which
+    the first cannot connect to the second, by ID.
     """
 
     ordinals: Ordinals
@@ -132,6 +142,7 @@ class View(Struct, frozen=True):
     beside: Ordinals | None = None
     problems: Mapping[str, str] = {}
     format_level: int = 0
+    broken_links: Sequence[tuple[str, str]] = ()
 
     @property
     def nodes(self) -> Sequence[Replica]:
@@ -160,6 +171,23 @@ class View(Struct, frozen=True):
     def wanted(self) -> Sequence[Replica]:
         """The members that belong to the StatefulSet and are kept by the scale-down."""
         return [replica for replica in self.staying if replica.number is not None]
+
+    @property
+    def lasting_broken_links(self) -> Sequence[tuple[Replica, Replica]]:
+        """The broken links that the scale-down does not dispose of."""
+        staying = {replica.member.id: replica for replica in self.staying}
+        return [
+            (staying[source], staying[target])
+            for source, target in self.broken_links
+            if source in staying and target in staying
+        ]
+
+    def reaches_all_staying(self, replica: Replica) -> bool:
+        """Return whether a voter has working links to all voters that the scale-down keeps."""
+        pairs = [(replica.member.id, other.member.id) for other in self.staying]
+        return not any(
+            pair in self.broken_links or pair[::-1] in self.broken_links for pair in pairs
+        )
 
     @property
     def missing(self) -> Sequence[str]:
@@ -217,6 +245,8 @@ def next_before(view: View, *, may_move_lead: bool, force: bool) -> Step:
     return (
         _unreadable_format(view)
         or _blocking_step(view)
+        or _leaving_leader_cuts_off(view)
+        or (None if force else _disconnected(view, may_wait=False))
         or _unhealthy(view, force=force)
         or _unfinished(view)
         or _leading(view, may_move_lead=may_move_lead)
@@ -235,16 +265,19 @@ def next_after(view: View, *, removes: bool = False) -> Step:
     if untouchable := _blocking_step(view):
         return untouchable
     if removes and view.leaving:
-        return _unhealthy(view, force=True) or _removal(view)
+        return _leaving_leader_cuts_off(view) or _unhealthy(view, force=True) or _removal(view)
     if view.missing:
         return AddMember(view.missing[0])
     for replica in view.wanted:
         if not replica.is_voter and replica.is_healthy:
             return PromoteMember(replica)
-    if unhealthy := [replica for replica in view.wanted if not replica.is_healthy]:
-        return _wait_for(unhealthy)
-    return Finished(
-        f"all {view.replicas} nodes are voters and have caught up: {voters_of(view.members)}"
+    unhealthy = [replica for replica in view.wanted if not replica.is_healthy]
+    return (
+        _disconnected(view, may_wait=True)
+        or (_wait_for(unhealthy) if unhealthy else None)
+        or Finished(
+            f"all {view.replicas} nodes are voters and have caught up: {voters_of(view.members)}"
+        )
     )
 
 
@@ -284,6 +317,35 @@ def _blocking_step(view: View) -> Step | None:
     )
 
 
+def _leaving_leader_cuts_off(view: View) -> Step | None:
+    """Return a step that moves leadership if a leaving leader cuts off a voter that stays.
+
+    That voter is unhealthy only until another one leads, so it must not block the scale-down.
+    """
+    leader = next((one for one in view.leaving if one.member.is_leader), None)
+    if leader is None or view.reaches_all_staying(leader):
+        return None
+    for one in (*view.staying, *view.leaving):
+        if one.is_voter and one.is_healthy and view.reaches_all_staying(one):
+            return TransferLeadership(one)
+    return None
+
+
+def _disconnected(view: View, *, may_wait: bool) -> Wait | None:
+    """Return a step that blocks the rollout if a link between remaining voters is broken."""
+    if not view.lasting_broken_links:
+        return None
+    pods = {one.member.id: one for link in view.lasting_broken_links for one in link}
+    why = f"a link between voters is broken: {'; '.join(_link_problems(view))}"
+    return Wait(why, tuple(pods.values()), may_wait=may_wait)
+
+
+def _link_problems(view: View) -> list[str]:
+    return [
+        f"{one.name} cannot connect to {other.name}" for one, other in view.lasting_broken_links
+    ]
+
+
 def _unhealthy(view: View, *, force: bool) -> Step | None:
     """Return a step that blocks the rollout if a voter that is to stay is unhealthy, else None.
 
@@ -310,9 +372,13 @@ def _unhealthy(view: View, *, force: bool) -> Step | None:
 
 
 def _ignored_problems(view: View) -> str:
-    """Return a summary suffix that lists the unhealthy voters that --force has ignored."""
+    """Return a summary suffix that lists the problems that --force has ignored."""
     unhealthy = [one.problem for one in view.staying if one.is_voter and not one.is_healthy]
-    return f", once all are healthy; {'; '.join(unhealthy)}" if unhealthy else ""
+    problems = "; ".join([*unhealthy, *_link_problems(view)])
+    if not problems:
+        return ""
+    condition = ", once all are healthy" if view.members.margin is None else ""
+    return f"{condition}; {problems}"
 
 
 def _unfinished(view: View) -> Step | None:
@@ -341,9 +407,10 @@ def _wait_for(nodes: Sequence[Replica], message: str = "", *, may_wait: bool = T
 def _leading(view: View, *, may_move_lead: bool) -> Step | None:
     """Return a step that makes the healthy voter with the lowest ordinal the leader, if needed.
 
-    Kubernetes restarts that pod last.
+    Kubernetes restarts that pod last. A voter with a broken link would cut off another one.
     """
-    first = next((one for one in view.staying if one.is_voter and one.is_healthy), None)
+    healthy = [one for one in view.staying if one.is_voter and one.is_healthy]
+    first = next(filter(view.reaches_all_staying, healthy), None)
     leader = next((one for one in view.nodes if one.member.is_leader), None)
     if first is None or leader is None or leader == first:
         return None
@@ -368,7 +435,7 @@ _PODS_SHOWN_MAX = 3
 
 def voters_of(members: Members) -> str:
     """Describe the number of voters and how many of them can fail."""
-    return counted_voters(sum(member.role == "voter" for member in members.members))
+    return counted_voters(sum(member.role == "voter" for member in members.members), members.margin)
 
 
 def beginning(view: View) -> str:

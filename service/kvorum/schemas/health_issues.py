@@ -6,6 +6,7 @@ A node applies them for ``GET /cluster/status``, which ``kvorum status`` and the
 from collections import defaultdict
 from collections.abc import Collection, Iterable, Iterator, Sequence
 from enum import StrEnum
+from itertools import combinations
 from typing import Final, Literal, Self
 
 from msgspec import Struct
@@ -46,6 +47,8 @@ class Kind(StrEnum):
     MISMATCH = "state-mismatch", "critical", "state-mismatch"
     DUPLICATE = "duplicate-member", "critical", "duplicate-member"
     SILENT = "silent", "warning", "member-down"
+    CUT_OFF = "cut-off", "warning", "cut-off"
+    BROKEN_LINK = "broken-link", "warning", "cut-off"
     DISK_STALLED = "disk-stalled", "warning", "slow-disk"
     LAGGING = "lagging", "warning", "lagging-follower"
     NO_MARGIN = "no-margin", "critical", "member-down"
@@ -115,6 +118,7 @@ class Health(StrEnum):
     OK = "ok"
     LAGGING = "lagging"
     SILENT = "silent"
+    CUT_OFF = "cut off"
     DISK_STALLED = "disk stalled"
     UNREACHABLE = "unreachable"
     NOT_SERVING = "not serving"
@@ -127,6 +131,8 @@ HEALTHY: Final = (Health.OK, Health.LAGGING)
 def health_of(member: MemberStatusItem) -> Health:
     if member.refusal:
         return Health.NOT_SERVING
+    if member.is_cut_off:
+        return Health.CUT_OFF
     if not member.answers:
         return Health.SILENT
     if member.is_disk_stalled:
@@ -140,17 +146,21 @@ def worst_first(found: Iterable[HealthIssue]) -> list[HealthIssue]:
 
 
 def check_cluster(
-    members: Sequence[MemberStatusItem], *, has_leader: bool
+    members: Sequence[MemberStatusItem], *, has_leader: bool, margin: int | None = None
 ) -> Iterator[HealthIssue]:
-    """Yield the health issues that follow from the status of the members."""
+    """Yield the health issues that follow from the status of the members.
+
+    ``margin`` is how many voters can fail. Without it, all links are assumed to work.
+    """
     if not has_leader:
         text = "no leader is known: writes fail until a majority of the voters is healthy"
         yield HealthIssue(Kind.NO_LEADER, text)
     voters = [each for each in members if each.role == "voter"]
     yield from check_stores([each.store for each in members if each.store is not None])
     yield from check_members(members)
-    yield from check_margin(voters)
-    yield from check_placement(voters)
+    yield from check_links(members)
+    yield from check_margin(voters, margin)
+    yield from check_placement(voters, margin)
 
 
 def check_releases(releases: Collection[str]) -> Iterator[HealthIssue]:
@@ -224,6 +234,9 @@ def check_members(members: Iterable[MemberStatusItem]) -> Iterator[HealthIssue]:
                 yield stopped_serving(name, each.refusal or "")
             case Health.SILENT:
                 yield HealthIssue(Kind.SILENT, f"{name} is not responding to its peers", name)
+            case Health.CUT_OFF:
+                text = f"{name} has no contact with the leader, so it rejects requests"
+                yield HealthIssue(Kind.CUT_OFF, text, name)
             case Health.DISK_STALLED:
                 yield HealthIssue(Kind.DISK_STALLED, f"the disk of {name} is stalled", name)
             case Health.LAGGING:
@@ -232,30 +245,56 @@ def check_members(members: Iterable[MemberStatusItem]) -> Iterator[HealthIssue]:
             yield HealthIssue(Kind.MISMATCH, f"{name} found that nodes hold different data", name)
 
 
-def check_margin(voters: Sequence[MemberStatusItem]) -> Iterator[HealthIssue]:
+def check_links(members: Sequence[MemberStatusItem]) -> Iterator[HealthIssue]:
+    """Name each pair of running voters that cannot connect in one direction or in both."""
+    for one, other in combinations(members, 2):
+        first, second = one.name or one.id, other.name or other.id
+        is_out, is_back = other.id in one.unreachable, one.id in other.unreachable
+        if is_out and is_back:
+            yield HealthIssue(
+                Kind.BROKEN_LINK, f"{first} and {second} cannot connect to each other"
+            )
+        elif is_out:
+            yield HealthIssue(Kind.BROKEN_LINK, f"{first} cannot connect to {second}")
+        elif is_back:
+            yield HealthIssue(Kind.BROKEN_LINK, f"{second} cannot connect to {first}")
+
+
+def check_margin(
+    voters: Sequence[MemberStatusItem], margin: int | None = None
+) -> Iterator[HealthIssue]:
     """Report if one more failure would lose the quorum, or if stalled disks already have."""
     if len(voters) < 2:
         return
     states = [health_of(each) for each in voters]
     healthy, needed = sum(state in HEALTHY for state in states), len(voters) // 2 + 1
     text = f"{healthy} of {len(voters)} voters are healthy"
-    if sum(each.answers and not each.is_disk_stalled for each in voters) >= needed:
-        if healthy <= needed:
+    running = [each for each in voters if each.answers or each.is_cut_off]
+    if sum(not each.is_disk_stalled for each in running) >= needed:
+        if margin is not None and margin > 0:
+            return
+        if any(each.unreachable for each in voters):
+            text += ", and not all links work: one more failure could stop the cluster"
+            yield HealthIssue(Kind.NO_MARGIN, text)
+        elif margin is not None or healthy <= needed:
             yield HealthIssue(Kind.NO_MARGIN, f"{text}: one more failure would stop the cluster")
     elif Health.DISK_STALLED in states:  # It still responds, so the leader does not step down.
         yield HealthIssue(Kind.NO_MARGIN, f"{text}: no write can be committed")
 
 
-def check_placement(voters: Sequence[MemberStatusItem]) -> Iterator[HealthIssue]:
+def check_placement(
+    voters: Sequence[MemberStatusItem], margin: int | None = None
+) -> Iterator[HealthIssue]:
     """Report each machine or zone that holds more healthy voters than the cluster can lose.
 
     A lone voter is left to :func:`check_margin`, and a zone is left out if all its voters are on
     one machine.
     """
     healthy = [each for each in voters if health_of(each) in HEALTHY]
-    spare = len(healthy) - (len(voters) // 2 + 1)
+    spare = len(healthy) - (len(voters) // 2 + 1) if margin is None else margin
     if spare < 0:
         return
+    verb = "could" if any(each.unreachable for each in voters) else "would"
     reported = []
     for domain in ("machine", "zone"):
         groups = defaultdict[str, list[str]](list)
@@ -265,5 +304,7 @@ def check_placement(voters: Sequence[MemberStatusItem]) -> Iterator[HealthIssue]
         for place, names in groups.items():
             if len(names) > max(spare, 1) and names not in reported:
                 reported.append(names)
-                text = f"losing {domain} {place} would stop the cluster: it runs {', '.join(names)}"
+                text = (
+                    f"losing {domain} {place} {verb} stop the cluster: it runs {', '.join(names)}"
+                )
                 yield HealthIssue(Kind.PLACEMENT, text)

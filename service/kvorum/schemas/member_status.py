@@ -28,6 +28,10 @@ MemberRole = Annotated[
         "voter",
     ),
 ]
+MARGIN = (
+    "How many voters can fail while the others can still elect a leader, given the links that "
+    "work. Negative if too few are healthy and connected already."
+)
 KeyCount = Annotated[int, doc("Number of keys.", 1204)]
 StoreBytes = Annotated[int, doc("Size of all keys, as counted against the quota.", 98304)]
 QuotaBytes = Annotated[int, doc("Limit on `sizeBytes`, or 0 for none.", 2147483648)]
@@ -75,6 +79,18 @@ class MemberStatusItem(Struct, frozen=True, gc=False, rename="camel", kw_only=Tr
         str, doc("`leader`, `follower`, `pre-candidate`, `candidate` or `unknown`.", "leader")
     ] = "unknown"
     answers: Annotated[bool, doc("Whether it responds to this node or to the leader.")]
+    is_cut_off: Annotated[
+        bool, doc("Whether it is running, but has no contact with the cluster's leader.", False)
+    ] = False
+    unreachable: Annotated[
+        tuple[str, ...], doc("Ids of the running voters to which this voter cannot connect.")
+    ] = ()
+    margin_if_removed: Annotated[
+        int | None, doc("For a voter: the cluster's `margin` after its removal.", 0)
+    ] = None
+    margin_if_promoted: Annotated[
+        int | None, doc("For a learner: the cluster's `margin` after its promotion.", 1)
+    ] = None
     age_ms: Annotated[
         int | None, doc("Milliseconds since either heard from it. 0 for this node.", 120)
     ] = None

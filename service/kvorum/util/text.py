@@ -34,9 +34,10 @@ def counted(count: int, noun: str, nouns: str = "") -> str:
     return f"{count} {noun if count == 1 else nouns or f'{noun}s'}"
 
 
-def counted_voters(count: int) -> str:
-    """Describe a number of voters, and how many of them can fail."""
-    return f"{counted(count, 'voter')}, of which {(count - 1) // 2} may fail"
+def counted_voters(count: int, margin: int | None = None) -> str:
+    """Describe a number of voters, and how many can fail: ``margin``, or else any minority."""
+    spare = (count - 1) // 2 if margin is None else max(margin, 0)
+    return f"{counted(count, 'voter')}, of which {spare} may fail"
 
 
 def width_of(text: str) -> int:

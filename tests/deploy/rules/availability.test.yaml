@@ -220,7 +220,7 @@ tests:
           - exp_labels: {job: kv, severity: critical}
             exp_annotations:
               summary: "kv: one more failure will stop all writes"
-              description: "So many voters of kv are down that all remaining voters are needed for a quorum (margin 0). Start or repair a failed voter."
+              description: "kv has too few healthy voters, or too few working links between them, to survive a failure (margin 0). `kvorum status` names the voter or the link."
               runbook_url: "docs/runbooks/member-down.md"
 
   - name: "KvorumMemberDown: four of five voters are active"
@@ -408,7 +408,7 @@ tests:
           - exp_labels: {instance: n2, job: kv, peer: n3, severity: warning}
             exp_annotations:
               summary: "n2 of kv cannot reach n3"
-              description: "n2 has had no connection to n3 for 10 minutes, although all voters respond to the leader. Either the network is partly down, or a learner is down. After a leader change, the cluster could lose several nodes at once."
+              description: "n2 has had no connection to n3 for 10 minutes, although all voters respond to the leader. Either the network is partly down, or a learner is down. A broken link between voters lowers kvorum_quorum_margin."
               runbook_url: "docs/runbooks/cut-off.md"
 
   - name: "KvorumPeerLinkDown: a removed read replica that still runs has no peer connections"

@@ -55,7 +55,7 @@ tests:
           - exp_labels: {instance: n1, job: kv, severity: critical}
             exp_annotations:
               summary: "n1 of kv: the disk is stalled"
-              description: "The disk of n1 has been stalled for 5 minutes. The node still responds to the leader and counts in kvorum_quorum_margin, but it cannot store entries. One more failure may stop all writes."
+              description: "The disk of n1 has been stalled for 5 minutes. The node still responds to the leader, but it cannot store entries. One more failure may stop all writes."
               runbook_url: "docs/runbooks/slow-disk.md"
 
   - name: "KvorumDiskSpaceLow: 14 % free"

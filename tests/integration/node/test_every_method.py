@@ -110,7 +110,7 @@ OF_ANY_USER = frozenset(
             "leadership",
             "lease",
         ),
-        *("check_age", "members", "new_request_id", "staleness", "store_info"),
+        *("check_age", "members", "margin", "new_request_id", "staleness", "store_info"),
     )
 )
 """Methods that reveal no keys, or only the user's own data."""

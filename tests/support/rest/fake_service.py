@@ -147,7 +147,8 @@ class FakeOverviews:
 
     async def collect(self) -> Overview:
         membership = self._service.members()
-        return Overview(membership, tuple(map(self._status, membership.members)), self.findings)
+        members = tuple(map(self._status, membership.members))
+        return Overview(membership, members, self.findings, margin=self._service.margin())
 
     def _status(self, view: MemberView) -> MemberStatusItem:
         status = MemberStatusItem(
@@ -392,6 +393,9 @@ class FakeService(KvService):
         membership = self.membership
         members = tuple(self._member(member) for member in membership.members)
         return MembersView("test", self.membership_index, membership.is_joint, members)
+
+    def margin(self) -> int:
+        return (len(self.membership.voters) - 1) // 2
 
     async def change_members(self, change: Change) -> MembersView:
         if self.failure is None:

@@ -78,7 +78,7 @@ async def test_the_margin_falls_with_each_voter_that_is_lost() -> None:
         await cluster.until(lambda: margin() == 1)
         cluster.crash(others[1])
         await cluster.until(lambda: margin() == 0)
-        assert node.sample("kvorum_active_voters") == 3
+        await cluster.until(lambda: node.sample("kvorum_active_voters") == 3)
         follower = cluster[others[2]]
         assert follower.sample("kvorum_leader", leader=leader) == 1
         assert follower.sample("kvorum_quorum_margin") is None

@@ -80,8 +80,8 @@ groups:
         annotations:
           summary: "{{ $labels.job }}: one more failure will stop all writes"
           description: >-
-            So many voters of {{ $labels.job }} are down that all remaining voters are needed for a quorum
-            (margin {{ $value }}). Start or repair a failed voter.
+            {{ $labels.job }} has too few healthy voters, or too few working links between them, to survive
+            a failure (margin {{ $value }}). `kvorum status` names the voter or the link.
           runbook_url: docs/runbooks/member-down.md
 
       - alert: KvorumMemberDown
@@ -149,8 +149,8 @@ groups:
           summary: "{{ $labels.instance }} of {{ $labels.job }} cannot reach {{ $labels.peer }}"
           description: >-
             {{ $labels.instance }} has had no connection to {{ $labels.peer }} for 10 minutes, although all
-            voters respond to the leader. Either the network is partly down, or a learner is down. After a
-            leader change, the cluster could lose several nodes at once.
+            voters respond to the leader. Either the network is partly down, or a learner is down. A broken
+            link between voters lowers kvorum_quorum_margin.
           runbook_url: docs/runbooks/cut-off.md
 
       - alert: KvorumManyLeaders
@@ -593,7 +593,7 @@ groups:
           summary: "{{ $labels.instance }} of {{ $labels.job }}: the disk is stalled"
           description: >-
             The disk of {{ $labels.instance }} has been stalled for 5 minutes. The node still responds to
-            the leader and counts in kvorum_quorum_margin, but it cannot store entries. One more failure may
+            the leader, but it cannot store entries. One more failure may
             stop all writes.
           runbook_url: docs/runbooks/slow-disk.md
 

@@ -300,7 +300,7 @@ examples:
 
 BEFORE = """\
 Prepare the cluster for a restart or a change in the number of pods:
-  1. Check that every remaining voter is active and has caught up (see --force).
+  1. Check that the remaining voters are active, caught up and connected (see --force).
   2. Transfer leadership to node 0, which a StatefulSet restarts last (see --no-lead).
   3. Drain and remove the members numbered --replicas or higher, highest first. A draining node
      reports that it is not ready, but still serves requests (see --drain).
@@ -318,7 +318,7 @@ examples:
 AFTER = """\
 Wait until nodes 0 to N-1 are running, and promote each learner as it catches up. A node that is
 not a member is added first. The command exits when there is a leader and all nodes are voters
-that have caught up.
+that have caught up and can connect to each other.
 
 exit codes: 0 done, 1 --timeout expired (the missing nodes are listed), 5 cluster unreachable.
 
@@ -351,7 +351,7 @@ def _add_rollout_commands(commands: Commands) -> None:
     before = step("before", summary, BEFORE, ".rollout:run_before", timeout="60s")
     _add_options(before)
     before.flag("--no-lead", "do not transfer leadership unless the leader is being removed")
-    before.flag("--force", "continue even if a remaining voter is unhealthy")
+    before.flag("--force", "continue even if a remaining voter is unhealthy or has a broken link")
     before.add(
         "--drain TIME",
         "how long to wait for a Service or load balancer to stop using a node before it is "

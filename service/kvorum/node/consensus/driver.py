@@ -32,6 +32,7 @@ from kvorum.mvcc.commands import Stamp, decode_batch, encode_batch, stamped
 from kvorum.mvcc.format_level import decode_level, encode_level
 from kvorum.mvcc.state_machine import StateMachine
 from kvorum.node.consensus.applier import Applier, LogMemory
+from kvorum.node.consensus.connectivity import LINKS_NOTE_START, Links
 from kvorum.node.consensus.context import NodeContext
 from kvorum.node.consensus.latency import LatencyMonitor, StallDetector
 from kvorum.node.consensus.linearizable import LinearizableReads, ReadBatchDelay
@@ -42,7 +43,7 @@ from kvorum.node.consensus.log_time import (
     LogTime,
     Stamps,
 )
-from kvorum.node.consensus.membership import LeadershipTransfer, MembershipChanges
+from kvorum.node.consensus.membership import LeadershipTransfer, MembershipChanges, Removals
 from kvorum.node.consensus.monitoring import (
     NodeObserver,
     WaitTimes,
@@ -156,11 +157,14 @@ class Driver:
         self.stall = StallDetector(
             options, clock, metrics.state, set_healthy, core=self._core, monitor=self._monitor
         )
+        self.links = Links(context, self.stall)
         self._observer = NodeObserver(metrics.raft, context.name_of)
         self._timing = WaitTimes(context)
         metrics.replication.sample_from(lambda: replication_sample(self._state, context.name_of))
         metrics.node.sample_from(
-            lambda: node_sample(context, self.stall, self.proposals.pending, self.reads.pending)
+            lambda: node_sample(
+                context, self.stall, self.links, self.proposals.pending, self.reads.pending
+            )
         )
 
     def _build_requests(self, context: NodeContext) -> None:
@@ -172,6 +176,7 @@ class Driver:
         )
         self.membership_changes = MembershipChanges(context)
         self.handover = LeadershipTransfer(context)
+        self.removals = Removals(context, self.links, self.membership_changes, self.handover)
         self.log_time = LogTime(context.clock, self._owns_log_time)
         self.log_time.observe(context.machine.time_ms)
         self.stamps = Stamps(context, self.log_time)
@@ -352,6 +357,8 @@ class Driver:
                     self._step_proposal(message)
                 case StateHash():
                     self.subscribers.state_hash(message)
+                case StatusNote() if message.report.startswith(LINKS_NOTE_START):
+                    self.links.on_status_note(message)
                 case StatusNote():
                     self.subscribers.status_note(message)
                 case RequestVote() | VoteResponse():
@@ -405,6 +412,7 @@ class Driver:
         self.membership_changes.expire()
         self._sender.tick()
         self._log_memory.tick()
+        self.links.publish()
 
     def _probe_freshness(self) -> None:
         """Request a read index to measure how stale this node is (:mod:`.leader`)."""
@@ -566,6 +574,7 @@ class Driver:
             self._observer.leader_changed(state.term, state.leader)
         self._term_and_leader = (state.term, state.leader)
         self._leadership.report(state.leader)
+        self.links.publish()
         if state.leader is not None:
             self.proposals.on_new_leader()
 

@@ -5,7 +5,8 @@ is committed and applied on this node, and joint consensus has ended (§4.3). Th
 two kinds of change automatically: a leader replaces a member that returns with an empty disk or
 asks for a repair, and any node adds a read replica that asks to join.
 
-The rules that validate a change on the leader are in :mod:`kvorum.raft.reconfiguration`.
+The rules that validate a change on the leader are in :mod:`kvorum.raft.reconfiguration`. They know
+only the leader's own links, which is not enough to remove the leader: see ``Removals``.
 """
 
 import asyncio
@@ -18,6 +19,7 @@ from msgspec import Struct
 
 from kvorum.errors import Conflict, NoLeader, OutcomeUnknown, Rejected, Stopped
 from kvorum.mvcc.format_level import MOVES_LEVEL
+from kvorum.node.consensus.connectivity import Connectivity, Links
 from kvorum.node.consensus.context import NodeContext
 from kvorum.node.waiters import complete
 from kvorum.raft.membership import (
@@ -370,3 +372,64 @@ class LeadershipTransfer:
         waiting, self.waiting = self.waiting, None
         if waiting is not None:
             complete(waiting, error)
+
+
+# --- Removals -------------------------------------------------------------------------
+
+
+class Removals:
+    """Removes members, and takes broken links into account when the leader is removed.
+
+    The remaining voters may be unable to elect a leader, or the leader may be unable to commit its
+    own removal, although that would dispose of the broken link. In both cases the answer is a
+    successor that is linked to a majority of the old and of the new voters. It takes over first.
+    """
+
+    def __init__(
+        self,
+        context: NodeContext,
+        links: Links,
+        changes: MembershipChanges,
+        handover: LeadershipTransfer,
+    ) -> None:
+        self._context = context
+        self._links = links
+        self._changes = changes
+        self._handover = handover
+
+    async def remove(self, change: Remove) -> None:
+        """Remove a member. Raises the errors of :meth:`MembershipChanges.change`."""
+        connectivity = self._links.connectivity()
+        if change.node == connectivity.leader and connectivity.broken:
+            await self._handover.start(self._successor(change.node, connectivity))
+            await self._change_once_caught_up(change)
+        else:
+            await self._changes.change(change)
+
+    def _successor(self, leader: NodeId, connectivity: Connectivity) -> NodeId:
+        voters, name_of = connectivity.membership.voters, self._context.name_of
+        remaining = [voter for voter in voters if voter != leader]
+        own = self._context.options.member
+        successor = connectivity.graph.successor(leader, (voters, remaining), near=own)
+        if successor is None:
+            broken = "; ".join(
+                f"{name_of(source)} cannot connect to {name_of(target)}"
+                for source, target in connectivity.broken
+            )
+            raise Conflict(
+                f"without {name_of(leader)}, the other voters could not elect a leader: {broken}. "
+                "Repair the link, or remove a voter at either end of it"
+            )
+        return successor
+
+    async def _change_once_caught_up(self, change: Remove) -> None:
+        """Retry while the new leader rejects the change, as a voter that was cut off catches up."""
+        options, clock = self._context.options, self._context.clock
+        deadline_s = clock.monotonic_s() + options.request_timeout_s
+        while True:
+            try:
+                return await self._changes.change(change)
+            except Conflict:
+                if clock.monotonic_s() >= deadline_s:
+                    raise
+            await asyncio.sleep(options.heartbeat_ticks * options.tick_s)

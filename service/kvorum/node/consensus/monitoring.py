@@ -7,6 +7,7 @@ import logging
 from collections import deque
 from collections.abc import Callable, Collection, Mapping, Sequence
 
+from kvorum.node.consensus.connectivity import Links
 from kvorum.node.consensus.context import NodeContext
 from kvorum.node.consensus.latency import StallDetector
 from kvorum.node.ports import Clock
@@ -265,19 +266,6 @@ def active_voters(state: State) -> int | None:
     return others + state.membership.is_voter(state.node)
 
 
-def quorum_margin(state: State) -> int | None:
-    """Return how many more voters can fail before the quorum is lost, or None unless leading.
-
-    In joint consensus, this is the smaller of the two margins (§4.3).
-    """
-    if state.role is not Role.LEADER:
-        return None
-    return min(
-        one.includes_self + sum(_is_active(state, voter) for voter in one.others) - one.needed
-        for one in state.quorums
-    )
-
-
 def _is_active(state: State, voter: NodeId) -> bool:
     return state.progress[voter].is_active(state.options.election_ticks_max)
 
@@ -308,7 +296,9 @@ def _age(member: str) -> tuple[str, int, str]:
     return address_of(NodeId(member)), len(member), member
 
 
-def node_sample(context: NodeContext, stall: StallDetector, writes: int, reads: int) -> NodeSample:
+def node_sample(
+    context: NodeContext, stall: StallDetector, links: Links, writes: int, reads: int
+) -> NodeSample:
     """Return the node's gauges. ``writes`` and ``reads`` are the numbers of pending requests."""
     state, leadership = context.core.state, context.leadership
     membership, leader = context.core.membership, leadership.leader
@@ -334,7 +324,7 @@ def node_sample(context: NodeContext, stall: StallDetector, writes: int, reads: 
         voters=len(membership.voters),
         learners=len(membership.learners),
         active_voters=active_voters(state),
-        quorum_margin=quorum_margin(state),
+        quorum_margin=links.connectivity().margin() if leadership.is_leader else None,
         proposals_pending=writes,
         reads_pending=reads,
         users_mode=context.machine.users.mode,

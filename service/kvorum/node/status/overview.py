@@ -1,9 +1,10 @@
 """The cluster status that ``GET /cluster/status`` returns.
 
 When a client asks for the status, the node requests a ``MemberReport`` from each peer over the peer
-transport, and waits briefly for the responses. Nothing is exchanged at other times. For a member
-that does not respond, the leader's report supplies its lag and its last contact. The result is one
-``MemberStatusItem`` per member, and the health issues that follow from them.
+transport, and waits briefly for the responses. For a member that does not respond, the leader's
+report supplies its lag and its last contact. The links and the failure margin come from
+:mod:`kvorum.node.consensus.connectivity`, so they do not depend on which members this node reaches.
+The result is one ``MemberStatusItem`` per member, and the health issues that follow from them.
 """
 
 import asyncio
@@ -19,6 +20,7 @@ from msgspec.structs import asdict, replace
 
 from kvorum.mvcc.commands import Mode
 from kvorum.mvcc.types import KeyRange, prefix_range, single_key
+from kvorum.node.consensus.connectivity import Connectivity, Links
 from kvorum.node.consensus.context import NodeContext
 from kvorum.node.consensus.latency import StallDetector
 from kvorum.node.fence import RUNBOOK
@@ -196,9 +198,12 @@ _decode = msgspec.json.Decoder(MemberReport).decode
 class Reports:
     """Exchanges status reports with the peers, and keeps the latest from each."""
 
-    def __init__(self, context: NodeContext, own: OwnReport, load: LoadExchange) -> None:
+    def __init__(
+        self, context: NodeContext, own: OwnReport, load: LoadExchange, links: Links
+    ) -> None:
         self.own = own
         self.load = load
+        self.links = links
         self._raft = context.raft
         self._peers = context.peers
         self._clock = context.clock
@@ -228,6 +233,7 @@ class Reports:
             self.load.on_status_note(note)
             return
         if not note.report:
+            self.links.publish()  # A change since the last tick arrives before the report.
             self._send(note.sender, _encode(self.own.make()))
             return
         try:
@@ -295,6 +301,7 @@ class Overview(Struct, frozen=True):
     members: tuple[MemberStatusItem, ...]
     findings: tuple[HealthIssue, ...]
     notices: tuple[HealthIssue, ...] = ()
+    margin: int = 0
 
 
 @dataclass(eq=False)
@@ -321,11 +328,20 @@ class Overviews:
             self._status(view, own, followers.get(view.member), latest.get(view.member), heard)
             for view in membership.members
         ]
-        members = tuple(status for status, _ in found)
+        silent = {each.member for each in leader.followers if not each.answers}
+        connectivity = self._reports.links.connectivity(
+            {
+                NodeId(each.id): not (each.refusal or each.is_disk_stalled)
+                for each, _ in found
+                if each.answers and each.id not in silent
+            }
+        )
+        found = [(_with_links(each, report, connectivity), report) for each, report in found]
+        members, margin = tuple(status for status, _ in found), connectivity.margin()
         reports = [(status, report) for status, report in found if report is not None]
         issues = [
             *self._integrity_issues(members, reports, own.lost_writes, quarantine, heard),
-            *self._issues(membership, members, reports),
+            *self._issues(membership, members, reports, margin),
         ]
         if quarantine is not None:  # It ignores its peers, so their silence means nothing.
             issues = [each for each in issues if each.kind is not Kind.SILENT]
@@ -335,7 +351,7 @@ class Overviews:
             if report.repair is not None
             for notice in check_repair(each.name or each.id, *report.repair)
         ]
-        return Overview(membership, members, tuple(worst_first(issues)), tuple(notices))
+        return Overview(membership, members, tuple(worst_first(issues)), tuple(notices), margin)
 
     def _integrity_issues(
         self,
@@ -397,11 +413,12 @@ class Overviews:
         membership: MembersView,
         members: Sequence[MemberStatusItem],
         reports: Sequence[tuple[MemberStatusItem, MemberReport]],
+        margin: int,
     ) -> Iterator[HealthIssue]:
         has_leader = any(view.is_leader for view in membership.members) or any(
             each.state == Role.LEADER for each in members
         )
-        yield from health_issues.check_cluster(members, has_leader=has_leader)
+        yield from health_issues.check_cluster(members, has_leader=has_leader, margin=margin)
         open_peers = [each.name or each.id for each, report in reports if report.has_open_peers]
         anonymous = [each.name or each.id for each, report in reports if report.allows_anonymous]
         duplicates = {member for _, report in reports for member in report.duplicates}
@@ -448,6 +465,34 @@ def with_report(status: MemberStatusItem, report: MemberReport, *, age_ms: int) 
         memory_bytes=report.memory_bytes,
         disk_free_bytes=report.disk_free_bytes,
         up_ms=report.up_ms,
+    )
+
+
+def _with_links(
+    status: MemberStatusItem, report: MemberReport | None, connectivity: Connectivity
+) -> MemberStatusItem:
+    """Return ``status`` with the member's links, and with what other voters have relayed of it.
+
+    ``report`` is its own, if it has recently responded to this node.
+    """
+    member, leader = NodeId(status.id), connectivity.leader
+    is_responding = member in connectivity.responding
+    if report is None and is_responding and leader is not None:
+        status = replace(status, answers=True)
+        if member == leader:
+            status = replace(status, state=Role.LEADER)
+    # Learners and older releases send no link reports, but may respond to this node.
+    is_unheard = report is not None and leader is not None and not is_responding
+    is_cut_off = member in connectivity.cut_off or (
+        is_unheard and member not in connectivity.stopped
+    )
+    return replace(
+        status,
+        answers=status.answers and member not in connectivity.stopped,
+        is_cut_off=is_cut_off,
+        unreachable=tuple(target for source, target in connectivity.broken if source == member),
+        margin_if_removed=connectivity.margin_without(member) if status.role == "voter" else None,
+        margin_if_promoted=connectivity.margin_with(member) if status.role == "learner" else None,
     )
 
 

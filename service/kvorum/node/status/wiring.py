@@ -32,7 +32,9 @@ class Status:
             context, self._roles, driver.stall, host, integrity, kv.limits.issues
         )
         self.accounts = Accounts(context, kv.hub.watches)
-        self.reports = Reports(context, own_report, LoadExchange(context, self.accounts))
+        self.reports = Reports(
+            context, own_report, LoadExchange(context, self.accounts), driver.links
+        )
         driver.subscribers.status_note = self.reports.on_status_note
         driver.subscribers.role_changed = self._roles.update
 

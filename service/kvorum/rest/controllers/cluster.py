@@ -134,6 +134,7 @@ class ClusterStatusResponse(NodeResponse, frozen=True, kw_only=True):
         ),
     ]
     is_joint: IsJoint
+    margin: Annotated[int, doc(member_status.MARGIN, 1)]
     store: StoreItem
     members: list[member_status.MemberStatusItem]
     findings: Annotated[list[FindingItem], doc("Health issues, most severe first.")]
@@ -162,6 +163,7 @@ class ClusterController(Controller):
             term=kv.term,
             last_contact_ms=kv.staleness().last_contact_ms,
             is_joint=overview.membership.is_joint,
+            margin=overview.margin,
             store=convert(kv.store_info(), StoreItem, from_attributes=True),
             members=list(overview.members),
             findings=convert(overview.findings, list[FindingItem], from_attributes=True),
@@ -228,6 +230,10 @@ class MembersResponse(NodeResponse, frozen=True, kw_only=True):
         ),
     ]
     is_joint: IsJoint
+    margin: Annotated[
+        int | None,
+        doc(f"{member_status.MARGIN} Null without a leader, or if its release is too old.", 1),
+    ]
     member: Annotated[Member | UnsetType, doc("The member that was added or promoted.")] = UNSET
     members: list[Member]
 
@@ -311,7 +317,7 @@ class MemberController(Controller):
         """Remove a member.
 
         Its node stops serving permanently. A removed leader hands over when the change completes.
-        Returns 409 for the last voter.
+        Returns 409 for the last voter, or if the remaining voters would have no quorum.
         """
         node = await _resolve(kv, member)
         return _members(kv, await _confirmed(kv.change_members(Remove(node))))
@@ -409,6 +415,7 @@ def _members(
         cluster_id=view.cluster_id,
         index=view.index,
         is_joint=view.is_joint,
+        margin=kv.margin(),
         member=UNSET if subject is None else _member(subject),
         members=[_member(member) for member in view.members],
     )

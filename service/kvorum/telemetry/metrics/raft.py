@@ -245,9 +245,10 @@ _GAUGES: dict[str, str] = {
     "learners": "Number of non-voting members.",
     "active_voters": "Voters that respond to the leader, including itself; leader only. Below "
     "kvorum_voters, a voter is down, partitioned or unresponsive.",
-    "quorum_margin": "Active voters minus the quorum size; leader only. During a membership "
-    "change, the smaller margin of the two configurations. At 0, the next failure stops writes. "
-    "Below 0, the leader was just elected or is about to step down.",
+    "quorum_margin": "How many voters can fail while the others can still elect a leader, as in "
+    "`kvorum status`; leader only. Broken links between voters lower it, and so do voters that "
+    "are down, not serving or have a stalled disk. At 0, the next failure can stop writes. Below "
+    "0, the leader was just elected or has too few healthy followers.",
     "proposals_pending": "Client writes that are waiting for a result. Steady growth indicates no "
     "leader, no quorum, or overload.",
     "reads_pending": "Linearizable client reads that are waiting for a result.",

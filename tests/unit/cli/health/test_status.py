@@ -66,6 +66,7 @@ class TestOutput:
             "leaderId": "Node-1",
             "voters": 3,
             "votersWell": 2,
+            "margin": 0,
             "store": STORE,
             "notes": [],
         }
@@ -148,9 +149,15 @@ class TestEndpoints:
 
     def test_one_that_stopped_responding_is_known_by_its_name(self) -> None:
         unknown = states(node(1, ONE_DOWN), dead(3), dead(4))
-        assert [name for name, _ in unknown] == ["Node-1", "Node-2", "Node-3", "?", "?"]
+        assert [name for name, _ in unknown] == ["Node-1", "Node-2", "Node-3"]
         known = states(node(1, ONE_DOWN), dead(3, "Node-3"), dead(4))
         assert known[2:] == [("Node-3", Health.UNREACHABLE), ("?", Health.UNREACHABLE)]
+
+    def test_each_member_is_shown_once_if_several_are_down(self) -> None:
+        endpoints = node(1, [member(1, state="follower"), silent(2), silent(3)]), dead(2), dead(3)
+        assert [name for name, _ in states(*endpoints)] == ["Node-1", "Node-2", "Node-3"]
+        for port in (8082, 8083):
+            assert f"ISSUE h:{port} cannot be reached: refused" in shown(*endpoints)
 
     @pytest.mark.parametrize("down", [silent(3), silent(3, refusal="its log is damaged")])
     def test_the_only_one_that_fails_is_the_only_member_that_is_down(
@@ -226,6 +233,25 @@ class TestIssues:
         own = node(2, lagging, findings=unnamed)
         assert kinds(node(1, lagging, findings=unnamed), own) == [Kind.LAGGING]
         assert kinds(node(1), own) == [Kind.LAGGING]
+
+
+class TestLinks:
+    CUT = (member(1, unreachable=("h:3",)), member(2), member(3, is_cut_off=True))
+
+    def test_the_margin_is_the_one_that_the_node_reports(self) -> None:
+        apart = node(1, [member(1), member(2, unreachable=("h:3",)), member(3)], margin=0)
+        assert "3 of 3 voters healthy, 0 may fail" in shown(apart)
+        assert "ISSUE Node-2 cannot connect to Node-3" in shown(apart)
+        assert code(apart) is Exit.CONFLICT
+
+    def test_a_node_that_is_cut_off_gives_the_same_answer(self) -> None:
+        for asked in (node(2, self.CUT, margin=0), node(3, self.CUT, margin=0, leader_id="")):
+            assert "leader Node-1, term 3; 2 of 3 voters healthy, 0 may fail" in shown(asked)
+            assert states(asked)[2] == ("Node-3", Health.CUT_OFF)
+            assert code(asked) is Exit.CONFLICT
+
+    def test_a_follower_that_knows_the_links_is_preferred_to_an_older_leader(self) -> None:
+        assert "0 may fail" in shown(node(1), node(2, margin=0))
 
 
 class TestNotes:

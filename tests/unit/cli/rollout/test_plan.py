@@ -64,6 +64,45 @@ def brief(step: Step) -> str:
             return "Finished"
 
 
+# --- Broken links ----------------------------------------------------------------------
+
+
+def with_broken(view: View, *links: tuple[int, int]) -> View:
+    broken = [(ORDINALS.address(source), ORDINALS.address(target)) for source, target in links]
+    return replace(view, broken_links=broken)
+
+
+def test_a_broken_link_between_remaining_voters_blocks_both_phases() -> None:
+    view = with_broken(a_view(3, *voters(0, 1, 2)), (1, 2))
+    expected = "Wait: a link between voters is broken: kv-1 cannot connect to kv-2"
+    assert brief(before(view)) == brief(next_after(view)) == expected
+
+
+def test_force_reports_the_link_and_keeps_a_leader_that_reaches_all() -> None:
+    view = with_broken(a_view(3, *voters(0, 1, 2, leader=1)), (2, 0))
+    view = replace(view, members=replace(view.members, margin=0))
+    assert before(view, force=True) == Finished(
+        "the pods can now be changed: 3 voters, of which 0 may fail; kv-2 cannot connect to kv-0"
+    )
+
+
+def test_a_broken_link_does_not_block_the_scale_down_that_disposes_of_it() -> None:
+    view = with_broken(a_view(3, *voters(0, 1, 2, 3, 4)), (1, 4), (4, 1))
+    assert brief(before(view)) == "RemoveMember kv-4"
+
+
+@pytest.mark.parametrize(("replicas", "size"), [(3, 5), (1, 3)])
+def test_a_leaving_leader_first_hands_over_to_a_voter_that_reaches_all(
+    replicas: int, size: int
+) -> None:
+    members = silent(0), *voters(*range(1, size), leader=size - 1)
+    view = with_broken(
+        a_view(replicas, replace(members[0], is_leader=False), *members[1:]), (0, size - 1)
+    )
+    assert brief(before(view)) == "TransferLeadership kv-1"
+    assert brief(next_after(view, removes=True)) == "TransferLeadership kv-1"
+
+
 # --- before ----------------------------------------------------------------------------
 
 

@@ -24,7 +24,7 @@ from kvorum.client.request import Call, Response
 from kvorum.mvcc.format_level import NEWEST_LEVEL
 from kvorum.rollout.loop import Limits, Plan, Rollout
 from kvorum.rollout.phases import NodeSet, may_exist, nothing_to_prepare
-from kvorum.rollout.plan import Step, View, next_after, next_before
+from kvorum.rollout.plan import Reported, Step, View, next_after, next_before
 from kvorum.util.reporting import ToolError, Unavailable, UnknownOutcome
 from tests.support.cli.documented_status import documented
 from tests.unit.cli.rollout.clusters import (
@@ -77,8 +77,8 @@ class FakeCluster:
             raise look
         return look
 
-    def read_status(self) -> tuple[Mapping[str, str], int]:
-        return self.told, self.level
+    def read_status(self) -> Reported:
+        return Reported(self.told, self.level)
 
     def drain(self, address: str, member: str, seconds: float) -> None:
         assert address == member, "members of this test have their first ids"
@@ -428,7 +428,7 @@ def test_problems_come_from_the_status_of_each_member(
 ) -> None:
     status = documented()
     well, refuses, stalled = status["members"]
-    well.update(refusal=None, isDiskStalled=False)
+    well.update(refusal=None, isDiskStalled=False, unreachable=[stalled["id"]])
     refuses.update(refusal="its state differs", isDiskStalled=False)
     stalled.update(refusal=None, isDiskStalled=True)
 
@@ -441,7 +441,10 @@ def test_problems_come_from_the_status_of_each_member(
 
     monkeypatch.setattr(members, "Client", client)
     status["store"]["formatLevel"] = 99
-    problems, level = LeaderView({"endpoints": ["http://localhost:8081"]}, 8081).read_status()
+    problems, level, links = LeaderView(
+        {"endpoints": ["http://localhost:8081"]}, 8081
+    ).read_status()
+    assert list(links) == [(well["id"], stalled["id"])] * knows_status
     assert level == (99 if knows_status else 0)
     assert problems == (
         {

@@ -11,7 +11,6 @@ from kvorum.node.consensus.monitoring import (
     RoundTrips,
     active_voters,
     labels_of,
-    quorum_margin,
     replication_sample,
 )
 from kvorum.raft.membership import Membership, quorums_of
@@ -369,18 +368,18 @@ def be(state: State, membership: Membership, *answering: NodeId) -> None:
         state.progress[peer].mark_active()
 
 
-async def test_the_margin_is_what_may_fail_before_writes_stop() -> None:
+async def test_the_leader_counts_itself_and_the_voters_that_respond() -> None:
     async with DriverBench() as bench:
         state = bench.core.state
-        assert (active_voters(state), quorum_margin(state)) == (None, None)
+        assert active_voters(state) is None
         be(state, Membership((SELF, OTHER, THIRD)), OTHER, THIRD)
-        assert (active_voters(state), quorum_margin(state)) == (3, 1)
+        assert active_voters(state) == 3
         be(state, Membership((SELF, OTHER, THIRD)), THIRD)
-        assert (active_voters(state), quorum_margin(state)) == (2, 0)
+        assert active_voters(state) == 2
         be(state, Membership((SELF, OTHER, THIRD)))
-        assert (active_voters(state), quorum_margin(state)) == (1, -1)
+        assert active_voters(state) == 1
         be(state, Membership((SELF,)))
-        assert (active_voters(state), quorum_margin(state)) == (1, 0)
+        assert active_voters(state) == 1
 
 
 async def test_a_silent_voter_stops_counting_as_active() -> None:
@@ -388,28 +387,28 @@ async def test_a_silent_voter_stops_counting_as_active() -> None:
         state = bench.core.state
         be(state, Membership((SELF, OTHER, THIRD)), OTHER, THIRD)
         state.progress[OTHER].silent_ticks = state.options.election_ticks_max - 1
-        assert quorum_margin(state) == 1
+        assert active_voters(state) == 3
         state.progress[OTHER].silent_ticks += 1
-        assert quorum_margin(state) == 0
+        assert active_voters(state) == 2
 
 
 async def test_learners_do_not_count() -> None:
     async with DriverBench() as bench:
         state = bench.core.state
         be(state, Membership((SELF, OTHER), learners=(THIRD,)), OTHER, THIRD)
-        assert (active_voters(state), quorum_margin(state)) == (2, 0)
+        assert active_voters(state) == 2
 
 
-async def test_the_scarcer_of_both_majorities_counts() -> None:
+async def test_outgoing_voters_count_too() -> None:
     async with DriverBench() as bench:
         state = bench.core.state
         joint = Membership((SELF, OTHER, THIRD), outgoing=(OTHER, THIRD, FOURTH))
         be(state, joint, OTHER, THIRD, FOURTH)
-        assert (active_voters(state), quorum_margin(state)) == (4, 1)
+        assert active_voters(state) == 4
         be(state, joint, OTHER, THIRD)
-        assert (active_voters(state), quorum_margin(state)) == (3, 0)
+        assert active_voters(state) == 3
         be(state, joint, OTHER)
-        assert (active_voters(state), quorum_margin(state)) == (2, -1)
+        assert active_voters(state) == 2
 
 
 async def test_lag_and_messages_in_flight() -> None:

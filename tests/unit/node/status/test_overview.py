@@ -7,6 +7,7 @@ from collections.abc import Sequence
 import msgspec
 import pytest
 
+from kvorum.node.consensus.connectivity import LINKS_NOTE_START
 from kvorum.node.fence import Cause
 from kvorum.node.integrity.quarantine import Quarantined
 from kvorum.node.status.overview import (
@@ -53,7 +54,9 @@ class OverviewBench(DriverBench):
         self.peers.releases = {peer: "0.3.0" for peer in (OTHER, THIRD) if peer not in old}
 
     def notes(self) -> list[StatusNote]:
-        return [each for each in self.peers.take() if isinstance(each, StatusNote)]
+        """Return the requests and reports that were sent, without the link reports."""
+        notes = [each for each in self.peers.take() if isinstance(each, StatusNote)]
+        return [each for each in notes if not each.report.startswith(LINKS_NOTE_START)]
 
     async def answer(self, sender: NodeId, report: bytes) -> None:
         await self.deliver(StatusNote(to=SELF, sender=sender, term=Term(1), report=report))
