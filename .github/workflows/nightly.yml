@@ -32,6 +32,16 @@ jobs:
           persist-credentials: false
       - run: make soak
 
+  installs:
+    name: Every installation method, with the oldest and newest dependencies
+    runs-on: ubuntu-24.04
+    timeout-minutes: 90
+    steps:
+      - uses: actions/checkout@3d3c42e5aac5ba805825da76410c181273ba90b1 # v7.0.1
+        with:
+          persist-credentials: false
+      - run: make installs
+
   kind:
     name: The chart on kind, with Prometheus and Grafana
     runs-on: ubuntu-24.04

@@ -56,7 +56,11 @@ class KeyCredentials(Provider):
         except ValueError as error:
             raise NoCredentials(str(error)) from None
         assert keys is not None, "an IAM role has another provider"
-        return Credentials(keys.access_key, keys.secret_key, keys.session_token or None)
+        return Credentials(
+            access_key=keys.access_key,
+            secret_key=keys.secret_key,
+            session_token=keys.session_token or None,
+        )
 
 
 class RoleCredentials(IamAwsProvider):
@@ -192,7 +196,9 @@ class Bucket:
         """
         full, start = self._location.within(prefix), self._location.within(after) if after else None
         with self._translate_errors("list", "", "s3:ListBucket"):
-            objects = self._client.list_objects(self._location.bucket, full, start_after=start)
+            objects = self._client.list_objects(
+                bucket_name=self._location.bucket, prefix=full, start_after=start
+            )
             found = [object_.object_name or "" for object_ in objects]
         return [name.removeprefix(self._location.within("")) for name in found]
 
@@ -200,10 +206,10 @@ class Bucket:
         """Upload a stream and return its ETag, or "" if KMS encryption makes that no checksum."""
         with self._translate_errors("store", name, "s3:PutObject"):
             result = self._client.put_object(
-                self._location.bucket,
-                self._location.within(name),
-                cast("BinaryIO", reading),  # minio calls only read()
-                -1,
+                bucket_name=self._location.bucket,
+                object_name=self._location.within(name),
+                data=cast("BinaryIO", reading),  # minio calls only read()
+                length=-1,
                 part_size=PART_BYTES,
                 num_parallel_uploads=1,
             )
@@ -214,7 +220,9 @@ class Bucket:
         """Return an object's size, or None if it does not exist."""
         try:
             with self._translate_errors("stat", name, "s3:GetObject"):
-                found = self._client.stat_object(self._location.bucket, self._location.within(name))
+                found = self._client.stat_object(
+                    bucket_name=self._location.bucket, object_name=self._location.within(name)
+                )
         except ObjectMissing:
             return None
         return found.size
@@ -224,7 +232,9 @@ class Bucket:
         bucket, key, done_bytes = self._location.bucket, self._location.within(name), 0
         with self._translate_errors("read", name, "s3:GetObject"):
             for attempt in range(_RESUMES + 1):
-                response = self._client.get_object(bucket, key, offset=done_bytes)
+                response = self._client.get_object(
+                    bucket_name=bucket, object_name=key, offset=done_bytes
+                )
                 offset = done_bytes if response.status == 206 else 0  # A store may ignore Range.
                 try:
                     for chunk in response.stream(CHUNK_BYTES):
@@ -244,7 +254,9 @@ class Bucket:
 
     def remove(self, name: str) -> None:
         with self._translate_errors("remove", name, "s3:DeleteObject"):
-            self._client.remove_object(self._location.bucket, self._location.within(name))
+            self._client.remove_object(
+                bucket_name=self._location.bucket, object_name=self._location.within(name)
+            )
 
     def shown(self, name: str = "") -> str:
         """Return the s3:// URL of an object, for display."""
@@ -298,4 +310,6 @@ def _client(access: Access, environ: Mapping[str, str]) -> Minio:
     role = RoleCredentials(custom_endpoint=access.sts_endpoint or None, http_client=pools)
     provider = KeyCredentials(environ) if access.keys else role
     secure, region = access.is_secure, access.region or None
-    return Minio(access.host, secure=secure, region=region, http_client=http, credentials=provider)
+    return Minio(
+        endpoint=access.host, secure=secure, region=region, http_client=http, credentials=provider
+    )

@@ -30,7 +30,7 @@ def open_bucket(location: S3Location, environ: Mapping[str, str]) -> "Bucket":
     except ModuleNotFoundError as missing:
         if (missing.name or "").partition(".")[0] not in _LIBRARIES:
             raise
-        advice = "pip install 'minio>=7.2,<8'"
+        advice = "pip install 'minio>=7.2.20,<8' 'urllib3>=2.2.3'"
         raise ToolError(f"{location} requires the minio library: {advice}") from missing
     except ValueError as error:
         raise InvalidOption(str(error)) from error

@@ -4,12 +4,17 @@ This takes minutes and depends on the current content of a package index, so the
 it out of `make test`.
 """
 
+import json
 import os
 import shutil
 import sys
+import tomllib
 from pathlib import Path
 
 import pytest
+from packaging.requirements import Requirement
+from packaging.utils import canonicalize_name
+from packaging.version import Version
 
 from tests.compat.installs.environment import DevCluster, Environment, run
 
@@ -47,10 +52,17 @@ USE_OF_LIBRARIES = (
     "tests/unit/telemetry",
     "tests/unit/settings/test_settings.py",
     "tests/integration/app/test_hostile_clients.py",
+    "tests/integration/app/test_process.py",
+    "tests/integration/cli/data/test_files.py",
     "tests/integration/rest/test_http.py",
     "tests/integration/transport",
 )
-"""The tests of code that uses httptools, uvicorn, Litestar, gRPC, pydantic and Prometheus."""
+"""Tests of code that uses msgspec, httptools, uvicorn, Litestar, gRPC, pydantic or Prometheus."""
+
+USE_OF_BACKUP_LIBRARIES = (
+    "tests/unit/backup/test_s3.py",
+    "tests/integration/cli/backup/test_object_store.py",
+)
 
 USE_OF_THE_CLIENT = (
     "tests/unit/client",
@@ -104,6 +116,35 @@ def one(dist: Path, pattern: str) -> Path:
     return found
 
 
+def requirements(project: Path, *extras: str) -> list[Requirement]:
+    declared = tomllib.loads((project / "pyproject.toml").read_text())["project"]
+    optional = [line for extra in extras for line in declared["optional-dependencies"][extra]]
+    return [Requirement(line) for line in (*declared["dependencies"], *optional)]
+
+
+def install_oldest(environment: Environment, project: Path, wheel: Path, *extras: str) -> None:
+    """Install a wheel with the lowest version of each of its dependencies.
+
+    They must be named, because `lowest-direct` takes a wheel's own dependencies for indirect ones.
+    """
+    direct = map(str, requirements(project, *extras))
+    environment.uv("install", "--resolution", "lowest-direct", wheel, *direct)
+    assert_oldest(environment, project, *extras)
+
+
+def assert_oldest(environment: Environment, project: Path, *extras: str) -> None:
+    """Check that each lower bound is the installed version, and therefore the tested one."""
+    listed = json.loads(environment.pip("list", "--format=json", "--disable-pip-version-check"))
+    installed = {canonicalize_name(each["name"]): Version(each["version"]) for each in listed}
+    bounds = {
+        canonicalize_name(required.name): Version(bound.version)
+        for required in requirements(project, *extras)
+        for bound in required.specifier
+        if bound.operator == ">="
+    }
+    assert {name: installed[name] for name in bounds} == bounds
+
+
 def try_client(environment: Environment, endpoint: str) -> None:
     for program in (SYNC, ASYNC):
         code = program.format(endpoint=endpoint)
@@ -154,17 +195,23 @@ def test_the_newest_packages_that_are_allowed(newest: Environment, checkout: Pat
 
 def test_the_oldest_packages_that_are_allowed(dist: Path, checkout: Path, tmp_path: Path) -> None:
     environment = Environment.new(tmp_path)
-    environment.uv("install", "--resolution", "lowest-direct", one(dist, "kvorum-*.whl"))
+    install_oldest(environment, checkout, one(dist, "kvorum-*.whl"), "s3", "age")
     try_all(environment)
-    environment.pytest(*USE_OF_LIBRARIES, checkout=checkout)
+    environment.uv("install", "moto[s3]", "flask", "flask-cors")  # the object store of the tests
+    assert_oldest(environment, checkout, "s3", "age")
+    environment.pytest(*USE_OF_LIBRARIES, *USE_OF_BACKUP_LIBRARIES, checkout=checkout)
 
 
-@pytest.mark.parametrize("resolution", ["lowest-direct", "highest"])
+@pytest.mark.parametrize("resolution", ["oldest", "newest"])
 def test_the_client_alone(
     resolution: str, newest: Environment, dist: Path, checkout: Path, tmp_path: Path
 ) -> None:
     environment = Environment.new(tmp_path)
-    environment.uv("install", "--resolution", resolution, one(dist, "kvorum_client-*.whl"))
+    wheel = one(dist, "kvorum_client-*.whl")
+    if resolution == "oldest":
+        install_oldest(environment, checkout / "client", wheel)
+    else:
+        environment.uv("install", wheel)
     with DevCluster(newest) as endpoint:
         try_client(environment, endpoint)
         assert "voters healthy" in environment.kvorum("status", "--once", endpoint=endpoint)

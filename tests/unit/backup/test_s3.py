@@ -94,7 +94,8 @@ def test_a_missing_minio_library_names_the_install_command(monkeypatch: pytest.M
     with pytest.raises(ToolError) as caught:
         open_bucket(S3Location("bucket"), KEYS)
     assert (
-        str(caught.value) == "s3://bucket requires the minio library: pip install 'minio>=7.2,<8'"
+        str(caught.value) == "s3://bucket requires the minio library: "
+        "pip install 'minio>=7.2.20,<8' 'urllib3>=2.2.3'"
     )
 
 
