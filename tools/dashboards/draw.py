@@ -1,6 +1,6 @@
 """Conversion of panels to Grafana's model, with one function per visualization."""
 
-from collections.abc import Sequence
+from collections.abc import Iterator, Sequence
 
 from grafana_foundation_sdk.builders import common as options
 from grafana_foundation_sdk.builders import dashboard as builders
@@ -18,7 +18,7 @@ from grafana_foundation_sdk.models import heatmap as heatmap_models
 from grafana_foundation_sdk.models.prometheus import PromQueryFormat
 
 from tools.dashboards.promql import chosen
-from tools.dashboards.spec import Kind, Panel, Query, Step
+from tools.dashboards.spec import NEUTRAL, Kind, Panel, Query, Step
 
 SOURCE = models.DataSourceRef(type_val="prometheus", uid="${datasource}")
 
@@ -36,8 +36,8 @@ def draw(panel: Panel) -> models.Panel:
     )
     graphic.unit(panel.unit)
     graphic.thresholds(_thresholds(panel.steps))
-    if panel.states:
-        graphic.mappings([_mapping(panel.states)])
+    if mappings := list(_mappings(panel)):
+        graphic.mappings([*mappings])
     if panel.nothing:
         graphic.no_value(panel.nothing)
     if panel.decimals is not None:
@@ -168,8 +168,20 @@ def _thresholds(steps: Sequence[Step]) -> builders.ThresholdsConfig:
     return (
         builders.ThresholdsConfig()
         .mode(models.ThresholdsMode.ABSOLUTE)
-        .steps(bounds or [models.Threshold(value=None, color="text")])
+        .steps(bounds or [models.Threshold(value=None, color=NEUTRAL)])
     )
+
+
+def _mappings(panel: Panel) -> Iterator[models.ValueMap | models.SpecialValueMap]:
+    if panel.states:
+        yield _mapping(panel.states)
+    if panel.kind is Kind.FIGURE:
+        # Without this mapping, an empty result has the base colour, which is usually green.
+        empty = models.ValueMappingResult(
+            text=panel.nothing or "no data", color=panel.nothing_colour, index=len(panel.states)
+        )
+        match = models.SpecialValueMatch.NULL_AND_NAN
+        yield models.SpecialValueMap(models.DashboardSpecialValueMapOptions(match, empty))
 
 
 def _mapping(states: dict[str, tuple[str, str]]) -> models.ValueMap:

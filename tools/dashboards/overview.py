@@ -2,10 +2,20 @@
 
 from functools import partial
 
-from tools.dashboards.promql import CLIENTS, ETCD, ETCD_FAILED, quantiles, rates, share
+from tools.dashboards.promql import (
+    CLIENTS,
+    ETCD,
+    ETCD_FAILED,
+    or_named,
+    or_while_scraped,
+    quantiles,
+    rates,
+    share,
+)
 from tools.dashboards.spec import (
     BLUE,
     GREEN,
+    NEUTRAL,
     ORANGE,
     RED,
     YELLOW,
@@ -43,10 +53,9 @@ _HEALTH = (
         "Leader",
         "The current leader. If there is none for more than two seconds, requests fail. See the "
         "Raft dashboard and docs/runbooks/no-leader.md.",
-        by("leader", "group by (leader) (kvorum_leader{@})"),
+        by("leader", or_named("group by (leader) (kvorum_leader{@})", "leader", "no leader")),
         kind=Kind.NAME,
-        steps=above(),
-        nothing="none",
+        steps=above((1, GREEN), base=RED),
     ),
     _figure(
         "Failure tolerance",
@@ -73,7 +82,11 @@ _HEALTH = (
     _figure(
         "Alerts",
         "Number of alerts firing for this cluster. The table at the bottom lists them.",
-        [Query('count(ALERTS{@, alertname=~"Kvorum.+", alertstate="firing"}) or vector(0)')],
+        [
+            Query(
+                or_while_scraped('count(ALERTS{@, alertname=~"Kvorum.+", alertstate="firing"})', 0)
+            )
+        ],
         steps=above((1, RED)),
     ),
     _figure(
@@ -93,16 +106,23 @@ _HEALTH = (
         unit="percentunit",
         steps=above((0.01, YELLOW), (0.05, RED)),
         nothing="no requests",
+        nothing_colour=NEUTRAL,
         decimals=2,
     ),
     _figure(
         "Last backup",
         "Age of the newest verified backup by `kvorum backup`. Above 26 hours, the nightly backup "
         "has failed. See docs/runbooks/backup-too-old.md.",
-        [Query("time() - max(kvorum_backup_last_success_timestamp_seconds{@})")],
+        [
+            Query(
+                or_while_scraped(
+                    "time() - max(kvorum_backup_last_success_timestamp_seconds{@})", -1
+                )
+            )
+        ],
         unit="s",
         steps=above((93600, RED)),
-        nothing="never",
+        states={"-1": ("never", RED)},
     ),
 )
 
@@ -111,10 +131,16 @@ _CAPACITY = (
         "Quota used",
         "Store size as a fraction of QUOTA_BYTES. At 100%, writes are rejected until 10% is free "
         "again. Deletes always work.",
-        [Query("max(kvorum_store_bytes{@} / (kvorum_store_quota_bytes{@} > 0))")],
+        [
+            Query(
+                or_while_scraped(
+                    "max(kvorum_store_bytes{@} / (kvorum_store_quota_bytes{@} > 0))", -1
+                )
+            )
+        ],
         unit="percentunit",
         steps=above((0.75, YELLOW), (0.9, RED)),
-        nothing="no quota",
+        states={"-1": ("no quota", NEUTRAL)},
         decimals=1,
     ),
     _figure(
@@ -150,8 +176,9 @@ _CAPACITY = (
     _figure(
         "Version",
         "The kvorum versions in use. More than one is normal only during an upgrade.",
-        by("version", "count by (version) (kvorum_build_info{@})"),
+        by("version", or_named("count by (version) (kvorum_build_info{@})", "version", "no data")),
         kind=Kind.NAME,
+        steps=above((1, NEUTRAL), base=RED),
     ),
 )
 

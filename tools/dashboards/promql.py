@@ -64,3 +64,16 @@ def quantiles(q: float, by: str, histograms: Mapping[str, str], *, scope: str = 
 def share(part: str, whole: str) -> str:
     """Build the ratio of ``part`` to ``whole``. It has no value while ``whole`` is 0."""
     return f"({part}) / ({whole} > 0)"
+
+
+def or_while_scraped(expr: str, value: int) -> str:
+    """Replace an empty result with ``value``, unless no node is scraped and nothing is known."""
+    return f"{expr} or group(kvorum_build_info{{@}}) * {value}"
+
+
+def or_named(expr: str, label: str, text: str) -> str:
+    """Replace an empty result with a 0 whose ``label`` is ``text``.
+
+    A panel that shows a label is blank without a series, whatever its text for no data.
+    """
+    return f'{expr} or on () label_replace(vector(0), "{label}", "{text}", "", "")'

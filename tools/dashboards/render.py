@@ -53,9 +53,13 @@ def _links() -> builders.DashboardLink:
 
 
 def _variables() -> Iterator[builders.DatasourceVariable | builders.QueryVariable]:
-    yield builders.DatasourceVariable("datasource").label("Prometheus").type("prometheus")
+    """Build the variables. Each needs its own id, by which Grafana up to 11.2 stores them."""
+    source = builders.DatasourceVariable("datasource").id("datasource")
+    yield source.label("Prometheus").type("prometheus")
+    # Only one can be selected, because releases in two namespaces can have the same job. Without
+    # this label, the variable is empty, which matches the series that lack it.
     yield _variable(
-        "namespace", "Namespace", "label_values(kvorum_build_info, namespace)", many=True
+        "namespace", "Namespace", "label_values(kvorum_build_info, namespace)", many=False
     )
     yield _variable(
         "job",
@@ -72,6 +76,7 @@ def _variable(name: str, label: str, query: str, *, many: bool) -> builders.Quer
     """Build a variable. ``many`` adds multi-select and All, which also matches a missing label."""
     variable = (
         builders.QueryVariable(name)
+        .id(name)
         .label(label)
         .datasource(SOURCE)
         .query({"query": query, "refId": f"{name}-values"})

@@ -5,6 +5,7 @@ from dataclasses import dataclass, field
 from enum import Enum
 
 GREEN, YELLOW, ORANGE, RED, BLUE = "green", "yellow", "orange", "red", "blue"
+NEUTRAL = "text"
 
 
 class Kind(Enum):
@@ -58,6 +59,7 @@ class Panel:
     steps: Sequence[Step] = ()
     states: dict[str, tuple[str, str]] = field(default_factory=dict)  # value → text, colour
     nothing: str = ""  # shown when there is no data
+    nothing_colour: str = RED  # of that text in a FIGURE
     decimals: int | None = None
     maximum: float | None = None
 

@@ -186,6 +186,7 @@ class TestEachDashboard:
         assert document["graphTooltip"] == 1, "a shared crosshair"
         names = [variable["name"] for variable in document["templating"]["list"]]
         assert names == ["datasource", "namespace", "job", "node"]
+        assert [variable["id"] for variable in document["templating"]["list"]] == names
 
     def test_runbooks_that_are_named_exist(self, path: Path) -> None:
         for panel in panels(load(path)):

@@ -49,7 +49,8 @@ class Alert(Struct, frozen=True, order=True):
 class Prometheus:
     """A Prometheus that scrapes ``targets`` and evaluates ``rules`` every second.
 
-    ``targets`` maps each ``instance`` label to a host:port.
+    ``targets`` maps each ``instance`` label to a host:port. A name such as ``prod/Node-1`` also
+    sets the label ``namespace``.
     """
 
     def __init__(
@@ -149,9 +150,12 @@ class Prometheus:
 
 
 def _targets(targets: Mapping[str, str]) -> list[dict[str, Any]]:
-    return [
-        {"targets": [address], "labels": {"instance": name}} for name, address in targets.items()
-    ]
+    return [{"targets": [address], "labels": _labels(name)} for name, address in targets.items()]
+
+
+def _labels(name: str) -> dict[str, str]:
+    namespace, _, instance = name.rpartition("/")
+    return {"namespace": namespace, "instance": instance}  # Prometheus drops an empty label.
 
 
 def _samples(values: list[list[Any]]) -> list[tuple[float, float]]:
