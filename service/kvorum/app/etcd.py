@@ -23,6 +23,7 @@ from kvorum.etcd.txn import RequestLimits
 from kvorum.net.asgi import ASGIApp
 from kvorum.net.http2.calls import Handlers, Limits
 from kvorum.net.http2.server import Handshakes, RejectingProtocol, Server
+from kvorum.net.listen import listen
 from kvorum.net.tls.connection import Gate
 from kvorum.node.status.readiness import Serving
 from kvorum.settings import Settings
@@ -148,9 +149,8 @@ class EtcdServer:
                 each.stop(_STOPPED, spared)
 
     async def start(self) -> None:
-        loop = asyncio.get_running_loop()
         for bound in self._sockets:
-            self._listeners.append(await loop.create_server(self._protocol, sock=bound))
+            self._listeners.append(await listen(self._protocol, bound))
 
     def free(self) -> int:
         """Return how many more connections can be accepted."""

@@ -28,6 +28,7 @@ from kvorum.mvcc.commands import (
     Mode,
 )
 from kvorum.net.asgi import ASGIApp
+from kvorum.net.listen import listen
 from kvorum.net.tls.certificates import Certificates, Files
 from kvorum.net.tls.connection import Gate, Handshakes, Rules
 from kvorum.node.auth.admin import NewUser
@@ -254,7 +255,7 @@ async def serve_admin_socket(
     except OSError as error:
         _log.warning("cannot create the admin socket %s: %s", path, error)
         return
-    server = await asyncio.get_running_loop().create_unix_server(protocol, sock=listening)
+    server = await listen(protocol, listening)
     try:
         await server.serve_forever()
     finally:

@@ -6,7 +6,6 @@ import socket
 from collections.abc import Callable, Generator
 from contextlib import contextmanager, suppress
 from functools import partial
-from typing import Any, cast
 
 import uvicorn
 from uvicorn.protocols.websockets.wsproto_impl import WSProtocol
@@ -15,11 +14,11 @@ from wsproto.events import Ping
 from kvorum.app.http_limits import ConnectionLimiter
 from kvorum.app.http_protocol import HttpProtocol
 from kvorum.net.asgi import ASGIApp
+from kvorum.net.listen import listen
 from kvorum.net.tls.connection import Gate
 from kvorum.rest.fastpath import FastPath
 from kvorum.telemetry.metrics.requests import ClientSample
 
-_BACKLOG = 2048
 _CONNECTIONS_MAX = 1 << 20
 _DESCRIPTORS_RESERVED = 128
 """Kept for the log, the peers and everything else that must work when clients are many."""
@@ -82,7 +81,7 @@ class WebServer(uvicorn.Server):
         config = uvicorn.Config(
             app,
             loop="none",
-            http=cast("type[HttpProtocol]", self._accept),  # uvicorn only calls it.
+            http=protocol,
             ws=_WebSocketProtocol if websocket_bytes_max else "none",
             ws_max_size=websocket_bytes_max,
             ws_per_message_deflate=False,
@@ -93,16 +92,20 @@ class WebServer(uvicorn.Server):
             access_log=False,
             proxy_headers=False,
             server_header=False,
-            backlog=_BACKLOG,
             timeout_graceful_shutdown=2 * _GRACE_S,  # Not reached; see shutdown().
             timeout_keep_alive=_IDLE_S,
         )
         super().__init__(config)
 
-    def _accept(self, **options: Any) -> asyncio.Protocol:
+    async def startup(self, sockets: list[socket.socket] | None = None) -> None:
+        """Listen on the bound ``sockets`` in the same way as every other port does."""
+        servers = [await listen(self._accept, bound) for bound in sockets or ()]
+        await super().startup(sockets=[])
+        self.servers = servers
+
+    def _accept(self) -> asyncio.Protocol:
         """Create the protocol for a new connection."""
-        make = partial(self._make, **options)
-        return make() if self.gate is None else self.gate.before(make)
+        return self.protocol() if self.gate is None else self.gate.before(self.protocol)
 
     @property
     def should_exit(self) -> bool:
@@ -157,7 +160,7 @@ class WebServer(uvicorn.Server):
             connection.shutdown()
 
     def protocol(self, *, is_admin_socket: bool = False) -> HttpProtocol:
-        """Create the protocol for a plain HTTP connection that another server has accepted.
+        """Create the protocol for a plain HTTP connection, which another server may have accepted.
 
         ``is_admin_socket`` marks the socket that only the owner of the data directory can open.
         """

@@ -1,14 +1,23 @@
-"""Binding the sockets of a node's ports."""
+"""Binding the sockets of a node's ports, and listening on them."""
 
+import asyncio
 import errno
 import logging
 import socket
+from collections.abc import Callable
 from typing import Any, Final
 
 from kvorum.errors import StartError
 from kvorum.util.addresses import is_loopback, join_address
 
 _log = logging.getLogger("kvorum.node")
+
+BACKLOG: Final = 8192
+"""The connections that may wait to be accepted, if ``net.core.somaxconn`` allows as many.
+
+It is large because the clients of a failed node all reconnect at once. The kernel drops the rest,
+and those clients try again only after seconds.
+"""
 
 _WILDCARDS: Final = ("0.0.0.0", "::")  # noqa: S104 - only if the operator asks for one of them
 _BOTH_FAMILIES: Final = {
@@ -64,6 +73,14 @@ def bind(host: str, port: int, variable: str = "REST_ADDRESS") -> list[socket.so
             "process, or choose another port"
         ) from conflict
     raise _cannot_listen(address, setting, failures[0]) from failures[0]
+
+
+async def listen(make: Callable[[], asyncio.BaseProtocol], bound: socket.socket) -> asyncio.Server:
+    """Accept connections on a bound TCP or Unix socket, each with a protocol from ``make``."""
+    loop = asyncio.get_running_loop()
+    if bound.family == socket.AF_UNIX:
+        return await loop.create_unix_server(make, sock=bound, backlog=BACKLOG)
+    return await loop.create_server(make, sock=bound, backlog=BACKLOG)
 
 
 def _bind_one(family: int, target: tuple[Any, ...]) -> socket.socket:

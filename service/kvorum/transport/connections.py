@@ -35,14 +35,13 @@ from functools import partial
 from threading import Thread
 from typing import Final, NamedTuple, TypeVar, cast
 
+from kvorum.net.listen import listen
 from kvorum.net.tls.certificates import Certificates
 from kvorum.net.tls.connection import Gate, dial
 from kvorum.transport.hello import Hello
 from kvorum.util.addresses import is_ip_address, is_wildcard, join_address, split_address
 
 SCHEME: Final = "http"
-_BACKLOG: Final = 2048
-"""Large, because the clients of a failed node all reconnect at once."""
 
 ProtocolT = TypeVar("ProtocolT", bound=BaseProtocol)
 
@@ -86,11 +85,10 @@ class PeerConnector:
         self, make: Callable[[], BaseProtocol], sockets: Sequence[socket.socket]
     ) -> list[asyncio.Server]:
         """Accept connections from peers and clients on the bound ``sockets``."""
-        loop = asyncio.get_running_loop()
         if self._tls is not None:
             gate, served = self._tls.gate, make
             make = cast("Callable[[], BaseProtocol]", lambda: gate.before(served))
-        return [await loop.create_server(make, sock=bound, backlog=_BACKLOG) for bound in sockets]
+        return [await listen(make, bound) for bound in sockets]
 
     def close(self) -> None:
         """Close incoming connections that have not completed a TLS handshake or sent data yet."""
