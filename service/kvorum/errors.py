@@ -122,7 +122,7 @@ class Overloaded(Rejected):
 
 
 class PasswordsWait(Overloaded):
-    """Too many password checks are queued; another would have to wait for seconds."""
+    """The queue of password checks has no room for this one."""
 
 
 class UserLimited(Overloaded):

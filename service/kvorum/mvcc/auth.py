@@ -165,6 +165,10 @@ class Tokens:
     def __len__(self) -> int:
         return len(self.by_id)
 
+    def count_of(self, number: int) -> int:
+        """Return how many tokens a user has."""
+        return len(self._by_user.get(number, ()))
+
     def of_user(self, number: int) -> Iterator[Token]:
         """Iterate over a user's tokens, oldest first. They must not change meanwhile."""
         return map(self.by_id.__getitem__, self._by_user.get(number, ()))

@@ -7,7 +7,6 @@ import asyncio
 import time
 from base64 import b64encode
 from collections.abc import Iterable
-from contextlib import ExitStack
 
 import pytest
 
@@ -44,7 +43,7 @@ from kvorum.mvcc.format_level import OUTCOMES_BYTES_LEVEL, USERS_LEVEL
 from kvorum.mvcc.types import EVERYTHING, KeyRange, Status, prefix_range, single_key
 from kvorum.net.tls.peer_certificate import PeerCertificate
 from kvorum.node.auth.admin import NewUser, UsersStatus
-from kvorum.node.auth.login import UNTRUSTED_MAX, Caller
+from kvorum.node.auth.login import Caller
 from kvorum.node.auth.security import MergedRanges
 from tests.integration.node.users_bench import ANN, HOUR_MS, JOBS, ROOT, Bench, bench_of
 from tests.support.node_cluster import DEFAULT_TIMING, OPTIONS, cluster_of
@@ -142,14 +141,14 @@ async def test_optional_mode_serves_and_records_unauthorized_clients() -> None:
 
 
 @in_virtual_time
-async def test_a_throttled_password_is_not_treated_as_anonymous_in_optional_mode() -> None:
+async def test_a_throttled_password_is_not_treated_as_anonymous_in_optional_mode(
+    monkeypatch: pytest.MonkeyPatch,
+) -> None:
     """Request IDs are per user, so a retry as an anonymous client would be applied again."""
     caller = Caller(b"Basic " + b64encode(b"ann:secret"), address="10.0.0.9")
     async with bench_of(1, Mode.OPTIONAL) as bench:
-        slots = bench.cluster[bench.leader].member.auth._verifier._slots
-        with ExitStack() as crowd:
-            for number in range(UNTRUSTED_MAX):
-                crowd.enter_context(slots.hold(f"{number}", is_trusted=False))
+        with monkeypatch.context() as full:
+            full.setattr("kvorum.node.auth.login_queue.LOGINS_WAITING_MAX", 0)
             with pytest.raises(PasswordsWait):
                 await bench.service(caller)
         assert await bench.put(caller, b"k") is Status.SUCCESS, "that it is wrong is tolerated"

@@ -5,9 +5,10 @@
 rejects credentials that may have just been created.
 
 Hashing a password is expensive. Results are therefore cached, hashing runs on one low-priority
-thread with a bounded queue, and repeated failures are throttled. A password is *trusted* if it
-succeeded from the same address within ``TRUSTED_S``. Trusted passwords are mostly exempt from these
-limits, so that an attacker behind a shared proxy does not lock out its other clients.
+thread, logins wait for it in a fair queue (:mod:`.login_queue`), and repeated failures are
+throttled. A password is *trusted* if it succeeded from the same address within ``TRUSTED_S``.
+Trusted passwords are mostly exempt from these limits, so that an attacker behind a shared proxy
+does not lock out its other clients.
 
 Users restored from an etcd snapshot have bcrypt hashes, which their first login replaces.
 
@@ -20,11 +21,10 @@ import logging
 import os
 import secrets
 import threading
-from collections import Counter
-from collections.abc import Awaitable, Callable, Iterator
+from collections.abc import Awaitable, Callable
 from concurrent.futures import ThreadPoolExecutor
-from contextlib import contextmanager
 from dataclasses import dataclass
+from functools import partial
 from ipaddress import IPv6Address, ip_network
 from math import inf
 from typing import Final, NamedTuple, TypeVar
@@ -39,6 +39,8 @@ from kvorum.mvcc.auth import BCRYPT_PREFIX, User
 from kvorum.mvcc.commands import ChangeUsers, RehashPassword, UseTokens
 from kvorum.mvcc.state_machine import StateMachine
 from kvorum.net.tls.peer_certificate import PeerCertificate
+from kvorum.node.auth.active_logins import ActiveLogins
+from kvorum.node.auth.login_queue import FAILURE_RETENTION_S, LoginQueue
 from kvorum.node.auth.permissions import CREDENTIALS_REQUIRED, UserPermissions
 from kvorum.node.auth.security import (
     NAME_CHARACTERS_MAX,
@@ -67,8 +69,6 @@ FREE_FAILURES: Final = 5
 FREE_FAILURES_TRUSTED: Final = 1000
 """The number of failed logins before throttling also applies to a trusted password."""
 BACKOFF_S_MAX: Final = 60.0
-FAILURE_RETENTION_S: Final = 900.0
-"""Failures are reset after this long without another one."""
 THROTTLED_MAX: Final = 10_000
 """The number of tracked (user, network) pairs. The oldest is evicted first."""
 
@@ -135,41 +135,12 @@ def network_of(address: str) -> str:
 # --- Password hashing -------------------------------------------------------------------------
 
 WAITING_MAX: Final = 64
-"""The length of the hashing queue, about 3 s of work."""
-UNTRUSTED_MAX: Final = 48
-"""The slots that untrusted logins may use. The rest is for trusted and new passwords."""
-PER_NETWORK_MAX: Final = 32
+"""The hashes that may wait for the thread, about 3 s of work. Logins add only one at a time."""
 _NICE: Final = 10
 _BCRYPT_BYTES_MAX: Final = 72
 """bcrypt ignores the rest of a password. etcd accepts it at login, but this library raises."""
 _hasher: Final = PasswordHasher(time_cost=2, memory_cost=19 * 1024, parallelism=1)
 _T = TypeVar("_T")
-
-
-class HashSlots:
-    """Limits untrusted logins in the hashing queue, both in total and per client network."""
-
-    def __init__(self) -> None:
-        self._held: Counter[str] = Counter()
-
-    @contextmanager
-    def hold(self, network: str, *, is_trusted: bool) -> Iterator[None]:
-        """Reserve a place in the password hashing queue for the duration of the ``with`` block.
-
-        Raises ``PasswordsWait`` if none is free.
-        """
-        if is_trusted:
-            yield
-            return
-        if self._held[network] >= PER_NETWORK_MAX or self._held.total() >= UNTRUSTED_MAX:
-            raise PasswordsWait(f"{self._held.total()} passwords are waiting to be checked; retry")
-        self._held[network] += 1
-        try:
-            yield
-        finally:
-            self._held[network] -= 1
-            if not self._held[network]:
-                del self._held[network]
 
 
 class Passwords:
@@ -286,6 +257,16 @@ class _Verified(Struct, frozen=True, gc=False):
     since_s: float
 
 
+class _Attempt(Struct, frozen=True, gc=False):
+    """A login whose password is not cached for its address. ``key`` is its key in the caches."""
+
+    name: str
+    password: str
+    address: str
+    key: bytes
+    is_trusted: bool
+
+
 @dataclass(eq=False)
 class CredentialVerifier:
     """Verifies credentials against the users table.
@@ -307,7 +288,7 @@ class CredentialVerifier:
         self._invalid: dict[bytes, int] = {}  # the user's password generation at the time
         self._in_flight: dict[bytes, asyncio.Event] = {}  # set when the check is done
         self._throttle = LoginThrottle(self._clock)
-        self._slots = HashSlots()
+        self._queue = LoginQueue[User | None](self._clock)
         self.verify_oidc: VerifyOidc | None = None
 
     async def identify(self, caller: Caller) -> Identity:
@@ -343,44 +324,75 @@ class CredentialVerifier:
             return user
         done = self._in_flight[key] = asyncio.Event()
         try:
-            if self._invalid.get(key) == generation:
-                user = await self._recheck_invalid(name, generation)
-            is_trusted = age_s < inf
-            self._throttle.check(name, address, is_trusted=is_trusted)
-            with self._slots.hold(network_of(address), is_trusted=is_trusted):
-                user = await self._verify_and_cache(key, name, password, user, address)
-            if not is_trusted:
-                self._throttle.succeeded(name, address)
-            return user
+            attempt = _Attempt(name, password, address, key, is_trusted=age_s < inf)
+            return await self._verify_password(attempt)
         finally:
             del self._in_flight[key]
             done.set()
 
-    async def _recheck_invalid(self, name: str, generation: int) -> User | None:
-        """Reject a password that is cached as wrong, unless the user's password has since changed.
+    async def _verify_password(self, attempt: _Attempt) -> User:
+        """Check a password against the user's hash and return the user, or raise.
 
-        If it has, return the current user record. The rejection does not count as a guess: it
-        usually comes from a client with an outdated password.
+        If it does not match, the node catches up with the leader and tries any newer password. A
+        wrong password that is repeated from one address does not count as another guess: it usually
+        comes from a client with an outdated password.
         """
-        await self._catch_up()
-        user = self._machine.users.users.get(name)
-        if generation == _generation(user):
+        if len(attempt.password) > PASSWORD_BYTES_MAX:
+            raise Unauthenticated(WRONG_PASSWORD)
+        user = None if self._is_known_wrong(attempt) else await self._wait_and_check(attempt)
+        if user is None:
+            await self._catch_up()
+            user = None if self._is_known_wrong(attempt) else await self._wait_and_check(attempt)
+        if user is None:
             raise Unauthenticated(WRONG_PASSWORD)
         return user
 
-    async def _verify_and_cache(
-        self, key: bytes, name: str, password: str, local: User | None, address: str
-    ) -> User:
-        try:
-            user = await self._verify_password(name, password, local)
-        except Unauthenticated:
-            self._throttle.failed(name, address)
-            _cache_put(self._invalid, key, _generation(self._machine.users.users.get(name)))
-            raise
-        _cache_put(self._valid, key, _Verified(user.generation, self._clock.monotonic_s()))
+    def _is_known_wrong(self, attempt: _Attempt) -> bool:
+        user = self._machine.users.users.get(attempt.name)
+        return self._invalid.get(attempt.key) == _generation(user)
+
+    async def _wait_and_check(self, attempt: _Attempt) -> User | None:
+        network, is_trusted = network_of(attempt.address), attempt.is_trusted
+        self._throttle.check(attempt.name, attempt.address, is_trusted=is_trusted)
+        return await self._queue.run(network, partial(self._check, attempt), is_trusted=is_trusted)
+
+    async def _check(self, attempt: _Attempt) -> User | None:
+        """Take a login's turn: return the user if the password matches, and record the result."""
+        name, address = attempt.name, attempt.address
+        self._throttle.check(name, address, is_trusted=attempt.is_trusted)  # Others failed since.
+        user = self._machine.users.users.get(name)
+        if await self._matches(name, attempt.password, user):
+            _cache_put(
+                self._valid, attempt.key, _Verified(_generation(user), self._clock.monotonic_s())
+            )
+            if not attempt.is_trusted:
+                self._throttle.succeeded(name, address)
+            return user
+        _cache_put(self._invalid, attempt.key, _generation(user))
+        self._throttle.failed(name, address)
+        self._queue.failed(network_of(address))
+        return None
+
+    async def _matches(self, name: str, password: str, user: User | None) -> bool:
+        """Return whether the password is the user's. Clients that send the same one share a hash.
+
+        Call this only during a login's turn. Otherwise a quick response would confirm a guess,
+        while the wrong guesses could be withdrawn from the queue before they are counted.
+        """
+        key, generation = self._cache_key(name, password), _generation(user)
+        valid, now_s = self._valid.get(key), self._clock.monotonic_s()
+        if valid and valid.generation == generation and now_s - valid.since_s < PASSWORD_CACHE_S:
+            return True
+        if self._invalid.get(key) == generation:
+            return False
+        if not await self._passwords.verify(password, "" if user is None else user.password_hash):
+            _cache_put(self._invalid, key, generation)
+            return False
+        assert user is not None, "a matching hash belongs to a user"
+        _cache_put(self._valid, key, _Verified(generation, now_s))
         if user.has_bcrypt_hash:
             await self._rehash(user, password)
-        return user
+        return True
 
     async def _rehash(self, user: User, password: str) -> None:
         """Propose an argon2 hash in place of a bcrypt hash. A later login retries if this fails.
@@ -399,33 +411,13 @@ class CredentialVerifier:
             _log.info("replacing the bcrypt password hash of user %r", user.name)
             self._propose(RehashPassword(user.name, user.generation, password_hash))
 
-    async def _verify_password(self, name: str, password: str, local: User | None) -> User:
-        """Check a password against its stored hash and return the user, or raise.
-
-        ``local`` is this node's record of the user. If that does not match, the node catches up
-        with the leader and tries any newer password. Raises ``Unauthenticated``.
-        """
-        if len(password) > PASSWORD_BYTES_MAX:
-            raise Unauthenticated(WRONG_PASSWORD)
-        if local is not None and await self._passwords.verify(password, local.password_hash):
-            return local
-        await self._catch_up()
-        user = self._machine.users.users.get(name)
-        is_new = local is None or (user is not None and user.generation != local.generation)
-        password_hash = "" if user is None else user.password_hash
-        if not is_new or not await self._passwords.verify(password, password_hash):
-            raise Unauthenticated(WRONG_PASSWORD)
-        assert user is not None, "a matching hash belongs to a user"
-        return user
-
-    def _cache_key(self, name: str, password: str, address: str) -> bytes:
-        """Return a keyed hash of the credentials and the client's address.
+    def _cache_key(self, *parts: str) -> bytes:
+        """Return a keyed hash of credentials, with or without the client's address.
 
         Length prefixes keep (``ab``, ``c``) distinct from (``a``, ``bc``). Including the address
         prevents a throttled client from confirming a guess through another client's cache entry.
         """
-        raw = map(_utf8, (address, name, password))
-        message = b"".join(len(part).to_bytes(8, "big") + part for part in raw)
+        message = b"".join(len(part).to_bytes(8, "big") + part for part in map(_utf8, parts))
         return hmac.digest(self._hmac_key, message, "sha256")
 
     async def _verify_token(self, token: PresentedToken) -> Identity:
@@ -510,7 +502,9 @@ class TokenUsage:
     A login token expires when it is idle. An open watch counts as use.
     """
 
-    def __init__(self, context: NodeContext, proposals: Proposals, hub: WatchHub) -> None:
+    def __init__(
+        self, context: NodeContext, proposals: Proposals, hub: WatchHub, now_ms: Callable[[], int]
+    ) -> None:
         self._machine = context.machine
         self._writes = InternalWrites("uses", context.options, proposals)
         self._hub = hub
@@ -518,11 +512,17 @@ class TokenUsage:
         self._used: dict[str, None] = {}
         self._unreported: list[str] = []  # from the previous interval
         self._due_s = 0.0
+        self._active = ActiveLogins(context.machine, now_ms)
+        self._protected_index = 0  # of the last change to the users when tokens were protected
+        self._protected_s = -inf
 
     def record(self, permissions: UserPermissions) -> None:
         """Mark the caller's token as used, if it authenticated with one."""
         token_id = permissions.identity.token
-        if token_id and token_id not in self._used:
+        if not token_id:
+            return
+        self._active.record(permissions.identity.user, token_id)
+        if token_id not in self._used:
             self._used[token_id] = None
             token = self._machine.users.tokens.by_id.get(token_id)
             if token is not None and not token.used_ms:  # it is listed as never used until then
@@ -531,18 +531,38 @@ class TokenUsage:
     def tick(self) -> None:
         """Propose a log entry that updates the last-use time of recently used tokens, if due."""
         now_s = self._clock.monotonic_s()
-        if not self._machine.users.tokens or now_s < self._due_s:
+        if not self._machine.users.tokens:
+            return
+        self._protect_active_logins(now_s)
+        if now_s < self._due_s:
             return
         if not self._unreported:
-            for permissions in {watch.permissions for watch in self._hub.watches}:
-                if isinstance(permissions, UserPermissions):
-                    self.record(permissions)
+            self._record_watches()
+            self._active.expire()
             self._unreported, self._used = list(self._used), {}
         batch = tuple(self._unreported[-USAGE_BATCH_MAX:])
         del self._unreported[-USAGE_BATCH_MAX:]
         self._due_s = now_s + (USAGE_PAUSE_S if self._unreported else USAGE_INTERVAL_S)
         if batch:
             self.propose(UseTokens(batch))
+
+    def _record_watches(self) -> None:
+        for permissions in {watch.permissions for watch in self._hub.watches}:
+            if isinstance(permissions, UserPermissions):
+                self.record(permissions)
+
+    def _protect_active_logins(self, now_s: float) -> None:
+        """After new logins, record a use at once for the active tokens that more would evict."""
+        index = self._machine.users.counters.changed_index
+        if index == self._protected_index or now_s - self._protected_s < USAGE_PAUSE_S:
+            return
+        self._protected_index, self._protected_s = index, now_s
+        crowded = self._active.crowded_users()
+        if crowded:
+            self._record_watches()
+        for user in crowded:
+            if at_risk := self._active.at_risk(user):
+                self.propose(UseTokens(tuple(at_risk)))
 
     def propose(self, change: UseTokens | RehashPassword) -> None:
         """Submit a change that results from using credentials, without waiting for its outcome."""

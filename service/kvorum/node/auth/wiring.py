@@ -11,7 +11,7 @@ class Users:
     def __init__(self, context: NodeContext, driver: Driver, kv: Kv) -> None:
         options = context.options
         self.revocations = Revocations(context, driver.proposals, kv.hub)
-        self.token_usage = TokenUsage(context, driver.proposals, kv.hub)
+        self.token_usage = TokenUsage(context, driver.proposals, kv.hub, driver.log_time.now_ms)
         self.admin = AdminContext(
             machine=context.machine,
             passwords=Passwords(),

@@ -3,7 +3,6 @@
 import asyncio
 import threading
 from base64 import b64encode
-from contextlib import ExitStack
 from types import SimpleNamespace
 from typing import cast
 
@@ -27,22 +26,20 @@ from kvorum.mvcc.state_machine import StateMachine
 from kvorum.net.tls.peer_certificate import PeerCertificate
 from kvorum.node.auth import login
 from kvorum.node.auth.login import (
-    FAILURE_RETENTION_S,
     FREE_FAILURES,
     FREE_FAILURES_TRUSTED,
     PASSWORD_CACHE_S,
-    PER_NETWORK_MAX,
     USAGE_BATCH_MAX,
     USAGE_INTERVAL_S,
     USAGE_PAUSE_S,
     Caller,
     CredentialVerifier,
-    HashSlots,
     LoginThrottle,
     Passwords,
     TokenUsage,
     network_of,
 )
+from kvorum.node.auth.login_queue import FAILURE_RETENTION_S, LOGINS_WAITING_MAX
 from kvorum.node.auth.permissions import UserPermissions
 from kvorum.node.auth.security import digest_of, token_text
 from kvorum.node.types import Identity
@@ -65,7 +62,14 @@ class CountingPasswords(Passwords):
 
     async def verify(self, password: str, password_hash: str) -> bool:
         self.hashed += 1
+        for _ in range(3):  # Like a real hash, it lets other tasks run.
+            await asyncio.sleep(0)
         return bool(password_hash) and password == password_hash
+
+    async def started(self, count: int) -> None:
+        """Wait until this many hashes have started."""
+        while self.hashed < count:  # noqa: ASYNC110 - it must resume during the hash
+            await asyncio.sleep(0)
 
 
 class LoginBench(UsersBench):
@@ -210,17 +214,45 @@ async def test_one_password_is_hashed_once_however_many_ask(bench: LoginBench) -
         assert (set(responses), bench.passwords.hashed) == ({recorded}, 1)
 
 
-def test_one_network_cannot_fill_the_hashing_queue() -> None:
-    slots = HashSlots()
-    with ExitStack() as held:
-        for _ in range(PER_NETWORK_MAX):
-            held.enter_context(slots.hold("there", is_trusted=False))
-        with pytest.raises(Overloaded), slots.hold("there", is_trusted=False):
-            pass
-        held.enter_context(slots.hold("here", is_trusted=False))
-        held.enter_context(slots.hold("there", is_trusted=True))
-    with slots.hold("there", is_trusted=False):
-        pass
+async def test_a_fleet_with_one_password_waits_for_a_single_hash(bench: LoginBench) -> None:
+    addresses = [f"10.1.{number // 250}.{number % 250}" for number in range(LOGINS_WAITING_MAX)]
+    for password, recorded in (("secret", "in"), ("outdated", "Unauthenticated")):
+        bench.passwords.hashed = 0
+        responses = await asyncio.gather(*(sign_in(bench, password, one) for one in addresses))
+        assert (set(responses), bench.passwords.hashed) == ({recorded}, 1)
+
+
+async def test_many_users_behind_one_address_all_get_in(bench: LoginBench) -> None:
+    names = [f"user-{number}" for number in range(200)]
+    bench.do(*(AddUser(name, name) for name in names))
+    users = await asyncio.gather(*(bench.verifier.check_password(x, x, "10.0.0.1") for x in names))
+    assert [user.name for user in users] == names
+
+
+async def test_guesses_that_are_queued_together_are_throttled_too(bench: LoginBench) -> None:
+    guesses = [*(f"guess {number}" for number in range(99)), "secret"]
+    responses = await asyncio.gather(*(sign_in(bench, guess) for guess in guesses))
+    assert (bench.passwords.hashed, responses[-1]) == (FREE_FAILURES + 1, "Overloaded")
+
+
+async def test_a_guess_counts_even_if_its_client_leaves_early(bench: LoginBench) -> None:
+    """A right guess would be confirmed from the cache, so the attacker need not await the hash."""
+    assert await sign_in(bench, "secret", "10.0.0.1") == "in"
+    for number in range(FREE_FAILURES + 1):
+        guess = asyncio.ensure_future(sign_in(bench, f"guess {number}", "10.0.0.2"))
+        await bench.passwords.started(number + 2)
+        assert guess.cancel()
+    assert await sign_in(bench, "secret", "10.0.0.2") == "Overloaded"
+
+
+async def test_a_password_that_is_changed_while_a_login_waits_is_rejected(
+    bench: LoginBench,
+) -> None:
+    assert await sign_in(bench, "secret", "10.0.0.1") == "in"
+    waiting = asyncio.ensure_future(sign_in(bench, "secret", "10.0.0.2"))
+    await asyncio.sleep(0)
+    bench.do(SetPassword("ann", "other"))
+    assert await waiting == "Unauthenticated"
 
 
 # --- Login throttling -------------------------------------------------------------------------
@@ -382,7 +414,7 @@ async def test_token_usage_is_recorded_once_and_in_batches() -> None:
     for change in (AddUser("app", "x"), AddToken("t", "app", b"d")):
         change_users(machine.users, change, 1, 0, has_keys=True)
     uses = TokenUsage(
-        node_context(machine=machine, clock=bench.clock), bench.proposals, HubKit().hub
+        node_context(machine=machine, clock=bench.clock), bench.proposals, HubKit().hub, int
     )
     used = [f"t{number}" for number in range(2 * USAGE_BATCH_MAX + 1)]
 
