@@ -5,6 +5,7 @@ semantics of each operation. Nothing here performs I/O.
 """
 
 from collections.abc import Callable, Iterable, Mapping
+from dataclasses import replace
 from enum import Enum
 from functools import cache
 from types import GenericAlias
@@ -468,7 +469,8 @@ def grant_lease(
 def keep_alive(lease: str) -> Call[LeaseInfo]:
     """Build a keep-alive, which restarts the lease's TTL."""
     path = f"{_lease_path(lease)}/keepalive"
-    return write_call("lease_keepalive", "POST", path, _read_lease, {}, reconnects=True)
+    call = write_call("lease_keepalive", "POST", path, _read_lease, {}, reconnects=True)
+    return replace(call, keeps_connection=True)
 
 
 def show_lease(lease: str, *, keys: bool = False) -> Call[LeaseInfo]:

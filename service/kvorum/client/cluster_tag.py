@@ -72,9 +72,14 @@ class KnownCluster:
         self._lineage: set[str] = set()  # The IDs and UIDs, without suffix, that it has had.
         self._warnings: dict[str, str] = {}  # The last one for each endpoint.
 
+    @property
+    def uid(self) -> str:
+        """The cluster's UID, or "" if it has none or none is known yet."""
+        return self.pinned_uid or uid_of(self.tag)
+
     def needs_probe(self, endpoint: str) -> bool:
         """Return whether a request to ``endpoint`` might be served without a check of its tag."""
-        return endpoint not in self._confirmed and bool(self.pinned_uid or uid_of(self.tag))
+        return endpoint not in self._confirmed and bool(self.uid)
 
     def observe(self, endpoint: str, tag: str) -> Mismatch | None:
         """Learn from a node's tag, which is "" for an earlier release. Return None to accept it."""

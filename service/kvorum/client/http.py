@@ -34,9 +34,11 @@ from httptools import (
     HttpResponseParser,
 )
 
+from kvorum.client.cluster_tag import uid_of
 from kvorum.client.errors import ClientError, InvalidRequest, UnexpectedAnswer
 from kvorum.client.request import Call, Query, Response
-from kvorum.client.retry import Cause, NoResponse, Send
+from kvorum.client.retry import PROBE, Cause, NoResponse, Send
+from kvorum.util.dns import AddrInfo, LookupFailed, Name
 from kvorum.util.saved_text import with_home
 
 if TYPE_CHECKING:
@@ -91,6 +93,16 @@ def connection_failure(error: Exception, *, was_sent: bool, no_server: bool = Fa
     return NoResponse(
         reason, was_sent=False, no_server=no_server, is_permanent=is_permanent, cause=cause
     )
+
+
+def connect_failure(error: OSError, lookup: LookupFailed | None = None) -> NoResponse:
+    """Describe why no connection was established. A failed DNS ``lookup`` explains a timeout."""
+    if isinstance(error, TimeoutError) and lookup is not None:
+        error = lookup
+    is_timeout = (
+        error.is_timeout if isinstance(error, LookupFailed) else isinstance(error, TimeoutError)
+    )
+    return connection_failure(error, was_sent=False, no_server=not is_timeout)
 
 
 def _missing_ca_file() -> str:
@@ -303,6 +315,8 @@ TLS handshakes.
 """
 IDLE_S = 4.0
 """How long an idle connection is reused. Nodes of release 0.1 close it after five seconds."""
+KEPT_IDLE_S = 600.0
+"""The same for keep-alives, which are safe to retry. Current nodes close it after 620 seconds."""
 _WITH_BODY = ("PATCH", "POST", "PUT")
 _RECONNECT_STATUSES = (421, 503, 504)
 """The node may be partitioned, or in another cluster.
@@ -311,11 +325,6 @@ Behind a load balancer, only a new connection reaches another.
 """
 _NO_LINGER = struct.pack("HH" if sys.platform == "win32" else "ii", 1, 0)
 
-
-AddrInfo = tuple[int, int, int, str, Any]
-"""One result of ``socket.getaddrinfo``. The first item is the address family."""
-
-NUMERIC_NAMEINFO = socket.NI_NUMERICHOST | socket.NI_NUMERICSERV
 
 _random = SystemRandom().random
 
@@ -331,6 +340,10 @@ class Origin(NamedTuple):
     port: int
     is_tls: bool
     name: str
+
+    @property
+    def dns_name(self) -> Name:
+        return self.host, self.port
 
 
 @lru_cache(1000)
@@ -360,6 +373,16 @@ def order_addresses(found: Sequence[AddrInfo], last: int | None) -> list[AddrInf
     """
     families = [one[0] for one in found]
     return sorted(found, key=lambda one: (one[0] != last, families.index(one[0]), _random()))
+
+
+def probe_for(step: Send, within_s: float) -> tuple[Send, bytes]:
+    """Return an attempt and its request, which ask a server for its cluster without credentials."""
+    probe = Send(step.endpoint, PROBE, within_s, within_s, within_s)
+    return probe, build_request(probe, (_USER_AGENT,))
+
+
+def cluster_uid_of(response: Response) -> str:
+    return uid_of(response.headers.get("kvorum-cluster", ""))
 
 
 def build_request(step: Send, default_headers: Query) -> bytes:

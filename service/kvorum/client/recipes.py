@@ -45,6 +45,7 @@ from kvorum.client.fields import Fields
 from kvorum.client.leasing import RESPONSE_S, lease_clock
 from kvorum.client.mirror_cache import CacheFile, Reader
 from kvorum.client.model import MISSING, Change, Duration, KeyValue
+from kvorum.client.outage_log import OutageLog
 from kvorum.client.request import Call, Response, to_seconds, whole_seconds
 from kvorum.client.unknown_fields import with_unknown_fields
 from kvorum.client.values import decode, difference
@@ -71,26 +72,25 @@ def _jitter_s(failures: int, first_s: float, limit_s: float) -> float:
 
 
 class Retries:
-    """The backoff of a background loop. It logs each kind of error once per outage."""
+    """The backoff of a background loop. It logs an outage once, and ``recovery`` at its end."""
 
-    def __init__(self, what: str, limit_s: float = 2.0) -> None:
+    def __init__(self, what: str, recovery: str = "", limit_s: float = 2.0) -> None:
         self._what = what
         self._limit_s = limit_s
         self._failures = 0
-        self._logged: set[type] = set()
+        self._outage_log = OutageLog(recovery)
 
     def delay_s(self, error: Exception) -> float:
         if not isinstance(error, ClientError):
             _log.error("%s. Retrying", self._what, exc_info=error)
-        elif type(error) not in self._logged:
-            self._logged.add(type(error))
-            _log.warning("%s: %s. Retrying", self._what, error)
+        else:
+            self._outage_log.failed(self._what, error)
         self._failures += 1
         return 0.05 + _jitter_s(self._failures, 0.05, self._limit_s)
 
     def succeeded(self) -> None:
         self._failures = 0
-        self._logged.clear()
+        self._outage_log.succeeded()
 
 
 def takes_argument(function: Callable[..., object]) -> bool:

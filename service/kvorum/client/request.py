@@ -61,6 +61,8 @@ class Call(Generic[T]):
             retry after an unknown outcome.
         reconnects: Whether to retry on a new connection after half the timeout, even if there is
             only one endpoint.
+        keeps_connection: Whether to reuse a connection that has been idle for minutes, so that a
+            periodic call depends on neither DNS nor new connections.
         long_poll_s: How long the node is asked to hold the request. Extends the timeouts.
         first_byte_s: How long the node may take to start its response. If set, the call's timeout
             limits only the search for a node.
@@ -79,6 +81,7 @@ class Call(Generic[T]):
     takes_request_id: bool = True
     prefers_leader: bool = True
     reconnects: bool = False
+    keeps_connection: bool = False
     is_stream: bool = False
     long_poll_s: float = 0.0
     first_byte_s: float = 0.0

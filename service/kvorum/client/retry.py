@@ -311,7 +311,7 @@ _REJECTED_BEFORE_LOOKUP = (400, 401, 403, 413)
 _NOT_APPLIED_SUFFIX = "; nothing was applied by this request, it is safe to send again"
 """Ends a node's no-leader error. It is stripped, because it does not hold for earlier attempts."""
 
-_PROBE = Call("probe", "GET", "/livez", lambda _: None)
+PROBE = Call("probe", "GET", "/livez", lambda _: None)
 """A request without any effect, whose response shows which cluster an endpoint belongs to."""
 
 _LEADERSHIP_BYTES_MAX = 1 << 16
@@ -565,7 +565,7 @@ def _attempts(state: _RetryState[T], limits: Limits, outer_clock: Callable[[], f
         state.sent_s = outer_clock()
         connect_s = min(limits.connect_s, left_s)
         endpoint, is_probe = choice.endpoint, router.cluster.needs_probe(choice.endpoint)
-        sent, headers = (_PROBE, ()) if is_probe else (call, state.headers())
+        sent, headers = (PROBE, ()) if is_probe else (call, state.headers())
         read_timeout_s = _read_timeout_s(sent, limits, left_s, len(router.endpoints))
         total_s = max(read_timeout_s, left_s)
         reply = yield Send(endpoint, sent, connect_s, read_timeout_s, total_s, headers)

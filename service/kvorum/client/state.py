@@ -2,15 +2,17 @@
 
 import logging
 import time
+from contextlib import suppress
 from random import SystemRandom
 from typing import TYPE_CHECKING, Any, NamedTuple, TypeVar
 
-from kvorum.client.cluster_tag import KnownCluster, uid_of
-from kvorum.client.errors import ClientClosed
-from kvorum.client.http import FileContext, FileName, Identity, span_maker
+from kvorum.client.cluster_tag import KnownCluster
+from kvorum.client.errors import ClientClosed, InvalidRequest
+from kvorum.client.http import FileContext, FileName, Identity, parse_origin, span_maker
 from kvorum.client.leasing import RecentOutage, lease_clock
 from kvorum.client.mirror_cache import Origin
 from kvorum.client.model import Duration
+from kvorum.client.outage_log import OutageLog
 from kvorum.client.request import Call, to_seconds
 from kvorum.client.retry import (
     Limits,
@@ -23,6 +25,7 @@ from kvorum.client.retry import (
     single_endpoint_router,
 )
 from kvorum.util import client_hooks
+from kvorum.util.dns import AddressBook, Name
 
 if TYPE_CHECKING:
     from opentelemetry.trace import TracerProvider
@@ -61,6 +64,8 @@ class ClientState:
         self.is_closed = False
         self._close_deadline_s: float | None = None
         self.outage = RecentOutage()
+        self.outage_log = OutageLog("the cluster is available again")
+        self.address_book = AddressBook(_log)
         client_hooks.created(self, is_from_env=False)
 
     def check_open(self) -> None:
@@ -74,8 +79,19 @@ class ClientState:
 
     def origin(self) -> Origin:
         """Return what the client knows about the identity of its cluster."""
-        cluster = self.router.cluster
-        return Origin(self.router.endpoints, cluster.pinned_uid or uid_of(cluster.tag))
+        return Origin(self.router.endpoints, self._cluster_uid())
+
+    def _cluster_uid(self) -> str:
+        return self.router.cluster.uid
+
+    def _dns_names(self) -> list[Name]:
+        """Return the hosts that the client itself connects to."""
+        names = []
+        if self._config.transport is None and self._config.socket_file is None:
+            for endpoint in self._config.endpoints:
+                with suppress(InvalidRequest):  # A call that uses this endpoint raises it.
+                    names.append(parse_origin(endpoint).dns_name)
+        return names
 
     def _attempts(self, call: Call[T], timeout_s: Duration | None, router: Router) -> Steps[T]:
         limit_s = to_seconds(timeout_s)

@@ -25,6 +25,7 @@ from kvorum.client.http import is_fork_unsafe
 from kvorum.client.leasing import QUEUE_POLL_S, Holding, LeaseValidity, Places, sleep_intervals
 from kvorum.client.recipes import takes_argument
 from kvorum.client.state import ClientState, Config
+from kvorum.util.dns_async import AsyncResolver
 
 # --- Background work -------------------------------------------------------------------------
 
@@ -261,7 +262,8 @@ class Connections(ClientState):
         for loop in tuple(self._states):
             if loop.is_closed():  # Its state would keep it in memory.
                 self._states.pop(loop, None)
-        return _State(ConnectionPool(self._config.tls, self._config.socket_file))
+        config, resolver = self._config, AsyncResolver(self.address_book, self._dns_names())
+        return _State(ConnectionPool(config.tls, config.socket_file, resolver, self._cluster_uid))
 
     @property
     def _adapter(self) -> HttpxAdapter:

@@ -4,6 +4,7 @@ import asyncio
 import os
 import ssl
 from collections.abc import AsyncIterator, Callable
+from contextlib import aclosing
 from types import AsyncGeneratorType
 from typing import cast
 
@@ -15,6 +16,7 @@ from kvorum.client.aio.pool import ConnectionPool
 from kvorum.client.feeds import StreamInterrupted
 from kvorum.client.http import (
     check_response_size,
+    connect_failure,
     connection_failure,
     parse_origin,
     timeout_failure,
@@ -29,6 +31,7 @@ from kvorum.client.httpx_support import (
 from kvorum.client.request import Query, Response
 from kvorum.client.retry import NoResponse, Send
 from kvorum.client.state import Config
+from kvorum.util.dns import LookupFailed, host_and_port
 
 _STREAM_ERRORS = (httpx.RequestError, httpx.StreamError, ssl.SSLError)
 """Errors that end a stream. The async httpx client does not wrap TLS errors."""
@@ -99,7 +102,10 @@ class HttpxAdapter:
             return httpx_failure(error)
         except ssl.SSLError as error:
             return connection_failure(error, was_sent=True)
-        except TimeoutError:
+        except (LookupFailed, TimeoutError):
+            lookup = self._pool.resolver.failure(parse_origin(step.endpoint).dns_name)
+            if lookup is not None and not has_started:  # Only streams are resolved, and they read.
+                return connect_failure(lookup)
             return timeout_failure(step, has_started=has_started)
         return to_response(response, step.endpoint, body)
 
@@ -114,19 +120,17 @@ class HttpxAdapter:
             return await http.send(request, stream=True)
         origin = parse_origin(step.endpoint)
         failure: httpx.TransportError = httpx.ConnectError("the host has no address")
-        try:
-            found = await self._pool.addresses(origin)
-        except OSError as error:
-            raise httpx.ConnectError(str(error)) from error
-        for family, host, port in found:
-            request.url = request.url.copy_with(host=host, port=port)
-            try:
-                response = await http.send(request, stream=True)
-            except (httpx.ConnectError, httpx.ConnectTimeout) as error:
-                failure = error
-            else:
-                self._pool.families[origin.host] = family
-                return response
+        async with aclosing(self._pool.addresses(step)) as addresses:
+            async for address in addresses:
+                host, port = host_and_port(address)
+                request.url = request.url.copy_with(host=host, port=port)
+                try:
+                    response = await http.send(request, stream=True)
+                except (httpx.ConnectError, httpx.ConnectTimeout) as error:
+                    failure = error
+                else:
+                    self._pool.families[origin.host] = address[0]
+                    return response
         raise failure
 
     async def close(self) -> None:

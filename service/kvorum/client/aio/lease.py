@@ -185,6 +185,7 @@ class Lease(OldLeaseNames):
         """Send one keep-alive, and return whether the lease is still valid."""
         if keeper.has_ended(sent_s := lease_clock()) or self.lost.is_set():
             return False
+        self._shell.refresh_addresses()
         call = calls.keep_alive(keeper.lease)
         timeout_s = keeper.remaining_s(sent_s)
         try:

@@ -2,21 +2,29 @@
 
 import asyncio
 import os
-import socket
 import ssl
 from asyncio import Future
-from collections import defaultdict, deque
-from collections.abc import Callable
-from concurrent.futures import ThreadPoolExecutor
-from functools import partial
+from collections import deque
+from collections.abc import AsyncGenerator, Callable
+from contextlib import aclosing, closing
 from typing import Any, cast
 
 from kvorum.client import http
-from kvorum.client.http import CONNECTING_MAX, IDLE_MAX, IDLE_S, FileName, Origin, ResponseReader
+from kvorum.client.errors import UnexpectedAnswer
+from kvorum.client.http import (
+    CONNECTING_MAX,
+    IDLE_MAX,
+    IDLE_S,
+    KEPT_IDLE_S,
+    FileName,
+    ResponseReader,
+)
 from kvorum.client.request import Query, Response
 from kvorum.client.retry import NoResponse, Send
+from kvorum.util.dns import AddrInfo, host_and_port
+from kvorum.util.dns_async import AsyncResolver
 
-_READABLE_ERRORS = (ssl.SSLError, socket.gaierror, TimeoutError)
+_READABLE_ERRORS = (ssl.SSLError, TimeoutError)
 """Errors with a readable message. For others, asyncio's message is a Python address tuple."""
 
 
@@ -63,19 +71,21 @@ class _HostPool:
 class ConnectionPool:
     """The keep-alive connections of one event loop. Each carries one request at a time."""
 
-    def __init__(self, tls: ssl.SSLContext | None, socket_file: FileName) -> None:
+    def __init__(
+        self,
+        tls: ssl.SSLContext | None,
+        socket_file: FileName,
+        resolver: AsyncResolver,
+        cluster_uid: Callable[[], str],
+    ) -> None:
+        self.resolver = resolver
+        self._cluster_uid = cluster_uid
         self._tls = tls
         self._socket_file = socket_file
         self._host_pools: dict[str, _HostPool] = {}
         self._busy: set[_Connection] = set()
         self.families: dict[str, int] = {}
         """The address family that last worked, per host."""
-        self._resolving = defaultdict[str, ThreadPoolExecutor](
-            lambda: ThreadPoolExecutor(CONNECTING_MAX, "kvorum-resolving")
-        )
-        """DNS threads per host. The loop's default executor may be busy with the application's
-        work, and one host's unresponsive name server must not block the others.
-        """
         self._is_closed = False
 
     async def exchange(self, step: Send, headers: Query) -> Response | NoResponse:
@@ -91,8 +101,7 @@ class ConnectionPool:
             async with asyncio.timeout(step.read_timeout_s):
                 connection = await self._acquire(host_pool, step)
         except OSError as error:
-            no_server = not isinstance(error, TimeoutError)
-            return http.connection_failure(error, was_sent=False, no_server=no_server)
+            return self.connect_failure(step, error)
         self._busy.add(connection)
         if self._is_closed:
             connection.close()
@@ -115,8 +124,7 @@ class ConnectionPool:
     def close(self) -> None:
         """Close all connections. Calls in progress fail immediately."""
         self._is_closed = True
-        for threads in self._resolving.values():
-            threads.shutdown(wait=False)
+        self.resolver.close()
         for host_pool in self._host_pools.values():
             while host_pool.idle:
                 host_pool.idle.pop().close()
@@ -124,18 +132,30 @@ class ConnectionPool:
         for connection in tuple(self._busy):
             connection.close()
 
-    async def addresses(self, origin: Origin) -> list[tuple[int, str, int]]:
-        """Resolve a host to (family, address, port) tuples in dial order. Raise ``OSError``."""
-        look_up = partial(socket.getaddrinfo, origin.host, origin.port, type=socket.SOCK_STREAM)
-        found = await asyncio.get_running_loop().run_in_executor(
-            self._resolving[origin.host], look_up
-        )
-        ordered = http.order_addresses(found, self.families.get(origin.host))
-        named = [(one[0], *socket.getnameinfo(one[4], http.NUMERIC_NAMEINFO)) for one in ordered]
-        return [(family, host, int(port)) for family, host, port in named]
+    async def addresses(self, step: Send) -> AsyncGenerator[AddrInfo, None]:
+        """Yield the addresses of an endpoint in dial order. Raise ``LookupFailed``.
+
+        One that DNS has not just returned is yielded only if its server is in the client's cluster,
+        or if TLS will verify it.
+        """
+        origin, uid = http.parse_origin(step.endpoint), self._cluster_uid()
+        can_verify = origin.is_tls or bool(uid)
+        batches = self.resolver.resolve(origin.dns_name, step.read_timeout_s, can_verify=can_verify)
+        async with aclosing(batches):
+            async for batch in batches:
+                needs_probe = batch.is_remembered and not origin.is_tls
+                for address in http.order_addresses(batch.found, self.families.get(origin.host)):
+                    if not needs_probe or await _cluster_uid_at(address, step) == uid:
+                        yield address
+
+    def connect_failure(self, step: Send, error: OSError) -> NoResponse:
+        """Describe why an attempt has no connection."""
+        lookup = self.resolver.failure(http.parse_origin(step.endpoint).dns_name)
+        return http.connect_failure(error, lookup)
 
     async def _acquire(self, host_pool: _HostPool, step: Send) -> "_Connection":
-        while (connection := self._take(host_pool)) is None:
+        idle_s = KEPT_IDLE_S if step.call.keeps_connection else IDLE_S
+        while (connection := self._take(host_pool, idle_s)) is None:
             if self._is_closed:
                 raise ConnectionError("the client was closed")
             if host_pool.connecting >= CONNECTING_MAX:
@@ -143,7 +163,7 @@ class ConnectionPool:
                 continue
             host_pool.connecting += 1
             try:
-                connection = await self._connect(http.parse_origin(step.endpoint), step.connect_s)
+                connection = await self._connect(step, step.connect_s)
             except OSError:
                 host_pool.was_reached = False
                 raise
@@ -155,19 +175,22 @@ class ConnectionPool:
                 host_pool.wake()
         return connection
 
-    def _take(self, host_pool: _HostPool) -> "_Connection | None":
-        """Return the most recently used idle connection that is still open, if any."""
+    def _take(self, host_pool: _HostPool, idle_s: float) -> "_Connection | None":
+        """Return the most recently used connection that is open and was idle for under ``idle_s``.
+
+        An older one stays for a keep-alive, until a call on another connection ends.
+        """
         now_s = asyncio.get_running_loop().time()
         while host_pool.idle:
-            connection = host_pool.idle.pop()
-            if now_s - connection.idle_since_s < IDLE_S and connection.can_be_used:
-                return connection
-            connection.close()
+            connection = host_pool.idle[-1]
+            if connection.can_be_used:
+                return host_pool.idle.pop() if now_s - connection.idle_since_s < idle_s else None
+            host_pool.idle.pop().close()
         return None
 
-    async def _connect(self, origin: Origin, connect_s: float) -> "_Connection":
+    async def _connect(self, step: Send, connect_s: float) -> "_Connection":
         """Open a connection, allowing ``connect_s`` for each of the host's addresses."""
-        loop = asyncio.get_running_loop()
+        loop, origin = asyncio.get_running_loop(), http.parse_origin(step.endpoint)
         options: dict[str, Any] = {}
         if origin.is_tls:
             options = {"ssl": self._tls, "server_hostname": origin.host.removesuffix(".")}
@@ -178,17 +201,16 @@ class ConnectionPool:
                 _, connection = await loop.create_unix_connection(_Connection, path, **options)
             return connection
         failure = OSError("the host has no address")
-        for family, host, port in await self.addresses(origin):
-            try:
-                async with asyncio.timeout(connect_s):
-                    _, connection = await loop.create_connection(
-                        _Connection, host, port, family=family, **options
-                    )
-            except OSError as error:
-                failure = error
-            else:
-                self.families[origin.host] = family
-                return connection
+        async with aclosing(self.addresses(step)) as addresses:
+            async for address in addresses:
+                try:
+                    async with asyncio.timeout(connect_s):
+                        connection = await _dial(address, **options)
+                except OSError as error:
+                    failure = failure if isinstance(failure, ssl.SSLError) else error
+                else:
+                    self.families[origin.host] = address[0]
+                    return connection
         if isinstance(failure, _READABLE_ERRORS) or not failure.errno:
             raise failure
         raise ConnectionError(os.strerror(failure.errno)) from failure
@@ -206,6 +228,26 @@ class ConnectionPool:
         else:
             connection.close()
         host_pool.wake()  # A waiter can reuse this connection or open a new one.
+
+
+async def _dial(address: AddrInfo, **options: Any) -> "_Connection":
+    _, connection = await asyncio.get_running_loop().create_connection(
+        _Connection, *host_and_port(address), family=address[0], **options
+    )
+    return connection
+
+
+async def _cluster_uid_at(address: AddrInfo, step: Send) -> str:
+    """Ask the server at an address for the UID of its cluster. Return "" if it gives none."""
+    probe, request = http.probe_for(step, step.connect_s)
+    reader = ResponseReader()
+    try:
+        async with asyncio.timeout(probe.total_s):
+            with closing(await _dial(address)) as connection:
+                await connection.roundtrip(request, reader, lambda: None)
+    except (OSError, UnexpectedAnswer):
+        return ""
+    return http.cluster_uid_of(reader.response(step.endpoint))
 
 
 class _Connection(asyncio.Protocol):

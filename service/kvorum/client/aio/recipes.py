@@ -63,7 +63,7 @@ class _Follower(Worker):
         return [] if self.is_stopped else self._state.load(items, pages.revision)
 
     async def work(self) -> None:
-        retries = Retries(f"{self.name} is disconnected")
+        retries = Retries(f"{self.name} is disconnected", f"{self.name} is connected again")
         while not self.is_stopped:
             try:
                 await self._follow(retries)
@@ -305,7 +305,7 @@ class _Registrant(Worker):
         self.settled.set()
 
     async def work(self) -> None:
-        retries = Retries(f"cannot confirm {self.name}")
+        retries = Retries(f"cannot confirm {self.name}", f"{self.name} is confirmed again")
         delay_s = self._ttl_s / 3 if self._is_written else 0.0
         while await self.background.pause(delay_s):
             try:

@@ -1,7 +1,6 @@
 """The I/O shell, which performs the steps that ``retry`` and ``leasing`` yield."""
 
 import asyncio
-import logging
 from contextlib import suppress
 from typing import TYPE_CHECKING, Any, TypeVar
 
@@ -33,8 +32,6 @@ _CLOSE_TIMEOUT_S = 2.0
 _EXIT_TIMEOUT_S = 2.0
 """How long leaving a block or stopping a recipe waits for the cluster."""
 
-_log = logging.getLogger("kvorum.client")
-
 
 class Shell(Connections):
     """Executes calls for a client and for the objects that it returns."""
@@ -43,12 +40,17 @@ class Shell(Connections):
         """Return a new shell for the same cluster, for a last call after this one was closed."""
         shell = Shell(self._config)
         shell.router, shell.outage = self.router, self.outage
+        shell.address_book = self.address_book
         return shell
 
     @property
     def places(self) -> Places:
         """The table of which holder in this client owns each lock or election queue entry."""
         return self._state.places
+
+    def refresh_addresses(self) -> None:
+        """Resolve the endpoints in the background now and then, in case DNS fails later."""
+        self._state.pool.resolver.refresh()
 
     async def run(
         self,
@@ -64,7 +66,10 @@ class Shell(Connections):
         """
         steps = self._attempts(call, timeout_s, router or self.router)
         with self._span(call) as on_send:
-            return await self._drive(steps, stop, [], on_send)
+            result = await self._drive(steps, stop, [], on_send)
+        if call.prefers_leader:  # Other calls also succeed without a quorum.
+            self.outage_log.succeeded()
+        return result
 
     async def run_on_exit(self, call: Call[T]) -> T:
         """Execute a release with a short timeout, so that an outage does not delay a shutdown."""
@@ -104,7 +109,7 @@ class Shell(Connections):
                 except ClientError as error:
                     step = flow.throw(error)
                     if not isinstance(error, LeaseNotFound | Taken):  # These replace the lease.
-                        _log.warning("%s failed: %s. Retrying", purpose, error)
+                        self.outage_log.failed(f"{purpose} failed", error)
                 else:
                     step = flow.send(result)
         except StopIteration as end:

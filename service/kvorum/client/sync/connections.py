@@ -10,7 +10,6 @@ import os
 import threading
 from collections.abc import Callable, Coroutine, Hashable, Iterable
 from concurrent.futures import ThreadPoolExecutor
-from functools import partial
 from itertools import count
 from time import monotonic
 from typing import TYPE_CHECKING, Any, Protocol, TypeVar
@@ -23,6 +22,7 @@ from kvorum.client.recipes import takes_argument
 from kvorum.client.request import fork_lock
 from kvorum.client.state import ClientState, Config
 from kvorum.client.sync.pool import ConnectionPool
+from kvorum.client.sync.resolver import ClientResolver
 from kvorum.client.sync.runtime import is_cooperative, spawn
 
 if TYPE_CHECKING:
@@ -186,7 +186,11 @@ class Connections(ClientState):
                 "the client's transport has connections that belong to another process: "
                 "create one client per process"
             )
-        return _State(partial(ConnectionPool, self._config.tls, self._config.socket_file))
+        return _State(self._new_pool)
+
+    def _new_pool(self) -> ConnectionPool:
+        config, resolver = self._config, ClientResolver(self.address_book, self._dns_names())
+        return ConnectionPool(config.tls, config.socket_file, resolver, self._cluster_uid)
 
     @property
     def _adapter(self) -> "HttpxAdapter":
@@ -197,7 +201,7 @@ class Connections(ClientState):
             if state.adapter is None:
                 from kvorum.client.sync.httpx_adapter import HttpxAdapter  # noqa: PLC0415  # slow import
 
-                state.adapter = HttpxAdapter(self._config)
+                state.adapter = HttpxAdapter(self._config, lambda: state.pool)
             return state.adapter
 
     def _pause(self, seconds: float, stop: threading.Event | None = None) -> bool:

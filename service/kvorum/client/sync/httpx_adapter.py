@@ -2,7 +2,7 @@
 
 import os
 import socket
-from collections.abc import Iterator
+from collections.abc import Callable, Iterator
 from contextlib import suppress
 from time import monotonic
 from typing import ClassVar
@@ -11,13 +11,7 @@ import httpx
 from httpx_sse import EventSource, ServerSentEvent
 
 from kvorum.client.feeds import StreamInterrupted
-from kvorum.client.http import (
-    NUMERIC_NAMEINFO,
-    check_response_size,
-    order_addresses,
-    parse_origin,
-    timeout_failure,
-)
+from kvorum.client.http import check_response_size, timeout_failure
 from kvorum.client.httpx_support import (
     POOL,
     build_request,
@@ -28,12 +22,16 @@ from kvorum.client.httpx_support import (
 from kvorum.client.request import Query, Response
 from kvorum.client.retry import NoResponse, Send
 from kvorum.client.state import Config
+from kvorum.client.sync.pool import ConnectionPool, time_left_s
+from kvorum.client.sync.runtime import greenlet_timeout
+from kvorum.util.dns import host_and_port
 
 
 class HttpxAdapter:
     """The httpx client of one process."""
 
-    def __init__(self, config: Config) -> None:
+    def __init__(self, config: Config, pool: Callable[[], ConnectionPool]) -> None:
+        self._pool = pool
         transport, tls, socket_file = config.transport, config.tls, config.socket_file
         if transport is None and socket_file is not None:
             transport = httpx.HTTPTransport(uds=str(socket_file), limits=POOL)
@@ -54,6 +52,8 @@ class HttpxAdapter:
         request = build_request(self._client, step, headers)
         try:
             response = self._send(request, step)
+            if isinstance(response, NoResponse):
+                return response
             if step.call.is_stream and response.status_code == 200:
                 set_read_timeout(request, step.call.read_timeout_s)
                 streams.append(OpenStream(to_response(response, step.endpoint), response))
@@ -68,26 +68,30 @@ class HttpxAdapter:
             return timeout_failure(step, has_started=True)
         return to_response(response, step.endpoint, body)
 
-    def _send(self, request: httpx.Request, step: Send) -> httpx.Response:
+    def _send(self, request: httpx.Request, step: Send) -> httpx.Response | NoResponse:
         """Send a request to the first of the host's IP addresses that accepts a connection.
 
-        The addresses are shuffled, because httpx would always start with the same one.
+        The host is resolved here, because httpx would do it without a deadline.
         """
         if self._has_transport:
             return self._client.send(request, stream=True)
-        origin = parse_origin(step.endpoint)
+        pool, deadline_s = self._pool(), monotonic() + step.read_timeout_s
         failure: httpx.TransportError = httpx.ConnectError("the host has no address")
         try:
-            found = socket.getaddrinfo(origin.host, origin.port, type=socket.SOCK_STREAM)
+            for address in pool.addresses(step, deadline_s):
+                host, port = host_and_port(address)
+                request.url = request.url.copy_with(host=host, port=port)
+                left_s = time_left_s(step.read_timeout_s, deadline_s)
+                request.extensions["timeout"].update(
+                    connect=min(step.connect_s, left_s), read=left_s
+                )
+                try:
+                    with greenlet_timeout(left_s):  # gevent queues even an IP address for DNS.
+                        return self._client.send(request, stream=True)
+                except (httpx.ConnectError, httpx.ConnectTimeout) as error:
+                    failure = error
         except OSError as error:
-            raise httpx.ConnectError(str(error)) from error
-        for one in order_addresses(found, None):
-            host, port = socket.getnameinfo(one[4], NUMERIC_NAMEINFO)
-            request.url = request.url.copy_with(host=host, port=int(port))
-            try:
-                return self._client.send(request, stream=True)
-            except (httpx.ConnectError, httpx.ConnectTimeout) as error:
-                failure = error
+            return pool.connect_failure(step, error)
         raise failure
 
     def close(self) -> None:

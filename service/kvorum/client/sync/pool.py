@@ -3,18 +3,28 @@
 A signal handler may close the pool at any point in this code, so its lock is reentrant.
 """
 
-import encodings.idna  # noqa: F401  # a lazy import could be interrupted by a fork
 import socket
 import ssl
 import threading
+from collections.abc import Callable, Iterator
 from contextlib import suppress
 from time import monotonic
 from typing import Any
 
 from kvorum.client import http
-from kvorum.client.http import CONNECTING_MAX, IDLE_MAX, IDLE_S, FileName, Origin, ResponseReader
+from kvorum.client.errors import UnexpectedAnswer
+from kvorum.client.http import (
+    CONNECTING_MAX,
+    IDLE_MAX,
+    IDLE_S,
+    KEPT_IDLE_S,
+    FileName,
+    Origin,
+    ResponseReader,
+)
 from kvorum.client.request import Query, Response
 from kvorum.client.retry import NoResponse, Send
+from kvorum.util.dns import AddrInfo, Resolver
 
 _READ_BYTES = 64 << 10
 
@@ -65,7 +75,15 @@ class _HostPool:
 class ConnectionPool:
     """The thread-safe pool of one process. Each connection carries one request at a time."""
 
-    def __init__(self, tls: ssl.SSLContext | None, socket_file: FileName) -> None:
+    def __init__(
+        self,
+        tls: ssl.SSLContext | None,
+        socket_file: FileName,
+        resolver: Resolver,
+        cluster_uid: Callable[[], str],
+    ) -> None:
+        self.resolver = resolver
+        self._cluster_uid = cluster_uid
         self._tls = tls
         self._socket_file = socket_file
         self._host_pools: dict[str, _HostPool] = {}
@@ -87,8 +105,7 @@ class ConnectionPool:
         try:
             connection = self._acquire(host_pool, step, deadline_s)
         except OSError as error:
-            no_server = not isinstance(error, TimeoutError)
-            return http.connection_failure(error, was_sent=False, no_server=no_server)
+            return self.connect_failure(step, error)
         reader = ResponseReader()
         try:
             left_s = deadline_s - monotonic()
@@ -117,11 +134,43 @@ class ConnectionPool:
                 host_pool.wake(wake_all=True)
             for connection in tuple(self._busy):  # The thread that uses it closes it.
                 _shut_down(connection)
+        self.resolver.close()
+
+    def addresses(self, step: Send, deadline_s: float) -> Iterator[AddrInfo]:
+        """Yield the addresses of an endpoint in dial order. Raise ``LookupFailed``.
+
+        One that DNS has not just returned is yielded only if its server is in the client's cluster,
+        or if TLS will verify it.
+        """
+        origin, uid = http.parse_origin(step.endpoint), self._cluster_uid()
+        within_s, can_verify = deadline_s - monotonic(), origin.is_tls or bool(uid)
+        for batch in self.resolver.resolve(origin.dns_name, within_s, can_verify=can_verify):
+            needs_probe = batch.is_remembered and not origin.is_tls
+            for address in http.order_addresses(batch.found, self._families.get(origin.host)):
+                if not needs_probe or self._cluster_uid_at(address, step, deadline_s) == uid:
+                    yield address
+
+    def connect_failure(self, step: Send, error: OSError) -> NoResponse:
+        """Describe why an attempt has no connection."""
+        lookup = self.resolver.failure(http.parse_origin(step.endpoint).dns_name)
+        return http.connect_failure(error, lookup)
+
+    def _cluster_uid_at(self, address: AddrInfo, step: Send, deadline_s: float) -> str:
+        """Ask the server at an address for the UID of its cluster. Return "" if it gives none."""
+        started_s, reader = monotonic(), ResponseReader()
+        try:
+            probe, request = http.probe_for(step, time_left_s(step.connect_s, deadline_s))
+            with _dial(socket.socket(*address[:3]), address[4], probe.connect_s) as connection:
+                _roundtrip(connection, request, reader, probe, started_s)
+        except (OSError, UnexpectedAnswer):
+            return ""
+        return http.cluster_uid_of(reader.response(step.endpoint))
 
     def _acquire(self, host_pool: _HostPool, step: Send, deadline_s: float) -> socket.socket:
+        idle_s = KEPT_IDLE_S if step.call.keeps_connection else IDLE_S
         with self._lock:
             while (
-                connection := self._take(host_pool)
+                connection := self._take(host_pool, idle_s)
             ) is None and host_pool.connecting >= CONNECTING_MAX:
                 if self._is_closed:
                     raise ConnectionError("the client was closed")
@@ -131,7 +180,7 @@ class ConnectionPool:
             host_pool.connecting += 1
         was_reached = False
         try:
-            connection = self._connect(http.parse_origin(step.endpoint), step.connect_s)
+            connection = self._connect(step, deadline_s, step.connect_s)
             was_reached = True
             return connection
         finally:
@@ -140,54 +189,66 @@ class ConnectionPool:
                 host_pool.was_reached = was_reached
                 host_pool.wake()
 
-    def _take(self, host_pool: _HostPool) -> socket.socket | None:
-        """Return the most recently used idle connection that is still open, if any."""
+    def _take(self, host_pool: _HostPool, idle_s: float) -> socket.socket | None:
+        """Return the most recently used connection that is open and was idle for under ``idle_s``.
+
+        An older one stays for a keep-alive, until a call on another connection ends.
+        """
         while (free := host_pool.pop()) is not None:
             connection, since_s = free
-            if monotonic() - since_s < IDLE_S and not http.is_readable(connection.fileno()):
+            if http.is_readable(connection.fileno()):
+                connection.close()
+            elif monotonic() - since_s < idle_s:
                 self._use(connection)
                 return connection
-            connection.close()
+            else:
+                host_pool.idle.append(free)
+                break
         return None
 
-    def _connect(self, origin: Origin, connect_s: float) -> socket.socket:
-        if self._socket_file is not None:
-            connection = _dial(socket.socket(socket.AF_UNIX), str(self._socket_file), connect_s)
-        else:
-            connection = self._reach(origin, connect_s)
-            connection.setsockopt(socket.IPPROTO_TCP, socket.TCP_NODELAY, 1)
-        if origin.is_tls:
-            assert self._tls is not None, "an https endpoint has a TLS context"
+    def _connect(self, step: Send, deadline_s: float, connect_s: float) -> socket.socket:
+        """Open a connection, allowing ``connect_s`` for each address and for each handshake."""
+        origin = http.parse_origin(step.endpoint)
+
+        def connect_to(family: int, address: Any) -> socket.socket:
+            limit_s = time_left_s(connect_s, deadline_s)
+            connection = _dial(socket.socket(family), address, limit_s)
             try:
-                connection = self._tls.wrap_socket(
-                    connection, server_hostname=origin.host.removesuffix(".")
-                )
+                if self._socket_file is None:
+                    connection.setsockopt(socket.IPPROTO_TCP, socket.TCP_NODELAY, 1)
+                if origin.is_tls:
+                    connection = self._secure(
+                        connection, origin, time_left_s(connect_s, deadline_s)
+                    )
             except BaseException:
                 connection.close()
                 raise
-        with self._lock:
-            self._use(connection)
-        return connection
+            with self._lock:
+                self._use(connection)
+            return connection
+
+        if self._socket_file is not None:
+            return connect_to(socket.AF_UNIX, str(self._socket_file))
+        failure = OSError("the host has no address")
+        for family, *_, address in self.addresses(step, deadline_s):
+            try:
+                connection = connect_to(family, address)
+            except OSError as error:  # Creating the socket fails too if IPv6 is disabled.
+                failure = failure if isinstance(failure, ssl.SSLError) else error
+            else:
+                self._families[origin.host] = family
+                return connection
+        raise failure
+
+    def _secure(self, connection: socket.socket, origin: Origin, within_s: float) -> socket.socket:
+        assert self._tls is not None, "an https endpoint has a TLS context"
+        connection.settimeout(within_s)
+        return self._tls.wrap_socket(connection, server_hostname=origin.host.removesuffix("."))
 
     def _use(self, connection: socket.socket) -> None:
         self._busy.add(connection)
         if self._is_closed:  # close() ran before this connection was registered.
             _shut_down(connection)
-
-    def _reach(self, origin: Origin, connect_s: float) -> socket.socket:
-        """Open a TCP connection, allowing ``connect_s`` for each of the host's addresses."""
-        found = socket.getaddrinfo(origin.host, origin.port, type=socket.SOCK_STREAM)
-        last = self._families.get(origin.host)
-        failure = OSError("the host has no address")
-        for family, kind, protocol, _, address in http.order_addresses(found, last):
-            try:
-                connection = _dial(socket.socket(family, kind, protocol), address, connect_s)
-            except OSError as error:  # Creating the socket fails too if IPv6 is disabled.
-                failure = error
-            else:
-                self._families[origin.host] = family
-                return connection
-        raise failure
 
     def _release(
         self, host_pool: _HostPool, connection: socket.socket, *, is_reusable: bool
@@ -205,6 +266,14 @@ class ConnectionPool:
             connection.close()
         elif self._is_closed:
             self.close()  # Also closes the connection that was just returned.
+
+
+def time_left_s(limit_s: float, deadline_s: float) -> float:
+    """Return the timeout for one blocking step. Raise ``TimeoutError`` after the deadline."""
+    left_s = deadline_s - monotonic()
+    if left_s <= 0:
+        raise TimeoutError
+    return min(limit_s, left_s)
 
 
 def _dial(connection: socket.socket, address: Any, connect_s: float) -> socket.socket:

@@ -21,7 +21,7 @@ import os
 import sys
 import threading
 from collections.abc import Callable
-from contextlib import suppress
+from contextlib import AbstractContextManager, nullcontext, suppress
 from functools import cache
 from importlib import import_module
 from typing import Any
@@ -66,6 +66,14 @@ def is_cooperative(module: str = "threading") -> bool:
     return is_patched is not None and bool(is_patched(module))
 
 
+def greenlet_timeout(seconds: float) -> AbstractContextManager[object]:
+    """Under gevent, raise ``TimeoutError`` in a block that is still waiting after ``seconds``."""
+    if not is_cooperative("socket"):
+        return nullcontext()
+    timeout: AbstractContextManager[object] = sys.modules["gevent"].Timeout(seconds, TimeoutError)
+    return timeout
+
+
 def spawn(work: Callable[[], None], name: str) -> None:
     """Run ``work`` in a daemon thread, or in a greenlet under gevent."""
     if not is_cooperative():
@@ -79,6 +87,14 @@ def spawn(work: Callable[[], None], name: str) -> None:
 # --- uWSGI -----------------------------------------------------------------------------------
 
 
+def is_uwsgi_master() -> bool:
+    """Return whether uWSGI will fork this process, which must therefore start no thread."""
+    uwsgi: Any = sys.modules.get("uwsgi")
+    if not hasattr(uwsgi, "worker_id"):
+        return False
+    return not (uwsgi.worker_id() or uwsgi.mule_id() or getattr(uwsgi, "i_am_the_spooler", bool)())
+
+
 def defer_until_fork() -> bool:
     """Return whether this is uWSGI's master. If so, its children resume the started recipes."""
     uwsgi: Any = sys.modules.get("uwsgi")
@@ -86,7 +102,7 @@ def defer_until_fork() -> bool:
         return False
     if not (uwsgi.has_threads or is_cooperative()):
         _log.warning("uWSGI runs no background threads, so recipes stall: use --enable-threads")
-    if uwsgi.worker_id() or uwsgi.mule_id() or getattr(uwsgi, "i_am_the_spooler", bool)():
+    if not is_uwsgi_master():
         return False
     _hook_into(uwsgi)
     return True

@@ -94,6 +94,22 @@ async def test_an_unbounded_wait_logs_an_outage(
     assert caplog.messages[0].endswith("Retrying")
 
 
+async def test_an_outage_is_logged_once_for_all_calls_and_so_is_its_end(
+    kind: str, cluster: FakeCluster, caplog: pytest.LogCaptureFixture
+) -> None:
+    async with entered(make_client(kind, cluster, timeout_s=0.1)) as client:
+        for outages in (1, 2):
+            cluster.is_out = True
+            for _ in range(2):
+                with pytest.raises(Unavailable):
+                    await call(client.lock("l", wait_s=0.4).acquire)
+            assert len(caplog.messages) == 2 * outages - 1
+            cluster.is_out = False
+            await call(client.leases.grant, 60, lease_id=f"l{outages}", timeout_s=20)
+            assert len(caplog.messages) == 2 * outages
+            assert caplog.messages[-1].startswith("the cluster is available again")
+
+
 async def test_a_waiter_cancelled_in_its_first_call_leaves_the_queue(cluster: FakeCluster) -> None:
     """The lease belongs to another client and stays alive."""
     async with make_client("async", cluster) as client, client.lock("l"), client.lease(60) as lent:

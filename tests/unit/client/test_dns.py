@@ -1,0 +1,355 @@
+"""Both clients while DNS fails, is slow or does not respond."""
+
+import asyncio
+import json
+import ssl
+import subprocess
+import sys
+import threading
+from collections.abc import AsyncIterator, Callable, Iterator
+from contextlib import ExitStack
+from http.server import BaseHTTPRequestHandler, ThreadingHTTPServer
+from pathlib import Path
+from typing import Any
+
+import pytest
+
+from kvorum.client import ClientClosed, Unavailable
+from kvorum.client.aio import pool as aio_pool
+from kvorum.client.http import CONNECTING_MAX
+from kvorum.client.sync import pool as sync_pool
+from kvorum.util.dns import THREADS_MAX
+from tests.support.certificates import Authority, PairFiles
+from tests.support.client.http_node import EchoServer
+from tests.support.client.scripted import call, client_of, entered, settled
+from tests.support.fake_dns import FakeDns, Mode, fake_dns
+from tests.support.wait import soon
+
+pytestmark = pytest.mark.system  # Real sockets and timeouts.
+
+TAG = "id:uid"
+FAULTS = ("failing", "unknown name", "slow", "silent")
+
+
+class Node(ThreadingHTTPServer):
+    """A server that names its cluster, and closes each connection after one response."""
+
+    daemon_threads = True
+
+    def __init__(self, tag: str, pair: PairFiles | None) -> None:
+        super().__init__(("127.0.0.1", 0), _Handler)
+        if pair is not None:
+            context = ssl.SSLContext(ssl.PROTOCOL_TLS_SERVER)
+            context.load_cert_chain(*pair)
+            self.socket = context.wrap_socket(self.socket, server_side=True)
+        self.url = f"{'https' if pair else 'http'}://127.0.0.1:{self.server_port}"
+        self.tag = tag
+        self.requests: list[tuple[str, bool]] = []
+        """The path of each request, and whether it had credentials."""
+
+    def stop(self) -> None:
+        self.shutdown()
+        self.server_close()
+
+
+class _Handler(BaseHTTPRequestHandler):
+    server: Node
+
+    def do_GET(self) -> None:
+        self.server.requests.append((self.path.partition("?")[0], "authorization" in self.headers))
+        self.rfile.read(int(self.headers.get("content-length", "0")))
+        fields = {"key": "k", "value": self.server.server_port, "revision": 1, "version": 1}
+        self.send_response(200)
+        if self.server.tag:
+            self.send_header("kvorum-cluster", self.server.tag)
+        if self.path.startswith("/watch"):
+            self.send_header("content-type", "text/event-stream")
+            self.send_header("kvorum-revision", "4")
+        self.end_headers()
+        self.wfile.write(json.dumps(fields | {"requestId": "r"}).encode())
+
+    def do_POST(self) -> None:
+        self.do_GET()
+
+    def log_message(self, *_: object) -> None:
+        """Suppress the access log."""
+
+
+@pytest.fixture
+def dns() -> Iterator[FakeDns]:
+    with fake_dns() as fake:
+        yield fake
+
+
+@pytest.fixture
+def serve() -> Iterator[Callable[..., Node]]:
+    def start(tag: str = TAG, pair: PairFiles | None = None) -> Node:
+        node = Node(tag, pair)
+        threading.Thread(target=node.serve_forever, args=(0.02,), daemon=True).start()
+        stack.callback(node.stop)
+        return node
+
+    with ExitStack() as stack:
+        yield start
+
+
+@pytest.fixture
+async def connect(kind: str) -> AsyncIterator[Callable[..., Any]]:
+    clients: list[Any] = []
+
+    def create(endpoints: str, **options: Any) -> Any:
+        clients.append(client_of(kind, endpoints, token="secret", **options))
+        return clients[-1]
+
+    yield create
+    for client in clients:
+        await settled(client.close())
+
+
+async def read(client: Any, **options: Any) -> object:
+    """Return the port of the node that serves a read."""
+    return await call(client.value, "k", **options)
+
+
+async def write(client: Any, **options: Any) -> None:
+    await call(client.put, "k", 1, **options)
+
+
+async def watch(client: Any, **options: Any) -> None:
+    async with entered(client.watch("k", **options)) as changes:
+        assert changes.revision == 4
+
+
+# --- Deadlines -------------------------------------------------------------------------------
+
+
+@pytest.mark.parametrize("use", [write, watch])
+@pytest.mark.parametrize("mode", ["failing", "silent"])
+async def test_a_call_ends_at_its_timeout_and_names_dns(
+    connect: Any, dns: FakeDns, mode: Mode, use: Any
+) -> None:
+    dns.mode = mode
+    with pytest.raises(Unavailable, match=r"DNS .*a\.test"):
+        await asyncio.wait_for(use(connect("http://a.test:1", timeout_s=0.3)), 10)
+
+
+async def test_many_calls_share_a_few_lookups_and_all_name_dns(connect: Any, dns: FakeDns) -> None:
+    dns.mode = "silent"
+    client = connect("http://a.test:1", timeout_s=0.2)
+    calls = [write(client) for _ in range(CONNECTING_MAX + 2)]
+    errors = await asyncio.gather(*calls, return_exceptions=True)
+    assert all("DNS" in str(error) for error in errors), errors
+    assert dns.asked["a.test"] <= THREADS_MAX
+
+
+async def test_closing_ends_a_call_that_waits_for_dns(connect: Any, dns: FakeDns) -> None:
+    dns.mode = "silent"
+    client = connect("http://a.test:1", timeout_s=60, attempt_timeout_s=60)
+    waiting = asyncio.create_task(read(client))
+    await soon(lambda: dns.asked)
+    await settled(client.close())
+    with pytest.raises(ClientClosed):
+        await asyncio.wait_for(waiting, 10)
+
+
+async def test_a_lookup_that_hangs_does_not_outlast_the_outage(
+    connect: Any, dns: FakeDns, serve: Any
+) -> None:
+    client = connect(dns.point("a.test", serve().url), attempt_timeout_s=0.3)
+    dns.mode = "silent"
+    with pytest.raises(Unavailable):
+        await read(client, timeout_s=0.1)
+    dns.mode = "working"
+    await read(client)
+
+
+async def test_lookups_that_are_slower_than_the_timeout_serve_later_calls(
+    connect: Any, dns: FakeDns, serve: Any
+) -> None:
+    dns.mode = "slow"
+    client = connect(dns.point("a.test", serve().url))
+    with pytest.raises(Unavailable):
+        await read(client, timeout_s=0.1)
+    await soon(lambda: dns.answered)
+    dns.mode = "silent"
+    await read(client)
+
+
+# --- Remembered addresses --------------------------------------------------------------------
+
+
+@pytest.mark.parametrize("mode", FAULTS)
+async def test_the_last_address_is_used_once_it_has_shown_the_uid(
+    connect: Any, dns: FakeDns, serve: Any, mode: Mode
+) -> None:
+    node = serve()
+    client = connect(dns.point("a.test", node.url))
+    await read(client)
+    dns.mode = mode
+    await write(client)
+    await watch(client)
+    probe = ("/livez", False)
+    assert node.requests[1:3] == [probe, ("/key/k", True)]
+    assert node.requests[-1] == ("/watch", True)
+
+
+@pytest.mark.parametrize("use", [write, watch])
+@pytest.mark.parametrize("tag", ["other:other", "id:other", "copy:uid.1", "id", "none", ""])
+async def test_an_address_that_was_given_away_gets_no_request_and_no_credentials(
+    connect: Any, dns: FakeDns, serve: Any, tag: str, use: Any
+) -> None:
+    node = serve()
+    client = connect(dns.point("a.test", node.url))
+    await read(client)
+    dns.mode, node.tag = "failing", tag
+    with pytest.raises(Unavailable, match="DNS"):
+        await use(client, timeout_s=0.15)
+    await soon(lambda: node.requests[1:])
+    assert set(node.requests[1:]) == {("/livez", False)}
+
+
+async def test_without_tls_or_a_uid_no_address_is_trusted(
+    connect: Any, dns: FakeDns, serve: Any, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    monkeypatch.setattr("kvorum.util.dns.SLOW_S", 60.0)  # The first lookup is not a late one.
+    node = serve(tag="")
+    client = connect(dns.point("a.test", node.url))
+    await read(client)
+    dns.mode = "failing"
+    with pytest.raises(Unavailable, match="DNS"):
+        await write(client, timeout_s=0.15)
+    assert len(node.requests) == 1
+
+
+@pytest.mark.parametrize("use", [write, watch])
+async def test_tls_verifies_the_last_address(
+    connect: Any, dns: FakeDns, serve: Any, tmp_path: Path, use: Any
+) -> None:
+    authority = Authority(tmp_path)
+    node = serve("", authority.node("a", hosts=["a.test"]))
+    client = connect(dns.point("a.test", node.url), ca_file=authority.ca)
+    await read(client)
+    dns.mode = "failing"
+    await use(client)
+    node.socket.context.load_cert_chain(*authority.node("b", hosts=["b.test"]))
+    with pytest.raises(Unavailable, match="DNS"):
+        await use(client, timeout_s=0.3)
+    assert len(node.requests) == 2
+
+
+async def test_a_node_that_has_moved_is_found_by_the_next_connection(
+    connect: Any, dns: FakeDns, serve: Any, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    monkeypatch.setattr("kvorum.util.dns.SLOW_S", 60.0)  # A busy machine is not a slow DNS.
+    old, new = serve(), serve()
+    client = connect(dns.point("a.test", old.url))
+    assert await read(client) == old.server_port
+    dns.point("a.test", new.url)
+    assert await read(client) == new.server_port
+    assert len(old.requests) == 1
+
+
+async def test_a_node_that_has_moved_is_found_through_slow_dns(
+    connect: Any, dns: FakeDns, serve: Any
+) -> None:
+    old, new = serve(), serve()
+    client = connect(dns.point("a.test", old.url), attempt_timeout_s=0.5)
+    await read(client)
+    old.stop()
+    dns.mode = "slow"
+    dns.point("a.test", new.url)
+    assert await read(client) == new.server_port
+
+
+async def test_the_client_fails_over_to_a_node_that_it_had_not_used(
+    connect: Any, dns: FakeDns, serve: Any
+) -> None:
+    first, second = serve(), serve()
+    client = connect(f"{dns.point('a.test', first.url)},{dns.point('b.test', second.url)}")
+    await read(client)
+    await soon(lambda: dns.answered["b.test"])
+    dns.mode = "silent"
+    first.stop()
+    assert await read(client) == second.server_port
+
+
+async def test_a_dns_outage_is_logged_once_and_so_is_its_end(
+    connect: Any,
+    dns: FakeDns,
+    serve: Any,
+    caplog: pytest.LogCaptureFixture,
+    monkeypatch: pytest.MonkeyPatch,
+) -> None:
+    monkeypatch.setattr("kvorum.util.dns.SLOW_S", 60.0)
+    client = connect(dns.point("a.test", serve().url))
+    for dns.mode in ("working", "failing", "failing", "failing", "working", "working"):
+        await read(client)
+    failure = "the DNS lookup of a.test failed: Temporary failure in name resolution"
+    expected = [f"{failure}. Trying its last known address", "DNS resolves a.test again"]
+    assert caplog.messages == expected
+
+
+async def test_keep_alives_use_one_connection_however_long_it_is_idle(
+    connect: Any, dns: FakeDns, node: EchoServer, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    """This node has no UID, so no new connection is possible without DNS."""
+    for module in (aio_pool, sync_pool):
+        monkeypatch.setattr(module, "IDLE_S", 0.0)
+    monkeypatch.setattr("kvorum.util.dns.LATE_RESULT_S", 0.0)
+    client = connect(dns.point("a.test", node.url))
+    async with entered(client.lease(6)) as lease:
+        dns.mode = "failing"
+        with pytest.raises(Unavailable, match="DNS"):
+            await read(client, timeout_s=0.1)
+        await soon(lambda: node.cluster.leases[lease.id] >= 1)
+        assert len({port for port, _ in node.asked}) == 1
+        dns.mode = "working"
+
+
+# --- Processes -------------------------------------------------------------------------------
+
+PROGRAM = """
+import _thread, asyncio, os, signal, socket, sys, warnings
+warnings.simplefilter("ignore")  # about a fork with threads
+url, how = sys.argv[1:]
+never, mode = _thread.allocate_lock(), "working"
+never.acquire()
+
+def getaddrinfo(host, port, *_, **__):
+    if host == "a.test" and mode == "silent":
+        never.acquire()
+    return [(socket.AF_INET, socket.SOCK_STREAM, 0, "", ("127.0.0.1", port))]
+
+socket.getaddrinfo = getaddrinfo
+if how == "gevent":
+    from gevent import monkey, spawn_later
+    monkey.patch_all()
+from kvorum.client import AsyncClient, Client, Unavailable
+
+known, new = Client(url), Client(url, timeout_s=0.3)
+known.value("k")
+mode = "silent"
+other = spawn_later(0.05, bool) if how == "gevent" else None
+try:
+    if how == "asyncio":
+        asyncio.run(AsyncClient(url, timeout_s=0.3).value("k"))
+    new.value("k")
+except Unavailable as error:
+    print("DNS" in str(error) and (other is None or other.dead), flush=True)
+known.value("k")
+if child := os.fork():  # Both clients have a lookup in progress.
+    print(os.waitpid(child, 0)[1])
+else:
+    signal.alarm(40)
+    known.watch("k").open().close()
+    mode = "working"
+    new.value("k", timeout_s=20)
+"""
+
+
+@pytest.mark.parametrize("how", ["threads", "gevent", "asyncio"])
+def test_a_lookup_that_hangs_blocks_neither_a_fork_nor_the_exit(serve: Any, how: str) -> None:
+    command = [sys.executable, "-c", PROGRAM, f"http://a.test:{serve().server_port}", how]
+    ran = subprocess.run(command, capture_output=True, text=True, check=False, timeout=60)
+    assert (ran.stdout, ran.returncode) == ("True\n0\n", 0), ran.stderr
+    assert "Traceback" not in ran.stderr
