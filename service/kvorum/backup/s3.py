@@ -29,6 +29,7 @@ from urllib3.util.ssl_ import create_urllib3_context
 
 from kvorum.backup.files import FileMissing
 from kvorum.backup.location import Access, S3Location, access_of
+from kvorum.backup.s3_connections import resolving
 from kvorum.net.proxies import proxy_for
 from kvorum.util.reporting import ToolError
 
@@ -79,6 +80,10 @@ def _sts_reason(error: Exception) -> str:
     status = _STATUS.search(str(error))
     if status:
         return f"the credentials endpoint returned status {status[1]}"
+    if isinstance(error, exceptions.MaxRetryError) and isinstance(
+        error.reason, exceptions.NameResolutionError
+    ):
+        return _broken(error.reason)
     if isinstance(error, HTTPError):
         return "the credentials endpoint cannot be reached"
     if isinstance(error, OSError) or str(error).startswith("error in reading file"):
@@ -106,7 +111,6 @@ _TEXTS = {
 _BROKEN: tuple[tuple[type[Exception], str], ...] = (
     (exceptions.ProxyError, "the proxy is unreachable or rejected the request (see NO_PROXY)"),
     (exceptions.LocationValueError, "HTTPS_PROXY or HTTP_PROXY is not an http(s):// URL"),
-    (exceptions.NameResolutionError, "the host name in S3_ENDPOINT cannot be resolved"),
     (exceptions.ConnectTimeoutError, "the connection timed out"),
     (exceptions.NewConnectionError, "the connection failed"),
     (exceptions.ReadTimeoutError, "the response timed out"),
@@ -148,10 +152,16 @@ def _reason(error: MinioException | HTTPError | NoCredentials) -> str:
 
 
 def _broken(error: Exception | None) -> str:
+    if isinstance(error, exceptions.NameResolutionError):
+        return str(error.__cause__)
     if isinstance(error, exceptions.NewConnectionError) and isinstance(error.__cause__, OSError):
         return error.__cause__.strerror or "the connection failed"
     if isinstance(error, (exceptions.SSLError, SSLError)):
         return f"TLS failed: {str(error)[:_MESSAGE_MAX]}"
+    if isinstance(error, exceptions.ProxyError) and isinstance(
+        error.original_error, exceptions.NameResolutionError
+    ):
+        return f"the proxy is unreachable: {_broken(error.original_error)}"
     if isinstance(error, exceptions.ResponseError):
         return str(error)
     known = (text for kind, text in _BROKEN if isinstance(error, kind))
@@ -290,7 +300,7 @@ class _ProxyAwarePools(PoolManager):
 
 def _proxy_pools(proxy: str, options: dict[str, Any]) -> ProxyManager:
     headers = make_headers(proxy_basic_auth=unquote(parse_url(proxy).auth or "") or None)
-    return ProxyManager(proxy, proxy_headers=headers, **options)
+    return resolving(ProxyManager(proxy, proxy_headers=headers, **options))
 
 
 def _client(access: Access, environ: Mapping[str, str]) -> Minio:
@@ -304,9 +314,10 @@ def _client(access: Access, environ: Mapping[str, str]) -> Minio:
         retries=_RETRIES,
         maxsize=8,  # connections for the threads of a continuous backup or its restore
     )
+    resolving(http)
     # A container's credentials endpoint is local, so only STS is reached through a proxy.
     uses_sts = os.environ.get("AWS_WEB_IDENTITY_TOKEN_FILE")
-    pools = http if uses_sts else PoolManager(**http.connection_pool_kw)
+    pools = http if uses_sts else resolving(PoolManager(**http.connection_pool_kw))
     role = RoleCredentials(custom_endpoint=access.sts_endpoint or None, http_client=pools)
     provider = KeyCredentials(environ) if access.keys else role
     secure, region = access.is_secure, access.region or None
