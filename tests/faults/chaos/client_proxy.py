@@ -19,6 +19,7 @@ class Proxy:
 
     Attributes:
         is_up: While this is cleared, requests and responses wait.
+        broken: The nodes whose links to this client lose all requests and responses.
         loss: The probability that a connection is closed instead of relaying a response.
         is_holding: While true, the first write to each key is kept for :meth:`deliver_held`.
         held: Those writes and their nodes, by request line.
@@ -27,6 +28,7 @@ class Proxy:
     def __init__(self, random: Random) -> None:
         self.is_up = asyncio.Event()
         self.is_up.set()
+        self.broken = set[Address]()
         self.loss = 0.0
         self.lost = 0
         self.is_holding = False
@@ -35,12 +37,12 @@ class Proxy:
         self._servers: list[asyncio.Server] = []
         self._relays: set[asyncio.Task[None]] = set()
 
-    async def listen(self, nodes: Iterable[Address]) -> str:
-        """Start listening, and return the endpoints for a client."""
+    async def listen(self, nodes: Iterable[Address]) -> list[str]:
+        """Start listening, and return a URL for each node."""
         for node in nodes:
             server = await asyncio.start_server(partial(self._accept, node), "127.0.0.1", 0)
             self._servers.append(server)
-        return ",".join(f"127.0.0.1:{each.sockets[0].getsockname()[1]}" for each in self._servers)
+        return [f"http://127.0.0.1:{each.sockets[0].getsockname()[1]}" for each in self._servers]
 
     async def deliver_held(self) -> int:
         """Send the held requests to their nodes, wait for the responses, and return how many."""
@@ -55,6 +57,10 @@ class Proxy:
     async def close(self) -> None:
         for server in self._servers:
             server.close()
+        await self.disconnect()
+
+    async def disconnect(self) -> None:
+        """Close all open connections, so that the client has to resolve its endpoints again."""
         for relay in self._relays:
             relay.cancel()
         await asyncio.gather(*self._relays, return_exceptions=True)
@@ -67,12 +73,12 @@ class Proxy:
     async def _relay(self, node: Address, requests: StreamReader, client: StreamWriter) -> None:
         with closing(client), suppress(*_DISCONNECTED):
             responses, upstream = await asyncio.open_connection(*node)
-            back = asyncio.create_task(self._relay_responses(responses, client))
+            back = asyncio.create_task(self._relay_responses(node, responses, client))
             try:
                 while True:
                     request = await _read_request(requests)
                     await self.is_up.wait()
-                    if not self._holds(node, request):
+                    if node not in self.broken and not self._holds(node, request):
                         upstream.write(request)
             finally:
                 back.cancel()
@@ -86,10 +92,14 @@ class Proxy:
         self.held[line] = node, request
         return True
 
-    async def _relay_responses(self, responses: StreamReader, client: StreamWriter) -> None:
+    async def _relay_responses(
+        self, node: Address, responses: StreamReader, client: StreamWriter
+    ) -> None:
         with closing(client), suppress(*_DISCONNECTED):
             while data := await responses.read(1 << 16):
                 await self.is_up.wait()
+                if node in self.broken:
+                    await asyncio.Future()  # The stream has a gap, so it must not continue.
                 if self._random.random() < self.loss:
                     self.lost += 1
                     return

@@ -9,9 +9,16 @@ import shutil
 import sys
 import time
 from collections import Counter
-from collections.abc import Callable
+from collections.abc import AsyncIterator, Awaitable, Callable
 from concurrent.futures import ThreadPoolExecutor
-from contextlib import AsyncExitStack
+from contextlib import (
+    AbstractAsyncContextManager,
+    AsyncExitStack,
+    asynccontextmanager,
+    closing,
+    nullcontext,
+)
+from functools import partial
 from itertools import count
 from pathlib import Path
 from random import Random
@@ -19,18 +26,30 @@ from random import Random
 from kvorum.client import AsyncClient
 from tests.faults.chaos.client_history import Change, History, violations
 from tests.faults.chaos.client_proxy import Proxy
-from tests.faults.chaos.client_workload import Application, changes_in
-from tests.faults.chaos.places import Loopback
+from tests.faults.chaos.client_workload import STEADY_TTL_S, Application, changes_in
+from tests.faults.chaos.places import Loopback, Namespaces, why_no_namespaces
 from tests.faults.chaos.processes import SERVICE, Processes
 from tests.faults.chaos.waiting import eventually
 from tests.support.client.scripted import call, client_of, entered
+from tests.support.fake_dns import FakeDns, Mode, fake_dns
 
 NODES = (1, 2, 3)
 KINDS = ("sync", "async", "async")
 """One more application than the semaphore has permits."""
-SETTINGS = {"OUTCOMES_AGE_S_MAX": "20", "SNAPSHOT_ENTRIES": "2000"}
+SETTINGS = {"OUTCOMES_AGE_S_MAX": "20", "SNAPSHOT_ENTRIES": "2000", "ALLOWED_HOSTS": "*"}
 WAIT_S = 90.0
+PEER_LINKS = {
+    "between the followers": ((1, 2), (2, 1)),
+    "between the leader and a follower": ((0, 1), (1, 0)),
+    "from a follower to the leader": ((1, 0),),
+}
+"""The senders and receivers of a broken link. The leader is 0."""
 _THREADS = 32  # Each activity of a sync client blocks one.
+
+
+Fault = Callable[[], Awaitable[None]]
+Meanwhile = Callable[[], AbstractAsyncContextManager[None]]
+"""Further checks or faults, which are entered before a fault and left before it is healed."""
 
 
 async def until(what: str, condition: Callable[[], object]) -> None:
@@ -44,23 +63,33 @@ class Faults:
     """Each method injects a fault, waits for what must still work, and heals it."""
 
     def __init__(
-        self, processes: Processes, applications: list[Application], direct: AsyncClient
+        self,
+        processes: Processes,
+        applications: list[Application],
+        direct: AsyncClient,
+        dns: FakeDns,
     ) -> None:
+        self._dns = dns
         self.injected = Counter[str]()
         self._processes = processes
         self._applications = applications
         self._direct = direct
 
-    async def round(self, random: Random) -> None:
-        """Inject every fault once, while held requests grow older than their outcomes."""
+    async def round(self, random: Random, *, is_brief: bool) -> None:
+        """Inject every fault once, while held requests grow older than their outcomes.
+
+        A brief round has two of the partial faults, and waits for no keep-alive during them.
+        """
         await self.progress()
         marker = await self._hold_requests()
-        faults = [
+        faults: list[Fault] = [
             self._kill_leader,
             self._pause_leader,
             self._lose_responses,
             self._cut_off_holders,
         ]
+        brief = [partial(self._break_dns, "silent"), self._break_client_links]
+        faults += brief if is_brief else self._partial_faults()
         for fault in random.sample(faults, len(faults)):
             await fault()
         await self._deliver_requests(marker)
@@ -134,12 +163,89 @@ class Faults:
         holder.proxy.is_up.set()
         self.injected["holder cut off"] += 1
 
+    def _partial_faults(self) -> list[Fault]:
+        """Return the faults that no client may lose a lease to."""
+        modes: tuple[Mode, ...] = ("failing", "unknown name", "slow", "silent")
+        faults: list[Fault] = [
+            *(partial(self._break_dns, mode, self._renewals) for mode in modes),
+            partial(self._break_dns, "silent", self._lose_leader),
+            partial(self._break_client_links, self._renewals),
+        ]
+        if isinstance(self._processes.places, Namespaces):
+            faults += [partial(self._break_peer_link, shape) for shape in PEER_LINKS]
+        return faults
+
+    async def _break_dns(self, mode: Mode, meanwhile: Meanwhile = nullcontext) -> None:
+        """Break DNS and all connections, until every activity has succeeded on new ones."""
+        async with meanwhile():
+            self._dns.mode = mode
+            for each in self._applications:
+                await each.proxy.disconnect()
+            await self.progress()
+        await self._mirrors_follow()
+        self._dns.mode = "working"
+        self.injected[f"DNS {mode}"] += 1
+
+    @asynccontextmanager
+    async def _lose_leader(self) -> AsyncIterator[None]:
+        async with self._renewals():
+            yield
+            await self._kill_leader()
+
+    async def _break_client_links(self, meanwhile: Meanwhile = nullcontext) -> None:
+        """Silently break the link between each client and the leader, which they prefer."""
+        async with meanwhile():
+            leader = self._processes.places.clients[await self._processes.leader()]
+            for each in self._applications:
+                each.proxy.broken.add(leader)
+            await self.progress()
+        for each in self._applications:
+            each.proxy.broken.clear()
+            await each.proxy.disconnect()  # Or a watch would wait for its heartbeat to time out.
+        self.injected["client link broken"] += 1
+
+    async def _break_peer_link(self, shape: str) -> None:
+        network = self._processes.places
+        assert isinstance(network, Namespaces)
+        leader = await self._processes.leader()
+        nodes = (leader, *(node for node in NODES if node != leader))
+        async with self._renewals():
+            network.block([(nodes[one], nodes[other]) for one, other in PEER_LINKS[shape]])
+            await self.progress()
+        network.block(())
+        await self._processes.ready()
+        self.injected[f"link broken: {shape}"] += 1
+
+    @asynccontextmanager
+    async def _renewals(self) -> AsyncIterator[None]:
+        """Give each application a lease, and wait after the block until it has been renewed."""
+        async with AsyncExitStack() as stack:
+            leases = [
+                await stack.enter_async_context(entered(each.new_steady_lease()))
+                for each in self._applications
+            ]
+            yield
+            renewed_s = time.monotonic() + STEADY_TTL_S
+
+            def are_renewed() -> bool:
+                assert not any(one.lost.is_set() for one in leases), "a lease was lost"
+                return all(time.monotonic() + one.remaining_s > renewed_s for one in leases)
+
+            await until("the leases are renewed", are_renewed)
+
+    async def _mirrors_follow(self) -> None:
+        revision = (await self._direct.put("data/mirrored/marker", 0)).revision
+        mirrors = [each.mirror for each in self._applications]
+        await until("the mirrors follow", lambda: all(m.revision >= revision for m in mirrors))
+
     async def _progress_of(self, application: Application, name: str) -> None:
         before = application.successes[name]
         await until(f"progress of {name}", lambda: application.successes[name] > before)
 
 
-async def play(processes: Processes, *, seconds: float, seed: int) -> tuple[History, Counter[str]]:
+async def play(
+    processes: Processes, *, seconds: float, seed: int, is_brief: bool
+) -> tuple[History, Counter[str]]:
     """Run rounds of faults for ``seconds``, at least one. Return the history and the faults."""
     asyncio.get_running_loop().set_default_executor(ThreadPoolExecutor(_THREADS))
     await processes.ready()
@@ -150,23 +256,25 @@ async def play(processes: Processes, *, seconds: float, seed: int) -> tuple[Hist
         direct = await stack.enter_async_context(
             AsyncClient(endpoints, timeout_s=WAIT_S, attempt_timeout_s=2)
         )
-        applications = []
+        applications, dns = [], stack.enter_context(fake_dns())
         for number, kind in enumerate(KINDS):
             proxy = Proxy(random)
             stack.push_async_callback(proxy.close)
-            client = client_of(kind, await proxy.listen(nodes), attempt_timeout_s=1)
+            urls = zip(NODES, await proxy.listen(nodes), strict=True)
+            names = [dns.point(f"node-{node}.for-{number}.test", url) for node, url in urls]
+            client = client_of(kind, ",".join(names), attempt_timeout_s=1)
             await stack.enter_async_context(entered(client))
             shared = {"direct": direct, "history": history, "numbers": numbers}
             applications.append(Application(f"{kind}-{number}", client, proxy, **shared))
             await stack.enter_async_context(entered(applications[-1].mirror))
-        faults, end_s = Faults(processes, applications, direct), time.monotonic() + seconds
+        faults, end_s = Faults(processes, applications, direct, dns), time.monotonic() + seconds
         async with asyncio.TaskGroup() as tasks:
             running = [tasks.create_task(each.run()) for each in applications]
             for each in applications:
                 tasks.create_task(each.follow_watch())
-            await faults.round(random)
+            await faults.round(random, is_brief=is_brief)
             while time.monotonic() < end_s:
-                await faults.round(random)
+                await faults.round(random, is_brief=is_brief)
             for each in applications:
                 each.is_stopping = True
             await asyncio.wait(running)
@@ -195,12 +303,13 @@ async def _finish_reading(application: Application, history: History) -> None:
 
 
 async def run(
-    *, seconds: float, seed: int, service: Path = SERVICE
+    *, seconds: float, seed: int, service: Path = SERVICE, is_brief: bool = False
 ) -> tuple[list[str], Counter[str]]:
     """Run the scenario on new nodes. Return its problems, and count its faults and calls."""
-    with Processes(Loopback(NODES), service=service, settings=SETTINGS) as processes:
+    places = Loopback(NODES) if is_brief or why_no_namespaces() else Namespaces(NODES)
+    with closing(places), Processes(places, service=service, settings=SETTINGS) as processes:
         processes.start()
-        history, counts = await play(processes, seconds=seconds, seed=seed)
+        history, counts = await play(processes, seconds=seconds, seed=seed, is_brief=is_brief)
         problems = violations(history) + processes.surprises()
     if problems:
         problems.append(f"logs and data: {processes.keep()}")
@@ -219,6 +328,8 @@ def main() -> int:
     given = parser.parse_args()
     problems, counts = asyncio.run(run(seconds=given.time, seed=given.seed, service=given.service))
     print(f"seed {given.seed}: {dict(counts)}", *problems, sep="\n")
+    if reason := why_no_namespaces():
+        print(f"links between the nodes were not broken: {reason}")
     return 1 if problems else 0
 
 

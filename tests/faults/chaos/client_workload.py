@@ -35,6 +35,8 @@ from tests.faults.chaos.client_proxy import Proxy
 from tests.support.client.scripted import AnyClient, call, entered, first_of
 
 TTL_S = 3
+STEADY_TTL_S = 15
+"""Of a lease that must survive partial faults. Its keep-alives are 5 s apart."""
 PAUSE_S = 0.4
 """The time between two calls of one activity, and for which a lock is held."""
 _EXPECTED = (DeadlineExceeded, OutcomeUnknown, Conflict, LeaseNotFound)
@@ -68,6 +70,7 @@ class Application:
         self.holding = set[str]()
         self.mirror = client.mirror(MIRRORED)
         self.registration = client.register(f"services/{name}", name, TTL_S)
+        self.new_steady_lease = partial(client.lease, STEADY_TTL_S)
         self.watch = client.watch(prefix="data/", from_revision=1)
         self._client = client
         self._direct = direct

@@ -64,8 +64,8 @@ class Loopback:
 class Namespaces:
     """A namespace, a veth link and a packet filter per node. Needs root, ``ip`` and ``nft``."""
 
-    def __init__(self) -> None:
-        self.nodes: Sequence[int] = NODES
+    def __init__(self, nodes: Sequence[int] = NODES) -> None:
+        self.nodes = nodes
         self._subnet = _free_subnet()
         self._serial = _free_serial()
         self._bridge = f"{LINK_PREFIX}{os.getpid()}x{self._serial}"  # 15 bytes with what follows

@@ -21,16 +21,30 @@ from tests.faults.chaos.client_history import (
     Write,
     violations,
 )
-from tests.faults.chaos.client_scenario import run
+from tests.faults.chaos.client_scenario import PEER_LINKS, run
+from tests.faults.chaos.places import why_no_namespaces
 
 
 @pytest.mark.timeout(240)  # Outcomes must age for 20 s, and several leases must expire.
 async def test_retries_and_recipes_keep_their_guarantees_under_faults() -> None:
-    problems, counts = await run(seconds=0.0, seed=1)
+    problems, counts = await run(seconds=0.0, seed=1, is_brief=True)
     assert not problems, "\n".join(problems)
     assert counts["late request"] >= 12
     assert counts["applied write"] > 100
     assert min(counts[kind] for kind in ("lock", "leader", "semaphore")) > 5
+
+
+@pytest.mark.long
+@pytest.mark.timeout(600)  # Each of nine faults lasts for a keep-alive.
+async def test_leases_survive_dns_faults_and_single_broken_links(not_run: dict[str, str]) -> None:
+    problems, counts = await run(seconds=0.0, seed=2)
+    assert not problems, "\n".join(problems)
+    assert all(counts[f"DNS {mode}"] for mode in ("failing", "unknown name", "slow", "silent"))
+    assert counts["client link broken"]
+    if reason := why_no_namespaces():
+        not_run["recipes with a broken link between nodes"] = reason
+    else:
+        assert all(counts[f"link broken: {shape}"] for shape in PEER_LINKS)
 
 
 def correct_history() -> History:
