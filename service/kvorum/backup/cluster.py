@@ -11,6 +11,7 @@ from kvorum.backup.single import LAST_KEY, recent_backup
 from kvorum.backup.targets import Offer
 from kvorum.backup.timelines import Mark, Marks
 from kvorum.client import Client
+from kvorum.client.environment import ClientOptions
 from kvorum.client.errors import ClientError, Compacted, WrongCluster
 from kvorum.client.feeds import StreamInterrupted
 from kvorum.client.request import Call
@@ -18,7 +19,10 @@ from kvorum.mvcc.changes import END, BatchHead, decode_frame
 from kvorum.util.reporting import ToolError
 
 RESTORABLE_KEY = "_backups/continuous"
-"""The key with the newest restorable time and revision, which nodes export as a metric."""
+"""The key with the newest restorable time and revision, which nodes export as a metric.
+
+Both are 0 until a continuous backup has succeeded for the first time.
+"""
 MARKS = "_backups/timelines/"
 """The prefix of the keys that name the timelines which a cluster's state descends from."""
 
@@ -66,21 +70,21 @@ def read_marks(cluster: Cluster) -> Marks:
 
 
 class RemoteCluster:
-    """A cluster behind a client, which is replaced when the credentials or the cluster change.
+    """A cluster behind a client, which is replaced when its options or the cluster change.
 
-    ``credentials`` reads the current ones, and ``connect`` creates a client that uses them.
+    ``options`` returns the current endpoint and credentials, and ``connect`` creates a client.
     """
 
     def __init__(
         self,
-        connect: Callable[[], Client],
-        credentials: Callable[[], object],
+        connect: Callable[[ClientOptions], Client],
+        options: Callable[[], ClientOptions],
         timeout_s: float | None,
     ) -> None:
-        self._connect, self._credentials = connect, credentials
+        self._connect, self._options = connect, options
         self._timeout_s = timeout_s  # for the first byte of a full backup
-        self._used = credentials()
-        self._client = connect()
+        self._used = options()
+        self._client = connect(self._used)
         self._endpoint = ""  # the node that served the last batch
 
     def close(self) -> None:
@@ -114,9 +118,9 @@ class RemoteCluster:
         try:
             yield
         except ClientError as error:
-            current = self._credentials()
+            current = self._options()
             if current != self._used or isinstance(error, WrongCluster):
-                former, self._client, self._used = self._client, self._connect(), current
+                former, self._client, self._used = self._client, self._connect(current), current
                 former.close()
             raise
 

@@ -93,6 +93,7 @@ class Follower:
         self._download: VerifyingStream | None = None
         self._coverage: _Coverage | None = None
         self._record_due_ms = 0
+        self._has_record = False  # whether the cluster is known to have RESTORABLE_KEY
         self._marked_series = ""
         self._mark_due_ms: int | None = None  # when to check that the cluster has its mark
         self._warnings = Throttle(_REPEAT_WARNING_S, lambda: self._clock.monotonic_ms() / 1000)
@@ -133,7 +134,16 @@ class Follower:
         if self.is_restorable and now_ms >= self._record_due_ms and self.writer.stored:
             self._record_due_ms = now_ms + IDLE_MS
             self._attempt(f"writing {RESTORABLE_KEY}", self._record)
+        elif not self._has_record and now_ms >= self._record_due_ms:
+            self._record_due_ms = now_ms + IDLE_MS
+            self._attempt(f"writing {RESTORABLE_KEY}", self._record_nothing)
         return True
+
+    def _record_nothing(self) -> None:
+        """Give the metric a value, so that its alert fires if this process never succeeds."""
+        if all(key != RESTORABLE_KEY for key, _, _ in self._cluster.records()):
+            self._cluster.put(RESTORABLE_KEY, {"time": 0, "revision": 0})
+        self._has_record, self._record_due_ms = True, 0
 
     def _record(self) -> None:
         """Record the newest restorable time, which stays behind while a history is abandoned."""

@@ -12,24 +12,41 @@ from kvorum.backup.files import File
 from kvorum.backup.follower import Follower, FollowOptions
 from kvorum.backup.ports import Clock
 from kvorum.backup.writer import IDLE_MS
-from kvorum.client.errors import ClientError, Refused
-from kvorum.util.reporting import Reporter, ToolError
+from kvorum.client.errors import ClientError, NotSignedIn, Refused
+from kvorum.util.logs import Throttle
+from kvorum.util.reporting import Reporter, ToolError, Unavailable
 
 POLL_S = 0.1
 MAINTAIN_MS = 60_000
 _RETRY_S = 1.0
 _BACKOFF_MS_MAX = 300_000
 _STOP_S = 10.0
+START_MS = 300_000
+"""A process that cannot reach the cluster for this long after its start exits. It has nothing to
+lose yet, and no other way to report the fault: the cluster holds the metric."""
+SOCKET_MS = 5000
+"""A node that starts may reject requests for this long before it has created its admin socket."""
+_REPEAT_WARNING_S = 60
 _STUCK_MS = 900_000
 """Every request has a timeout, so a step that takes this long is stuck."""
 
 
 class FollowProcess:
-    """Runs a follower until the main thread is interrupted."""
+    """Runs a follower until the main thread is interrupted.
+
+    ``awaits_socket`` says that it has no credentials, but will use an admin socket that appears.
+    """
 
     def __init__(
-        self, follower: Follower, options: FollowOptions, clock: Clock, reporter: Reporter
+        self,
+        follower: Follower,
+        options: FollowOptions,
+        clock: Clock,
+        reporter: Reporter,
+        *,
+        awaits_socket: bool = False,
     ) -> None:
+        self._awaits_socket = awaits_socket
         self._follower, self._options = follower, options
         self._clock, self._reporter = clock, reporter
         self._end: BaseException | None = None  # a signal, or the crash of a thread
@@ -87,17 +104,32 @@ class FollowProcess:
 
     def _await_cluster(self) -> None:
         """Wait for the cluster, but fail at once for wrong credentials or an old release."""
+        clock_ms = self._clock.monotonic_ms
+        started_ms, rejected_ms = clock_ms(), None
+        warnings = Throttle(_REPEAT_WARNING_S, lambda: clock_ms() / 1000)
         while self._end is None:
             try:
-                return self._follower.start()
+                self._follower.start()
             except ClientError as error:
                 if error.problem is not None and error.problem.status == HTTPStatus.NOT_FOUND:
                     text = "the node's release is too old for --follow; upgrade it"
                     raise ToolError(text) from error
                 if isinstance(error, Refused):
-                    raise
-                self._reporter.warn(f"waiting for the cluster: {error}")
+                    rejected_ms = clock_ms() if rejected_ms is None else rejected_ms
+                    may_pass = self._awaits_socket and isinstance(error, NotSignedIn)
+                    if not may_pass or clock_ms() - rejected_ms >= SOCKET_MS:
+                        raise
+                elif clock_ms() - started_ms >= START_MS:
+                    text = f"nothing was backed up in {START_MS // 60_000} minutes: {error}"
+                    hint = "Check that a node is running, and check KVORUM_ENDPOINT or DATA_DIR."
+                    raise Unavailable(text, hint=hint) from error
+                if warnings.allows():
+                    self._reporter.warn(f"waiting for the cluster: {error}")
                 self._pause(_RETRY_S)
+            else:
+                if warnings.reset():
+                    self._reporter.warn("reached the cluster")
+                return
         raise self._end
 
     @staticmethod

@@ -11,7 +11,7 @@ from argparse import (
 from collections.abc import Iterator, Mapping, Sequence
 
 from kvorum.cli.console import EXIT_CODES, Console, Exit
-from kvorum.cli.credentials import add_credentials, admin_socket
+from kvorum.cli.credentials import add_credentials, admin_socket, use_admin_socket
 from kvorum.cli.parsers import cluster, data, node
 from kvorum.cli.parsers.common import (
     Arguments,
@@ -20,7 +20,7 @@ from kvorum.cli.parsers.common import (
     add_connection_options,
     parser_class,
 )
-from kvorum.client.environment import DEFAULT_ENDPOINT, Environment
+from kvorum.client.environment import Environment
 from kvorum.client.errors import InvalidRequest
 
 TOPICS = {
@@ -145,8 +145,8 @@ def _add_cluster(arguments: Namespace, environ: Mapping[str, str], parser: Argum
     arguments.cluster_uid = arguments.cluster_uid or environment.cluster_uid
     arguments.is_by_certificate = arguments.cert_file is not None
     add_credentials(arguments, environment)
-    if not is_named and (socket := admin_socket(arguments, environ)):
-        arguments.endpoint, arguments.socket_file = (DEFAULT_ENDPOINT,), socket
+    arguments.admin_socket = None if is_named else admin_socket(arguments, environ)
+    use_admin_socket(arguments)
 
 
 def run_completion(arguments: Namespace, console: Console) -> int:

@@ -5,6 +5,7 @@ import secrets
 from argparse import Namespace
 from contextlib import ExitStack, closing
 from datetime import UTC, datetime
+from functools import partial
 from signal import SIGINT
 
 from msgspec.structs import replace
@@ -19,13 +20,13 @@ from kvorum.backup.process import FollowProcess, serving_probes
 from kvorum.backup.single import BackupOptions, back_up
 from kvorum.backup.source import open_target
 from kvorum.cli.console import Console
-from kvorum.cli.credentials import password_file_of
+from kvorum.cli.credentials import password_file_of, use_admin_socket
 from kvorum.cli.output import ConsoleReporter, json_block, json_line
 from kvorum.cli.parsers.node import FULL_EVERY_S, MAX_LAG_S
 from kvorum.cli.session import connect, options_of, reports_errors, with_client
 from kvorum.cli.signals import ENDING, Interrupted, graceful_termination, handling
 from kvorum.client import Client
-from kvorum.client.environment import reread_token
+from kvorum.client.environment import ClientOptions, reread_token
 from kvorum.util.reporting import InvalidOption
 from kvorum.util.sizes import size_text
 
@@ -97,7 +98,9 @@ def run_follow(arguments: Namespace, console: Console) -> None:
             reporter=reporter,
             new_token=lambda: secrets.token_hex(3),
         )
-        process = FollowProcess(follower, options, clock, reporter)
+        process = FollowProcess(
+            follower, options, clock, reporter, awaits_socket=arguments.admin_socket is not None
+        )
         if arguments.probe_port:
             stack.enter_context(serving_probes(process, arguments.probe_port))
         with handling((SIGINT, *ENDING), lambda number, _: process.interrupt(Interrupted(number))):
@@ -106,13 +109,16 @@ def run_follow(arguments: Namespace, console: Console) -> None:
 
 
 def _cluster_of(arguments: Namespace) -> RemoteCluster:
-    """Connect with credentials whose files are read again after a failed request."""
+    """Connect with an endpoint and credentials that are chosen again after a failed request."""
     options = options_of(arguments)
     password_file = password_file_of(options["user"], arguments) if "user" in options else None
 
-    def password() -> str | None:
-        if password_file and (current := reread_token(password_file)):
-            options["password"] = current
-        return options.get("password")
+    def current_options() -> ClientOptions:
+        nonlocal options
+        if use_admin_socket(arguments):
+            options = options_of(arguments)
+        if password_file and (password := reread_token(password_file)):
+            options = options | ClientOptions(password=password)
+        return options
 
-    return RemoteCluster(lambda: connect(arguments, options), password, arguments.timeout)
+    return RemoteCluster(partial(connect, arguments), current_options, arguments.timeout)

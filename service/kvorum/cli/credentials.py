@@ -13,7 +13,13 @@ from getpass import getpass
 from pathlib import Path
 from urllib.parse import urlsplit
 
-from kvorum.client.environment import ClientOptions, Environment, read_secret, reread_token
+from kvorum.client.environment import (
+    DEFAULT_ENDPOINT,
+    ClientOptions,
+    Environment,
+    read_secret,
+    reread_token,
+)
 from kvorum.client.errors import InvalidRequest
 from kvorum.util.addresses import ADMIN_SOCKET, socket_path
 from kvorum.util.reporting import InvalidOption
@@ -53,11 +59,11 @@ def add_credentials(arguments: Namespace, environment: Environment) -> None:
         arguments.token_file, arguments.as_user = environment.token_file, environment.user
 
 
-def admin_socket(arguments: Namespace, environ: Mapping[str, str]) -> str | None:
-    """Return the path of the admin socket in DATA_DIR if the command should use it.
+def admin_socket(arguments: Namespace, environ: Mapping[str, str]) -> Path | None:
+    """Return the path of the admin socket in DATA_DIR, which the command uses if it exists.
 
-    The socket exists once the cluster has users. It is not used if the command has other
-    credentials, targets another node, or is `login` or `logout`.
+    Return None if the command has other credentials, targets another node, or is `login` or
+    `logout`.
     """
     directory = with_home(environ.get("DATA_DIR", ""))
     has_credentials = arguments.as_user or arguments.token_file or arguments.is_by_certificate
@@ -65,8 +71,20 @@ def admin_socket(arguments: Namespace, environ: Mapping[str, str]) -> str | None
         return None
     if arguments.command in _SIGNING_IN or Logins().token(arguments.endpoint):
         return None
-    socket = Path(directory) / ADMIN_SOCKET
-    return socket_path(socket) if os.access(socket, os.W_OK) else None
+    return Path(directory) / ADMIN_SOCKET
+
+
+def use_admin_socket(arguments: Namespace) -> bool:
+    """Point a command at its admin socket if that has appeared, and return whether it has.
+
+    The socket exists while the node runs, once the cluster has users. A command does not go back
+    to its endpoint while the node restarts, since another cluster may be listening there.
+    """
+    socket = arguments.admin_socket
+    if arguments.socket_file or socket is None or not os.access(socket, os.W_OK):
+        return False
+    arguments.endpoint, arguments.socket_file = (DEFAULT_ENDPOINT,), socket_path(socket)
+    return True
 
 
 def _may_be_remote(endpoints: Sequence[str], environ: Mapping[str, str]) -> bool:

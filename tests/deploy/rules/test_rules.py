@@ -112,6 +112,37 @@ def test_releases_have_backups_of_different_ages(tmp_path: Path) -> None:
     promtool("test", "rules", tmp_path / "test")
 
 
+def test_a_continuous_backup_that_has_never_reached_the_cluster_alerts(tmp_path: Path) -> None:
+    """Release `a` has enabled it. Cluster `b` shares the Prometheus, and has no backups."""
+    values = {
+        "monitoring.rules.enabled": True,
+        "backup.enabled": True,
+        "backup.follow.enabled": True,
+        "backup.persistence.enabled": True,
+    }
+    made = one(render(values, release="a-kvorum"), "PrometheusRule")["spec"]
+    (tmp_path / "rules").write_text(json.dumps({"groups": made["groups"][-1:]}), encoding="utf-8")
+    own = '{namespace="data", job="a-kvorum"}'
+    series = {
+        f"kvorum_revision{own}": "1x30",
+        'kvorum_revision{namespace="data", job="b-kvorum"}': "1x30",
+        f"kvorum_backup_restorable_timestamp_seconds{own}": "_x20 1200x10",
+    }
+    alerts = 'count by (job) (ALERTS{alertstate="firing"})'
+    firing = [{"labels": '{job="a-kvorum"}', "value": 1}]
+    test = {
+        "interval": "1m",
+        "input_series": [{"series": name, "values": each} for name, each in series.items()],
+        "promql_expr_test": [
+            {"expr": alerts, "eval_time": f"{minute}m", "exp_samples": samples}
+            for minute, samples in ((9, []), (11, firing), (25, []))
+        ],
+    }
+    document = {"rule_files": ["rules"], "tests": [test]}
+    (tmp_path / "test").write_text(json.dumps(document), encoding="utf-8")
+    promtool("test", "rules", tmp_path / "test")
+
+
 def test_names_are_found_in_a_query() -> None:
     query = 'sum by (a) (rate(x_total{b="c{d}"}[5m])) / on (e) f:g > 2 unless h offset 1h or up'
     assert metrics_of(query) == {"x_total", "f:g", "h", "up"}

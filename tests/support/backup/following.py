@@ -36,8 +36,11 @@ class Follower(Struct):
 
 
 @contextmanager
-def following(log: Path, endpoints: str, target: object, *options: str) -> Iterator[Follower]:
-    words = ["backup", str(target), "--follow", "--max-lag", "0.4", "--endpoint", endpoints]
+def following(
+    log: Path, endpoints: str | None, target: object, *options: str
+) -> Iterator[Follower]:
+    words = ["backup", str(target), "--follow", "--max-lag", "0.4"]
+    words += ["--endpoint", endpoints] if endpoints else []
     command = [sys.executable, "-m", "kvorum.cli.main", *words, *options]
     with log.open("wb") as out, subprocess.Popen(command, stdout=out, stderr=out) as process:
         try:

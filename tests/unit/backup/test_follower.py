@@ -2,6 +2,7 @@
 
 import json
 from contextlib import nullcontext
+from unittest.mock import Mock
 
 import pyrage
 import pytest
@@ -12,10 +13,11 @@ from kvorum.backup.catalog import LIST_MS
 from kvorum.backup.choice import Request
 from kvorum.backup.cluster import MARKS, RESTORABLE_KEY
 from kvorum.backup.files import File
-from kvorum.backup.process import FollowProcess
+from kvorum.backup.process import SOCKET_MS, START_MS, FollowProcess
 from kvorum.backup.retention import mergeable
 from kvorum.backup.timelines import Timeline, timelines_of, tips_of
 from kvorum.backup.writer import IDLE_MS
+from kvorum.client.errors import ClientError, NotSignedIn, Unavailable
 from kvorum.util.reporting import InvalidOption, ToolError
 from tests.support.backup.world import World
 from tests.unit.backup.followers import HOUR_MS, make_gap, started
@@ -25,6 +27,53 @@ def recorded_lag_s(world: World) -> float:
     world.run(3, pause_ms=IDLE_MS)
     record = json.loads(world.cluster.machine.get(RESTORABLE_KEY.encode()).value)
     return world.clock.unix_ms() / 1000 - record["time"]
+
+
+# --- Start-up --------------------------------------------------------------------------------
+
+
+def test_a_process_that_has_never_succeeded_makes_the_alert_fire() -> None:
+    world = World()
+    world.target.too_large = (".snapshot",)
+    world.start()
+    assert recorded_lag_s(world) == world.clock.unix_ms() / 1000
+    world.target.too_large = ()
+    assert recorded_lag_s(world) < 70
+
+
+def test_a_restart_keeps_the_last_restorable_time() -> None:
+    world = started()
+    before = world.cluster.machine.get(RESTORABLE_KEY.encode()).value
+    assert json.loads(before)["time"] > 0
+    world.start()
+    world.run(maintains=False)
+    assert world.cluster.machine.get(RESTORABLE_KEY.encode()).value == before
+
+
+@pytest.mark.parametrize(
+    ("error", "awaits_socket", "raised", "waited_ms", "warnings"),
+    [
+        (Unavailable("refused"), False, ToolError, START_MS, 5),
+        (NotSignedIn("no credentials"), True, NotSignedIn, SOCKET_MS, 1),
+        (NotSignedIn("wrong password"), False, NotSignedIn, 0, 0),
+    ],
+)
+def test_a_process_that_cannot_start_exits(
+    error: ClientError, awaits_socket: bool, raised: type[Exception], waited_ms: int, warnings: int
+) -> None:
+    world = World()
+
+    def pause(seconds: float) -> None:
+        world.clock.now_ms += int(seconds * 1000)
+
+    follower = Mock(**{"start.side_effect": error})
+    process = FollowProcess(
+        follower, world.options, world.clock, world.log, awaits_socket=awaits_socket
+    )
+    process._pause = pause
+    with pytest.raises(raised, match=str(error)):
+        process.run()
+    assert (world.clock.monotonic_ms(), len(world.log)) == (waited_ms, warnings)
 
 
 # --- Timelines -------------------------------------------------------------------------------

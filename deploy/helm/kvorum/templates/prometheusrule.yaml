@@ -22,5 +22,20 @@ spec:
           labels:
             namespace: {{ $.Release.Namespace }}
             job: {{ include "kvorum.fullname" $ }}
+        {{- if and $.Values.backup.enabled ($.Values.backup.follow | default dict).enabled }}
+        {{- $own := printf "{namespace=%q, job=%q}" $.Release.Namespace (include "kvorum.fullname" $) }}
+        # A process that has never reached the cluster leaves no metric for the general rule.
+        - alert: KvorumContinuousBackupBehind
+          expr: |
+            max by (namespace, job) (kvorum_revision{{ $own }})
+              unless on (namespace, job) kvorum_backup_restorable_timestamp_seconds
+          for: 10m
+          labels:
+            severity: warning
+          annotations:
+            summary: "{{ include "kvorum.fullname" $ }}: the continuous backup has never run"
+            description: backup.follow is enabled, but its process has not reported to the cluster.
+            runbook_url: {{ trimSuffix "/" .runbookBaseUrl }}/continuous-backup-behind.md
+        {{- end }}
 {{- end }}
 {{- end }}

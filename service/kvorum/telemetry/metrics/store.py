@@ -91,7 +91,7 @@ class StoreMetrics(SampledTopic[StoreSample]):
             "kvorum_backup_restorable_timestamp_seconds",
             "Unix time of the newest point that the continuous backup can restore, updated every "
             "30 s. If it is minutes old, check the log of `kvorum backup --follow`. Read from the "
-            "key _backups/continuous; absent without it.",
+            "key _backups/continuous; absent without it, and 0 until the first success.",
             lambda sample: None if sample.restorable is None else sample.restorable.time,
         )
 

@@ -232,6 +232,25 @@ def test_a_changed_password_is_read_again_and_the_probes_report_the_target(
         await_revision(place, client.put("k", 1).revision)
 
 
+def test_a_process_that_starts_before_its_node_finds_the_admin_socket(
+    tmp_path: Path, place: Path, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    (users := tmp_path / "users").mkdir()
+    (users / "root").write_text("a long enough password")
+    with closing(NodeProcess(tmp_path)) as node:
+        monkeypatch.setenv("DATA_DIR", node.environ["DATA_DIR"])
+        monkeypatch.setenv("KVORUM_ENDPOINT", node.url)
+        monkeypatch.setenv("XDG_CONFIG_HOME", str(tmp_path))
+        with following(tmp_path / "log", None, place) as follower:
+            follower.await_line("waiting for the cluster")
+            node.start(AUTH_SETUP_DIR=str(users), **PATIENT)
+            follower.await_line(FULL_BACKUP)
+            node.stop()
+            node.start(AUTH_SETUP_DIR=str(users), **PATIENT)
+            with Client(node.url, user="root", password="a long enough password") as client:
+                await_revision(place, client.put("k", 1).revision)
+
+
 def test_options_that_need_follow_and_a_missing_directory(kvorum: CommandLine, place: Path) -> None:
     assert "require --follow" in kvorum("backup", str(place), "--max-lag", "5", code=2).err
     assert "is not a directory" in kvorum("backup", str(place / "no"), "--follow", code=1).err
