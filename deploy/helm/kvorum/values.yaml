@@ -558,11 +558,11 @@ restore:
   from: ""
   # -- Instead of a backup, recover from the volume of this pod, after the quorum was permanently lost.
   fromPod: ""
-  # -- Name of the request. Each name is carried out once, so the values can stay in place. Set a new
+  # -- Name of the request, which runs only in the install or upgrade that introduces it. Set a new
   # one to restore again, or to retry after a failure.
   id: "1"
-  # -- The ID of the cluster to replace, from `kvorum status`, in quotes. Every restore changes it,
-  # so these values can then never replace other data. Empty: any cluster that has not seen them.
+  # -- The value that `kvorum status` prints as restore.replaces. It names one cluster's data, and
+  # expires after two hours. Leave it empty only for a cluster without data.
   replaces: ""
   # -- Restore a continuous backup to this time, such as 2026-11-23T14:30:00Z. Empty: the newest state.
   until: ""

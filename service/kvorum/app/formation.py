@@ -38,6 +38,9 @@ async def hold_formation(node: Node, awaited: Sequence[str], agent: RestoreAgent
 
 def _obstacle(node: Node, awaited: Sequence[str], agent: RestoreAgent) -> str:
     if (request := agent.request) is not None:
-        return f"this node is empty, and waits for restore {request.id} or to join its cluster"
+        return (
+            f"this node is empty, and waits for restore {request.name} or to join its cluster. If "
+            "that restore has ended, set a new restore.id, or remove the restore values"
+        )
     missing = [peer for peer in awaited if not node.transport.level_max_of(NodeId(peer))]
     return f"a new cluster needs all its nodes; waiting for {missing[0]}" if missing else ""

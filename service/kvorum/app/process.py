@@ -514,6 +514,7 @@ class _Process:
         while not self._agent.committed.is_set():
             state = NodeState(
                 cluster_id=self._identity.cluster_id,
+                cluster_uid=member.bootstrap.cluster_uid.value,
                 history=member.machine.restore_history,
                 is_empty=self._is_empty(node),
                 has_leader=member.leadership.leader is not None,

@@ -1,7 +1,11 @@
 """The `kvorum rollout restore` command, which the Helm chart runs for the `restore` values."""
 
 import os
+import secrets
+import time
 from argparse import Namespace
+from collections.abc import Mapping
+from functools import partial
 
 from kvorum.backup.archive import Users
 from kvorum.cli.console import Console
@@ -11,8 +15,9 @@ from kvorum.cli.point_in_time import load
 from kvorum.cli.rollout import ProgressLines, rollout_options
 from kvorum.cli.session import reports_errors
 from kvorum.restore.checks import limit_warnings
-from kvorum.restore.job import RestoreJob, RestoreOptions
+from kvorum.restore.job import RestoreOptions, run_job
 from kvorum.restore.load import Backup
+from kvorum.restore.plan import Attempt, Role
 from kvorum.restore.request import RestoreRequest
 from kvorum.rollout.plan import short_name
 from kvorum.settings import Settings
@@ -31,31 +36,56 @@ _VALUES = {
 }
 """The chart's values for the options that errors and warnings mention."""
 
+_OPERATION = "KVORUM_RESTORE_OPERATION"
+"""The name of the install or upgrade that rendered the objects which were applied last."""
+_UPGRADED, _ROLLED_BACK = "KVORUM_RESTORE_UPGRADED", "KVORUM_RESTORE_ROLLED_BACK"
+"""The same name, from hooks that only an install or upgrade creates, or only a rollback."""
+_JOB = "KVORUM_RESTORE_JOB"
+"""The UID of the Job, which lets its next pod continue the attempt."""
+
 
 @reports_errors
 def run_restore(arguments: Namespace, console: Console) -> None:
     settings = node_settings(None, os.environ)
+    options = restore_options(arguments, os.environ, time.time())
     progress = ProgressLines(console, as_json=False)
-    job = RestoreJob(_options(arguments), settings, lambda text: progress.report("restore", text))
+    load_backup = partial(_load, arguments, settings, console)
+    run_job(options, settings, load_backup, partial(progress.report, "restore"))
+    if arguments.identity_dir is not None and options.attempt.role is Role.START:
+        progress.report("note", "the private key is no longer needed, and can be deleted")
+
+
+def _role(arguments: Namespace, environment: Mapping[str, str]) -> Role:
+    if not arguments.standby:
+        return Role.WAIT if arguments.wait else Role.START
     if arguments.wait:
-        job.wait()
-    else:
-        job.run(lambda: _load(arguments, settings, console))
-        if arguments.identity_dir is not None:
-            progress.report("note", "the private key is no longer needed, and can be deleted")
+        return Role.FOLLOW
+    operation = environment.get(_OPERATION, "")
+    is_upgrade = environment.get(_UPGRADED) == operation != environment.get(_ROLLED_BACK)
+    return Role.START_WITHOUT_LEADER if operation and is_upgrade else Role.FINISH
 
 
-def _options(arguments: Namespace) -> RestoreOptions:
+def restore_options(
+    arguments: Namespace, environment: Mapping[str, str], now_s: float
+) -> RestoreOptions:
+    """Validate the options and variables of a Job that starts at ``now_s``. Raises ToolError."""
     nodes = rollout_options(arguments)
     voters, replicas = nodes.voters.addresses, nodes.readers.addresses if nodes.readers else ()
     by_name = {short_name(node): node for node in (*voters, *replicas)}
     if arguments.from_node and arguments.from_node not in by_name:
         raise InvalidOption(f"--from-node {arguments.from_node} is none of {', '.join(by_name)}")
-    return RestoreOptions(
+    attempt = Attempt(
         request=RestoreRequest(arguments.request),
+        role=_role(arguments, environment),
+        name=environment.get(_JOB) or secrets.token_hex(8),
+        started_s=now_s,
+        survivor=by_name.get(arguments.from_node, ""),
+    )
+    return RestoreOptions(
+        attempt=attempt,
+        operation=environment.get(_OPERATION, ""),
         voters=voters,
         read_replicas=replicas,
-        survivor=by_name.get(arguments.from_node, ""),
         with_users=arguments.users != "none",
         bump_revision=BUMP,
         timeout_s=arguments.timeout,

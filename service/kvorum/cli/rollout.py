@@ -120,6 +120,9 @@ _WANTED, _APPLIED = "KVORUM_ROLLOUT_WANTED", "KVORUM_ROLLOUT_APPLIED"
 
 They are variables, because the chart also runs older images, which would reject new options.
 """
+_RESTORE_WANTED = "KVORUM_ROLLOUT_RESTORE_WANTED"
+_RESTORE_APPLIED = "KVORUM_ROLLOUT_RESTORE_APPLIED"
+"""The restore request of the hook's revision, and the one that was applied last."""
 _READ_MEMBERS = "KVORUM_ROLLOUT_READ_MEMBERS"
 """The addresses of read replicas that an earlier revision of the release may have had."""
 
@@ -132,8 +135,12 @@ def run_before(arguments: Namespace, console: Console) -> None:
     if wanted and (why := nothing_to_prepare(options.voters, may_exist, is_applied=is_applied)):
         ProgressLines(console, as_json=arguments.output == "json").report("done", why)
     else:
+        request = os.environ.get(_RESTORE_WANTED)
         _phases(options, arguments, console).before(
-            may_move_lead=not arguments.no_lead, force=arguments.force, drain_s=arguments.drain
+            may_move_lead=not arguments.no_lead,
+            force=arguments.force,
+            drain_s=arguments.drain,
+            restores=request not in (None, os.environ.get(_RESTORE_APPLIED)),
         )
 
 

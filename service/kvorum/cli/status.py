@@ -5,6 +5,7 @@ each other endpoint reports about itself, and adds what only a client can see: e
 return no status, or that belong to another cluster.
 """
 
+import time
 from argparse import Namespace
 from collections.abc import Iterator, Sequence
 from textwrap import wrap
@@ -29,6 +30,7 @@ from kvorum.schemas.health_issues import (
     worst_first,
 )
 from kvorum.schemas.member_status import MemberStatusItem
+from kvorum.schemas.replace_token import ReplaceToken
 from kvorum.util.sizes import duration_text, size_text
 
 # --- Matching members with endpoints ---------------------------------------------------------
@@ -278,6 +280,14 @@ def store_line(overview: Overview) -> str:
     )
 
 
+def replace_token(overview: Overview) -> str:
+    """Return the value for the chart's ``restore.replaces``, or "" if the node has no data."""
+    view = overview.view
+    if view is None or not view.own.last_index:
+        return ""
+    return str(ReplaceToken.issue(view.cluster_uid, view.cluster_id, time.time()))
+
+
 def cells(row: Row) -> tuple[str, ...]:
     report = row.report or _NO_REPORT
     values = (
@@ -310,9 +320,11 @@ def plain(overview: Overview) -> str:
 
 def _remarks(overview: Overview) -> list[Line]:
     """Return the lines below the table, each with its style on a terminal."""
+    token = replace_token(overview)
     return [
         *((RED, f"ISSUE {printable(issue.text)}") for issue in overview.issues),
         *((YELLOW, f"note: {printable(note)}") for note in overview.notes),
+        *([(PLAIN, f"restore.replaces: {printable(token)}")] if token else ()),
     ]
 
 
@@ -321,6 +333,7 @@ def fields(overview: Overview) -> dict[str, object]:
     return {
         "clusterId": view.cluster_id if view else "",
         "clusterUid": view.cluster_uid if view else "",
+        "restoreReplaces": replace_token(overview),
         "leaderId": view.leader if view else "",
         "voters": voters,
         "votersWell": healthy,

@@ -1,11 +1,13 @@
-"""A node's part in a restore of the whole cluster (:mod:`kvorum.restore.plan`).
+"""The I/O of a node's :mod:`~kvorum.restore.participant` in a restore of the whole cluster.
 
 While RESTORE_REQUEST_FILE contains a request, a thread serves the calls below on RESTORE_PORT, one
 at a time. Callers authenticate as they would on the peer port, and must name the same request. The
-thread does not depend on the node, so a node that cannot start can be restored too.
+thread does not depend on the node, so a node that cannot start can be restored too. The file next
+to it, whose name ends in ``-operation``, names the install or upgrade that delivered the request.
 
 =================  =============================================================================
 ``GET /state``     the :class:`NodeState`
+``POST /claim``    make the calling attempt the holder, whose every call renews the request
 ``GET /backup``    a backup of everything in this node's log, committed or not
 ``PUT /staged``    write the snapshot in the body next to the current data
 ``POST /switch``   restart with the staged data of the given cluster, or empty if none is given
@@ -15,10 +17,11 @@ thread does not depend on the node, so a node that cannot start can be restored 
 
 import json
 import logging
-import secrets
 import shutil
 import socket
 import ssl
+import time
+from collections import defaultdict
 from collections.abc import Callable, Iterator
 from contextlib import ExitStack, closing, contextmanager, nullcontext, suppress
 from functools import partial
@@ -38,7 +41,8 @@ from kvorum.net.listen import bind
 from kvorum.net.tls.peer_certificate import verified
 from kvorum.restore.checks import survivor_warnings
 from kvorum.restore.load import Download, load_survivor, write_snapshot
-from kvorum.restore.request import NodeState, RestoreRequest, records_on_seeing, shared
+from kvorum.restore.participant import Participant, Unavailable
+from kvorum.restore.request import NodeState, RestoreRequest, directory_uid
 from kvorum.settings import Settings
 from kvorum.settings.credentials import peer_access
 from kvorum.storage import staging
@@ -58,8 +62,27 @@ WARNINGS_HEADER = "kvorum-warnings"
 """What is wrong with the data in the response to ``GET /backup``, as a JSON list."""
 
 
-class _Unavailable(Exception):
-    """A call cannot be served now, and may be repeated."""
+class _Directory:
+    """The participant's :class:`~kvorum.restore.participant.Volume`."""
+
+    def __init__(self, path: Path, committed: Event) -> None:
+        self._fs, self._path, self._committed = OsFileSystem(), path, committed
+
+    def write_history(self, history: frozenset[str]) -> None:
+        staging.write_history(self._fs, self._path, history)
+
+    def staged_cluster(self) -> str:
+        return staging.staged_cluster(self._fs, self._path)
+
+    def discard_staged(self) -> None:
+        staging.discard_staged(self._fs, self._path)
+
+    def commit(self, *, is_empty: bool) -> None:
+        if is_empty:
+            with staging.staging(self._fs, self._path):
+                pass  # The node starts empty, and joins the restored cluster.
+        staging.commit_staged(self._fs, self._path)
+        self._committed.set()
 
 
 class RestoreAgent:
@@ -72,23 +95,22 @@ class RestoreAgent:
     def __init__(self, settings: Settings) -> None:
         self._settings = settings
         self._fs, self._path = OsFileSystem(), settings.data_dir
-        self._history: set[str] = set()  # Both threads add to it, so iterate over copies.
-        self._saved: frozenset[str] = frozenset()
-        self._failure = ""
-        self._state: NodeState | None = None
         self._directory_lock = Lock()
-        self.request: RestoreRequest | None = None
         self.committed = Event()
+        self._participant = Participant(_Directory(self._path, self.committed))
+
+    @property
+    def request(self) -> RestoreRequest | None:
+        return self._participant.request
 
     @property
     def is_pending(self) -> bool:
         """Whether a restore is requested that this node has not been part of."""
-        request = self.request
-        return request is not None and not any(map(request.has_id_of, self._history.copy()))
+        return self._participant.is_pending
 
     def prepare_directory(self) -> None:
         """Finish a committed switch before the node starts. Raises DataDirectoryError."""
-        self._state = None
+        self._participant.node = None
         try:
             with self._directory_lock:
                 aside = staging.finish_switch(self._fs, self._path)
@@ -97,8 +119,8 @@ class RestoreAgent:
                 _log.warning("the cluster was restored; the old data was set aside", extra=extra)
             self.committed.clear()
             if self._settings.restore_request_file is not None:
-                self._saved = frozenset(staging.read_history(self._fs, self._path))
-                self._history |= {*self._saved, staging.cluster_of(self._fs, self._path)} - {""}
+                saved = frozenset(staging.read_history(self._fs, self._path))
+                self._participant.recover(saved, staging.cluster_of(self._fs, self._path))
         except OSError as error:
             self.committed.clear()
             raise DataDirectoryError(
@@ -107,10 +129,7 @@ class RestoreAgent:
 
     def update(self, state: NodeState) -> set[str]:
         """Take the node's state with its replicated history. Return the records that it lacks."""
-        if state.cluster_id and not state.is_empty:
-            self._history |= {*state.history, state.cluster_id}
-        self._state = state
-        return shared(self._history.copy()) - state.history - {state.cluster_id}
+        return self._participant.update(state)
 
     def note_stopped(self) -> None:
         """Keep responding although the node has failed."""
@@ -120,31 +139,29 @@ class RestoreAgent:
         """Set the stopped node's data aside for the cluster that has replaced its own."""
         with self._directory_lock:
             if not self.committed.is_set():
-                is_staged = staging.staged_cluster(self._fs, self._path) == cluster_id
-                self._switch(cluster_id if is_staged else "")
+                self._participant.commit(cluster_id)
 
     @contextmanager
     def running(self) -> Iterator[None]:
         """Run the thread, if RESTORE_REQUEST_FILE is set. Raises StartError if it is unreadable."""
         stop = Event()
         if self._settings.restore_request_file is not None:
-            self.request = self._read_request()
+            self._participant.see(*self._read_request(), time.monotonic())
             Thread(target=self._run, args=(stop,), name="restore", daemon=True).start()
         try:
             yield
         finally:
             stop.set()
 
-    def _read_request(self) -> RestoreRequest | None:
+    def _read_request(self) -> tuple[RestoreRequest | None, str]:
+        """Return the request and its operation. The kubelet may replace both between two reads."""
         file = self._settings.restore_request_file
         assert file is not None, "the agent runs only with this setting"
-        try:
-            text = file.read_text(encoding="utf-8-sig", errors="replace").strip()
-        except OSError as error:
-            raise StartError(
-                f"RESTORE_REQUEST_FILE {file} cannot be read: {error.strerror}"
-            ) from error
-        return RestoreRequest(text) if text else None
+        found = _read_files(file)
+        while (again := _read_files(file)) != found:
+            found = again
+        text, operation = found
+        return RestoreRequest(text) if text else None, operation
 
     def _run(self, stop: Event) -> None:
         logged = ""
@@ -158,24 +175,13 @@ class RestoreAgent:
                     logged = str(error)
 
     def _poll(self) -> RestoreRequest | None:
-        """Read the request and record it. ``PUT /staged`` reports a failure to record it."""
-        request = self._read_request()
-        if request != self.request:
-            self.request, self._failure = request, ""
+        """Read the request and record it. ``POST /claim`` reports a failure to record it."""
+        request, operation = self._read_request()
         with self._directory_lock, suppress(OSError) if request else nullcontext():
-            self._record()
+            self._participant.see(request, operation, time.monotonic())
+            if not self.committed.is_set():
+                self._participant.save()
         return request
-
-    def _record(self) -> None:
-        """Bring the history up to date, and discard staged data that must not be used any more."""
-        self._history |= records_on_seeing(self.request, self._history.copy())
-        if self._state is None or self.committed.is_set():
-            return  # The process is creating or replacing the directory.
-        if self.request is None or self.request.closed in self._history:
-            staging.discard_staged(self._fs, self._path)
-        if (history := frozenset(self._history)) != self._saved:
-            staging.write_history(self._fs, self._path, history)
-            self._saved = history
 
     def _serve(self, request: RestoreRequest, stop: Event) -> None:
         """Accept calls until the request changes."""
@@ -211,7 +217,7 @@ class RestoreAgent:
         try:
             with self._directory_lock:
                 self._dispatch(call)
-        except _Unavailable as error:
+        except Unavailable as error:
             call.respond(HTTPStatus.SERVICE_UNAVAILABLE, str(error).encode())
         except (ConnectionError, TimeoutError):
             raise
@@ -219,38 +225,42 @@ class RestoreAgent:
             call.respond(HTTPStatus.INTERNAL_SERVER_ERROR, str(error).encode())
 
     def _dispatch(self, call: "_Call") -> None:
-        request, state, url = self.request, self._state, urlsplit(call.path)
-        query = dict(parse_qsl(url.query))
-        if request is None or query.get("request") != request.text:
-            raise _Unavailable("it has another restore request")
-        if state is None or self.committed.is_set():
-            raise _Unavailable("it is starting")
-        is_open = self.is_pending and request.closed not in self._history
+        participant, url = self._participant, urlsplit(call.path)
+        query = defaultdict(str, parse_qsl(url.query))
+        attempt = query["attempt"]
+        participant.admit(query["request"], query["operation"], attempt, time.monotonic())
+        if self.committed.is_set():
+            raise Unavailable("it is starting")
         match call.command, url.path:
             case "GET", "/state":
-                staged, history = staging.staged_cluster(self._fs, self._path), self._history
-                state = replace(state, history=frozenset(history), staged=staged)
-                call.respond(
-                    HTTPStatus.OK, msgspec.json.encode(replace(state, failure=self._failure))
-                )
+                call.respond(HTTPStatus.OK, msgspec.json.encode(participant.state()))
                 return
-            case "GET", "/backup" if is_open:
-                self._send_backup(call)
+            case "POST", "/claim":
+                participant.claim(attempt, time.monotonic())
+            case "GET", "/backup":
+                with self._working_for(attempt):
+                    self._send_backup(call)
                 return
-            case "PUT", "/staged" if is_open:
-                self._record()
-                self._stage(call, int(query.get("level", "")), query.get("uid", ""))
-            case "POST", "/switch" if is_open or (self.is_pending and not query.get("cluster")):
-                self._switch(query.get("cluster", ""))
+            case "PUT", "/staged":
+                with self._working_for(attempt):
+                    self._stage(call, int(query["level"]), query["uid"])
+            case "POST", "/switch":
+                participant.switch(query["cluster"])
             case "POST", "/failure":
-                if not self._failure:
-                    self._failure = query.get("why", "")
-                    _log.error("restore %s failed: %s", request.id, self._failure)
-                self._history.add(request.closed)
-                self._record()
+                participant.close(query["why"])
             case _:
-                raise _Unavailable("it has finished with this request, or does not know this call")
+                raise Unavailable("it does not know this call")
         call.respond(HTTPStatus.OK, b"")
+
+    @contextmanager
+    def _working_for(self, attempt: str) -> Iterator[None]:
+        """Serve a long call of the holder, which blocks its renewals and so counts as one."""
+        self._participant.require_holder(attempt)
+        self._participant.save()
+        try:
+            yield
+        finally:
+            self._participant.renew(attempt, time.monotonic())
 
     def _send_backup(self, call: "_Call") -> None:
         head, machine, damage = load_survivor(self._fs, self._path, self._settings.members)
@@ -265,7 +275,8 @@ class RestoreAgent:
             staging.staging(fs, self._path) as directory,
             closing(BackupScan(Download(call.body, 0), Path("the upload"))) as scan,
         ):
-            own = settings.self_id, settings.self_address, secrets.token_hex(8)
+            uid = directory_uid(scan.head.cluster_id, settings.self_address)
+            own = settings.self_id, settings.self_address, uid
             identity = Identity(format_at(level), *own, scan.head.cluster_id, ())
             identity = replace(identity, inherited_uid=inherited_uid)
             blocks, segment_bytes = iter(scan.next_block, None), settings.wal_segment_bytes
@@ -274,14 +285,19 @@ class RestoreAgent:
             )
         _log.info("staged the data of a restore", extra={"cluster": identity.cluster_id})
 
-    def _switch(self, cluster_id: str) -> None:
-        if not cluster_id:
-            with staging.staging(self._fs, self._path):
-                pass  # The node starts empty, and joins the restored cluster.
-        elif staging.staged_cluster(self._fs, self._path) != cluster_id:
-            raise _Unavailable("its staged data has changed")
-        staging.commit_staged(self._fs, self._path)
-        self.committed.set()
+
+def _read_files(request_file: Path) -> tuple[str, str]:
+    """Return the text of the request, and of its operation if there is one. Raises StartError."""
+    operation_file = request_file.with_name(f"{request_file.name}-operation")
+    try:
+        text, operation = request_file.read_text("utf-8-sig", "replace"), ""
+        with suppress(FileNotFoundError):
+            operation = operation_file.read_text("utf-8-sig", "replace")
+    except OSError as error:
+        raise StartError(
+            f"RESTORE_REQUEST_FILE {error.filename} cannot be read: {error.strerror}"
+        ) from error
+    return text.strip(), operation.strip()
 
 
 class _Call(BaseHTTPRequestHandler):

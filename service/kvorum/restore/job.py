@@ -1,14 +1,14 @@
-"""The coordinator of a restore of a whole cluster, which carries out :mod:`.plan`."""
+"""The I/O of a restore Job: it runs a :mod:`.coordinator`, loads the data and calls the agents."""
 
 import asyncio
 import json
 import time
 from collections.abc import Callable, Iterator
-from contextlib import contextmanager
+from contextlib import contextmanager, suppress
 from http import HTTPStatus
 from pathlib import Path
 from tempfile import TemporaryDirectory
-from threading import Event
+from threading import Event, Thread
 from typing import BinaryIO
 
 import httpx
@@ -22,6 +22,7 @@ from kvorum.mvcc.members import CLUSTER, RECORD, Introduction, Introductions
 from kvorum.raft.membership import Membership
 from kvorum.raft.types import EntryId, Index, NodeId
 from kvorum.restore.agent import WARNINGS_HEADER
+from kvorum.restore.coordinator import Coordinator
 from kvorum.restore.load import (
     Backup,
     first_revision,
@@ -29,19 +30,9 @@ from kvorum.restore.load import (
     load_backup,
     write_snapshot,
 )
-from kvorum.restore.plan import (
-    Abort,
-    Finished,
-    Load,
-    Stage,
-    Step,
-    Survey,
-    Switch,
-    Wait,
-    consequences,
-    next_step,
-)
-from kvorum.restore.request import NodeState, RestoreRequest, shared
+from kvorum.restore.participant import Unavailable
+from kvorum.restore.plan import Attempt, Finished, Survey, Wait, staged_directories
+from kvorum.restore.request import NodeState, first_history
 from kvorum.restore.users import reset_initial_users
 from kvorum.settings import Settings
 from kvorum.settings.credentials import peer_access, read_users
@@ -51,26 +42,50 @@ from kvorum.util.addresses import split_address
 from kvorum.util.reporting import ToolError
 
 _PAUSE_S = 0.5
+_RENEW_EVERY_S = 5.0
 _CALL_S = 5.0
 _TRANSFER_S = 900.0
 """How long a node may be silent while it replays its log, or syncs the staged data."""
 _FAILURE_CHARACTERS_MAX = 4000
 
+LoadBackup = Callable[[], tuple[Backup, int]]
+"""A function that returns the backup, and the highest revision in its target."""
+
 
 class RestoreOptions(Struct, frozen=True, kw_only=True):
     """What to restore. Nodes are given by their peer addresses."""
 
-    request: RestoreRequest
+    attempt: Attempt
+    operation: str = ""  # the install or upgrade that the Job belongs to, if it is known
     voters: tuple[str, ...]
     read_replicas: tuple[str, ...] = ()
-    survivor: str = ""
     with_users: bool = True
     bump_revision: int
     timeout_s: float
 
 
-class _Unreachable(Exception):
-    """A node did not serve a call, which may succeed later."""
+def run_job(
+    options: RestoreOptions, settings: Settings, load: LoadBackup, report: Callable[[str], None]
+) -> None:
+    """Do what the attempt's role permits. Raises ToolError if the restore fails.
+
+    ``settings`` are those of the nodes, with a scratch DATA_DIR. ``load`` is called only if this
+    Job starts the restore, and there is no survivor.
+    """
+    with TemporaryDirectory(dir=settings.data_dir) as scratch:
+        agents = _Agents(options, settings, load, report, Path(scratch))
+        coordinator = Coordinator(
+            options.attempt,
+            agents,
+            voters=options.voters,
+            read_replicas=options.read_replicas,
+            deadline_s=time.monotonic() + options.timeout_s,
+            report=report,
+        )
+        with agents.renewing():
+            while not isinstance(step := coordinator.advance(time.monotonic()), Finished):
+                if isinstance(step, Wait):
+                    Event().wait(_PAUSE_S)
 
 
 class _Snapshot(Struct, frozen=True):
@@ -80,150 +95,94 @@ class _Snapshot(Struct, frozen=True):
     inherited_uid: str
 
 
-class RestoreJob:
-    """One attempt at a restore. ``settings`` are those of the nodes, with a scratch DATA_DIR."""
+class _Agents:
+    """The coordinator's :class:`~kvorum.restore.coordinator.Nodes`, reached over HTTP."""
 
     def __init__(
-        self, options: RestoreOptions, settings: Settings, report: Callable[[str], None]
-    ) -> None:
-        self._options, self._settings, self._report = options, settings, report
-        self._end_s = time.monotonic() + options.timeout_s
-        self._nodes = (*options.voters, *options.read_replicas)
-        self._survey = Survey(options.voters, {})
-        self._snapshot: _Snapshot | None = None
-        self._switched: set[str] = set()
-        self._reported = ""
-
-    def run(self, load: Callable[[], tuple[Backup, int]]) -> None:
-        """Restore the cluster, unless that was done before. Raises ToolError.
-
-        ``load`` returns the backup and the highest revision in its target. It is called only if the
-        restore is still to be done, and there is no survivor.
-        """
-        with self._closing_on_failure(), TemporaryDirectory(dir=self._settings.data_dir) as scratch:
-            while not isinstance(step := self._next_step(), Finished):
-                try:
-                    self._take(step, load, Path(scratch))
-                except _Unreachable as error:
-                    self._wait(str(error))
-        self._report(step.message)
-
-    def wait(self) -> None:
-        """Return when the restore is complete. Raises ToolError if it fails, or takes too long.
-
-        A timeout does not close the request, because the coordinator may still be working on it.
-        """
-        while not isinstance(step := self._next_step(), Finished):
-            if isinstance(step, Abort):
-                hint = self._close(step.why).hint
-                # A node can learn that the request is closed before it learns why.
-                raise ToolError(self._survey.failure or step.why, hint=hint)
-            self._wait(step.why if isinstance(step, Wait) else "the restore is in progress")
-        self._report(step.message)
-
-    @contextmanager
-    def _closing_on_failure(self) -> Iterator[None]:
-        try:
-            yield
-        except ToolError as error:
-            raise self._close(f"{error}\n  {error.hint}".strip()) from error
-        except (OSError, KvorumError, AuthChangeRejected) as error:
-            raise self._close(str(error)) from error
-
-    def _close(self, why: str) -> ToolError:
-        """Close the request on all nodes that respond, and return the error to report."""
-        query, silent = {"why": why[:_FAILURE_CHARACTERS_MAX]}, {}
-        for node in self._nodes:
-            try:
-                with self._call(node, "POST", "/failure", query):
-                    pass
-            except _Unreachable as error:
-                silent[node] = str(error)
-            except ToolError as error:
-                self._report(f"could not record the failure: {error}")
-        try:
-            self._survey = self._take_survey(silent)
-        except ToolError as error:
-            self._survey = Survey(self._options.voters, {}, dict.fromkeys(self._nodes, str(error)))
-        hint = consequences(self._options.request, self._survey, self._switched)
-        return ToolError(why, hint=hint)
-
-    def _take_survey(self, absent: dict[str, str]) -> Survey:
-        """Ask all nodes for their state, except those that are known to be ``absent``."""
-        states = {}
-        for node in (node for node in self._nodes if node not in absent):
-            try:
-                with self._call(node, "GET", "/state") as response:
-                    states[node] = msgspec.json.decode(response.read(), type=NodeState)
-            except _Unreachable as error:
-                absent[node] = str(error)
-        return Survey(self._options.voters, states, absent)
-
-    def _next_step(self) -> Step:
-        options, loaded = self._options, self._snapshot.cluster_id if self._snapshot else ""
-        self._survey = self._take_survey({})
-        return next_step(options.request, self._survey, loaded=loaded, survivor=options.survivor)
-
-    def _take(
         self,
-        step: Load | Stage | Switch | Wait | Abort,
-        load: Callable[[], tuple[Backup, int]],
+        options: RestoreOptions,
+        settings: Settings,
+        load: LoadBackup,
+        report: Callable[[str], None],
         scratch: Path,
     ) -> None:
-        match step:
-            case Abort(why):
-                raise ToolError(why)
-            case Wait(why):
-                self._wait(why)
-            case Load():
-                self._report("loading the data")
-                loaded = self._survivors_data(scratch) if self._options.survivor else load()
-                self._snapshot = self._first_snapshot(*loaded, scratch / "snapshot")
-            case Stage(node):
-                snapshot = self._snapshot
-                assert snapshot is not None, "the plan loads first"
-                query = {"level": str(snapshot.level), "uid": snapshot.inherited_uid}
-                with (
-                    snapshot.path.open("rb") as file,
-                    self._call(node, "PUT", "/staged", query, file),
-                ):
-                    self._report(f"staged the data on {node}")
-            case Switch(node, cluster_id):
-                with self._call(node, "POST", "/switch", {"cluster": cluster_id}):
-                    self._switched.add(node)
-                    what = "the restored data" if cluster_id else "no data, to rejoin"
-                    self._report(f"{node} sets its old data aside, and restarts with {what}")
+        self._options, self._settings, self._scratch = options, settings, scratch
+        self._load, self._report = load, report
+        self._snapshot: _Snapshot | None = None
 
-    def _wait(self, why: str) -> None:
-        if time.monotonic() >= self._end_s:
-            raise ToolError(f"the restore did not finish in time: {why}")
-        if why != self._reported:
-            self._reported = why
-            self._report(f"waiting: {why}")
-        Event().wait(_PAUSE_S)
+    @contextmanager
+    def renewing(self) -> Iterator[None]:
+        """Keep the request open during long steps. A slow node must not delay the others."""
+        stop = Event()
+        for node in {*self._options.voters, self._options.attempt.survivor} - {""}:
+            Thread(target=self._renew, args=(node, stop), name="renew", daemon=True).start()
+        try:
+            yield
+        finally:
+            stop.set()
+
+    def _renew(self, node: str, stop: Event) -> None:
+        while not stop.wait(_RENEW_EVERY_S):
+            with suppress(Unavailable, ToolError):  # The next survey reports the same error.
+                self.state(node)
+
+    def state(self, node: str) -> NodeState:
+        with self._call(node, "GET", "/state") as response:
+            return msgspec.json.decode(response.read(), type=NodeState)
+
+    def claim(self, node: str) -> None:
+        self._post(node, "/claim", {})
+
+    def stage(self, node: str) -> None:
+        snapshot = self._snapshot
+        assert snapshot is not None, "the plan loads first"
+        query = {"level": str(snapshot.level), "uid": snapshot.inherited_uid}
+        with snapshot.path.open("rb") as file, self._call(node, "PUT", "/staged", query, file):
+            pass
+
+    def switch(self, node: str, cluster_id: str) -> None:
+        self._post(node, "/switch", {"cluster": cluster_id})
+
+    def close(self, node: str, why: str) -> None:
+        self._post(node, "/failure", {"why": why[:_FAILURE_CHARACTERS_MAX]})
 
     # --- The new cluster's first snapshot -----------------------------------------------------
 
-    def _survivors_data(self, scratch: Path) -> tuple[Backup, int]:
-        path = scratch / "survivor"
+    def load(self, survey: Survey) -> str:
+        survivor = self._options.attempt.survivor
+        try:
+            loaded = self._survivors_data(survivor) if survivor else self._load()
+            self._snapshot = self._first_snapshot(*loaded, survey)
+        except (OSError, KvorumError, AuthChangeRejected) as error:
+            raise ToolError(str(error)) from error
+        return self._snapshot.cluster_id
+
+    def _survivors_data(self, survivor: str) -> tuple[Backup, int]:
+        path = self._scratch / "survivor"
         with (
-            self._call(self._options.survivor, "GET", "/backup") as response,
+            self._call(survivor, "GET", "/backup") as response,
             path.open("wb") as file,
         ):
             for warning in json.loads(response.headers.get(WARNINGS_HEADER, "[]")):
-                self._report(f"warning: {self._options.survivor}: {warning.strip()}")
+                self._report(f"warning: {survivor}: {warning.strip()}")
             file.writelines(response.iter_bytes())
         return load_backup(OsFileSystem(), path, lambda _done, _total: None), 0
 
-    def _first_snapshot(self, backup: Backup, highest_revision: int, path: Path) -> _Snapshot:
+    def _first_snapshot(self, backup: Backup, highest_revision: int, survey: Survey) -> _Snapshot:
         options, machine, former = self._options, backup.machine, backup.machine.revision
         uid = inherited_uid(backup, options.voters)
-        seen = (state.revision for state in self._survey.states.values())
+        seen = (state.revision for state in survey.states.values())
         highest = max(former, highest_revision, *seen)
         revision = first_revision(highest, options.bump_revision, time.time_ns() // 1000)
-        history = shared({*self._survey.history, *backup.history}) - {options.request.closed}
+        request = options.attempt.request
+        cluster_id, path = request.new_cluster_id(), self._scratch / "snapshot"
+        history = first_history(request, survey.history | backup.history)
         records = {RECORD + record: Introduction("", "") for record in history}
-        members = Introductions({CLUSTER: Introduction(uid, ""), **records})
+        directories = {
+            voter: Introduction(directory, "")
+            for voter, directory in staged_directories(survey, cluster_id).items()
+        }
+        members = Introductions({CLUSTER: Introduction(uid, ""), **records, **directories})
         machine.rebase(revision - former, with_users=options.with_users, members=members)
         if (directory := self._settings.auth_setup_dir) is not None:
             asyncio.run(reset_initial_users(machine, read_users(directory)))
@@ -234,12 +193,16 @@ class RestoreJob:
             )
         last = EntryId(backup.head.last.term, Index(machine.applied_index))
         voters = Membership(tuple(map(NodeId, sorted(options.voters))))
-        head = Head(options.request.new_cluster_id(), last, voters)
+        head = Head(cluster_id, last, voters)
         write_snapshot(OsFileSystem(), path, head, machine, with_past=True)
         self._report(f"{machine.key_count} keys; revision {former} becomes revision {revision}")
         return _Snapshot(path, head.cluster_id, machine.level, uid)
 
     # --- Calls ---------------------------------------------------------------------------------
+
+    def _post(self, node: str, path: str, query: dict[str, str]) -> None:
+        with self._call(node, "POST", path, query):
+            pass
 
     @contextmanager
     def _call(
@@ -250,18 +213,20 @@ class RestoreJob:
         query: dict[str, str] | None = None,
         content: BinaryIO | None = None,
     ) -> Iterator[httpx.Response]:
-        """Call a node's agent. Raises _Unreachable, or ToolError if repeating would not help."""
+        """Call a node's agent. Raises Unavailable, or ToolError if repeating would not help."""
         try:
             tls, authenticator = peer_access(self._settings)
         except KvorumError as error:
             raise ToolError(str(error)) from error
         host, port = split_address(node)[0], self._settings.restore_port
+        attempt, operation = self._options.attempt, self._options.operation
+        caller = {"request": attempt.request.text, "operation": operation, "attempt": attempt.name}
         is_long = path in ("/backup", "/staged")
         try:
             with httpx.stream(
                 method,
                 httpx.URL(scheme="https" if tls else "http", host=host, port=port, path=path),
-                params={"request": self._options.request.text, **(query or {})},
+                params={**caller, **(query or {})},
                 headers=dict(authenticator.metadata),
                 content=content,
                 timeout=httpx.Timeout(_TRANSFER_S if is_long else _CALL_S, connect=_CALL_S),
@@ -273,7 +238,7 @@ class RestoreJob:
                     return
                 why = response.read().decode(errors="replace")
         except httpx.TransportError as error:
-            raise _Unreachable(f"it is down, or has not seen the request yet ({error})") from error
+            raise Unavailable(f"it is down, or has not seen the request yet ({error})") from error
         if response.status_code == HTTPStatus.SERVICE_UNAVAILABLE:
-            raise _Unreachable(why)
+            raise Unavailable(why)
         raise ToolError(f"{node}: {why}")

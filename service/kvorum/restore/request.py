@@ -1,17 +1,21 @@
 """A request to restore a running cluster, and how the cluster remembers it.
 
-Values come back, by a rollback, a revert or a retry, so a request must not be run merely because
-it is there. It is *open* from when a node first sees it until it fails or is withdrawn, and is then
-*closed* permanently. A request can also name the cluster that it replaces, which protects even a
-cluster that has never seen it.
+Values come back, by a rollback, a revert or a retry, so a request is valid only briefly, for one
+cluster, and during the operation that delivers it:
 
-A node's *history* is a set of records that only grows:
+1. A rollback never starts a restore, because it runs no Job that may (:class:`.plan.Role`).
+2. Nodes close a request unless its coordinator keeps renewing it (:mod:`.participant`).
+3. A request names the data that it replaces, and expires (:mod:`kvorum.schemas.replace_token`).
 
-=============  ==================================================================================
-a cluster ID   a cluster that this one continues; the ID shows which request created it
-``open-H``     this node has seen the request with the hash H
-``closed-H``   that request has failed, or a node has seen it go away
-=============  ==================================================================================
+A closed request stays closed. For that, each node has a *history*, a set of records that only
+grows:
+
+====================  ===========================================================================
+a cluster ID          a cluster that this one continues; the ID shows which request created it
+``open-H.O``          this node has seen the request with the hash H in the operation O
+``open-H.O+ATTEMPT``  that attempt holds the request on this node
+``closed-H``          the request has ended
+====================  ===========================================================================
 
 Each node keeps its history in a file, which needs no quorum, and copies it to and from the
 replicated state, which reaches new volumes and backups. A restore carries over all of them.
@@ -20,15 +24,18 @@ replicated state, which reaches new volumes and backups. A restore carries over 
 
 import hashlib
 import secrets
-from collections.abc import Collection, Iterable
+from collections.abc import Iterable
+from functools import lru_cache
 
 from msgspec import Struct
 
-_OPEN, _CLOSED = "open-", "closed-"
+from kvorum.schemas.replace_token import ReplaceToken
+
+OPEN, CLOSED = "open-", "closed-"
 
 
 class RestoreRequest(Struct, frozen=True):
-    """``ID/DIGEST`` or ``ID@CLUSTER/DIGEST``, where the digest covers what is to be restored.
+    """``ID/DIGEST`` or ``ID@REPLACES/DIGEST``, where the digest covers what is to be restored.
 
     The ID of the restored cluster starts with hashes of both parts. Every member therefore knows
     that the request was carried out, even one that joins later with an empty disk.
@@ -41,14 +48,33 @@ class RestoreRequest(Struct, frozen=True):
         return self.text.partition("/")[0]
 
     @property
+    def name(self) -> str:
+        """The chart's ``restore.id``."""
+        return self.id.partition("@")[0]
+
+    @property
     def replaces(self) -> str:
-        """The ID of the only cluster whose data may be replaced, or "" for any."""
+        """The data that may be replaced: a token, a bare cluster ID, or "" for any."""
         return self.id.partition("@")[2]
+
+    @property
+    def token(self) -> ReplaceToken | None:
+        return ReplaceToken.parse(self.replaces)
+
+    @property
+    def without_replaces(self) -> "RestoreRequest":
+        """The request that remains if only ``restore.replaces`` is removed from the values."""
+        return RestoreRequest(self.name + self.text.removeprefix(self.id))
+
+    @property
+    def opened(self) -> str:
+        """The start of this request's ``open`` records."""
+        return OPEN + _hash(self.text)[:16]
 
     @property
     def closed(self) -> str:
         """The record which says that this request must not run any more."""
-        return _CLOSED + _hash(self.text)[:16]
+        return CLOSED + _hash(self.text)[:16]
 
     def new_cluster_id(self) -> str:
         return self._prefix + secrets.token_hex(3)
@@ -65,29 +91,38 @@ class RestoreRequest(Struct, frozen=True):
         return _hash(self.id)[:6] + _hash(self.text)[:4]
 
 
+@lru_cache
 def _hash(text: str) -> str:
     return hashlib.sha256(text.encode()).hexdigest()
 
 
-def records_on_seeing(request: RestoreRequest | None, history: Collection[str]) -> set[str]:
-    """Return what a node adds to its history: this request is open, and its others are closed."""
-    current = {request.closed.replace(_CLOSED, _OPEN)} if request else set()
-    withdrawn = {one for one in history if one.startswith(_OPEN)} - current
-    return current | {one.replace(_OPEN, _CLOSED) for one in withdrawn}
+def directory_uid(cluster_id: str, address: str) -> str:
+    """Return the UID of the data directory that is staged on a voter."""
+    return _hash(f"{cluster_id} {address}")[:16]
 
 
 def shared(history: Iterable[str]) -> set[str]:
     """Return the records that hold for the whole cluster."""
-    return {one for one in history if not one.startswith(_OPEN)}
+    return {one for one in history if not one.startswith(OPEN)}
+
+
+def first_history(request: RestoreRequest, earlier: Iterable[str]) -> set[str]:
+    """Return the history of the cluster that ``request`` creates.
+
+    The request without ``replaces`` is closed, so removing an expired value restores nothing.
+    """
+    return (shared(earlier) | {request.without_replaces.closed}) - {request.closed}
 
 
 class NodeState(Struct, frozen=True, kw_only=True):
     """What a node reports about itself."""
 
     cluster_id: str = ""
+    cluster_uid: str = ""  # "" if it is unknown
     history: frozenset[str] = frozenset()
     staged: str = ""  # the cluster ID of the staged data
     is_empty: bool = False
     has_leader: bool = False
     revision: int = 0
     failure: str = ""  # why the current request has failed, until the node restarts
+    holder: str | None = None  # the attempt that holds the request, or ""; None up to 0.7.0

@@ -50,7 +50,7 @@ _DRAINED_FOR_S = 60.0
 
 UNAVAILABLE = """\
 A leader needs a majority of the voters. Find out why pods are not ready, and restore a majority \
-first.
+first. If most volumes are lost, recover with restore.fromPod instead (docs/how-to/restore.md).
 If a name cannot be resolved, the pod is missing, or the release name or namespace is wrong."""
 
 Plan = Callable[[View], Step]
@@ -117,6 +117,7 @@ class Rollout:
     progress: Reporter
     pause: Callable[[float], object]
     beside: Ordinals | None = None
+    noun: str = "replicas"
     clock: Callable[[], float] = monotonic
 
     def __post_init__(self) -> None:
@@ -132,7 +133,8 @@ class Rollout:
         Raises ToolError if the plan aborts or a time limit is reached.
         """
         view = self._read_view()
-        self.progress.report("begin", beginning(view))
+        if view.replicas or view.leaving:
+            self.progress.report("begin", beginning(view, self.noun))
         for remark in remarks(view, removes=removes):
             self.progress.report("note", remark)
         while not (isinstance(step := plan(view), Finished) and self._is_steady):

@@ -10,6 +10,7 @@ from msgspec import Struct
 from kvorum.rollout.loop import Leader, Limits, Plan, Reporter, Rollout
 from kvorum.rollout.plan import Ordinals, next_after, next_before, next_replica_step, pod_of
 from kvorum.util.addresses import split_address
+from kvorum.util.reporting import Unavailable
 
 NO_HOOKS = (
     "To upgrade anyway, without this check or any membership change, run `helm upgrade "
@@ -59,8 +60,13 @@ class Phases:
     progress: Reporter
     pause: Callable[[float], object]
 
-    def before(self, *, may_move_lead: bool, force: bool, drain_s: float) -> None:
-        """Prepare the cluster, and return when its pods can be changed."""
+    def before(
+        self, *, may_move_lead: bool, force: bool, drain_s: float, restores: bool = False
+    ) -> None:
+        """Prepare the cluster, and return when its pods can be changed.
+
+        An upgrade that ``restores`` the cluster does not need it to be available.
+        """
         limits = Limits(
             timeout_s=self.options.timeout_s or BEFORE_S,
             wait_s=_UNHEALTHY_S,
@@ -71,7 +77,12 @@ class Phases:
             no_cluster=NO_CLUSTER,
         )
         plan = partial(next_before, may_move_lead=may_move_lead, force=force)
-        self._run(plan, limits, removes=True)
+        try:
+            self._run(plan, limits, removes=True)
+        except Unavailable:
+            if not restores:
+                raise
+            self.progress.report("done", "the cluster is unavailable, and this upgrade restores it")
 
     def after(self, *, removes: bool) -> None:
         """Wait until all nodes are voters that have caught up. ``removes`` surplus voters first."""
@@ -87,7 +98,9 @@ class Phases:
         beside = None if readers is None else readers.ordinals
         rollout(voters.ordinals, voters.replicas, beside=beside).execute_plan(plan, removes=removes)
         if readers is not None:
-            second = rollout(readers.ordinals, readers.replicas, beside=voters.ordinals)
+            second = rollout(
+                readers.ordinals, readers.replicas, beside=voters.ordinals, noun="read replicas"
+            )
             second.execute_plan(next_replica_step, removes=removes)
 
 

@@ -438,11 +438,11 @@ def voters_of(members: Members) -> str:
     return counted_voters(sum(member.role == "voter" for member in members.members), members.margin)
 
 
-def beginning(view: View) -> str:
+def beginning(view: View, noun: str) -> str:
     """Describe the desired replica count and the current members, by ordinal."""
     nodes = [*view.wanted, *reversed(view.leaving)]
     members = ", ".join(_described(replica) for replica in nodes)
-    return f"desired replicas: {view.replicas}; members: {members or 'none'}"
+    return f"desired {noun}: {view.replicas}; members: {members or 'none'}"
 
 
 def _described(replica: Replica) -> str:

@@ -1,11 +1,13 @@
 """The restore values, and hooks that also work as ordinary, immutable Jobs."""
 
+from argparse import Namespace
 from collections.abc import Mapping
 
 import pytest
 
 from kvorum.cli.arguments import parse
 from kvorum.restore.request import RestoreRequest
+from kvorum.schemas.replace_token import ReplaceToken
 from tests.deploy.chart.helm import Manifest, manifests, notes, one, render, template
 from tests.deploy.chart.live_releases import differences, live
 
@@ -56,19 +58,54 @@ def test_the_job_starts_after_its_secrets_were_deleted(restoring: list[Manifest]
     assert "delete secret key" in notes(S3)
 
 
-def test_hooks_wait_for_the_request_of_this_rendering(restoring: list[Manifest]) -> None:
-    found = jobs(restoring)
-    waiters = [
-        *found["await-restore"]["spec"]["template"]["spec"]["containers"],
-        *found["post-upgrade"]["spec"]["template"]["spec"]["initContainers"],
-    ]
-    job = parse(found[""]["spec"]["template"]["spec"]["containers"][0]["args"], {})
+def arguments_of(container: Manifest) -> Namespace:
+    return parse(container["args"], {})
 
-    assert (job.request, job.until_revision) == (desired(restoring)["restore"], 9000)
-    for arguments in (parse(each["args"], {}) for each in waiters):
-        assert arguments.wait
-        assert arguments.request == job.request
-    assert "initContainers" not in found["pre-upgrade"]["spec"]["template"]["spec"]
+
+def events_of(manifest: Manifest) -> str:
+    return manifest["metadata"]["annotations"]["helm.sh/hook"]
+
+
+def test_only_a_hook_that_ends_with_its_upgrade_replaces_served_data(
+    restoring: list[Manifest],
+) -> None:
+    found = jobs(restoring)
+    pods = {hook: job["spec"]["template"]["spec"] for hook, job in found.items()}
+    hook, job = (arguments_of(pods[name]["containers"][0]) for name in ("await-restore", ""))
+    waiter = arguments_of(pods["post-upgrade"]["initContainers"][0])
+
+    assert {each.request for each in (hook, job, waiter)} == {desired(restoring)["restore"]}
+    assert (hook.until_revision, hook.standby, job.standby) == (9000, False, True)
+    assert (waiter.wait, waiter.standby) == (True, True)
+    assert events_of(found["await-restore"]) == "post-install,post-upgrade"
+    annotations = found["await-restore"]["metadata"]["annotations"]
+    assert "hook-failed" in annotations["helm.sh/hook-delete-policy"]
+    assert "initContainers" not in pods["pre-upgrade"]
+
+
+def test_a_later_upgrade_needs_no_backup_and_starts_nothing(restoring: list[Manifest]) -> None:
+    later = live(S3, one(restoring, "ConfigMap", "prod-kvorum-desired"))
+    [container] = jobs(later)["await-restore"]["spec"]["template"]["spec"]["containers"]
+
+    assert desired(later)["restore-operation"] == "kept"
+    assert "" not in jobs(later)
+    assert arguments_of(container).wait
+
+
+def test_an_install_on_kept_volumes_is_another_operation(restoring: list[Manifest]) -> None:
+    left = one(restoring, "ConfigMap", "prod-kvorum-restore-upgraded")
+    again = live(S3, left | {"metadata": left["metadata"] | {"resourceVersion": "7"}})
+
+    assert desired(again)["restore-operation"] != desired(restoring)["restore-operation"]
+    assert jobs(again)[""]["metadata"]["name"] != jobs(restoring)[""]["metadata"]["name"]
+
+
+def test_the_notes_warn_of_values_that_do_not_expire() -> None:
+    token = str(ReplaceToken.issue("9c1f04be6a7d3e52.0a1b2c3d", "0123456789abcdef", 0))
+
+    for replaces, is_warned in (("0123456789abcdef", True), (token, False), ("", False)):
+        text = notes({"restore": RESTORE | {"replaces": replaces}})
+        assert ("do not expire" in text) == is_warned
 
 
 def hook_names(found: list[Manifest]) -> set[str]:

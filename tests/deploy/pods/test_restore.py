@@ -38,7 +38,6 @@ async def test_a_read_replica_can_outlive_all_voters(image: Image) -> None:
         await asyncio.gather(*(pod.kill() for pod in stage.pods()))
         for ordinal in range(3):
             cluster.claims.delete(f"data-kvorum-{ordinal}")
-        cluster.apply(await stage.release.manifests(values))  # before the empty pods start
         cluster.held.clear()
         await stage.release.apply(values)
 

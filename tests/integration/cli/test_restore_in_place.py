@@ -1,5 +1,6 @@
 """`kvorum rollout restore` against real nodes, which follow a request file as pods do."""
 
+import json
 import os
 import signal
 from collections.abc import Iterator
@@ -12,6 +13,7 @@ import pyrage
 import pytest
 
 from kvorum.client import Client
+from kvorum.restore import job
 from kvorum.storage.layout import MISMATCH
 from tests.support.cli.command_line import CommandLine
 from tests.support.nodes import NodeProcess, PodCluster
@@ -57,6 +59,11 @@ class Release:
             output, code = CommandLine("").shown("rollout", "restore", *words, *options)
         return code, output
 
+    def token(self, number: int) -> str:
+        """Return the value for ``restore.replaces`` that `kvorum status` prints on a node."""
+        output, _ = CommandLine(self.pods.url(number)).shown("status", "-o", "json")
+        return json.loads(output)["restoreReplaces"]
+
     def client(self, number: int, **access: str) -> Client:
         self.pods[number].await_ready()
         return Client(self.pods.url(number), **access)
@@ -86,6 +93,11 @@ def cluster_uid(node: NodeProcess) -> str:
     return node.request("GET", "/keys").headers["kvorum-cluster"].partition(":")[2]
 
 
+def await_status(pods: PodCluster, number: int, text: str) -> None:
+    kvorum = CommandLine(pods.url(number))
+    eventually(f"the status says {text}", lambda: text in kvorum.shown("status", "--once")[0])
+
+
 @pytest.mark.timeout(300)
 def test_a_cluster_is_restored_once_and_recovered_from_one_volume(
     three: Release, tmp_path: Path
@@ -99,8 +111,9 @@ def test_a_cluster_is_restored_once_and_recovered_from_one_volume(
 
         code, output = three.restore("1/a", "--from-node", pods.peer(1))
         assert (code, "has a leader" in output) == (1, True), output
-        code, output = three.restore("1/b", "--from", backup)
-        assert code == 0, output
+        request = f"1@{three.token(0)}/b"
+        code, output = three.restore(request, "--from", backup)
+        assert (code, "is complete" in output, "warning" in output) == (0, True, False), output
         pods.await_ready(range(3))
         assert client.value("colour") == "green"
         assert client.put("colour", "blue").revision > last_revision
@@ -121,8 +134,8 @@ def test_a_cluster_is_restored_once_and_recovered_from_one_volume(
     Path(backup).unlink()
     three.replace_volume(2)
     three.start(2)
-    code, output = three.restore("1/b", "--from", backup)
-    assert (code, "loading" in output) == (0, False), output
+    code, output = three.restore(request, "--from", backup)
+    assert (code, "loading" in output, "changed no data" in output) == (0, False, True), output
     with three.client(2) as client:
         assert client.value("colour") == "blue"
         client.put("after", "the backup")
@@ -131,8 +144,9 @@ def test_a_cluster_is_restored_once_and_recovered_from_one_volume(
     three.replace_volume(0)
     three.replace_volume(1)
     three.start(0, 1)
+    await_status(pods, 2, "no leader")
     (pods.data(2) / MISMATCH).write_text("unreadable")
-    code, output = three.restore("2/c", "--from-node", pods.peer(2))
+    code, output = three.restore(f"2@{three.token(2)}/c", "--from-node", pods.peer(2))
     assert (code, output.count("WRONG DATA")) == (0, 1), output
     with three.client(0) as client:
         assert (client.value("colour"), client.value("after")) == ("blue", "the backup")
@@ -151,6 +165,7 @@ def test_old_requests_never_replace_the_data_even_after_all_volumes_were_lost(
     with single.client(0) as client:
         client.put("colour", "green")
     new = save_backup(node, tmp_path / "new")
+    other_cluster = single.token(0)
     single.replace_volume(0)
     single.request_file.write_text("latest/b")
     single.start(0)
@@ -158,8 +173,52 @@ def test_old_requests_never_replace_the_data_even_after_all_volumes_were_lost(
 
     for request, code in (("failed/a", 1), ("done/a", 0), ("unseen@0123456789abcdef/a", 1)):
         assert single.restore(request, "--from", old)[0] == code, request
+    assert single.restore(f"unseen@{other_cluster}/a", "--from", old)[0] == 1
     with single.client(0) as client:
         assert client.value("colour") == "green"
+
+
+@pytest.mark.long
+@pytest.mark.timeout(300)
+def test_a_voter_that_loses_its_staged_data_joins_the_restored_cluster(
+    three: Release, tmp_path: Path
+) -> None:
+    three.start(0, 1, 2)
+    with three.client(0) as client:
+        client.put("colour", "green")
+    backup, switch = save_backup(three.pods[0], tmp_path / "backup"), job._Agents.switch
+
+    def switch_and_lose_a_volume(agents: object, node: str, cluster_id: str) -> None:
+        switch(agents, node, cluster_id)
+        if node == three.pods.peer(0):
+            three.replace_volume(2)
+            three.start(2)
+
+    with patch.object(job._Agents, "switch", switch_and_lose_a_volume):
+        code, output = three.restore("1/a", "--from", backup)
+
+    assert (code, "do not expire" in output) == (0, True), output
+    with three.client(2) as client:
+        assert client.value("colour") == "green"
+    await_status(three.pods, 2, "3 of 3 voters healthy")
+
+
+@pytest.mark.long
+@pytest.mark.timeout(300)
+def test_a_survivor_that_restarts_without_a_quorum_names_its_data(three: Release) -> None:
+    three.start(0, 1, 2)
+    with three.client(2) as client:
+        client.put("colour", "green")
+    before = three.token(2).rpartition("-")[0]
+    three.pods[2].stop(signal.SIGKILL)
+    three.replace_volume(0)
+    three.replace_volume(1)
+    three.start(0, 1, 2)
+    await_status(three.pods, 2, "no leader")
+
+    token = three.token(2)
+    assert token.startswith(before)
+    assert three.restore(f"1@{token}/a", "--from-node", three.pods.peer(2))[0] == 0
 
 
 def test_a_new_release_waits_for_its_backup_and_gets_the_initial_users(

@@ -18,7 +18,7 @@ def test_warnings_and_errors_name_values_instead_of_options(
         raise ToolError("choose one with --chain", hint="Omit --until-revision.")
 
     monkeypatch.setattr(restore, "load", load)
-    monkeypatch.setattr(restore.RestoreJob, "run", lambda _job, load: load())
+    monkeypatch.setattr(restore, "run_job", lambda _options, _settings, load, _report: load())
     words = "rollout restore --from /backups --request 1 --replicas 1 --members kv{}:8001"
     output = StringIO()
 

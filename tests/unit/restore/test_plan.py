@@ -5,8 +5,12 @@ from msgspec.structs import replace
 
 from kvorum.restore.plan import (
     Abort,
+    Attempt,
+    Claim,
     Finished,
     Load,
+    Progress,
+    Role,
     Stage,
     Step,
     Survey,
@@ -14,28 +18,51 @@ from kvorum.restore.plan import (
     Wait,
     consequences,
     next_step,
+    warning,
 )
-from kvorum.restore.request import NodeState, RestoreRequest
+from kvorum.restore.request import NodeState, RestoreRequest, first_history
+from kvorum.schemas.replace_token import ReplaceToken
 
+NOW_S = 1_800_000_000
 REQUEST = RestoreRequest("1/point")
 NEW, LATER = REQUEST.new_cluster_id(), RestoreRequest("2/point").new_cluster_id()
-OLD = NodeState(cluster_id="old", history=frozenset({"old"}), has_leader=True)
+OLD = NodeState(
+    cluster_id="old", cluster_uid="uid", history=frozenset({"old"}), has_leader=True, holder="job"
+)
 LEADERLESS = replace(OLD, has_leader=False)
+UNCLAIMED = replace(OLD, holder="")
 STAGED = replace(OLD, staged=NEW)
-EMPTY = NodeState(cluster_id="initial", is_empty=True)
+EMPTY = NodeState(cluster_id="initial", is_empty=True, holder="job")
 RESTORED = NodeState(cluster_id=NEW, history=frozenset({"old", NEW}), has_leader=True)
 ALONE = replace(RESTORED, has_leader=False)
 SUPERSEDED = NodeState(cluster_id=LATER, history=frozenset({NEW, LATER}), has_leader=True)
 
 
-def step(
-    *nodes: NodeState | None, loaded: str = "", survivor: str = "", request: str = REQUEST.text
-) -> Step:
-    """Plan for the voters a, b and c, and the read replica d. None is a node that is down."""
+def attempt(request: str = REQUEST.text, role: Role = Role.START, survivor: str = "") -> Attempt:
+    return Attempt(
+        request=RestoreRequest(request), role=role, name="job", started_s=NOW_S, survivor=survivor
+    )
+
+
+def survey(*nodes: NodeState | None) -> Survey:
+    """Describe the voters a, b and c, and the read replica d. None is a node that is down."""
     named = dict(zip("abcd", nodes, strict=False))
     states = {name: state for name, state in named.items() if state}
-    survey = Survey(("a", "b", "c"), states, dict.fromkeys(named.keys() - states.keys(), "down"))
-    return next_step(RestoreRequest(request), survey, loaded=loaded, survivor=survivor)
+    return Survey(("a", "b", "c"), states, dict.fromkeys(named.keys() - states.keys(), "down"))
+
+
+def step(
+    *nodes: NodeState | None,
+    survivor: str = "",
+    request: str = REQUEST.text,
+    role: Role = Role.START,
+    **progress: object,
+) -> Step:
+    return next_step(attempt(request, role, survivor), survey(*nodes), Progress(**progress))
+
+
+def naming(uid: str, cluster_id: str, issued_s: float = NOW_S) -> str:
+    return f"1@{ReplaceToken.issue(uid, cluster_id, issued_s)}/point"
 
 
 def test_no_voter_switches_before_all_have_the_same_data() -> None:
@@ -94,10 +121,83 @@ def test_a_request_applies_only_to_the_cluster_that_it_names() -> None:
     assert isinstance(step(EMPTY, EMPTY, EMPTY, stale, request="1@old/point"), Abort)
 
 
-def test_a_failure_prints_the_value_that_names_the_cluster() -> None:
-    survey = Survey(("a",), {"a": OLD})
+@pytest.mark.parametrize(
+    ("request_text", "objection"),
+    [
+        (naming("staging", "old"), "is for another cluster, with the UID staging"),
+        (naming("", "old"), "is for another cluster"),
+        (naming("uid", "older"), "is for cluster older, but this is cluster old"),
+        (naming("uid", "old", NOW_S - 7260), "expired at 2027-01-15 07:59 UTC"),
+        (naming("uid", "old", NOW_S + 3600), "more than two hours from now"),
+    ],
+)
+def test_a_token_names_one_generation_of_one_cluster_for_two_hours(
+    request_text: str, objection: str
+) -> None:
+    for node in (OLD, LEADERLESS):
+        assert step(node, node, node, request=naming("uid", "old", NOW_S - 7100)) == Load()
+        assert objection in step(node, node, node, request=request_text).why
 
-    assert "restore.replaces=old" in consequences(REQUEST, survey, ())
+
+def test_the_values_of_a_completed_restore_may_expire_and_lose_their_token() -> None:
+    request = RestoreRequest(naming("uid", "old", 0))
+    cluster_id = request.new_cluster_id()
+    history = frozenset({cluster_id, *first_history(request, ["old"])})
+    done = replace(UNCLAIMED, cluster_id=cluster_id, history=history)
+
+    assert isinstance(step(done, done, done, request=request.text), Finished)
+    assert isinstance(step(EMPTY, None, None, request=request.text), Wait), "a new pod"
+    assert isinstance(step(done, done, done, request="1/point"), Abort)
+
+
+def test_a_failure_prints_a_token_only_if_no_node_knows_the_uid() -> None:
+    damaged = replace(LEADERLESS, cluster_uid="")
+    nodes = damaged, damaged, EMPTY
+
+    assert "cannot be checked" in step(*nodes, request=naming("uid", "old")).why
+    token = consequences(attempt(), survey(*nodes), ()).partition("restore.replaces=")[2]
+    assert step(*nodes, request=f"2@{token.rstrip('.')}/point") == Load()
+    assert "restore.replaces=" not in consequences(attempt(), survey(OLD, OLD, OLD), ())
+
+
+def test_released_values_get_a_warning_if_they_replace_data() -> None:
+    for text in ("1/point", "1@old/point"):
+        assert "do not expire" in warning(RestoreRequest(text), survey(OLD, OLD, OLD))
+        assert not warning(RestoreRequest(text), survey(EMPTY, EMPTY, EMPTY))
+    assert not warning(RestoreRequest(naming("uid", "old")), survey(OLD, OLD, OLD))
+
+
+def test_only_the_hook_starts_a_restore_of_a_cluster_with_a_leader() -> None:
+    idle = [UNCLAIMED] * 3
+    stopped = [replace(UNCLAIMED, has_leader=False)] * 3
+    fallback = Role.START_WITHOUT_LEADER
+
+    assert step(UNCLAIMED, None, None) == Claim("a")
+    for role in (fallback, Role.FINISH, Role.FOLLOW):
+        assert isinstance(step(*idle, role=role, is_settled=True), Finished)
+    assert isinstance(step(*stopped, role=fallback), Wait), "an election"
+    assert step(*stopped, role=fallback, is_settled=True) == Claim("a")
+    assert isinstance(step(*stopped, role=Role.FINISH, is_settled=True), Wait)
+    assert isinstance(step(STAGED, STAGED, STAGED, role=fallback, loaded=NEW), Abort)
+
+
+def test_a_job_leaves_the_request_to_its_holder() -> None:
+    held = replace(OLD, holder="another job")
+
+    assert isinstance(step(held, UNCLAIMED, UNCLAIMED), Wait)
+    assert isinstance(step(held, OLD, UNCLAIMED), Abort)
+    assert step(ALONE, STAGED, STAGED, role=Role.FINISH) == Switch("b", NEW)
+    assert isinstance(step(ALONE, STAGED, STAGED, role=Role.FOLLOW), Wait)
+
+
+def test_nodes_of_an_earlier_release_need_no_claim() -> None:
+    assert step(*[replace(OLD, holder=None)] * 3) == Load()
+
+
+def test_a_restore_is_complete_only_when_its_empty_voters_have_joined() -> None:
+    assert isinstance(step(RESTORED, RESTORED, EMPTY, is_witness=True), Wait)
+    assert "is complete" in step(RESTORED, RESTORED, RESTORED, is_witness=True).message
+    assert "changed no data" in step(RESTORED, RESTORED, RESTORED).message
 
 
 @pytest.mark.parametrize(

@@ -1,7 +1,8 @@
 {{/*
 A hook Job that also works as an ordinary Job, which is what `kubectl apply` makes of it. Takes a
 dict: root, name, component, hook, weight, timeoutSeconds, backoffLimit, and either pod (the dict
-for kvorum.commandPod, without root) or spec (a pod spec).
+for kvorum.commandPod, without root) or spec (a pod spec). Optional: podAnnotations, and isRestore
+for the hook that runs or checks a restore.
 
 A Job is immutable and runs once, so its name has a hash of the values. After a change back to earlier
 values, that Job exists already, so a rendering with cluster access takes the next name that is free.
@@ -31,8 +32,8 @@ kind: Job
 metadata:
   name: {{ $name }}
   {{- $hook := dict "helm.sh/hook" .hook "helm.sh/hook-weight" (.weight | default 0 | toString) }}
-  {{- /* A failed Job is kept for its logs. */}}
-  {{- $_ := set $hook "helm.sh/hook-delete-policy" "before-hook-creation,hook-succeeded" }}
+  {{- /* A failed Job is kept for its logs, but a restore must not outlive its operation. */}}
+  {{- $_ := set $hook "helm.sh/hook-delete-policy" (print "before-hook-creation,hook-succeeded" (empty .isRestore | ternary "" ",hook-failed")) }}
   {{- /* Helm 4 prints the hook's log. With Helm 3, use kubectl logs. */}}
   {{- $_ := set $hook "helm.sh/hook-output-log-policy" "hook-succeeded,hook-failed" }}
   {{- include "kvorum.metadata" (list $root .component $hook $labels) | nindent 2 }}
@@ -41,12 +42,15 @@ spec:
   ttlSecondsAfterFinished: {{ $root.Values.ttlSecondsAfterFinished | default 86400 | int }}
   {{- $restoreSeconds := $followsRestore | empty | ternary 0 (include "kvorum.restoreValues" $root | fromYaml).timeoutSeconds }}
   activeDeadlineSeconds: {{ add .timeoutSeconds 20 $restoreSeconds }}
+  {{- if .isRestore }}
+  {{- include "kvorum.restoreFailurePolicy" $root | nindent 2 }}
+  {{- end }}
   template:
     metadata:
       labels:
         {{- include "kvorum.jobPodLabels" (list $root .component) | nindent 8 }}
         {{- toYaml $labels | nindent 8 }}
-      {{- with $root.Values.jobPodAnnotations }}
+      {{- with .podAnnotations | default $root.Values.jobPodAnnotations }}
       annotations:
         {{- toYaml . | nindent 8 }}
       {{- end }}
@@ -59,7 +63,7 @@ spec:
       {{- if $followsRestore }}
       {{- /* Without hook ordering, the Job would otherwise change the cluster that is being replaced. */}}
       {{- $own := fromYaml $spec }}
-      {{- $waiter := include "kvorum.restoreWaiter" $root | fromYaml }}
+      {{- $waiter := include "kvorum.restorePod" (list $root (list "--wait" "--standby") $root.Values.rollout.resources) | fromYaml }}
       {{- $_ := set $own "initContainers" $waiter.containers }}
       {{- $spec = set $own "volumes" (concat $own.volumes $waiter.volumes) | toYaml }}
       {{- end }}

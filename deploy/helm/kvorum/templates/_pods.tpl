@@ -8,7 +8,7 @@ automountServiceAccountToken: false
 enableServiceLinks: false
 {{- with .Values.imagePullSecrets }}
 imagePullSecrets:
-  {{- toYaml . | nindent 2 }}
+  {{- toYaml (uniq .) | nindent 2 }}
 {{- end }}
 {{- with .Values.podSecurityContext }}
 securityContext:
@@ -25,8 +25,18 @@ dnsConfig:
   {{- toYaml . | nindent 2 }}
 {{- end }}
 {{- with .Values.hostAliases }}
+{{- /* Server-side apply accepts only one entry for each address. */}}
+{{- $names := dict }}
+{{- $addresses := list }}
+{{- range . }}
+{{- $addresses = append $addresses .ip }}
+{{- $_ := set $names .ip (concat (get $names .ip | default list) (.hostnames | default list)) }}
+{{- end }}
 hostAliases:
-  {{- toYaml . | nindent 2 }}
+  {{- range uniq $addresses }}
+  - ip: {{ quote . }}
+    hostnames: {{ get $names . | toJson }}
+  {{- end }}
 {{- end }}
 {{- end -}}
 
@@ -107,6 +117,8 @@ serviceAccountName, env, volumes and volumeMounts.
 {{- define "kvorum.commandPod" -}}
 {{- $root := .root -}}
 {{- $login := list $root (.user | default "jobs") -}}
+{{- $trust := include "kvorum.trustEnv" $root -}}
+{{- $hasCertificate := include "kvorum.jobsHaveCertificate" $root -}}
 restartPolicy: {{ .restartPolicy | default "Never" }}
 {{- with .serviceAccountName }}
 serviceAccountName: {{ . }}
@@ -119,21 +131,7 @@ containers:
     args:
       {{- toYaml .args | nindent 6 }}
     env:
-      - name: KVORUM_ENDPOINT
-        value: {{ .endpoint | default (include "kvorum.endpoint" $root) | quote }}
-      {{- $trust := include "kvorum.trustEnv" $root }}
-      {{- with $trust }}{{ . | nindent 6 }}{{ end }}
-      {{- $hasCertificate := and $root.Values.tls.clientSecret (eq (include "kvorum.scheme" $root) "https") }}
-      {{- if $hasCertificate }}
-      - name: KVORUM_CERT
-        value: {{ include "kvorum.clientTlsDirectory" $root }}/tls.crt
-      - name: KVORUM_KEY
-        value: {{ include "kvorum.clientTlsDirectory" $root }}/tls.key
-      {{- end }}
-      {{- with include "kvorum.jobsEnv" $login }}{{ . | nindent 6 }}{{ end }}
-      {{- with .env }}
-      {{- toYaml . | nindent 6 }}
-      {{- end }}
+      {{- include "kvorum.uniqueVariables" (include "kvorum.commandVariables" . | fromYamlArray) | nindent 6 }}
     {{- with .resources }}
     resources:
       {{- toYaml . | nindent 6 }}
@@ -193,4 +191,38 @@ volumes:
   {{- with .volumes }}
   {{- toYaml . | nindent 2 }}
   {{- end }}
+{{- end -}}
+
+{{- define "kvorum.jobsHaveCertificate" -}}
+{{- if and .Values.tls.clientSecret (eq (include "kvorum.scheme" .) "https") }}true{{ end -}}
+{{- end -}}
+
+{{/* The variables of kvorum.commandPod, as a YAML list. Takes the same dict. */}}
+{{- define "kvorum.commandVariables" -}}
+{{- $root := .root -}}
+- name: KVORUM_ENDPOINT
+  value: {{ .endpoint | default (include "kvorum.endpoint" $root) | quote }}
+{{- with include "kvorum.trustEnv" $root }}{{ . | nindent 0 }}{{ end }}
+{{- if include "kvorum.jobsHaveCertificate" $root }}
+- name: KVORUM_CERT
+  value: {{ include "kvorum.clientTlsDirectory" $root }}/tls.crt
+- name: KVORUM_KEY
+  value: {{ include "kvorum.clientTlsDirectory" $root }}/tls.key
+{{- end }}
+{{- with include "kvorum.jobsEnv" (list $root (.user | default "jobs")) }}{{ . | nindent 0 }}{{ end }}
+{{- with .env }}
+{{- toYaml . | nindent 0 }}
+{{- end }}
+{{- end -}}
+
+{{/*
+A list of variables with one entry for each name, as server-side apply requires. The last value
+wins, as it does in Kubernetes. The order is kept, because a value can refer to earlier ones.
+*/}}
+{{- define "kvorum.uniqueVariables" -}}
+{{- $last := dict -}}
+{{- range . }}{{ $_ := set $last .name . }}{{ end -}}
+{{- $kept := list -}}
+{{- range . }}{{ if deepEqual . (get $last .name) }}{{ $kept = append $kept . }}{{ end }}{{ end -}}
+{{- toYaml (uniq $kept) -}}
 {{- end -}}

@@ -35,6 +35,32 @@ must give the same text in every version of the chart.
 {{- end -}}
 
 {{/*
+The name of this install or upgrade, for the request. It is "kept" if the release has that request
+already, because only the operation that introduces a request may start it. Revision numbers repeat
+after an uninstall, but the version of the hook's ConfigMap does not. Without cluster access, the
+name is always the same.
+*/}}
+{{- define "kvorum.restoreOperation" -}}
+{{- $applied := lookup "v1" "ConfigMap" .Release.Namespace (include "kvorum.desiredName" .) -}}
+{{- $last := lookup "v1" "ConfigMap" .Release.Namespace (printf "%s-restore-upgraded" (include "kvorum.fullname" .)) -}}
+{{- if eq (dig "data" "restore" "" $applied) (include "kvorum.restoreRequest" .) -}}
+kept
+{{- else -}}
+{{ .Release.Revision }}-{{ dig "metadata" "resourceVersion" "0" $last }}
+{{- end -}}
+{{- end -}}
+
+{{/* A variable from an optional ConfigMap of this release. Takes (list $ variable suffix key). */}}
+{{- define "kvorum.releaseVariable" -}}
+name: {{ index . 1 }}
+valueFrom:
+  configMapKeyRef:
+    name: {{ include "kvorum.fullname" (index . 0) }}-{{ index . 2 }}
+    key: {{ index . 3 }}
+    optional: true
+{{- end -}}
+
+{{/*
 The spec of a pod that runs `kvorum rollout restore` with the settings and credentials of a node, and
 a scratch directory in place of its volume. Takes (list $ args resources).
 */}}
@@ -58,16 +84,19 @@ a scratch directory in place of its volume. Takes (list $ args resources).
 {{- $args := list "rollout" "restore" "--request" (include "kvorum.restoreRequest" $root) "--timeout" (printf "%ds" (int (include "kvorum.restoreValues" $root | fromYaml).timeoutSeconds)) -}}
 {{- $args = concat $args (list "--replicas" ($root.Values.replicaCount | int | toString) "--members" (include "kvorum.memberPattern" $root)) -}}
 {{- if $root.Values.readReplicas }}{{ $args = concat $args (include "kvorum.readArguments" $root | fromYamlArray) }}{{ end -}}
+{{- $operation := include "kvorum.releaseVariable" (list $root "KVORUM_RESTORE_OPERATION" "desired" "restore-operation") | fromYaml -}}
+{{- $_ := set $container "env" (append $container.env $operation) -}}
 {{- $container = merge $container (dict "name" "restore" "args" (concat $args (index . 1)) "volumeMounts" $mounts "resources" (index . 2 | default dict)) -}}
 {{- $spec := print (include "kvorum.podBasics" $root) (include "kvorum.placement" $root) | fromYaml -}}
 {{- merge $spec (dict "restartPolicy" "Never" "serviceAccountName" $node.serviceAccountName "containers" (list $container) "volumes" (uniq $used)) | toYaml -}}
 {{- end -}}
 
-{{/* The pod template of the restore Job. */}}
+{{/* The pod template of a Job that can read the backup. Takes (list $ args). */}}
 {{- define "kvorum.restoreTemplate" -}}
-{{- $restore := include "kvorum.restoreValues" . | fromYaml -}}
-{{- $backup := .Values.backup -}}
-{{- $args := include "kvorum.restoreSource" . | fromYamlArray -}}
+{{- $root := index . 0 -}}
+{{- $restore := include "kvorum.restoreValues" $root | fromYaml -}}
+{{- $backup := $root.Values.backup -}}
+{{- $args := concat (include "kvorum.restoreSource" $root | fromYamlArray) (index . 1) -}}
 {{- $volumes := $backup.extraVolumes | default list -}}
 {{- $mounts := $backup.extraVolumeMounts | default list -}}
 {{- $env := list -}}
@@ -84,15 +113,21 @@ a scratch directory in place of its volume. Takes (list $ args resources).
 {{- else if and $restore.from $restore.existingClaim -}}
 {{- $volumes = append $volumes (dict "name" "backups" "persistentVolumeClaim" (dict "claimName" $restore.existingClaim)) -}}
 {{- $mounts = append $mounts (dict "name" "backups" "mountPath" "/backups" "readOnly" true) -}}
-{{- /* A ReadWriteOnce volume can be mounted only on the machine where the continuous backup has it. */ -}}
-{{- $selector := set (include "kvorum.releaseLabels" . | fromYaml) "app.kubernetes.io/component" "backup" -}}
-{{- $term := dict "topologyKey" "kubernetes.io/hostname" "labelSelector" (dict "matchLabels" $selector) -}}
+{{- /* A ReadWriteOnce volume can be mounted only on the machine where the continuous backup or the other Job has it. */ -}}
+{{- $users := dict "key" "app.kubernetes.io/component" "operator" "In" "values" (list "backup" "restore") -}}
+{{- $selector := dict "matchLabels" (include "kvorum.releaseLabels" $root | fromYaml) "matchExpressions" (list $users) -}}
+{{- $term := dict "topologyKey" "kubernetes.io/hostname" "labelSelector" $selector -}}
 {{- $_ := set $fields "affinity" (dict "podAffinity" (dict "preferredDuringSchedulingIgnoredDuringExecution" (list (dict "weight" 100 "podAffinityTerm" $term)))) -}}
 {{- end -}}
-{{- $spec := include "kvorum.restorePod" (list . $args ($restore.resources | default $backup.resources)) | fromYaml -}}
+{{- $spec := include "kvorum.restorePod" (list $root $args ($restore.resources | default $backup.resources)) | fromYaml -}}
 {{- range $field, $value := $fields }}{{ if $value }}{{ $_ := set $spec $field $value }}{{ end }}{{ end -}}
 {{- $container := first $spec.containers -}}
-{{- $_ := set $container "env" (concat $container.env $env ($backup.extraEnv | default list)) -}}
+{{- $uid := dict "fieldRef" (dict "fieldPath" "metadata.labels['batch.kubernetes.io/controller-uid']") -}}
+{{- $env = append $env (dict "name" "KVORUM_RESTORE_JOB" "valueFrom" $uid) -}}
+{{- $env = append $env (include "kvorum.releaseVariable" (list $root "KVORUM_RESTORE_UPGRADED" "restore-upgraded" "operation") | fromYaml) -}}
+{{- $env = append $env (include "kvorum.releaseVariable" (list $root "KVORUM_RESTORE_ROLLED_BACK" "restore-rolled-back" "operation") | fromYaml) -}}
+{{- $env = concat $container.env $env ($backup.extraEnv | default list) -}}
+{{- $_ := set $container "env" (include "kvorum.uniqueVariables" $env | fromYamlArray) -}}
 {{- /* The nodes and the backups may have an extra volume at the same path. */ -}}
 {{- $byPath := dict -}}
 {{- range concat $container.volumeMounts $mounts }}{{ $_ := set $byPath .mountPath . }}{{ end -}}
@@ -103,19 +138,31 @@ a scratch directory in place of its volume. Takes (list $ args resources).
 {{- range $byPath }}{{ $mounts = append $mounts . }}{{ $volumes = append $volumes (get $byName .name) }}{{ end -}}
 {{- $_ := set $container "volumeMounts" $mounts -}}
 {{- $_ := set $spec "volumes" (uniq $volumes) -}}
-{{- $metadata := dict "labels" (include "kvorum.jobPodLabels" (list . "restore") | fromYaml) -}}
-{{- with merge (dict) ($backup.podAnnotations | default dict) (.Values.jobPodAnnotations | default dict) }}{{ $_ := set $metadata "annotations" . }}{{ end -}}
+{{- $metadata := dict "labels" (include "kvorum.jobPodLabels" (list $root "restore") | fromYaml) -}}
+{{- with merge (dict) ($backup.podAnnotations | default dict) ($root.Values.jobPodAnnotations | default dict) }}{{ $_ := set $metadata "annotations" . }}{{ end -}}
 {{- toYaml (dict "metadata" $metadata "spec" $spec) -}}
 {{- end -}}
 
-{{/* The name of the restore Job. It changes with the Job's template, which is immutable. */}}
+{{/* The name of the ordinary restore Job, which is immutable and runs once for each operation. */}}
 {{- define "kvorum.restoreName" -}}
-{{ include "kvorum.fullname" . }}-restore-{{ include "kvorum.restoreTemplate" . | sha256sum | trunc 8 }}
+{{- $template := include "kvorum.restoreTemplate" (list . (list "--standby")) -}}
+{{ include "kvorum.fullname" . }}-restore-{{ print $template (include "kvorum.restoreOperation" .) | sha256sum | trunc 8 }}
 {{- end -}}
 
-{{/* The spec of a pod that waits for the restore, and fails if its Job does. */}}
-{{- define "kvorum.restoreWaiter" -}}
-{{- include "kvorum.restorePod" (list . (list "--wait") .Values.rollout.resources) -}}
+{{/* Job fields: continue after a pod is killed, but never repeat a restore that has failed. */}}
+{{- define "kvorum.restoreFailurePolicy" -}}
+podFailurePolicy:
+  rules:
+    - action: FailJob
+      onExitCodes:
+        operator: In
+        values: [1, 2]
+      onPodConditions: []
+{{- end -}}
+
+{{/* "true" if restore.replaces has the form that `kvorum status` prints. */}}
+{{- define "kvorum.hasReplaceToken" -}}
+{{- if regexMatch "-[0-9]{8}T[0-9]{4}Z$" ((.Values.restore | default dict).replaces | default "") }}true{{ end -}}
 {{- end -}}
 
 {{/* The problems of the restore values, as a YAML list. */}}

@@ -20,6 +20,9 @@ metadata:
   {{- include "kvorum.metadata" (list . "node") | nindent 2 }}
 data:
   restore: {{ include "kvorum.restoreRequest" . | quote }}
+  {{- if include "kvorum.restoreRequest" . }}
+  restore-operation: {{ include "kvorum.restoreOperation" . | quote }}
+  {{- end }}
   pods: {{ include "kvorum.podsChecksum" . | quote }}
 {{- if .Values.persistence.enabled }}
 ---

@@ -1,6 +1,30 @@
 {{- if include "kvorum.restoreRequest" . }}
-# Not a hook, because the pods of a new release become ready only after it has run. When a later
-# sync creates it again, the nodes report that the restore is done, or has failed.
+{{- /* Role in service/kvorum/restore/plan.py explains why there are two Jobs. */}}
+{{- $operation := include "kvorum.restoreOperation" . }}
+{{- /* Helm deletes a hook that it has stopped waiting for, which ends the request. */}}
+{{- $hook := dict "root" . "name" "await-restore" "component" "restore" "hook" "post-install,post-upgrade" "weight" -10 "timeoutSeconds" 0 "backoffLimit" 6 "isRestore" true }}
+{{- if eq $operation "kept" }}
+{{- /* This upgrade only checks that the restore was done, so the backup may be gone. */}}
+{{- $_ := set $hook "spec" (include "kvorum.restorePod" (list . (list "--wait") .Values.rollout.resources) | fromYaml) }}
+{{- else }}
+{{- $template := include "kvorum.restoreTemplate" (list . list) | fromYaml }}
+{{- $_ := set $hook "spec" $template.spec }}
+{{- $_ := set $hook "podAnnotations" $template.metadata.annotations }}
+{{- range $name, $events := dict "upgraded" "pre-install,pre-upgrade" "rolled-back" "pre-rollback" }}
+# Shows the Job below which kind of operation has applied it.
+apiVersion: v1
+kind: ConfigMap
+metadata:
+  name: {{ include "kvorum.fullname" $ }}-restore-{{ $name }}
+  {{- /* After the hook that can stop an upgrade. */}}
+  {{- $annotations := dict "helm.sh/hook" $events "helm.sh/hook-weight" "10" "helm.sh/hook-delete-policy" "before-hook-creation" }}
+  {{- include "kvorum.metadata" (list $ "node" $annotations) | nindent 2 }}
+data:
+  operation: {{ $operation | quote }}
+---
+{{- end }}
+# Restores a cluster without a leader, whose pods would never be ready for a hook. It leaves any
+# other cluster to the hook, and starts nothing in a rollback.
 apiVersion: batch/v1
 kind: Job
 metadata:
@@ -10,20 +34,12 @@ spec:
   backoffLimit: 6
   # Helm loses track of what a failed upgrade has created, and never deletes it.
   ttlSecondsAfterFinished: {{ .Values.ttlSecondsAfterFinished | default 86400 | int }}
-  # Continue after a pod is killed, but never repeat a restore that has reported its failure.
-  podFailurePolicy:
-    rules:
-      - action: FailJob
-        onExitCodes:
-          operator: In
-          values: [1, 2]
-        onPodConditions: []
+  {{- include "kvorum.restoreFailurePolicy" . | nindent 2 }}
   template:
-    {{- include "kvorum.restoreTemplate" . | nindent 4 }}
+    {{- include "kvorum.restoreTemplate" (list . (list "--standby")) | nindent 4 }}
 ---
-{{- /* Helm does not wait for ordinary Jobs. */}}
-{{- $spec := include "kvorum.restoreWaiter" . | fromYaml }}
-{{- include "kvorum.hookJob" (dict "root" . "name" "await-restore" "component" "rollout" "hook" "post-install,post-upgrade,post-rollback" "weight" -10 "timeoutSeconds" 0 "backoffLimit" 1 "spec" $spec) }}
+{{- end }}
+{{- include "kvorum.hookJob" $hook }}
 {{- with .Values.networkPolicy }}
 {{- if .enabled }}
 ---

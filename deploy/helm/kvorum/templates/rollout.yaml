@@ -35,6 +35,10 @@ hook (upgrade|rollback), also (more hook names), serviceAccountName and extraArg
 {{- if eq .phase "before" }}
 {{- $applied := dict "name" (include "kvorum.desiredName" $root) "key" "pods" "optional" true }}
 {{- $env = append $env (dict "name" "KVORUM_ROLLOUT_APPLIED" "valueFrom" (dict "configMapKeyRef" $applied)) }}
+{{- if and (eq .hook "upgrade") (include "kvorum.restoreRequest" $root) }}
+{{- $env = append $env (dict "name" "KVORUM_ROLLOUT_RESTORE_WANTED" "value" (include "kvorum.restoreRequest" $root)) }}
+{{- $env = append $env (include "kvorum.releaseVariable" (list $root "KVORUM_ROLLOUT_RESTORE_APPLIED" "desired" "restore") | fromYaml) }}
+{{- end }}
 {{- else }}
 {{- $env = append $env (dict "name" "KVORUM_ROLLOUT_READ_MEMBERS" "value" (include "kvorum.readPattern" $root)) }}
 {{- end }}

@@ -75,51 +75,7 @@ spec:
           {{- include "kvorum.containerBasics" . | nindent 10 }}
           args: [serve]
           env:
-            - name: POD_NAME
-              valueFrom:
-                fieldRef:
-                  fieldPath: metadata.name
-            - name: POD_NAMESPACE
-              valueFrom:
-                fieldRef:
-                  fieldPath: metadata.namespace
-            - name: NODE_NAME
-              valueFrom:
-                fieldRef:
-                  fieldPath: spec.nodeName
-            - name: SELF_ID
-              value: $(POD_NAME)
-            - name: SELF_ADDRESS
-              value: $(POD_NAME).{{ include "kvorum.headless" . }}.$(POD_NAMESPACE).svc.{{ .Values.clusterDomain }}:8001
-            {{- if kindIs "invalid" (index (.Values.config | default dict) "SELF_MACHINE") }}
-            - name: SELF_MACHINE
-              value: $(NODE_NAME)
-            {{- end }}
-            {{- if kindIs "invalid" (index (.Values.config | default dict) "SELF_ZONE") }}
-            # Kubernetes 1.35 and newer copy this label from the machine. Otherwise it is empty.
-            - name: SELF_ZONE
-              valueFrom:
-                fieldRef:
-                  fieldPath: metadata.labels['topology.kubernetes.io/zone']
-            {{- end }}
-            - name: RESTORE_REQUEST_FILE
-              value: /etc/kvorum/desired/restore
-            - name: OTEL_RESOURCE_ATTRIBUTES
-              value: {{ include "kvorum.resourceAttributes" . | quote }}
-            {{- $url := index (.Values.config | default dict) "REST_URL" }}
-            {{- if not (kindIs "invalid" $url) }}
-            - name: REST_URL
-              value: {{ $url | quote }}
-            {{- end }}
-            {{- if eq (include "kvorum.scheme" .) "https" }}
-            # For commands that an operator runs in the pod.
-            - name: KVORUM_ENDPOINT
-              value: https://localhost:8081
-            {{- with include "kvorum.trustEnv" . }}{{ . | nindent 12 }}{{ end }}
-            {{- end }}
-            {{- with .Values.extraEnv }}
-            {{- toYaml . | nindent 12 }}
-            {{- end }}
+            {{- include "kvorum.uniqueVariables" (include "kvorum.nodeVariables" . | fromYamlArray) | nindent 12 }}
           envFrom:
             - configMapRef:
                 name: {{ include "kvorum.fullname" . }}
@@ -249,3 +205,52 @@ spec:
           requests:
             storage: {{ .Values.persistence.size }}
   {{- end }}
+
+{{- /* The variables of a node, as a YAML list. */}}
+{{- define "kvorum.nodeVariables" -}}
+- name: POD_NAME
+  valueFrom:
+    fieldRef:
+      fieldPath: metadata.name
+- name: POD_NAMESPACE
+  valueFrom:
+    fieldRef:
+      fieldPath: metadata.namespace
+- name: NODE_NAME
+  valueFrom:
+    fieldRef:
+      fieldPath: spec.nodeName
+- name: SELF_ID
+  value: $(POD_NAME)
+- name: SELF_ADDRESS
+  value: $(POD_NAME).{{ include "kvorum.headless" . }}.$(POD_NAMESPACE).svc.{{ .Values.clusterDomain }}:8001
+{{- if kindIs "invalid" (index (.Values.config | default dict) "SELF_MACHINE") }}
+- name: SELF_MACHINE
+  value: $(NODE_NAME)
+{{- end }}
+{{- if kindIs "invalid" (index (.Values.config | default dict) "SELF_ZONE") }}
+{{- /* Kubernetes 1.35 and newer copy this label from the machine. Otherwise it is empty. */}}
+- name: SELF_ZONE
+  valueFrom:
+    fieldRef:
+      fieldPath: metadata.labels['topology.kubernetes.io/zone']
+{{- end }}
+- name: RESTORE_REQUEST_FILE
+  value: /etc/kvorum/desired/restore
+- name: OTEL_RESOURCE_ATTRIBUTES
+  value: {{ include "kvorum.resourceAttributes" . | quote }}
+{{- $url := index (.Values.config | default dict) "REST_URL" }}
+{{- if not (kindIs "invalid" $url) }}
+- name: REST_URL
+  value: {{ $url | quote }}
+{{- end }}
+{{- if eq (include "kvorum.scheme" .) "https" }}
+{{- /* For commands that an operator runs in the pod. */}}
+- name: KVORUM_ENDPOINT
+  value: https://localhost:8081
+{{- with include "kvorum.trustEnv" . }}{{ . | nindent 0 }}{{ end }}
+{{- end }}
+{{- with .Values.extraEnv }}
+{{- toYaml . | nindent 0 }}
+{{- end }}
+{{- end }}

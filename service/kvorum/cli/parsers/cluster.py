@@ -333,7 +333,7 @@ its `restore` values; see docs/how-to/restore.md. The command needs the nodes'
 settings in its environment, with a scratch directory as DATA_DIR. It stages the data on every
 voter before it switches any, and each node keeps its old data.
 
-exit codes: 0 restored, now or earlier; 1 failed, now or earlier.
+exit codes: 0 restored, now or earlier, or left alone with --standby; 1 failed, now or earlier.
 
 examples:
   kvorum rollout restore --from /backups --request 1 --replicas 3 --members kv{}:8001
@@ -370,6 +370,7 @@ def _add_restore_options(parser: Arguments) -> None:
     source.add("--from FILE", "as for `kvorum snapshot restore`", dest="source", type=backup_source)
     source.add("--from-node NAME", "recover from the data of this pod or peer address", default="")
     source.flag("--wait", "only wait until another process has completed the restore")
+    parser.flag("--standby", "leave a cluster that has a leader to the chart's hook")
     parser.add("--request TEXT", "content of the nodes' RESTORE_REQUEST_FILE", required=True)
     parser.add("--attempt NAME", "ignored; charts up to 0.6.0 pass it")
     _add_node_sets(parser)

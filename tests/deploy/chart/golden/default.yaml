@@ -468,7 +468,6 @@ spec:
               value: $(POD_NAME).prod-kvorum-headless.$(POD_NAMESPACE).svc.cluster.local:8001
             - name: SELF_MACHINE
               value: $(NODE_NAME)
-            # Kubernetes 1.35 and newer copy this label from the machine. Otherwise it is empty.
             - name: SELF_ZONE
               valueFrom:
                 fieldRef:
@@ -476,7 +475,7 @@ spec:
             - name: RESTORE_REQUEST_FILE
               value: /etc/kvorum/desired/restore
             - name: OTEL_RESOURCE_ATTRIBUTES
-              value: "k8s.namespace.name=$(POD_NAMESPACE),k8s.pod.name=$(POD_NAME),k8s.node.name=$(NODE_NAME),k8s.statefulset.name=prod-kvorum,k8s.container.name=kvorum"
+              value: k8s.namespace.name=$(POD_NAMESPACE),k8s.pod.name=$(POD_NAME),k8s.node.name=$(NODE_NAME),k8s.statefulset.name=prod-kvorum,k8s.container.name=kvorum
           envFrom:
             - configMapRef:
                 name: prod-kvorum
@@ -590,7 +589,7 @@ spec:
         - selftest
       env:
         - name: KVORUM_ENDPOINT
-          value: "http://prod-kvorum.data.svc:8081"
+          value: http://prod-kvorum.data.svc:8081
       resources:
         limits:
           memory: 256Mi
@@ -669,7 +668,7 @@ spec:
             - 240s
           env:
             - name: KVORUM_ENDPOINT
-              value: "http://prod-kvorum-0.prod-kvorum-headless.data.svc.cluster.local:8081,http://prod-kvorum-1.prod-kvorum-headless.data.svc.cluster.local:8081,http://prod-kvorum-2.prod-kvorum-headless.data.svc.cluster.local:8081"
+              value: http://prod-kvorum-0.prod-kvorum-headless.data.svc.cluster.local:8081,http://prod-kvorum-1.prod-kvorum-headless.data.svc.cluster.local:8081,http://prod-kvorum-2.prod-kvorum-headless.data.svc.cluster.local:8081
             - name: KVORUM_ROLLOUT_WANTED
               value: CHECKSUM
             - name: KVORUM_ROLLOUT_APPLIED
@@ -757,7 +756,7 @@ spec:
             - --force
           env:
             - name: KVORUM_ENDPOINT
-              value: "http://prod-kvorum-0.prod-kvorum-headless.data.svc.cluster.local:8081,http://prod-kvorum-1.prod-kvorum-headless.data.svc.cluster.local:8081,http://prod-kvorum-2.prod-kvorum-headless.data.svc.cluster.local:8081"
+              value: http://prod-kvorum-0.prod-kvorum-headless.data.svc.cluster.local:8081,http://prod-kvorum-1.prod-kvorum-headless.data.svc.cluster.local:8081,http://prod-kvorum-2.prod-kvorum-headless.data.svc.cluster.local:8081
             - name: KVORUM_ROLLOUT_WANTED
               value: CHECKSUM
             - name: KVORUM_ROLLOUT_APPLIED
@@ -845,7 +844,7 @@ spec:
             - 270s
           env:
             - name: KVORUM_ENDPOINT
-              value: "http://prod-kvorum-0.prod-kvorum-headless.data.svc.cluster.local:8081,http://prod-kvorum-1.prod-kvorum-headless.data.svc.cluster.local:8081,http://prod-kvorum-2.prod-kvorum-headless.data.svc.cluster.local:8081"
+              value: http://prod-kvorum-0.prod-kvorum-headless.data.svc.cluster.local:8081,http://prod-kvorum-1.prod-kvorum-headless.data.svc.cluster.local:8081,http://prod-kvorum-2.prod-kvorum-headless.data.svc.cluster.local:8081
             - name: KVORUM_ROLLOUT_WANTED
               value: CHECKSUM
             - name: KVORUM_ROLLOUT_READ_MEMBERS

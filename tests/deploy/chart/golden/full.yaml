@@ -630,9 +630,8 @@ spec:
         - name: ndots
           value: "3"
       hostAliases:
-        - hostnames:
-          - minio.example
-          ip: 10.0.0.7
+        - ip: "10.0.0.7"
+          hostnames: ["minio.example"]
       priorityClassName: important
       schedulerName: default-scheduler
       nodeSelector:
@@ -721,7 +720,6 @@ spec:
               value: $(POD_NAME).prod-kvorum-headless.$(POD_NAMESPACE).svc.k8s.example:8001
             - name: SELF_MACHINE
               value: $(NODE_NAME)
-            # Kubernetes 1.35 and newer copy this label from the machine. Otherwise it is empty.
             - name: SELF_ZONE
               valueFrom:
                 fieldRef:
@@ -729,7 +727,7 @@ spec:
             - name: RESTORE_REQUEST_FILE
               value: /etc/kvorum/desired/restore
             - name: OTEL_RESOURCE_ATTRIBUTES
-              value: "k8s.namespace.name=$(POD_NAMESPACE),k8s.pod.name=$(POD_NAME),k8s.node.name=$(NODE_NAME),k8s.statefulset.name=prod-kvorum,k8s.container.name=kvorum,deployment.environment.name=production"
+              value: k8s.namespace.name=$(POD_NAMESPACE),k8s.pod.name=$(POD_NAME),k8s.node.name=$(NODE_NAME),k8s.statefulset.name=prod-kvorum,k8s.container.name=kvorum,deployment.environment.name=production
             - name: TZ
               value: UTC
           envFrom:
@@ -899,9 +897,8 @@ spec:
             - name: ndots
               value: "3"
           hostAliases:
-            - hostnames:
-              - minio.example
-              ip: 10.0.0.7
+            - ip: "10.0.0.7"
+              hostnames: ["minio.example"]
           nodeSelector:
             kubernetes.io/os: linux
           tolerations:
@@ -928,7 +925,7 @@ spec:
                 - --no-read-back
               env:
                 - name: KVORUM_ENDPOINT
-                  value: "http://prod-kvorum.data.svc:80"
+                  value: http://prod-kvorum.data.svc:80
                 - name: AWS_REGION
                   value: eu-central-1
                 - name: S3_ENDPOINT
@@ -1196,9 +1193,8 @@ spec:
     - name: ndots
       value: "3"
   hostAliases:
-    - hostnames:
-      - minio.example
-      ip: 10.0.0.7
+    - ip: "10.0.0.7"
+      hostnames: ["minio.example"]
   nodeSelector:
     kubernetes.io/os: linux
   tolerations:
@@ -1219,7 +1215,7 @@ spec:
         - selftest
       env:
         - name: KVORUM_ENDPOINT
-          value: "http://prod-kvorum.data.svc:80"
+          value: http://prod-kvorum.data.svc:80
       resources:
         limits:
           memory: 256Mi
@@ -1289,9 +1285,8 @@ spec:
         - name: ndots
           value: "3"
       hostAliases:
-        - hostnames:
-          - minio.example
-          ip: 10.0.0.7
+        - ip: "10.0.0.7"
+          hostnames: ["minio.example"]
       nodeSelector:
         kubernetes.io/os: linux
       tolerations:
@@ -1319,7 +1314,7 @@ spec:
             - 240s
           env:
             - name: KVORUM_ENDPOINT
-              value: "http://prod-kvorum-0.prod-kvorum-headless.data.svc.k8s.example:8081,http://prod-kvorum-1.prod-kvorum-headless.data.svc.k8s.example:8081,http://prod-kvorum-2.prod-kvorum-headless.data.svc.k8s.example:8081,http://prod-kvorum-3.prod-kvorum-headless.data.svc.k8s.example:8081,http://prod-kvorum-4.prod-kvorum-headless.data.svc.k8s.example:8081"
+              value: http://prod-kvorum-0.prod-kvorum-headless.data.svc.k8s.example:8081,http://prod-kvorum-1.prod-kvorum-headless.data.svc.k8s.example:8081,http://prod-kvorum-2.prod-kvorum-headless.data.svc.k8s.example:8081,http://prod-kvorum-3.prod-kvorum-headless.data.svc.k8s.example:8081,http://prod-kvorum-4.prod-kvorum-headless.data.svc.k8s.example:8081
             - name: KVORUM_ROLLOUT_WANTED
               value: CHECKSUM
             - name: KVORUM_ROLLOUT_APPLIED
@@ -1397,9 +1392,8 @@ spec:
         - name: ndots
           value: "3"
       hostAliases:
-        - hostnames:
-          - minio.example
-          ip: 10.0.0.7
+        - ip: "10.0.0.7"
+          hostnames: ["minio.example"]
       nodeSelector:
         kubernetes.io/os: linux
       tolerations:
@@ -1428,7 +1422,7 @@ spec:
             - --force
           env:
             - name: KVORUM_ENDPOINT
-              value: "http://prod-kvorum-0.prod-kvorum-headless.data.svc.k8s.example:8081,http://prod-kvorum-1.prod-kvorum-headless.data.svc.k8s.example:8081,http://prod-kvorum-2.prod-kvorum-headless.data.svc.k8s.example:8081,http://prod-kvorum-3.prod-kvorum-headless.data.svc.k8s.example:8081,http://prod-kvorum-4.prod-kvorum-headless.data.svc.k8s.example:8081"
+              value: http://prod-kvorum-0.prod-kvorum-headless.data.svc.k8s.example:8081,http://prod-kvorum-1.prod-kvorum-headless.data.svc.k8s.example:8081,http://prod-kvorum-2.prod-kvorum-headless.data.svc.k8s.example:8081,http://prod-kvorum-3.prod-kvorum-headless.data.svc.k8s.example:8081,http://prod-kvorum-4.prod-kvorum-headless.data.svc.k8s.example:8081
             - name: KVORUM_ROLLOUT_WANTED
               value: CHECKSUM
             - name: KVORUM_ROLLOUT_APPLIED
@@ -1507,9 +1501,8 @@ spec:
         - name: ndots
           value: "3"
       hostAliases:
-        - hostnames:
-          - minio.example
-          ip: 10.0.0.7
+        - ip: "10.0.0.7"
+          hostnames: ["minio.example"]
       nodeSelector:
         kubernetes.io/os: linux
       tolerations:
@@ -1537,7 +1530,7 @@ spec:
             - 270s
           env:
             - name: KVORUM_ENDPOINT
-              value: "http://prod-kvorum-0.prod-kvorum-headless.data.svc.k8s.example:8081,http://prod-kvorum-1.prod-kvorum-headless.data.svc.k8s.example:8081,http://prod-kvorum-2.prod-kvorum-headless.data.svc.k8s.example:8081,http://prod-kvorum-3.prod-kvorum-headless.data.svc.k8s.example:8081,http://prod-kvorum-4.prod-kvorum-headless.data.svc.k8s.example:8081"
+              value: http://prod-kvorum-0.prod-kvorum-headless.data.svc.k8s.example:8081,http://prod-kvorum-1.prod-kvorum-headless.data.svc.k8s.example:8081,http://prod-kvorum-2.prod-kvorum-headless.data.svc.k8s.example:8081,http://prod-kvorum-3.prod-kvorum-headless.data.svc.k8s.example:8081,http://prod-kvorum-4.prod-kvorum-headless.data.svc.k8s.example:8081
             - name: KVORUM_ROLLOUT_WANTED
               value: CHECKSUM
             - name: KVORUM_ROLLOUT_READ_MEMBERS

@@ -214,7 +214,6 @@ spec:
               value: $(POD_NAME).prod-kvorum-headless.$(POD_NAMESPACE).svc.cluster.local:8001
             - name: SELF_MACHINE
               value: $(NODE_NAME)
-            # Kubernetes 1.35 and newer copy this label from the machine. Otherwise it is empty.
             - name: SELF_ZONE
               valueFrom:
                 fieldRef:
@@ -222,7 +221,7 @@ spec:
             - name: RESTORE_REQUEST_FILE
               value: /etc/kvorum/desired/restore
             - name: OTEL_RESOURCE_ATTRIBUTES
-              value: "k8s.namespace.name=$(POD_NAMESPACE),k8s.pod.name=$(POD_NAME),k8s.node.name=$(NODE_NAME),k8s.statefulset.name=prod-kvorum,k8s.container.name=kvorum"
+              value: k8s.namespace.name=$(POD_NAMESPACE),k8s.pod.name=$(POD_NAME),k8s.node.name=$(NODE_NAME),k8s.statefulset.name=prod-kvorum,k8s.container.name=kvorum
           envFrom:
             - configMapRef:
                 name: prod-kvorum

@@ -495,7 +495,6 @@ spec:
               value: $(POD_NAME).store-headless.$(POD_NAMESPACE).svc.cluster.local:8001
             - name: SELF_MACHINE
               value: $(NODE_NAME)
-            # Kubernetes 1.35 and newer copy this label from the machine. Otherwise it is empty.
             - name: SELF_ZONE
               valueFrom:
                 fieldRef:
@@ -503,7 +502,7 @@ spec:
             - name: RESTORE_REQUEST_FILE
               value: /etc/kvorum/desired/restore
             - name: OTEL_RESOURCE_ATTRIBUTES
-              value: "k8s.namespace.name=$(POD_NAMESPACE),k8s.pod.name=$(POD_NAME),k8s.node.name=$(NODE_NAME),k8s.statefulset.name=store,k8s.container.name=kvorum"
+              value: k8s.namespace.name=$(POD_NAMESPACE),k8s.pod.name=$(POD_NAME),k8s.node.name=$(NODE_NAME),k8s.statefulset.name=store,k8s.container.name=kvorum
           envFrom:
             - configMapRef:
                 name: store
@@ -651,7 +650,7 @@ spec:
                 - store
               env:
                 - name: KVORUM_ENDPOINT
-                  value: "http://store.data.svc:8081"
+                  value: http://store.data.svc:8081
               resources:
                 limits:
                   memory: 3Gi
@@ -713,7 +712,7 @@ spec:
         - selftest
       env:
         - name: KVORUM_ENDPOINT
-          value: "http://store.data.svc:8081"
+          value: http://store.data.svc:8081
       resources:
         limits:
           memory: 256Mi
@@ -792,7 +791,7 @@ spec:
             - 240s
           env:
             - name: KVORUM_ENDPOINT
-              value: "http://store-0.store-headless.data.svc.cluster.local:8081,http://store-1.store-headless.data.svc.cluster.local:8081,http://store-2.store-headless.data.svc.cluster.local:8081"
+              value: http://store-0.store-headless.data.svc.cluster.local:8081,http://store-1.store-headless.data.svc.cluster.local:8081,http://store-2.store-headless.data.svc.cluster.local:8081
             - name: KVORUM_ROLLOUT_WANTED
               value: CHECKSUM
             - name: KVORUM_ROLLOUT_APPLIED
@@ -880,7 +879,7 @@ spec:
             - --force
           env:
             - name: KVORUM_ENDPOINT
-              value: "http://store-0.store-headless.data.svc.cluster.local:8081,http://store-1.store-headless.data.svc.cluster.local:8081,http://store-2.store-headless.data.svc.cluster.local:8081"
+              value: http://store-0.store-headless.data.svc.cluster.local:8081,http://store-1.store-headless.data.svc.cluster.local:8081,http://store-2.store-headless.data.svc.cluster.local:8081
             - name: KVORUM_ROLLOUT_WANTED
               value: CHECKSUM
             - name: KVORUM_ROLLOUT_APPLIED
@@ -968,7 +967,7 @@ spec:
             - 270s
           env:
             - name: KVORUM_ENDPOINT
-              value: "http://store-0.store-headless.data.svc.cluster.local:8081,http://store-1.store-headless.data.svc.cluster.local:8081,http://store-2.store-headless.data.svc.cluster.local:8081"
+              value: http://store-0.store-headless.data.svc.cluster.local:8081,http://store-1.store-headless.data.svc.cluster.local:8081,http://store-2.store-headless.data.svc.cluster.local:8081
             - name: KVORUM_ROLLOUT_WANTED
               value: CHECKSUM
             - name: KVORUM_ROLLOUT_READ_MEMBERS

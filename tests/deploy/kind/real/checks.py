@@ -1,7 +1,7 @@
 """The checks. Each starts without a release, and yields lines that report what it found."""
 
 import json
-import re
+from contextlib import contextmanager
 from datetime import datetime
 
 import pyrage
@@ -18,6 +18,7 @@ from tests.deploy.kind.real.release import (
     AppliedRelease,
     Release,
     Shop,
+    are_restore_jobs_done,
     helm,
     helm_error,
     kvorum,
@@ -97,6 +98,7 @@ def _undo_a_delete(release, shop, key, **more):
     kubectl("create", "secret", "generic", "kvorum-key", f"--from-literal=key.txt={key}")
     last = shop.writes()[-1]
     restore = {"from": "/backups", "untilRevision": revision - 1, "identitySecret": "kvorum-key"}
+    restore["replaces"] = wait_until_healthy()["restoreReplaces"]
     release.upgrade(restore=restore | more)
     earlier = shop.writes()
     shop.wait_for_writes()
@@ -255,19 +257,71 @@ def old_restores(image):
     yield f"a restore with the wrong key failed; {shop.verify()}"
 
     kubectl("delete", "secret", "kvorum-key")
-    old_id = wait_until_healthy()["clusterId"]
-    assert re.search(rf"restore\.replaces=\W*{old_id}", error), error
-    yield from _undo_a_delete(release, shop, key, id="retry", replaces=old_id)
+    yield from _undo_a_delete(release, shop, key, id="retry")
     new_id = wait_until_healthy()["clusterId"]
 
-    error = helm_error("rollback", "kvorum", "2", TIMEOUT)
-    assert "does not run again" in error, error
-    assert "No data was changed" in error, error
-    yield f"a rollback to the failed restore was rejected; {shop.verify()}"
-    for revision, what in (("1", "the installation"), ("3", "the completed restore")):
+    targets = {"2": "the failed restore", "1": "the installation", "3": "the completed restore"}
+    for revision, what in targets.items():
         helm("rollback", "kvorum", revision, TIMEOUT)
         assert wait_until_healthy()["clusterId"] == new_id
         yield f"rolled back to {what}; {shop.verify()}"
+
+
+def _prepare_a_restore(release, image):
+    """Install, start the writer, and return it with values that would restore its first write."""
+    key = _install_with_backups(release)
+    shop = Shop(image)
+    shop.wait_for_writes()
+    _wait_for_backup(shop)
+    kubectl("create", "secret", "generic", "kvorum-key", f"--from-literal=key.txt={key}")
+    point = {"from": "/backups", "untilRevision": shop.writes()[0].revision}
+    replaces = wait_until_healthy()["restoreReplaces"]
+    return shop, point | {"identitySecret": "kvorum-key", "replaces": replaces}
+
+
+def unseen_restore(image):
+    """Check that a rollback does not run a restore that the pre-upgrade hook has stopped."""
+    release = Release(image)
+    shop, restore = _prepare_a_restore(release, image)
+    with _without_a_voter():
+        release.set(restore=restore, podAnnotations={"team": "a"})
+        error = helm_error("upgrade", "kvorum", CHART, *VALUES, TIMEOUT)
+        assert "pre-upgrade hooks failed" in error, error
+    release.upgrade(restore={}, podAnnotations={})
+    yield f"the hook stopped a restore, and its values were removed; {shop.verify()}"
+
+    helm("rollback", "kvorum", "--wait", TIMEOUT)
+    wait_for("the restore Job", are_restore_jobs_done)
+    log = kubectl("logs", "--selector=app.kubernetes.io/component=restore")
+    assert "this Job changed no data" in log, log
+    assert wait_until_healthy()["clusterId"] in restore["replaces"]
+    yield f"rolled back to that restore; {shop.verify()}"
+
+
+def late_restore(image):
+    """Check that a restore which Helm has timed out on never runs later."""
+    release = Release(image)
+    shop, restore = _prepare_a_restore(release, image)
+    with _without_a_voter():
+        release.set(restore=restore)
+        helm_error("upgrade", "kvorum", CHART, *VALUES, "--timeout=2m")
+        assert not get("jobs", "--selector=kvorum/hook=await-restore")["items"]
+    wait_for("the restore Job", are_restore_jobs_done)
+    error = helm_error("upgrade", "kvorum", CHART, *VALUES, TIMEOUT)
+    assert "No data was changed" in error, error
+    assert wait_until_healthy()["clusterId"] in restore["replaces"]
+    yield f"the restore ran neither after the timeout nor in the next upgrade; {shop.verify()}"
+
+
+@contextmanager
+def _without_a_voter():
+    """Keep the pod kvorum-2 from being scheduled on the machine that has its volume."""
+    machine = pods()["kvorum-2"]["spec"]["nodeName"]
+    kubectl("cordon", machine)
+    kubectl("delete", "pod", "kvorum-2")
+    yield
+    kubectl("uncordon", machine)
+    wait_until_healthy()
 
 
 CHECKS = {
@@ -276,5 +330,7 @@ CHECKS = {
     "secrets": secrets,
     "rollback": rollback,
     "old-restores": old_restores,
+    "unseen-restore": unseen_restore,
+    "late-restore": late_restore,
     "dns": dns,
 }

@@ -91,6 +91,11 @@ def _are_jobs_complete():
     return all("Complete" in state for state in states.values())
 
 
+def are_restore_jobs_done():
+    jobs = get("jobs", "--selector=app.kubernetes.io/component=restore")["items"]
+    return all(job["status"].get("conditions") for job in jobs)
+
+
 def kvorum(*arguments):
     return kubectl("exec", "kvorum-0", "--", "kvorum", *arguments)
 

@@ -1,6 +1,7 @@
 """The states, health issues, output and exit codes of `kvorum status`."""
 
 import io
+from time import time
 
 import pytest
 from msgspec.structs import replace
@@ -15,6 +16,7 @@ from kvorum.cli.status import Overview, exit_of, fields, plain, screen
 from kvorum.client.retry import Cause
 from kvorum.schemas.health_issues import Health, HealthIssue, Kind
 from kvorum.schemas.member_status import MemberStatusItem
+from kvorum.schemas.replace_token import ReplaceToken
 from tests.support.cli.command_line import Terminal
 from tests.support.cli.statuses import STORE, THREE, dead, member, node, silent
 
@@ -45,7 +47,7 @@ class TestOutput:
         assert lines[1].startswith("store: 12 keys, 3.3 KiB of 977 KiB; revision 31, history from")
         assert lines[1].endswith("; 1 lease, 2 watches on this node")
         assert "all history kept;" in shown(node(1, store=STORE | {"compactedRevision": 0}))
-        assert [" ".join(line.split()) for line in lines[3:]] == [
+        assert [" ".join(line.split()) for line in lines[3:-1]] == [
             "NODE ROLE STATE TERM APPLIED LAG KEYS SIZE UP RELEASE ENDPOINT",
             "Node-1 leader ok 3 40 0 12 3.3 KiB 1.0 h 1.0 h:8081",
             "Node-2 follower ok 3 40 0 12 3.3 KiB 1.0 h 1.0 -",
@@ -54,10 +56,13 @@ class TestOutput:
             "ISSUE 2 of 3 voters are healthy: one more failure would stop the cluster",
             "ISSUE Node-3 is not responding to its peers",
         ]
+        assert lines[-1].startswith("restore.replaces: unknown-c1-")
 
     def test_json(self) -> None:
         reported = fields(Overview.of([node(1, ONE_DOWN), dead(3)]))
         nodes, issues = reported.pop("nodes"), reported.pop("alarms")
+        token = ReplaceToken.parse(reported.pop("restoreReplaces"))
+        assert (token.cluster_id, token.expires_s) == ("c1", pytest.approx(time() + 7200, abs=600))
         assert isinstance(nodes, list)
         assert isinstance(issues, list)
         assert reported == {

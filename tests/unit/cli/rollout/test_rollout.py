@@ -23,8 +23,8 @@ from kvorum.client.model import Members
 from kvorum.client.request import Call, Response
 from kvorum.mvcc.format_level import NEWEST_LEVEL
 from kvorum.rollout.loop import Limits, Plan, Rollout
-from kvorum.rollout.phases import NodeSet, may_exist, nothing_to_prepare
-from kvorum.rollout.plan import Reported, Step, View, next_after, next_before
+from kvorum.rollout.phases import NodeSet, Phases, RolloutOptions, may_exist, nothing_to_prepare
+from kvorum.rollout.plan import Reported, Step, View, next_after, next_before, next_replica_step
 from kvorum.util.reporting import ToolError, Unavailable, UnknownOutcome
 from tests.support.cli.documented_status import documented
 from tests.unit.cli.rollout.clusters import (
@@ -175,6 +175,23 @@ def test_each_step_is_logged_with_its_time() -> None:
     ]
     time = run.out.getvalue().partition("  ")[0]
     assert re.fullmatch(r"\d\d:04:05\.678", time), "local time"
+
+
+def test_a_set_without_nodes_is_not_described() -> None:
+    run = Run(members_response(), replicas=0)
+
+    assert run._carry_out(next_replica_step, LIMITS, removes=True).told == ["read replicas: none"]
+
+
+def test_an_upgrade_that_restores_needs_no_majority() -> None:
+    cluster, progress = Mock(**{"read_members.side_effect": UNREACHED}), Mock()
+    options = RolloutOptions(voters=NodeSet(ORDINALS, 3), timeout_s=1e-9)
+    before = partial(Phases(cluster, options, progress, Mock()).before, force=False, drain_s=0)
+
+    with pytest.raises(Unavailable, match=r"recover with restore\.fromPod"):
+        before(may_move_lead=True)
+    before(may_move_lead=True, restores=True)
+    assert "this upgrade restores it" in progress.report.call_args.args[1]
 
 
 def test_leaving_nodes_are_drained_before_removal() -> None:

@@ -1,0 +1,166 @@
+"""The loop of a restore Job, which carries out :mod:`.plan` one step at a time, without I/O."""
+
+from collections.abc import Callable
+from dataclasses import KW_ONLY, dataclass
+from typing import Protocol
+
+from msgspec.structs import replace
+
+from kvorum.restore.participant import Unavailable
+from kvorum.restore.plan import (
+    Abort,
+    Attempt,
+    Claim,
+    Finished,
+    Load,
+    Progress,
+    Role,
+    Stage,
+    Step,
+    Survey,
+    Switch,
+    Wait,
+    consequences,
+    next_step,
+    warning,
+)
+from kvorum.restore.request import NodeState
+from kvorum.util.reporting import ToolError
+
+SETTLE_S = 10.0
+"""How long a situation must last to count. An election or a claim takes a second or two."""
+
+
+class Nodes(Protocol):
+    """The calls to the participants. They raise Unavailable, or ToolError if that is final."""
+
+    def state(self, node: str) -> NodeState: ...
+
+    def claim(self, node: str) -> None: ...
+
+    def load(self, survey: Survey) -> str:
+        """Prepare the new cluster's first snapshot for ``stage``, and return its cluster ID."""
+
+    def stage(self, node: str) -> None: ...
+
+    def switch(self, node: str, cluster_id: str) -> None: ...
+
+    def close(self, node: str, why: str) -> None: ...
+
+
+@dataclass
+class Coordinator:
+    """One attempt at a restore. Nodes are given by their peer addresses. Times are monotonic."""
+
+    attempt: Attempt
+    nodes: Nodes
+    _: KW_ONLY
+    voters: tuple[str, ...]
+    read_replicas: tuple[str, ...]
+    deadline_s: float
+    report: Callable[[str], None]
+
+    def __post_init__(self) -> None:
+        self._survey = Survey(self.voters, {})
+        self._progress = Progress()
+        self._situation: tuple[object, ...] = ()
+        self._situation_since_s = 0.0
+        self._switched: set[str] = set()
+        self._reported = ""
+
+    def advance(self, now_s: float) -> Step:
+        """Take the next step, and return it. Pause after Wait, and stop after Finished.
+
+        Raises ToolError, which says what has happened to the data, if the restore has failed.
+        """
+        try:
+            self._observe(now_s)
+            step = next_step(self.attempt, self._survey, self._progress)
+            try:
+                self._take(step)
+            except Unavailable as error:
+                step = Wait(str(error))
+        except ToolError as error:
+            raise self._close(f"{error}\n  {error.hint}".strip()) from error
+        if isinstance(step, Wait):
+            self._wait(step.why, now_s)
+        return step
+
+    def _observe(self, now_s: float) -> None:
+        survey = self._survey = self._take_survey({})
+        request, states = self.attempt.request, survey.states.values()
+        situation = survey.has_leader, survey.has_all_voters, bool(survey.restored(request))
+        if situation != self._situation:
+            self._situation, self._situation_since_s = situation, now_s
+        is_unfinished = any(request.created(state.staged) for state in states) or (
+            survey.has_all_voters and not survey.restored(request)
+        )
+        self._progress = replace(
+            self._progress,
+            is_witness=self._progress.is_witness or is_unfinished or bool(self._switched),
+            is_settled=now_s - self._situation_since_s >= SETTLE_S,
+        )
+
+    def _take_survey(self, absent: dict[str, str]) -> Survey:
+        """Ask all nodes for their state, except those that are known to be ``absent``."""
+        states = {}
+        for node in (*self.voters, *self.read_replicas):
+            if node not in absent:
+                try:
+                    states[node] = self.nodes.state(node)
+                except Unavailable as error:
+                    absent[node] = str(error)
+        return Survey(self.voters, states, absent)
+
+    def _take(self, step: Step) -> None:
+        match step:
+            case Abort(why):
+                raise ToolError(why)
+            case Finished(message):
+                self.report(message)
+            case Claim(node):
+                self.nodes.claim(node)
+            case Load():
+                if text := warning(self.attempt.request, self._survey):
+                    self.report(f"warning: {text}")
+                self.report("loading the data")
+                self._progress = replace(self._progress, loaded=self.nodes.load(self._survey))
+            case Stage(node):
+                self.nodes.stage(node)
+                self.report(f"staged the data on {node}")
+            case Switch(node, cluster_id):
+                self.nodes.switch(node, cluster_id)
+                self._switched.add(node)
+                what = "the restored data" if cluster_id else "no data, to rejoin"
+                self.report(f"{node} sets its old data aside, and restarts with {what}")
+            case Wait():
+                pass
+
+    def _wait(self, why: str, now_s: float) -> None:
+        if now_s >= self.deadline_s:
+            why = f"the restore did not finish in time: {why}"
+            # A Job that only waits must not close the request of one that may still be working.
+            is_own = self.attempt.role is Role.START or self.attempt.name in self._survey.holders
+            raise self._close(why) if is_own else ToolError(why)
+        if why != self._reported:
+            self._reported = why
+            self.report(f"waiting: {why}")
+
+    def _close(self, why: str) -> ToolError:
+        """Close the request on all nodes that respond, and return the error to report."""
+        silent = {}
+        for node in (*self.voters, *self.read_replicas):
+            try:
+                self.nodes.close(node, why)
+            except Unavailable as error:
+                silent[node] = str(error)
+            except ToolError as error:
+                self.report(f"could not record the failure: {error}")
+        try:
+            survey = self._take_survey(silent)
+        except ToolError as error:
+            survey = Survey(self.voters, {}, dict.fromkeys(self.voters, str(error)))
+        # A node can learn that the request is closed before it learns why.
+        is_passive = self.attempt.role in (Role.FOLLOW, Role.WAIT)
+        reason = (survey.failure if is_passive else "") or why
+        return ToolError(reason, hint=consequences(self.attempt, survey, self._switched))
