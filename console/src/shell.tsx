@@ -136,7 +136,7 @@ function OpenNotice() {
   return (
     <p class="open-notice">
       Authentication is {auth === "off" ? "disabled" : "optional"}: any client that can connect may read and change
-      all keys. To require it, run <code>kvorum auth enable</code>.
+      all keys. To require it, follow <code>docs/how-to/secure-a-cluster.md</code>.
     </p>
   );
 }

@@ -86,7 +86,7 @@ def test_logs_of_many_pods_are_not_cut(page: Path) -> None:
 def test_commands_in_a_pod_use_files_of_the_users_machine() -> None:
     """A pod has no place for the files, except a volume that is about to be emptied."""
     pages = {page.stem: page.read_text(encoding="utf-8") for page in RUNBOOKS}
-    (setup,) = (block for block in blocks(pages["README"]) if "kvorum()" in block)
+    (setup,) = (block for block in blocks(pages["README"]) if "kubectl" in block)
     (words,) = kubectl_calls(f"{setup}\nkvorum import -")
     assert "-i" in words[: words.index("--")]
     commands = re.findall(r"kvorum ((?:ex|im)port [^`\n]*) [<>]", "".join(pages.values()))
