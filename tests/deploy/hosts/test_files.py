@@ -5,6 +5,7 @@ import re
 import subprocess
 from pathlib import Path
 
+import pytest
 import yaml
 
 from kvorum.cli.arguments import parse
@@ -72,8 +73,9 @@ def test_prometheus_scrapes_all_nodes_and_finds_the_rules(tmp_path: Path) -> Non
     promtool("check", "config", str(tmp_path / "prometheus.yml"))
 
 
-def test_systemd_rates_the_unit_3_or_less() -> None:
-    command = ["systemd-analyze", "security", "--offline=true", "--threshold=30", str(UNIT)]
+@pytest.mark.parametrize("unit", sorted(UNIT.parent.glob("*.service")), ids=lambda unit: unit.name)
+def test_systemd_rates_the_unit_3_or_less(unit: Path) -> None:
+    command = ["systemd-analyze", "security", "--offline=true", "--threshold=30", str(unit)]
     done = subprocess.run(command, capture_output=True, text=True, check=False)
     assert done.returncode == 0, done.stdout + done.stderr
     assert "ignoring" not in done.stderr.lower(), "systemd only warns of a misspelled line"
