@@ -593,6 +593,9 @@ restore:
 # is a hash of the values. If "", there is none, which suits Argo CD but not `kubectl apply`.
 hookSuffix: null
 
+# -- Make Helm 4 print the log of each hook. Do not set it with Flux, whose controller then crashes.
+hookLogs: false
+
 rollout:
   before:
     # -- Run a pre-upgrade hook. It blocks the upgrade if a member is unhealthy, adds and removes

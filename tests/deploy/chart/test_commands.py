@@ -90,6 +90,19 @@ def test_when_hooks_run(default: list[Manifest]) -> None:
         assert "before-hook-creation" in reported["helm.sh/hook-delete-policy"]
 
 
+def test_hooks_ask_for_their_logs_only_on_request(
+    default: list[Manifest], full: list[Manifest]
+) -> None:
+    """Flux's helm-controller crashes on the annotation, so no upgrade would be applied."""
+
+    def policies(found: list[Manifest]) -> set[str | None]:
+        jobs = [each["metadata"].get("annotations", {}) for each in found if each["kind"] == "Job"]
+        return {job.get("helm.sh/hook-output-log-policy") for job in jobs if "helm.sh/hook" in job}
+
+    assert policies(default) == policies(full) == {None}
+    assert policies(render({"hookLogs": True})) == {"hook-succeeded,hook-failed"}
+
+
 def test_hooks_end_before_helm_gives_up(default: list[Manifest]) -> None:
     """Helm waits five minutes per hook by default. The hook should fail first, with a reason."""
     for job in [each for each in default if each["kind"] == "Job"]:

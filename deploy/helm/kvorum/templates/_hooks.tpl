@@ -34,8 +34,10 @@ metadata:
   {{- $hook := dict "helm.sh/hook" .hook "helm.sh/hook-weight" (.weight | default 0 | toString) }}
   {{- /* A failed Job is kept for its logs, but a restore must not outlive its operation. */}}
   {{- $_ := set $hook "helm.sh/hook-delete-policy" (print "before-hook-creation,hook-succeeded" (empty .isRestore | ternary "" ",hook-failed")) }}
-  {{- /* Helm 4 prints the hook's log. With Helm 3, use kubectl logs. */}}
+  {{- /* Not by default, because Flux's helm-controller crashes on this annotation. */}}
+  {{- if $root.Values.hookLogs }}
   {{- $_ := set $hook "helm.sh/hook-output-log-policy" "hook-succeeded,hook-failed" }}
+  {{- end }}
   {{- include "kvorum.metadata" (list $root .component $hook $labels) | nindent 2 }}
 spec:
   backoffLimit: {{ .backoffLimit }}

@@ -622,7 +622,6 @@ metadata:
   annotations:
     helm.sh/hook: pre-upgrade
     helm.sh/hook-delete-policy: before-hook-creation,hook-succeeded
-    helm.sh/hook-output-log-policy: hook-succeeded,hook-failed
     helm.sh/hook-weight: "0"
 spec:
   backoffLimit: 1
@@ -709,7 +708,6 @@ metadata:
   annotations:
     helm.sh/hook: pre-rollback
     helm.sh/hook-delete-policy: before-hook-creation,hook-succeeded
-    helm.sh/hook-output-log-policy: hook-succeeded,hook-failed
     helm.sh/hook-weight: "0"
 spec:
   backoffLimit: 1
@@ -797,7 +795,6 @@ metadata:
   annotations:
     helm.sh/hook: post-upgrade,post-rollback
     helm.sh/hook-delete-policy: before-hook-creation,hook-succeeded
-    helm.sh/hook-output-log-policy: hook-succeeded,hook-failed
     helm.sh/hook-weight: "0"
 spec:
   backoffLimit: 1

@@ -1250,7 +1250,6 @@ metadata:
     example.com/owner: storage
     helm.sh/hook: pre-upgrade
     helm.sh/hook-delete-policy: before-hook-creation,hook-succeeded
-    helm.sh/hook-output-log-policy: hook-succeeded,hook-failed
     helm.sh/hook-weight: "0"
 spec:
   backoffLimit: 1
@@ -1357,7 +1356,6 @@ metadata:
     example.com/owner: storage
     helm.sh/hook: pre-rollback
     helm.sh/hook-delete-policy: before-hook-creation,hook-succeeded
-    helm.sh/hook-output-log-policy: hook-succeeded,hook-failed
     helm.sh/hook-weight: "0"
 spec:
   backoffLimit: 1
@@ -1465,7 +1463,6 @@ metadata:
     example.com/owner: storage
     helm.sh/hook: post-upgrade,post-rollback
     helm.sh/hook-delete-policy: before-hook-creation,hook-succeeded
-    helm.sh/hook-output-log-policy: hook-succeeded,hook-failed
     helm.sh/hook-weight: "0"
 spec:
   backoffLimit: 1
