@@ -73,7 +73,12 @@ def test_no_command_or_option_is_removed(then: Surface, now: Surface) -> None:
 
 def test_no_variable_loses_its_range_or_default(then: Surface, now: Surface) -> None:
     comparison = Comparison(then["variables"], now["variables"])
-    assert not comparison.no_longer_taken(then["variables"], now["variables"], "variable")
+    lost = comparison.no_longer_taken(then["variables"], now["variables"], "variable")
+    assert not set(lost) - RAISED_LIMITS
+
+
+RAISED_LIMITS = {"variable.KEY_BYTES_MAX had the default 1024, not 4096"}
+"""Changed defaults that accept every request that the old ones did."""
 
 
 def test_no_metric_or_label_is_removed(then: Surface, now: Surface) -> None:

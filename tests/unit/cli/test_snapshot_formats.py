@@ -175,7 +175,7 @@ def test_data_beyond_the_limits_of_the_node_is_reported(
 ) -> None:
     monkeypatch.setenv("QUOTA_BYTES", str(1 << 20))
     (file := tmp_path / "backup").write_bytes(
-        hashed(database([put(2, b"k" * 2000, bytes(3 << 20))]))
+        hashed(database([put(2, b"k" * 5000, bytes(3 << 20))]))
     )
     run = kvorum(f"snapshot restore {file} --data-dir {tmp_path}/data")
     assert run.code == 0

@@ -191,7 +191,7 @@ class TestImport:
         lines = [
             {"key": "a", "value": 1},
             "nope",
-            {"key": "k" * 3000, "value": 1},
+            {"key": "k" * 5000, "value": 1},
             {"key": "b", "value": 2},
             {"key": "v", "value": "v" * 2_000_000},
             {"key": "c", "value": 3},
@@ -321,7 +321,7 @@ class TestInterruptedImport:
         self, kvorum: CommandLine, own: str, tmp_path: Path, left: str
     ) -> None:
         """The resume check ignores keys that were rejected or skipped for having a lease."""
-        path, long = tmp_path / "a.jsonl", "k" * 3000
+        path, long = tmp_path / "a.jsonl", "k" * 5000
         lines: list[dict[str, object]] = [{"key": name, "value": 1} for name in ("a", "b", long)]
         lines += [{"key": "leased", "value": 1, "lease": "x"}, {"key": "c", "value": 1}]
         path.write_text("\n".join(map(json.dumps, lines)))

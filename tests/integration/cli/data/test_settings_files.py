@@ -119,7 +119,7 @@ class TestReplace:
         [
             ("", "has no keys"),
             ("A=1\nB", "has invalid entries"),
-            (f"A=1\n{'B' * 2000}=2", "the key has 2009 bytes"),
+            (f"A=1\n{'B' * 5000}=2", "the key has 5009 bytes"),
             (f"A=1\nB={'x' * 2_000_000}", "B: the value has 2000002 bytes"),
         ],
         ids=["empty", "invalid line", "long key", "large value"],
