@@ -225,3 +225,14 @@ async def test_replacing_one_end_of_a_broken_link_restores_the_margin(
         await leader.service.change_members(Promote(new))
         await leader.service.change_members(Remove(replaced))
         await cluster.until(lambda: cluster[new].service.margin() == 1)
+
+
+@in_virtual_time
+async def test_a_leader_that_has_just_crashed_can_be_removed() -> None:
+    async with cluster_with(3, ()) as (cluster, (leader, follower, _)):
+        cluster.crash(leader)
+        cluster.isolate(leader)  # Its peers notice at once, as when a process is killed.
+        links = cluster[follower].driver.links
+        await cluster.until(lambda: len(links.connectivity().broken) == 2)
+        view = await cluster[follower].service.change_members(Remove(leader))
+        assert len(view.members) == 2
