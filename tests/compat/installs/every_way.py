@@ -73,6 +73,7 @@ USE_OF_THE_CLIENT = (
     "--ignore=tests/unit/client/test_uvloop.py",
     "--ignore=tests/unit/client/test_tls_context.py",  # makes certificates
     "--ignore=tests/unit/client/test_certificates.py",  # the same
+    "--ignore=tests/unit/client/test_dns.py",  # the same
     "--ignore=tests/unit/client/test_token_renewal.py",  # signs tokens
     "--ignore=tests/unit/client/test_values.py",  # compares with the node's order of JSON values
     "--ignore=tests/unit/client/test_tracing.py",  # needs OpenTelemetry
