@@ -400,17 +400,11 @@ class Removals:
     async def remove(self, change: Remove) -> None:
         """Remove a member. Raises the errors of :meth:`MembershipChanges.change`."""
         connectivity = self._links.connectivity()
-        if change.node == self._reachable_leader() and connectivity.broken:
+        if change.node == connectivity.leader and connectivity.broken:
             await self._handover.start(self._successor(change.node, connectivity))
             await self._change_once_caught_up(change)
         else:
             await self._changes.change(change)
-
-    def _reachable_leader(self) -> NodeId | None:
-        """Return the leader, unless this node cannot reach it. It may then have just crashed."""
-        leadership, peers = self._context.leadership, self._context.peers
-        leader = leadership.leader
-        return leader if leader and (leadership.is_leader or peers.level_max_of(leader)) else None
 
     def _successor(self, leader: NodeId, connectivity: Connectivity) -> NodeId:
         voters, name_of = connectivity.membership.voters, self._context.name_of
