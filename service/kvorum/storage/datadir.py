@@ -21,7 +21,16 @@ from kvorum.errors import CorruptLog, DataDirectoryError, SnapshotDamaged
 from kvorum.raft.membership import address_of
 from kvorum.raft.messages import Snapshot
 from kvorum.raft.types import ORIGIN, NodeId
-from kvorum.storage.fs import TEMPORARY_SUFFIX, File, FileSystem, make_directory_synced, make_empty
+from kvorum.storage.fs import (
+    LOST_AND_FOUND,
+    TEMPORARY_SUFFIX,
+    File,
+    FileSystem,
+    file_names,
+    make_directory_synced,
+    make_empty,
+    move_file,
+)
 from kvorum.storage.layout import (
     FORMAT_VERSION,
     IDENTITY,
@@ -97,12 +106,15 @@ def finish_reinitialize(
 
 
 def _move(fs: FileSystem, source: Path, target: Path) -> None:
-    """Move a directory's files one at a time, so that an interrupted move can be resumed."""
+    """Move a directory's files one at a time, so that an interrupted move can be resumed.
+
+    The directory itself stays, because it may be a mount point or a link to another disk.
+    """
     if not fs.exists(source):
         return
     make_directory_synced(fs, target)
-    for name in fs.names(source):
-        fs.rename(source / name, target / name)
+    for name in file_names(fs, source):
+        move_file(fs, source / name, target / name)
     fs.sync_directory(target)
     fs.sync_directory(source)
 
@@ -323,7 +335,7 @@ def _prepare_log(fs: FileSystem, path: Path, segment_bytes: int) -> None:
     """
     wal = path / WAL
     make_directory_synced(fs, wal)
-    if not [name for name in fs.names(wal) if not name.endswith(TEMPORARY_SUFFIX)]:
+    if not [name for name in file_names(fs, wal) if not name.endswith(TEMPORARY_SUFFIX)]:
         create_log(fs, wal, segment_bytes=segment_bytes)
     elif not is_empty(fs, wal):
         raise DataDirectoryError(
@@ -365,8 +377,8 @@ def _explain_errors(path: Path) -> Iterator[None]:
 
 # --- Restoring a backup -------------------------------------------------------------------
 
-_IGNORED_NAMES = frozenset({LOCK, IDENTITY + TEMPORARY_SUFFIX, "lost+found"})
-"""A directory with only these names is empty. Every new ext4 volume has ``lost+found``."""
+_IGNORED_NAMES = frozenset({LOCK, IDENTITY + TEMPORARY_SUFFIX, LOST_AND_FOUND})
+"""A directory with only these names is empty."""
 
 
 def restore_directory(
@@ -408,7 +420,9 @@ def check_empty(fs: FileSystem, path: Path) -> None:
     """Raise DataDirectoryError unless ``path`` is missing, empty or an unfinished restore."""
     if not fs.exists(path):
         return
-    occupants = sorted(set(fs.names(path)) - _IGNORED_NAMES)
+    names = set(fs.names(path))
+    mount_points = {part for part in names & {WAL, SNAPSHOTS} if not file_names(fs, path / part)}
+    occupants = sorted(names - _IGNORED_NAMES - mount_points)
     identity = read_identity(fs, path) if IDENTITY in occupants else None
     if not occupants or (isinstance(identity, Identity) and identity.restoring):
         return

@@ -239,6 +239,8 @@ _Write = Callable[[int, _Buffers, int], int]
 
 TEMPORARY_SUFFIX = ".tmp"
 """The suffix of files that are still being written."""
+LOST_AND_FOUND = "lost+found"
+"""The directory at the root of every ext4 volume."""
 
 _NOTHING_TO_SYNC = (errno.EINVAL, errno.EROFS)
 """The errors that fsync returns on read-only or special file systems."""
@@ -330,6 +332,9 @@ class FileSystem(Opener, Protocol):
 
     def rename(self, old: Path, new: Path) -> None:
         """Replace ``new`` atomically. The change is durable after ``sync_directory``."""
+
+    def rename_durably(self, old: Path, new: Path) -> None:
+        """Rename a file within its directory, and sync that directory even if it has moved."""
 
     def remove(self, path: Path) -> None: ...
 
@@ -448,6 +453,14 @@ class OsFileSystem:
     def rename(self, old: Path, new: Path) -> None:
         os.rename(old, new)
 
+    def rename_durably(self, old: Path, new: Path) -> None:
+        directory = _open(new.parent, os.O_RDONLY | os.O_DIRECTORY)
+        try:
+            os.rename(old.name, new.name, src_dir_fd=directory, dst_dir_fd=directory)
+            os.fsync(directory)
+        finally:
+            os.close(directory)
+
     def remove(self, path: Path) -> None:
         os.unlink(path)
 
@@ -488,8 +501,46 @@ def make_directory_synced(fs: FileSystem, directory: Path) -> None:
 def make_empty(fs: FileSystem, directory: Path) -> None:
     """Create a directory, or remove the files that an interrupted attempt left in it."""
     make_directory_synced(fs, directory)
-    for name in fs.names(directory):
+    for name in file_names(fs, directory):
         fs.remove(directory / name)
+
+
+def file_names(fs: FileSystem, directory: Path) -> list[str]:
+    """List a directory that may be a mount point, without the file system's own entry."""
+    return [name for name in fs.names(directory) if name != LOST_AND_FOUND]
+
+
+def move_file(fs: FileSystem, source: Path, target: Path) -> None:
+    """Rename a file, or copy it if ``target`` is on another file system.
+
+    The caller must sync both directories. An interrupted move can be repeated.
+    """
+    try:
+        fs.rename(source, target)
+    except OSError as error:
+        if error.errno != errno.EXDEV:
+            raise
+        _copy_file(fs, source, target)
+        fs.remove(source)
+
+
+def _copy_file(fs: FileSystem, source: Path, target: Path) -> None:
+    """Copy a file durably. A part that the disk cannot read becomes zeros."""
+    temporary = target.with_name(target.name + TEMPORARY_SUFFIX)
+    with closing(fs.open_to_read(source)) as reader, closing(fs.create(temporary)) as file:
+        size_bytes = reader.size_bytes()
+        if size_bytes:
+            file.allocate(size_bytes)
+        for offset in range(0, size_bytes, _ALIGNMENT):
+            try:
+                part = reader.read(offset, _ALIGNMENT)
+            except OSError as error:
+                if error.errno != errno.EIO:
+                    raise
+            else:
+                file.write([part], offset)
+        file.sync()
+    fs.rename_durably(temporary, target)
 
 
 def _open(path: Path, flags: int) -> int:
@@ -663,4 +714,5 @@ class DryRun:
         pass
 
     open = lock = create
+    rename_durably = rename
     make_directory = remove_directory = sync_directory = remove

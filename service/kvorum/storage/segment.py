@@ -251,8 +251,7 @@ def create_segment(
         head = _SEGMENT_HEADER.pack(_MAGIC, first, size_bytes, previous)
         file.write_durably([head, _CRC.pack(crc32c(head))], 0)
         file.sync()
-        fs.rename(temporary, path)
-        fs.sync_directory(directory)
+        fs.rename_durably(temporary, path)
     except BaseException:
         file.close()
         raise

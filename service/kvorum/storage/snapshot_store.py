@@ -29,6 +29,7 @@ from kvorum.storage.fs import (
     SequentialFile,
     make_directory_synced,
 )
+from kvorum.storage.layout import IDENTITY
 from kvorum.storage.memory_snapshot import MemoryFile
 from kvorum.storage.snapshot_file import (
     ForeignFile,
@@ -88,6 +89,12 @@ class SnapshotFiles:
     def part_path(self, snapshot: Snapshot) -> Path:
         """Return the path of a snapshot that is being received."""
         return self.directory / (snapshot_name(snapshot) + PART_SUFFIX)
+
+    def restore_directory(self) -> None:
+        """Create the directory again if it was removed, as cleaners do with empty directories."""
+        is_data_directory = self.fs.exists(self.directory.parent / IDENTITY)
+        if is_data_directory and not self.fs.exists(self.directory):
+            make_directory_synced(self.fs, self.directory)
 
     def scan(self, snapshot: Snapshot) -> SnapshotScan:
         """Open a stored snapshot for verified reading. Raises SnapshotDamaged or OSError."""
@@ -387,6 +394,7 @@ class _Sink:
     def _open(self) -> SnapshotWriter:
         self._reclaimer.check()
         if self._writer is None:
+            self._files.restore_directory()
             self._writer = SnapshotWriter(self._files.fs, self._path, self._head)
             self._reclaimer.acquire()
         return self._writer
@@ -505,6 +513,7 @@ class _Readers:
 
     def close_removed(self) -> None:
         """Close deleted snapshot files to free their disk space. Further reads of them fail."""
+        self._files.restore_directory()
         names = self._files.fs.names(self._files.directory)
         for name in [name for name in self._open if name + SUFFIX not in names]:
             self._open.pop(name).close()
@@ -622,6 +631,7 @@ class _Inbound:
     def forget(self) -> None:
         """Remove all partially received snapshot files."""
         self.close()
+        self._files.restore_directory()
         for name in self._files.fs.names(self._files.directory):
             if name.endswith(PART_SUFFIX):
                 self._files.fs.remove(self._files.directory / name)

@@ -37,6 +37,7 @@ from kvorum.storage.worker import Worker
 T = TypeVar("T")
 
 _DISK_FULL = (errno.ENOSPC, errno.EDQUOT)
+_NO_SUCH_PATH = (errno.ENOENT, errno.ENOTDIR, errno.ESTALE)
 _ZEROS = bytes(128 << 10)
 """Zeros that are written after a record that reaches preallocated but unwritten blocks.
 
@@ -155,8 +156,8 @@ class LogWriter:
         size_bytes = frame.size_bytes
         # Without its directory, the segment grows instead: failing would end a process that may
         # hold the only copy of the data. The node stops acknowledging within a second.
-        if self._offset + size_bytes > self._size_bytes and self.is_in_place():
-            self._roll(size_bytes)
+        if self._offset + size_bytes > self._size_bytes:
+            self._if_in_place(partial(self._roll, size_bytes))
         buffers = [frame.header, frame.payload]
         end = self._offset + size_bytes
         if end > self._zeroed:
@@ -176,6 +177,22 @@ class LogWriter:
         except OSError:  # For example, a stale NFS handle. A restart could not read them either.
             return False
 
+    def _if_in_place(self, change: Callable[[], None]) -> bool:
+        """Change the log's directory. Return False if it is lost, before or during the change."""
+        current = self.path
+        if not self.is_in_place():
+            return False
+        try:
+            change()
+        except OSError as cause:
+            attempted, self.path = self.path, current
+            is_denied = cause.errno == errno.EACCES and not self.is_in_place()
+            if cause.errno in _NO_SUCH_PATH or is_denied:
+                return False
+            self.path = attempted
+            raise
+        return True
+
     def segments(self) -> dict[Path, int]:
         """Return each segment's path, and the sequence number after its last durable record."""
         paths = self.usage.paths
@@ -191,8 +208,8 @@ class LogWriter:
         if not self.is_in_place():
             return None
         try:
-            if path == current:
-                self._roll(0)
+            if path == current and not self._if_in_place(partial(self._roll, 0)):
+                return None
         except OSError as cause:
             if cause.errno not in _DISK_FULL or self._fs.exists(self.path):
                 raise
@@ -208,13 +225,13 @@ class LogWriter:
         Each removal is synced before the next, so that a crash cannot leave a gap. Raises OSError.
         """
         path = self.usage.releasable(index)
-        if path is None or not self.is_in_place():
-            return False
+        return path is not None and self._if_in_place(partial(self._release, path))
+
+    def _release(self, path: Path) -> None:
         with suppress(FileNotFoundError):  # It is obsolete, so its loss is harmless.
             self._fs.remove(path)
         self._fs.sync_directory(self._directory)
         self.usage.released()
-        return True
 
     def retry_if_full(self, create: Callable[[], T]) -> T:
         """Call ``create``; if the disk is full, free space and call it once more.

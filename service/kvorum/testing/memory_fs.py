@@ -329,6 +329,10 @@ class MemoryFileSystem:
         del self._files[old]
         self._name_changes.append(_NameChange(old, new, content))
 
+    def rename_durably(self, old: Path, new: Path) -> None:
+        self.rename(old, new)
+        self.sync_directory(new.parent)
+
     def remove(self, path: Path) -> None:
         self.fault("remove", path)
         self._name_changes.append(_NameChange(path, None, self._existing(path)))

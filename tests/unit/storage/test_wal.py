@@ -3,6 +3,7 @@
 import asyncio
 import contextlib
 import errno
+import os
 from collections.abc import AsyncIterator, Sequence
 from itertools import pairwise
 from pathlib import Path
@@ -434,3 +435,45 @@ async def test_a_log_without_its_directory_reports_that_and_touches_no_other_fil
     assert not await log.is_in_place()
     assert how == "deleted" or OsFileSystem().names(wal_path) == [segment.name]
     await log.close()
+
+
+@pytest.mark.parametrize("before", ["create", "rename_durably", "fsync"])
+async def test_a_directory_that_is_renamed_during_the_creation_of_a_segment_loses_nothing(
+    wal_path: Path, worker: Worker, monkeypatch: pytest.MonkeyPatch, before: str
+) -> None:
+    fs, away = OsFileSystem(), wal_path.with_name("away")
+    log, _ = open_log(fs, wal_path, worker, segment_bytes=4096)
+    owner, name = (os, "rename") if before == "fsync" else (fs, before)
+    operation, rename = getattr(owner, name), os.rename
+
+    def with_renamed_directory(*args: object, **options: object) -> object:
+        monkeypatch.undo()
+        if before != "fsync":
+            rename(wal_path, away)
+            return operation(*args, **options)
+        operation(*args, **options)
+        return rename(wal_path, away)
+
+    monkeypatch.setattr(owner, name, with_renamed_directory)
+    for index in range(1, 9):
+        await log.append(state(1), [entry(index, data=b"d" * 1000)])
+    assert not await log.is_in_place()
+    rename(away, wal_path)
+    assert await log.is_in_place()
+    await log.append(state(1), [entry(9, data=b"d" * 1000)])
+    await log.close()
+    assert len(recover(fs, wal_path).entries) == 9
+
+
+async def test_a_directory_that_is_renamed_during_a_release_stops_no_write(
+    wal_path: Path, worker: Worker, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    fs, away = OsFileSystem(), wal_path.with_name("away")
+    log, _ = open_log(fs, wal_path, worker, segment_bytes=4096)
+    for index in range(1, 9):
+        await log.append(state(1), [entry(index, data=b"d" * 1000)])
+    monkeypatch.setattr(fs, "remove", lambda _path: wal_path.rename(away))
+    await log.release(Index(8))
+    await log.append(state(1), [entry(9)])
+    await log.close()
+    assert len(recover(fs, away).entries) == 9
