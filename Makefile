@@ -9,11 +9,11 @@ unexport PYTHONDONTWRITEBYTECODE
 
 .DEFAULT_GOAL := help
 # Internal targets, which `make help` does not list.
-.PHONY: compiled-package long-processes long-searches long-soak programs runtime run-tiers types rules
+.PHONY: compiled-package long-processes long-accidents long-searches long-soak programs runtime run-tiers types rules
 
 .PHONY: image image-test kind kind-down kind-test compose-test systemd-test dist installs wheels test-compiled soak
 .PHONY: ci check-workflows release release-image site publish github-release
-.PHONY: console console-scale help setup cluster test test-system test-deploy test-long etcd sim sim-coverage chaos upgrade coverage check fix generate lock clean explore mutants pods bench
+.PHONY: console console-scale help setup cluster test test-system test-deploy test-long etcd sim sim-coverage chaos upgrade coverage check fix generate lock clean accidents explore mutants pods bench
 
 help: ## show this help
 	@awk -F ':.*## ' '/^[a-z-]+:.*## / {printf "  make %-15s %s\n", $$1, $$2}' $(MAKEFILE_LIST)
@@ -38,11 +38,11 @@ TIERS := $(patsubst test-%,%,$(patsubst test,unit,$(filter test test-system test
 run-tiers: setup $(if $(filter deploy,$(TIERS)),programs)
 	@$(BIN)/python tools/run_tests.py $(addprefix --tier=,$(TIERS)) $(ARGS)
 
-test-long: setup programs ## before a release: long tests, upgrade, chaos, installs, soak, mutants, explorer
+test-long: setup programs ## before a release: long tests, upgrade, chaos, installs, soak, mutants, explorer, accidents
 	$(if $(ARGS),@$(BIN)/pytest --tier=long $(ARGS))
-	$(if $(ARGS),,@$(MAKE) --no-print-directory --jobs=3 long-processes long-soak long-searches)
+	$(if $(ARGS),,@$(MAKE) --no-print-directory --jobs=4 long-processes long-soak long-searches long-accidents)
 
-# These three run side by side. Tests of real processes have deadlines, but mostly wait. The soak
+# These four run side by side. Tests of real processes have deadlines, but mostly wait. The soak
 # takes an hour at any speed, so it gets a share of a core, and the searches get the idle time.
 long-processes:
 	@$(BIN)/pytest --tier=long
@@ -54,6 +54,8 @@ long-soak:
 long-searches:
 	@nice -n 15 $(MAKE) --no-print-directory mutants
 	@nice -n 15 $(MAKE) --no-print-directory explore SECONDS=3600
+long-accidents:
+	@nice -n 15 $(MAKE) --no-print-directory accidents
 
 programs: setup
 	@$(PYTHON) -m tools.ensure_programs
@@ -69,6 +71,9 @@ etcd: setup ## compare etcd and kvorum, then test programs written for etcd (ARG
 BOUNDS := TERMS TICKS ENTRIES MESSAGES CRASHES DUPLICATES CHANGES TRANSFERS LEARNERS LED FORWARDS READS SECONDS
 explore: setup ## model-check three Raft cores within bounds (TERMS=2 MESSAGES=3 …)
 	@$(BIN)/python -m tests.faults.exploration $(foreach bound,$(BOUNDS),$(if $($(bound)),$(bound)=$($(bound))))
+
+accidents: setup ## run every short sequence of accidents for SECONDS=3600 of CPU time (ARGS="crash:a revert:bc" replays one)
+	@$(BIN)/python -m tests.faults.accidents --seconds $(or $(SECONDS),3600) $(ARGS)
 
 soak: compiled-package ## repeat all requests on a compiled kvorum for TIME=3600 seconds, and check for leaks
 	@PYTHONPATH=$(abspath $(COMPILED)) $(BIN)/python -m tests.faults.soak --time $(or $(TIME),3600) $(ARGS)

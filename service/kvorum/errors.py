@@ -166,7 +166,10 @@ class StateDamaged(KvorumError):
 
 
 class DirectoryLost(DataDirectoryError):
-    """The data directory of a running node was deleted, replaced or unmounted."""
+    """The data directory of a running node was deleted, replaced or unmounted.
+
+    No longer raised: such a node stops serving, and keeps running.
+    """
 
 
 class CorruptLog(DataDirectoryError):

@@ -244,7 +244,7 @@ _STATE = (
     ),
     Panel(
         "Quarantines and repairs",
-        "Nodes whose data is in doubt, their automatic repairs so far, and members that run "
+        "Nodes that are quarantined, their automatic repairs so far, and members that run "
         "twice. All are normally 0. See docs/runbooks/quarantined.md.",
         [
             Query("sum(kvorum_is_quarantined{@})", "quarantined"),

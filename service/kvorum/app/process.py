@@ -15,6 +15,7 @@ import shutil
 import signal
 import socket
 import sys
+import time
 from asyncio import Event, Task, TaskGroup
 from collections.abc import Callable, Coroutine, Iterator
 from contextlib import ExitStack, closing, contextmanager, suppress
@@ -35,7 +36,14 @@ from kvorum.app.options import (
     rest_options,
     transport_options,
 )
-from kvorum.app.repair import apply_assignment, fail_if_alone, open_repair_files, scratch_directory
+from kvorum.app.repair import (
+    apply_assignment,
+    disk_obstacle,
+    fail_if_alone,
+    open_or_stand_in,
+    open_repair_files,
+    scratch_directory,
+)
 from kvorum.app.security import (
     NodeTls,
     serve_admin_socket,
@@ -195,7 +203,8 @@ def _run_once(settings: Settings, agent: RestoreAgent) -> int | None:
         if process.assignment is not None and process.assignment.replaces_cluster:
             agent.rejoin(process.assignment.cluster_id)
         elif process.assignment is not None:
-            apply_assignment(directory, process.assignment, _new_uid(), settings.wal_segment_bytes)
+            segment_bytes = settings.wal_segment_bytes
+            apply_assignment(directory, process.assignment, _new_uid(), segment_bytes, time.time())
     if process.is_signalled:
         return code
     if (assignment := process.assignment) is not None:
@@ -280,17 +289,23 @@ class _Process:
         )
         try:
             with _sighup_handler(self._on_sighup), ExitStack() as scratch:
-                try:
-                    storage = await open_in(self._directory, reclaimer=SpaceReclaimer())
-                except CorruptLog as damage:
-                    if not self._settings.auto_repair:
-                        raise
-                    self._damage = damage
-                    stand_in = scratch.enter_context(scratch_directory(self._directory, damage))
-                    storage = await open_in(stand_in, reclaimer=SpaceReclaimer())
+                auto_repair = self._settings.auto_repair
+                storage, self._damage = await open_or_stand_in(
+                    self._directory,
+                    lambda directory: open_in(directory, reclaimer=SpaceReclaimer()),
+                    scratch_directory,
+                    scratch,
+                    auto_repair=auto_repair,
+                )
                 try:
                     repairs = open_repair_files(
-                        self._settings, self._directory, log_worker, self._damage
+                        OsFileSystem(),
+                        self._directory,
+                        log_worker,
+                        self._damage,
+                        auto_repair=auto_repair,
+                        now_s=time.time,
+                        check_disk=disk_obstacle,
                     )
                     return await self._run_node(storage, repairs)
                 finally:

@@ -2,42 +2,64 @@
 
 A node whose log is damaged starts all the same, quarantined and on empty scratch storage. It can
 then report the damage through its probes and metrics, and ask its peers for a repair
-(:mod:`kvorum.node.integrity.quarantine`). Its own files are not touched until they confirm it.
+(:mod:`kvorum.node.integrity.decisions`). Its own files are not touched until they confirm it.
+
+The simulator calls the same functions, with its own file system and clock.
 """
 
 import asyncio
 import logging
 import os
 import shutil
-import time
-from collections.abc import Iterator
-from contextlib import ExitStack, closing, contextmanager
-from functools import partial
+from collections.abc import Awaitable, Callable, Iterator
+from contextlib import AbstractContextManager, ExitStack, closing, contextmanager
 from pathlib import Path
 from tempfile import TemporaryDirectory
+from typing import TypeVar
 
 from kvorum.errors import CorruptLog, DataDirectoryError
 from kvorum.node.fence import RUNBOOK
 from kvorum.node.integrity.quarantine import Quarantine
 from kvorum.node.transport_view import Assignment
-from kvorum.settings import Settings
-from kvorum.storage.datadir import DataDirectory, open_scratch_directory
-from kvorum.storage.fs import OsFileSystem
+from kvorum.storage.datadir import DataDirectory, Storage, open_scratch_directory
+from kvorum.storage.fs import FileSystem, OsFileSystem
 from kvorum.storage.repair import RepairFiles
 from kvorum.storage.worker import Worker
 from kvorum.util.sizes import size_text
 
 _log = logging.getLogger("kvorum.node")
 
+T = TypeVar("T")
+
 ALONE_S = 3.0
 """How long a node without OTHER_NODES waits for a peer. Members redial at least once a second."""
+
+
+async def open_or_stand_in(
+    directory: DataDirectory,
+    open_in: Callable[[DataDirectory], Awaitable[Storage[T]]],
+    stand_in: Callable[[DataDirectory, CorruptLog], AbstractContextManager[DataDirectory]],
+    stack: ExitStack,
+    *,
+    auto_repair: bool,
+) -> tuple[Storage[T], CorruptLog | None]:
+    """Open the node's storage or, if its log is damaged, an empty stand-in that ``stack`` closes.
+
+    Return the damage too. Without ``auto_repair`` it is raised instead.
+    """
+    try:
+        return await open_in(directory), None
+    except CorruptLog as damage:
+        if not auto_repair:
+            raise
+        extra = {"file": damage.file, "offset": damage.offset, "why": damage.reason}
+        _log.error("the log is damaged", extra=extra)
+        return await open_in(stack.enter_context(stand_in(directory, damage))), damage
 
 
 @contextmanager
 def scratch_directory(directory: DataDirectory, damage: CorruptLog) -> Iterator[DataDirectory]:
     """Provide an empty, temporary stand-in for a damaged directory, or else raise ``damage``."""
-    extra = {"file": damage.file, "offset": damage.offset, "why": damage.reason}
-    _log.error("the log is damaged", extra=extra)
     with ExitStack() as stack:
         try:
             path = Path(stack.enter_context(TemporaryDirectory(prefix="kvorum-")))
@@ -49,18 +71,25 @@ def scratch_directory(directory: DataDirectory, damage: CorruptLog) -> Iterator[
 
 
 def open_repair_files(
-    settings: Settings, directory: DataDirectory, worker: Worker, damage: CorruptLog | None
+    fs: FileSystem,
+    directory: DataDirectory,
+    worker: Worker,
+    damage: CorruptLog | None,
+    *,
+    auto_repair: bool,
+    now_s: Callable[[], float],
+    check_disk: Callable[[DataDirectory], str],
 ) -> RepairFiles:
     """Read the directory's records of repairs. Raises DataDirectoryError."""
     try:
         return RepairFiles(
-            OsFileSystem(),
+            fs,
             directory.path,
             directory.identity.member_id,
             worker,
-            is_enabled=settings.auto_repair,
-            now_s=time.time,
-            disk_obstacle=partial(disk_obstacle, directory),
+            is_enabled=auto_repair,
+            now_s=now_s,
+            disk_obstacle=lambda: check_disk(directory),
             is_log_damaged=damage is not None,
         )
     except OSError as error:
@@ -71,7 +100,10 @@ def open_repair_files(
 
 
 def disk_obstacle(directory: DataDirectory) -> str:
-    """Return why the disk cannot take a new copy of the data, or "" if it can or is unreadable."""
+    """Return why the disk cannot take a new copy of the data, or "" if it can or is unreadable.
+
+    Files on another disk are copied to the archive, so they need the same space there.
+    """
     parts = [part for part in (directory.wal_path, directory.snapshots_path) if part.is_dir()]
     try:
         used_bytes = sum(file.stat().st_size for part in parts for file in part.iterdir())
@@ -94,7 +126,7 @@ async def fail_if_alone(quarantine: Quarantine, damage: CorruptLog) -> None:
 
 
 def apply_assignment(
-    directory: DataDirectory, assignment: Assignment, uid: str, segment_bytes: int
+    directory: DataDirectory, assignment: Assignment, uid: str, segment_bytes: int, now_s: float
 ) -> None:
     """Record the assigned member id in the data directory. Set a former member's data aside."""
     former, member = directory.identity, assignment.member_id
@@ -104,7 +136,7 @@ def apply_assignment(
         return
     is_repair = bool(assignment.doubt)
     if is_repair:
-        directory.record_repair(assignment.doubt, time.time())
+        directory.record_repair(assignment.doubt, now_s)
     aside = directory.reinitialize(member, uid, segment_bytes=segment_bytes, is_repair=is_repair)
     extra = {"member": member, "former": former.member_id, "aside": str(aside)}
     what = "it rejoins empty, and its old data was set aside"

@@ -140,6 +140,9 @@ class DataFiles(Protocol):
     def is_in_place(self) -> "Future[bool]":
         """Check that the directory has not been deleted, replaced or unmounted."""
 
+    def is_snapshot_missing(self) -> "Future[bool]":
+        """Check whether the newest snapshot has been deleted, or cannot be reached."""
+
     def scrub(self) -> AsyncGenerator[Sequence[Entry], None]:
         """Reread and verify the snapshots and the log, yielding the entries of each short step.
 
@@ -188,7 +191,8 @@ class RepairStore(Protocol):
 
     def last_repair(self) -> Repair | None: ...
 
-    def mark_outdated(self, reason: str, *, has_lost_writes: bool) -> "Future[None]": ...
+    def mark_outdated(self, mark: OutdatedMark | None) -> "Future[None]":
+        """Durably record a mark, or remove it with None."""
 
     def mark_diverged(self, wrong_at: Index | None) -> "Future[None]":
         """Durably record a divergence, or clear that record with None."""

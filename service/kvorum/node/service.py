@@ -130,7 +130,7 @@ class KvService(WriteService):
         action = Action("backup")
         with self._audited(action):
             self._permissions.check_role(BACKUP, action)
-            if self._fence.allows_backup(stale=stale):
+            if self._status.allows_backup(stale=stale):
                 return await self._driver.backups.open()
             if stale:
                 self.check_age()

@@ -6,8 +6,11 @@ from msgspec import Struct
 from msgspec.structs import replace
 
 from kvorum.mvcc.commands import Introduce
+from kvorum.mvcc.member_progress import MemberProgress, Position
 from kvorum.node.fence import Cause
-from kvorum.node.integrity.quarantine import Quarantined
+from kvorum.node.integrity.history import Comparison, OwnHistory
+from kvorum.node.integrity.peers import Condition
+from kvorum.node.integrity.quarantine import Reporter
 from kvorum.node.integrity.wiring import Integrity
 from kvorum.node.member import Member
 from kvorum.raft.types import Index, NodeId
@@ -118,13 +121,12 @@ class LocalNodeState:
         An assignment that implies this node's removal is ignored while it still has a leader.
         """
         fence = self.member.fence
+        if fence.has(Cause.DIRECTORY_LOST):  # Its path may lead to other data.
+            return
         if assignment.discards_data and not self.member.leadership.is_leaderless():
             return
-        if fence.has(Cause.DIRECTORY_LOST):  # Its path may lead to other data, so it exits.
-            self.integrity.scrubber.is_replaced = True
-        else:
-            is_in_doubt = fence.is_quarantined or fence.has(Cause.UNVERIFIED)
-            self._assigned(replace(assignment, doubt=fence.text if is_in_doubt else ""))
+        is_repair = fence.is_quarantined or fence.has(Cause.UNVERIFIED)
+        self._assigned(replace(assignment, doubt=fence.text if is_repair else ""))
 
     def on_excluded(self, *, is_excluded: bool) -> None:
         """Forbid campaigning while the cluster does not recognize this node, or allow it again."""
@@ -145,8 +147,48 @@ class LocalNodeState:
     def integrity(self) -> Integrity:
         return self.member.integrity
 
-    def quarantine(self) -> Quarantined | None:
-        return self.integrity.quarantine.report()
+    def incarnation(self) -> int:
+        return self.integrity.progress.incarnation
+
+    def started_at(self) -> Position:
+        """Return what the data directory held when this process started."""
+        return self.integrity.progress.started_at
+
+    def committed(self) -> Position:
+        return self.integrity.progress.committed()
+
+    def known_progress(self, member: NodeId) -> tuple[MemberProgress, ...]:
+        return self.integrity.progress.known_progress(member)
+
+    def own_history(self, peer: NodeId) -> OwnHistory:
+        return self.integrity.progress.own_history(peer)
+
+    def quorum_rounds(self) -> tuple[int, int]:
+        """Return the numbers of the last quorum round that has started, and that has succeeded."""
+        freshness = self.member.leadership.freshness
+        return freshness.started_round, freshness.confirmed_round
+
+    def conflicts_with(self, member: NodeId) -> int:
+        """Return the incarnation of ``member`` whose last reply proved a fork, or 0."""
+        return self.integrity.quarantine.reports.conflicts_with(member)
+
+    def condition(self) -> Condition:
+        return self.integrity.quarantine.condition()
+
+    def quarantine(self) -> str:
+        """Return why this node is quarantined and what happens next, or ""."""
+        return self.condition().quarantine if self.member.fence.is_quarantined else ""
+
+    def wants_repair(self) -> bool:
+        return self.integrity.quarantine.wants_repair
+
+    def on_called(self) -> None:
+        """Record that a member of this node's cluster has called it."""
+        self.integrity.quarantine.has_peers = True
+
+    def on_compared(self, peer: Reporter, comparison: Comparison) -> None:
+        """Act on a comparison of this node's history with a peer's, which may quarantine it."""
+        self.integrity.quarantine.on_compared(peer, comparison)
 
     def on_connected(self, member: NodeId, uid: str, incarnation: int) -> None:
         """Record the process of ``member`` whose messages the transport is about to deliver."""
@@ -159,10 +201,10 @@ class LocalNodeState:
         if not is_quarantined:
             self.integrity.progress.request_entry()
 
-    def on_peer_quarantined(
-        self, member: NodeId, report: Quarantined, *, wants_repair: bool
-    ) -> None:
-        """Report a quarantined member. A leader proposes to replace it, if it asks for that."""
-        self.integrity.suspects.on_quarantined(member, report)
-        if wants_repair:
-            self.member.driver.membership_changes.replace_lost_member(member, is_repair=True)
+    def on_peer_condition(self, member: NodeId, condition: Condition, *, is_dialled: bool) -> None:
+        """Record what the node at the address of ``member`` has reported about its data."""
+        self.integrity.quarantine.on_condition(member, condition, is_dialled=is_dialled)
+
+    def on_repair_wanted(self, member: NodeId) -> None:
+        """On the leader, propose to replace a member whose data is useless."""
+        self.member.driver.membership_changes.replace_lost_member(member, is_repair=True)

@@ -319,8 +319,8 @@ class Settings(BaseSettings):
     """Pause in seconds between background verifications of the data in memory. The pause for the
     files on disk is six times as long. 0: only verify snapshots and backups as they are taken."""
     auto_repair: bool = True
-    """Whether a node with damaged, diverged or outdated data sets it aside and rejoins empty, once
-    a majority confirms that. If false, it waits for an operator."""
+    """Whether a node with an unreadable log or an old copy of its data sets that aside and rejoins
+    empty, once a majority confirms it. If false, it waits for an operator."""
     restore_request_file: OptionalPath = Field(None, examples=["/etc/kvorum/desired/restore"])
     """File with which the Helm chart requests a restore. While it is not empty, the node accepts
     `kvorum rollout restore` from its peers, and forms no new cluster."""

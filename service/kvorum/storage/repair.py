@@ -38,6 +38,15 @@ def read_outdated(fs: FileSystem, path: Path, member_id: str) -> OutdatedMark | 
     return mark if mark is not None and mark.member_id == member_id else None
 
 
+def write_outdated(fs: FileSystem, path: Path, mark: OutdatedMark | None) -> None:
+    """Durably store the mark, or remove it with None. Raises OSError."""
+    if mark is not None:
+        write_record(fs, path / OUTDATED, mark)
+    elif fs.exists(path / OUTDATED):
+        fs.remove(path / OUTDATED)
+        fs.sync_directory(path)
+
+
 def read_repairs(fs: FileSystem, path: Path, now_s: float) -> Repair:
     """Return the record of repairs. A damaged one counts as a repair at ``now_s``."""
     return read_record(fs, path / REPAIRS, Repair(1, now_s)) or Repair()
@@ -86,9 +95,8 @@ class RepairFiles:
         last = self._last
         return replace(last, age_s=max(0.0, self._now_s() - last.time_s)) if last.count else None
 
-    def mark_outdated(self, reason: str, *, has_lost_writes: bool) -> "Future[None]":
-        mark = OutdatedMark(self._member_id, reason, has_lost_writes)
-        return self._worker.submit(partial(write_record, self._fs, self._path / OUTDATED, mark))
+    def mark_outdated(self, mark: OutdatedMark | None) -> "Future[None]":
+        return self._worker.submit(partial(write_outdated, self._fs, self._path, mark))
 
     def mark_diverged(self, wrong_at: Index | None) -> "Future[None]":
         write = partial(write_diverged_index, self._fs, self._path, self._member_id, wrong_at)

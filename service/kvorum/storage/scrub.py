@@ -44,7 +44,19 @@ class StoredFiles:
     _worker: Worker  # that of the snapshots
 
     def is_in_place(self) -> "Future[bool]":
-        return self._log.is_in_place(self._path / IDENTITY, self._path / SNAPSHOTS)
+        return self._log.is_in_place(self._path / IDENTITY)
+
+    def is_snapshot_missing(self) -> "Future[bool]":
+        return self._worker.submit(self._is_snapshot_missing)
+
+    def _is_snapshot_missing(self) -> bool:
+        newest = self._snapshots.newest
+        if newest is None:
+            return False
+        try:
+            return not self._fs.exists(snapshot_path(self._path / SNAPSHOTS, newest))
+        except OSError:  # The scrub that follows reports the error.
+            return True
 
     def has_all_entries(self) -> bool:
         newest = self._snapshots.newest

@@ -1,11 +1,14 @@
 """Node start-up from a simulated disk, using the real recovery code."""
 
+import asyncio
 from collections.abc import Sequence
+from contextlib import ExitStack, nullcontext
 from functools import partial
 from pathlib import Path
 
 from msgspec import Struct
 
+from kvorum.app.repair import apply_assignment, open_or_stand_in, open_repair_files
 from kvorum.errors import CorruptLog
 from kvorum.mvcc.state_machine import StateMachine
 from kvorum.node.consensus.snapshots import load_state
@@ -15,7 +18,7 @@ from kvorum.raft.types import ORIGIN
 from kvorum.storage.datadir import DataDirectory, Storage, open_scratch_directory, open_storage
 from kvorum.storage.layout import Identity, bootstrap_cluster_id
 from kvorum.storage.recovery import recover
-from kvorum.storage.repair import RepairFiles
+from kvorum.storage.repair import REPAIR_INTERVAL_S, RepairFiles
 from kvorum.storage.snapshot_store import SnapshotFiles
 from kvorum.testing.checks import Durable
 from kvorum.testing.sim_disk import SimulatedDisk
@@ -32,6 +35,7 @@ class Tenant(Struct, frozen=True):
     """The configuration of the node on a machine, and the member ID assigned to it, if any.
 
     ``members`` is the configured initial membership, which is the same for all founding members.
+    Without ``limits_repairs``, every earlier repair seems a day old, so that another is allowed.
     """
 
     name: str
@@ -40,6 +44,7 @@ class Tenant(Struct, frozen=True):
     is_founder: bool
     assigned: Assignment | None = None
     auto_repair: bool = True
+    limits_repairs: bool = False
 
 
 class Booted(Struct, frozen=True):
@@ -74,14 +79,9 @@ async def boot(disk: SimulatedDisk, gate: Gate, tenant: Tenant) -> Booted:
     )
     assigned = tenant.assigned
     if assigned is not None and directory.identity.member_id != assigned.member_id:
-        if assigned.discards_data:
-            is_repair = bool(assigned.doubt)
-            directory.reinitialize(
-                assigned.member_id, tenant.uid, segment_bytes=SEGMENT_BYTES, is_repair=is_repair
-            )
-        else:
-            directory.adopt(assigned.member_id, assigned.cluster_id)
-    identity, damage = directory.identity, None
+        # The process does this before it restarts. Here, the faults of a start can interrupt it.
+        apply_assignment(directory, assigned, tenant.uid, SEGMENT_BYTES, _wall_clock_s(0))
+    identity = directory.identity
     open_in = partial(
         open_storage,
         fs,
@@ -90,19 +90,21 @@ async def boot(disk: SimulatedDisk, gate: Gate, tenant: Tenant) -> Booted:
         snapshot_worker=disk.worker(gate),
         segment_bytes=SEGMENT_BYTES,
     )
-    try:
-        storage = await open_in(directory)
-    except CorruptLog as error:
-        damage = error
-        storage = await open_in(open_scratch_directory(fs, _SCRATCH / identity.uid, identity))
-    repairs = RepairFiles(  # Repairs are not recorded, so the daily limit does not apply.
+    storage, damage = await open_or_stand_in(
+        directory,
+        open_in,
+        lambda *_: nullcontext(open_scratch_directory(fs, _SCRATCH / identity.uid, identity)),
+        ExitStack(),
+        auto_repair=tenant.auto_repair,
+    )
+    repairs = open_repair_files(
         fs,
-        DATA,
-        identity.member_id,
+        directory,
         disk.worker(gate),
-        is_enabled=tenant.auto_repair,
-        now_s=float,
-        is_log_damaged=damage is not None,
+        damage,
+        auto_repair=tenant.auto_repair,
+        now_s=partial(_wall_clock_s, 0 if tenant.limits_repairs else REPAIR_INTERVAL_S),
+        check_disk=lambda _directory: "",  # A simulated disk has no size.
     )
     recovered, members = storage.recovered, () if damage else identity.members
     origin = origin_of(
@@ -111,6 +113,10 @@ async def boot(disk: SimulatedDisk, gate: Gate, tenant: Tenant) -> Booted:
     terms = [entry.term for entry in recovered.entries]
     durable = Durable(recovered.hard_state, origin.base, terms)
     return Booted(directory.identity, origin, storage, durable, repairs, damage)
+
+
+def _wall_clock_s(ahead_s: float) -> float:
+    return asyncio.get_running_loop().time() + ahead_s
 
 
 def durable_on(disk: SimulatedDisk, cluster_id: str) -> Durable:

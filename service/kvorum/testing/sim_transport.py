@@ -196,7 +196,7 @@ class SimulatedTransport:
         rejection = self._handshake.check_caller(
             hello, streaming_as=streaming_as, linked_to=self.linked_to(hello.member)
         )
-        reply = self._handshake.reply(rejection, hello.member)
+        reply = self._handshake.reply(rejection, hello)
         connection = None
         if rejection is None:
             connection = self._accept(hello, caller)

@@ -15,6 +15,7 @@ from msgspec.structs import astuple
 from kvorum.mvcc.format_level import FIRST_LEVEL
 from kvorum.mvcc.member_progress import MemberProgress, Position
 from kvorum.net.tls.peer_certificate import PeerCertificate
+from kvorum.node.integrity.history import EntryDigest
 from kvorum.raft.types import EntryId, Index, NodeId, Term
 from kvorum.transport.codec import log_index, malformed, parse, shown
 from kvorum.transport.pb import raft_pb2 as pb
@@ -35,7 +36,14 @@ class Identification(Struct, frozen=True, kw_only=True, rename="camel"):
     level_max: int = FIRST_LEVEL
     incarnation: int = 0
     quarantine_cause: str = ""
+    causes: tuple[str, ...] = ()
     last_entry: EntryId | None = None
+    cluster_uid: str = ""
+    started_at: Position | None = None
+    committed: Position = Position(0, 0)
+    committed_entry: EntryDigest | None = None
+    started_round: int = 0
+    confirmed_round: int = 0
 
 
 class Hello(Identification, frozen=True, kw_only=True):
@@ -49,12 +57,10 @@ class Hello(Identification, frozen=True, kw_only=True):
     asks_to_join: bool = False
     direct_host: str = ""
     moved_to: str = ""
-    started_at: Position = Position(0, 0)
     receiver_progress: tuple[MemberProgress, ...] = ()
     quarantine: str = ""
     listens_at: str = ""
-    cluster_uid: str = ""
-    committed: Position = Position(0, 0)
+    conflicts_with: int = 0
 
 
 class HelloReply(Identification, frozen=True, kw_only=True):
@@ -86,7 +92,7 @@ class RejectionKind(StrEnum):
     LOST_DISK = "lost-disk"  # the caller lost its data directory
     DISOWNED = "disowned"  # the receiver has excluded itself from the cluster
     OTHER_DATA = "other-data"
-    QUARANTINED = "quarantined"  # the receiver's data is in doubt
+    QUARANTINED = "quarantined"  # the receiver is quarantined
     CALLER_QUARANTINED = "caller-quarantined"
     FORKED = "forked"  # the receiver's majority lacks writes that the caller knows of
     SECOND_PROCESS = "second-process"  # another process of the caller's member is connected
@@ -161,6 +167,8 @@ def _encoded(value: Any) -> Any:
     match value:
         case Position(term, index) | EntryId(term, index):
             return pb.Position(term=term, lastIndex=index)
+        case EntryDigest(term, index, checksum):
+            return pb.EntryDigest(term=term, index=index, checksum=checksum)
         case MemberProgress(uid, incarnation, position):
             return pb.MemberProgress(uid=uid, incarnation=incarnation, position=_encoded(position))
     return list(map(_encoded, value)) if isinstance(value, tuple) else value
@@ -172,6 +180,10 @@ def _from_protobuf(kind: type[_Handshake], wire: pb.Hello | pb.HelloReply) -> _H
     found["levelMax"] = wire.levelMax or FIRST_LEVEL
     last = EntryId(Term(wire.lastEntry.term), Index(wire.lastEntry.lastIndex))
     found["lastEntry"] = last if wire.HasField("lastEntry") else None
+    if not wire.HasField("startedAt"):
+        found["startedAt"] = None
+    if not wire.HasField("committedEntry"):
+        found["committedEntry"] = None
     return convert(found, kind)
 
 
@@ -179,6 +191,9 @@ def _decoded(value: Any) -> Any:
     match value:
         case pb.Position():
             return Position(value.term, value.lastIndex)
+        case pb.EntryDigest():
+            checksum = value.checksum if value.HasField("checksum") else None
+            return EntryDigest(Term(value.term), log_index(value.index), checksum)
         case pb.MemberProgress():
             return MemberProgress(value.uid, value.incarnation, _decoded(value.position))
     return tuple(map(_decoded, value)) if isinstance(value, MutableSequence) else value

@@ -73,15 +73,19 @@ class KnownMembers:
 
         For example, it lost its disk, or it would form a second cluster beside that of its peers.
         """
+        self.is_paused = False
+        """Whether the exclusion ends when a member accepts this node."""
 
-    def exclude(self, why: str) -> None:
+    def exclude(self, why: str, *, is_pause: bool = False) -> None:
         """Stop this node from sending messages, voting and campaigning."""
         self.exclusion = why
+        self.is_paused = is_pause
         self._own_node.on_excluded(is_excluded=True)
 
     def include(self) -> None:
         """Let this node send messages, vote and campaign again after :meth:`exclude`."""
         self.exclusion = ""
+        self.is_paused = False
         self._own_node.on_excluded(is_excluded=False)
 
     def set(self, index: Index, members: Sequence[NodeId]) -> None:

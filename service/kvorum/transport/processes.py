@@ -1,34 +1,210 @@
-"""The handshake rules that admit only one sound process per member.
+"""The handshake rules that admit only one process per member, and only with the right history.
 
 Copies of a data directory share their ``uid``, so the rules in ``members`` cannot tell them apart.
 Each process therefore also states its random *incarnation*, and three more rules apply:
 
-- Both sides present their records of the other's progress (:mod:`kvorum.node.integrity.progress`).
-  If one cannot account for them, they exchange no messages. :meth:`~kvorum.node.fence.Fence.review`
-  decides whether that node is quarantined. If it is not, because it belongs to a working majority,
-  the history has forked, and the other node keeps its data. The same holds for a caller whose
-  committed entries the receiver's log contradicts.
-- A quarantined node is accepted by no peer, accepts none, and its records quarantine no other.
+- Both sides compare their histories (:mod:`kvorum.node.integrity.history`). If one is an old copy,
+  or they have forked, they exchange no messages. Each node decides for itself whether it must stop
+  (:mod:`kvorum.node.integrity.decisions`).
+- A quarantined node is accepted by no peer, and accepts none.
 - While a node's link reaches one process of a member, it rejects calls from any other. If the first
   has died, the link fails within the keepalive timeout. If it is alive, it acknowledges an entry
   that the rejection causes, and the second process then fails the first rule permanently.
 
 Releases before format level 9 state no incarnation, and are exempt.
+
+The functions decide, and ``ProcessRules`` passes facts and results between them and the node.
 """
 
 from dataclasses import dataclass
 
-from kvorum.mvcc.member_progress import MemberProgress, find_lost_progress
-from kvorum.node.integrity.quarantine import Quarantined
+from msgspec import Struct
+from msgspec.structs import replace
+
+from kvorum.mvcc.member_progress import MemberProgress
+from kvorum.node.fence import Cause
+from kvorum.node.integrity.decisions import REPAIRABLE
+from kvorum.node.integrity.history import (
+    Comparison,
+    PeerHistory,
+    are_other_clusters,
+    compare,
+    started_behind,
+)
+from kvorum.node.integrity.peers import Condition
+from kvorum.node.integrity.quarantine import Reporter
 from kvorum.node.transport_view import LocalNodeState
-from kvorum.raft.types import NodeId
+from kvorum.raft.membership import address_of
+from kvorum.raft.types import ORIGIN, NodeId
 from kvorum.transport.codec import REASON_CHARACTERS_MAX, shown
-from kvorum.transport.hello import Hello, HelloReply, Rejection, RejectionKind
+from kvorum.transport.hello import Hello, HelloReply, Identification, Rejection, RejectionKind
 from kvorum.transport.members import KnownMembers, is_successor, name
 from kvorum.transport.options import TransportOptions
 
-_ALL_CHECKED = ("", RejectionKind.CALLER_QUARANTINED)
-"""The replies of a peer that has found nothing wrong with the caller's identity."""
+_UNCHECKED = (RejectionKind.BAD_CERTIFICATE, RejectionKind.BAD_SECRET)
+"""The replies of a peer that has presented no records, because it does not trust the caller."""
+
+# --- Reading a handshake --------------------------------------------------------------------------
+
+
+def condition_of(peer: Identification, quarantine: str) -> Condition:
+    """Return a peer's condition, completed with what releases up to 0.7.0 leave out."""
+    causes = peer.causes or ((peer.quarantine_cause,) if peer.quarantine_cause else ())
+    is_empty = peer.has_empty_log and not quarantine
+    return Condition(
+        name=shown(peer.node_id),
+        causes=tuple(shown(cause) for cause in causes[: len(Cause)]),
+        quarantine=shown(quarantine, REASON_CHARACTERS_MAX),
+        last_entry=ORIGIN if is_empty else peer.last_entry,
+        has_quorum=bool(peer.confirmed_round),
+    )
+
+
+def _history_of(peer: Identification, records: tuple[MemberProgress, ...]) -> PeerHistory:
+    is_outvoted = peer.quarantine_cause == Cause.LOST_WRITES  # A majority has gone on without it.
+    return PeerHistory(
+        uid=peer.uid,
+        incarnation=peer.incarnation,
+        cluster_uid=peer.cluster_uid,
+        started_at=peer.started_at,
+        committed=peer.committed,
+        committed_entry=peer.committed_entry,
+        last_entry=peer.last_entry,
+        records=() if is_outvoted else records,
+    )
+
+
+def history_of_caller(hello: Hello, own_member: NodeId, own_incarnation: int) -> PeerHistory:
+    is_about_us = hello.receiver_member == own_member
+    history = _history_of(hello, hello.receiver_progress)
+    has_successor = _is_replaced(own_member, hello) and bool(history.records)
+    return replace(
+        history,
+        records=history.records if is_about_us else (),
+        successor=shown(hello.receiver_member) if has_successor else "",
+        reports_fork=hello.conflicts_with != 0 and hello.conflicts_with == own_incarnation,
+    )
+
+
+def history_of_receiver(reply: HelloReply) -> PeerHistory:
+    history = _history_of(reply, reply.caller_progress)
+    return replace(history, reports_fork=reply.refusal == RejectionKind.FORKED)
+
+
+def _reporter(member: NodeId, peer: Hello | HelloReply) -> Reporter:
+    # Releases up to 0.7.0 show a quorum only by this reply, and never confirm it.
+    claims_majority = isinstance(peer, HelloReply) and peer.refusal == RejectionKind.FORKED
+    return Reporter(
+        member=member,
+        name=shown(peer.node_id),
+        incarnation=peer.incarnation,
+        members=peer.members,
+        is_dialled=isinstance(peer, HelloReply),
+        started_round=peer.started_round,
+        confirmed_round=peer.confirmed_round,
+        has_quorum=claims_majority or bool(peer.confirmed_round),
+    )
+
+
+def _is_replaced(member: NodeId, hello: Hello) -> bool:
+    """Return whether the caller knows a later member in the place of ``member``."""
+    return member not in hello.members and is_successor(hello.receiver_member, member)
+
+
+def _is_second(hello: Hello, linked_to: int) -> bool:
+    return bool(hello.incarnation) and linked_to not in (0, hello.incarnation)
+
+
+# --- Decisions ------------------------------------------------------------------------------------
+
+
+class Receiver(Struct, frozen=True, kw_only=True):
+    """The node that receives a call, after it has acted on the comparison of the two histories."""
+
+    member: NodeId
+    cluster_uid: str
+    condition: Condition
+
+
+def judge_call(own: Receiver, hello: Hello, comparison: Comparison) -> Rejection | None:
+    """Reject a call if this node is quarantined, or its history is not the caller's.
+
+    The rejection is RENAMED if this node accepts the id of the member that replaces it.
+    """
+    if own.condition.quarantine:
+        if _accepts_new_id(own, hello, comparison):
+            sought = hello.receiver_member
+            text = f"{own.member} is setting its data aside, and restarts as {sought}"
+            return Rejection(RejectionKind.RENAMED, text, is_joining=True, assigned=sought)
+        return Rejection(RejectionKind.QUARANTINED, own.condition.quarantine)
+    lacks_progress = bool(comparison.lost_progress) and not _is_replaced(own.member, hello)
+    if not (comparison.is_forked or lacks_progress):
+        return None
+    if own.condition.has_quorum:
+        text = f"{own.condition.name} is in a majority that lacks writes of {name(hello)}"
+        return Rejection(RejectionKind.FORKED, text)
+    return _other_history(own.member, hello.member)
+
+
+def _accepts_new_id(own: Receiver, hello: Hello, comparison: Comparison) -> bool:
+    """Return whether a quarantined node sets its data aside, because its cluster has replaced it.
+
+    The path of a lost directory may lead to other data, so nothing is written there.
+    """
+    return (
+        hello.receiver_vacant
+        and _is_replaced(own.member, hello)
+        and not (hello.quarantine or comparison.is_peer_outdated)
+        and not are_other_clusters(own.cluster_uid, hello.cluster_uid)
+        and Cause.DIRECTORY_LOST not in own.condition.causes
+    )
+
+
+def judge_reply(own: Receiver, peer: NodeId, comparison: Comparison) -> Rejection | None:
+    """Reject a dialled peer if this node is quarantined, or its history is not the peer's."""
+    if own.condition.quarantine:
+        return Rejection(RejectionKind.CALLER_QUARANTINED, "this node is quarantined")
+    if comparison.lost_progress or comparison.is_forked:
+        return _other_history(own.member, peer)
+    return None
+
+
+def _other_history(own: NodeId, peer: NodeId) -> Rejection:
+    text = f"{own} and {peer} disagree about what was acknowledged"
+    return Rejection(RejectionKind.OTHER_DATA, f"{text}: one runs on a copy of its data")
+
+
+def is_report(own_member: NodeId, peer: Hello | HelloReply, comparison: Comparison) -> bool:
+    """Return whether a peer objects to this node's history, or could have and does not."""
+    if comparison.lost_progress or comparison.is_forked:
+        return True
+    is_unchecked = isinstance(peer, HelloReply) and peer.refusal in _UNCHECKED
+    is_for_another = isinstance(peer, Hello) and peer.receiver_member != own_member
+    return own_member in peer.members and not (peer.has_empty_log or is_unchecked or is_for_another)
+
+
+def is_own_directory(
+    member: NodeId, reply: HelloReply, registered_uid: str | None, cluster_uid: str
+) -> bool:
+    """Return whether the node at a member's address provably has data of this very cluster.
+
+    That is the member's directory, or an image of an earlier member at the address. A cluster that
+    was formed again with the same addresses has registered neither.
+    """
+    if registered_uid is None:
+        return False
+    if reply.member == member:
+        return reply.uid == registered_uid
+    return is_successor(member, reply.member) and "" != cluster_uid == reply.cluster_uid
+
+
+def asks_for_repair(reply: HelloReply) -> bool:
+    """Return whether a reply asks to replace useless data. Releases up to 0.7.0 ask more often."""
+    is_quarantined = reply.refusal == RejectionKind.QUARANTINED
+    return is_quarantined and reply.wants_repair and reply.quarantine_cause in REPAIRABLE
+
+
+# --- Applying them --------------------------------------------------------------------------------
 
 
 @dataclass
@@ -42,76 +218,40 @@ class ProcessRules:
     _known: KnownMembers
     _own_node: LocalNodeState
 
-    # --- Checks of this node ----------------------------------------------------------------------
-
     def check_self(self, hello: Hello, linked_to: int) -> Rejection | None:
-        """Reject a caller if this node is quarantined, or cannot account for its records.
-
-        The rejection is RENAMED if the caller offers the id of the member that replaces this one.
-        """
-        own, sought, node = self._options, hello.receiver_member, self._own_node
-        if hello.cluster_id != own.cluster_id or _is_second(hello, linked_to):
-            return self._check_quarantine()
-        is_replaced = own.member_id not in hello.members and is_successor(sought, own.member_id)
-        node.integrity.quarantine.has_peers = True
-        records = hello.receiver_progress if sought == own.member_id else ()
-        lost = node.integrity.progress.lost_progress(records)
-        # An earlier cluster can have the same id, and members at these addresses that seem later.
-        has_same_uid = hello.cluster_uid != "" and hello.cluster_uid == node.cluster_uid()
-        if is_replaced and hello.receiver_progress and has_same_uid:
-            lost = f"it runs on an old or cloned copy of its data: {sought} has taken its place"
-        is_sound = not hello.quarantine and self._check_start(hello) is None
-        if lost and is_sound:
-            node.integrity.quarantine.on_accused(hello.member, lost, is_dialled=False)
-        if hello.quarantine and (self._known.knows(hello.member) or not self._known.members):
-            node.on_peer_quarantined(
-                hello.member, _report(hello, hello.quarantine), wants_repair=False
-            )
-        if not node.quarantine():
-            return self._dispute(hello) if lost and not is_replaced else None
-        if is_sound and is_replaced and hello.receiver_vacant:
-            text = f"{own.member_id} is setting its data aside, and restarts as {sought}"
-            return Rejection(RejectionKind.RENAMED, text, is_joining=True, assigned=sought)
-        return self._check_quarantine()
-
-    def _check_quarantine(self) -> Rejection | None:
-        report = self._own_node.quarantine()
-        return None if report is None else Rejection(RejectionKind.QUARANTINED, report.reason)
-
-    def _dispute(self, hello: Hello) -> Rejection:
-        """Reject a caller that knows of acknowledged writes which this node's history lacks."""
-        if not self._own_node.integrity.quarantine.on_dispute(shown(hello.node_id)):
-            return self._other_history(hello.member)
-        text = f"{self._options.node_id} is in a majority that lacks writes of {name(hello)}"
-        return Rejection(RejectionKind.FORKED, text)
-
-    def _other_history(self, peer: NodeId) -> Rejection:
-        text = f"{self._options.member_id} and {peer} disagree about what was acknowledged"
-        return Rejection(RejectionKind.OTHER_DATA, f"{text}: one runs on a copy of its data")
+        """Let the node learn from a call, and then judge it (:func:`judge_call`)."""
+        own, node = self._options, self._own_node
+        if _is_second(hello, linked_to):
+            return self.check_quarantine()
+        self._note_condition(hello.member, hello, hello.quarantine)
+        if hello.cluster_id != own.cluster_id:
+            return self.check_quarantine()
+        history = history_of_caller(hello, own.member_id, node.incarnation())
+        comparison = compare(node.own_history(hello.member), history)
+        node.on_called()
+        if is_report(own.member_id, hello, comparison):
+            node.on_compared(_reporter(hello.member, hello), comparison)
+        return judge_call(self._receiver(), hello, comparison)
 
     def check_self_by_reply(self, peer: NodeId, reply: HelloReply) -> Rejection | None:
-        """Check this node against the records of a peer that it has dialled."""
-        node, lost = self._own_node, ""
-        if reply.cluster_id == self._options.cluster_id:
-            lost = node.integrity.progress.lost_progress(reply.caller_progress)
-            is_known = reply.refusal in _ALL_CHECKED and self._options.member_id in reply.members
-            if reply.refusal == RejectionKind.QUARANTINED:
-                self._note_quarantined_peer(peer, reply)
-            elif reply.refusal == RejectionKind.FORKED:
-                node.integrity.quarantine.on_forked(shown(reply.node_id))
-            elif reply.refusal != RejectionKind.OTHER_DATA and (lost or is_known):
-                node.integrity.quarantine.on_accused(peer, lost, is_dialled=True)
-        if node.quarantine():
-            return Rejection(RejectionKind.CALLER_QUARANTINED, "this node is quarantined")
-        return self._other_history(peer) if lost else None
-
-    # --- Checks of peers --------------------------------------------------------------------------
+        """Let the node learn from a dialled peer's reply, and judge it (:func:`judge_reply`)."""
+        own, node, comparison = self._options, self._own_node, Comparison()
+        # A stale DNS record can lead to another node that now has the IP address.
+        is_at_address = address_of(reply.member) == address_of(peer)
+        if is_at_address:
+            is_quarantined = reply.refusal == RejectionKind.QUARANTINED
+            self._note_condition(peer, reply, reply.reason if is_quarantined else "")
+        if is_at_address and reply.cluster_id == own.cluster_id:
+            comparison = compare(node.own_history(reply.member), history_of_receiver(reply))
+            if is_report(own.member_id, reply, comparison):
+                node.on_compared(_reporter(peer, reply), comparison)
+            if not comparison.is_forked:
+                self._repair_if_asked(peer, reply)
+        return judge_reply(self._receiver(), peer, comparison)
 
     def check_caller(self, hello: Hello, linked_to: int) -> Rejection | None:
-        """Reject a caller that is quarantined, is a second process, or has another history."""
+        """Reject a caller that is quarantined, is a second process, or runs on an old copy."""
         is_second = _is_second(hello, linked_to)
-        if not is_second and self._own_node.integrity.progress.contradicts(hello.committed):
-            return self._dispute(hello)
         if is_second:
             self._own_node.on_second_process(hello.member, is_quarantined=bool(hello.quarantine))
         if hello.quarantine:
@@ -128,39 +268,57 @@ class ProcessRules:
                 f"another process of {name(hello)} is still connected. After a restart this passes "
                 "within seconds; otherwise one of the two runs on a copy of the data directory",
             )
-        return self._check_quarantine() or self._check_start(hello)
+        return self.check_quarantine() or self._check_start(hello)
+
+    def _receiver(self) -> Receiver:
+        node = self._own_node
+        return Receiver(
+            member=self._options.member_id,
+            cluster_uid=node.cluster_uid(),
+            condition=node.condition(),
+        )
+
+    def check_quarantine(self) -> Rejection | None:
+        reason = self._own_node.quarantine()
+        return Rejection(RejectionKind.QUARANTINED, reason) if reason else None
 
     def _check_start(self, hello: Hello) -> Rejection | None:
         """Reject a caller that started behind another process. The reply lets it see that too."""
-        others = [
-            record
-            for record in self._own_node.integrity.progress.known_progress(hello.member)
-            if hello.incarnation not in (0, record.incarnation)
-        ]
-        caller = MemberProgress(hello.uid, hello.incarnation, hello.started_at)
-        if find_lost_progress(others, caller, hello.started_at) is None:
+        records = self._own_node.known_progress(hello.member)
+        if not started_behind(records, hello.uid, hello.incarnation, hello.started_at):
             return None
         text = f"{name(hello)} started from an old or cloned copy of its data directory"
         return Rejection(RejectionKind.CALLER_QUARANTINED, text)
 
-    def _note_quarantined_peer(self, peer: NodeId, reply: HelloReply) -> None:
-        """Report that the node at a member's address is quarantined, so that it can be repaired.
+    def _note_condition(self, member: NodeId, peer: Identification, quarantine: str) -> None:
+        """Report a peer's condition, unless it is a node of an unrelated cluster.
+
+        The cluster id of an empty node says nothing, because it is derived from its settings.
+        """
+        node = self._own_node
+        listed = self._known.at(address_of(member))
+        is_either_empty = peer.has_empty_log or node.has_empty_log()
+        if peer.cluster_id == self._options.cluster_id or (listed and is_either_empty):
+            has_lost_disk = listed is not None and node.uid_of(listed) not in (None, peer.uid)
+            condition = replace(condition_of(peer, quarantine), has_lost_disk=has_lost_disk)
+            node.on_peer_condition(member, condition, is_dialled=isinstance(peer, HelloReply))
+
+    def _repair_if_asked(self, peer: NodeId, reply: HelloReply) -> None:
+        """Have a member replaced whose data is useless.
 
         As for a lost disk, only a reply counts: a copy at another address must not get the member
-        replaced. The node may run on the data of an earlier member at that address.
+        replaced.
         """
-        uid = self._own_node.uid_of(peer)
-        is_member = reply.member == peer and uid in (None, reply.uid)
-        is_copy = is_member or (is_successor(peer, reply.member) and uid is not None)
-        if is_copy and self._known.knows(peer):
-            report = _report(reply, reply.reason)
-            self._own_node.on_peer_quarantined(peer, report, wants_repair=reply.wants_repair)
-
-
-def _report(peer: Hello | HelloReply, reason: str) -> Quarantined:
-    reason = shown(reason, REASON_CHARACTERS_MAX)
-    return Quarantined(shown(peer.node_id), shown(peer.quarantine_cause), reason, peer.last_entry)
-
-
-def _is_second(hello: Hello, linked_to: int) -> bool:
-    return bool(hello.incarnation) and linked_to not in (0, hello.incarnation)
+        node = self._own_node
+        if not (asks_for_repair(reply) and self._known.knows(peer)):
+            return
+        if is_own_directory(peer, reply, node.uid_of(peer), node.cluster_uid()):
+            node.on_repair_wanted(peer)
+        else:
+            reason = (
+                "its data is damaged or outdated, and is not known to belong to this cluster, so "
+                "it is not repaired. Keep a copy of its data directory, and then start it with an "
+                "empty data directory"
+            )
+            condition = replace(condition_of(reply, reason), is_unknown=True)
+            node.on_peer_condition(peer, condition, is_dialled=True)

@@ -192,7 +192,7 @@ class IncomingStreams:
             return None
         hello = decode_hello(raw)
         rejection = self.authenticator.check(call.certificate, call.metadata, hello.sender_address)
-        authenticated = hello.member if rejection is None else None
+        authenticated = hello if rejection is None else None
         rejection = rejection or self._check(hello, call.certificate)
         reply = self.handshake.reply(rejection, authenticated)
         if rejection is None:
@@ -393,8 +393,8 @@ class UnaryService:
             return rejection
         if known.exclusion:
             return Rejection(RejectionKind.DISOWNED, known.exclusion)
-        if report := self._handshake.own_node.quarantine():
-            return Rejection(RejectionKind.QUARANTINED, report.reason)
+        if reason := self._handshake.own_node.quarantine():
+            return Rejection(RejectionKind.QUARANTINED, reason)
         if sender in known.peers:
             return None
         text = f"{shown(sender)} is not one of this node's peers ({', '.join(known.peers)})"

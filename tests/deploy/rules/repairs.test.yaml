@@ -19,7 +19,7 @@ tests:
           - exp_labels: {instance: n2, job: kv, severity: critical}
             exp_annotations:
               summary: "n2 of kv is quarantined and has not been repaired"
-              description: "The data of n2 is damaged or outdated, so it neither serves nor votes. `kvorum status` reports what prevents its automatic repair."
+              description: "The data of n2 is missing, damaged or outdated, so it neither serves nor votes. `kvorum status` says what to do."
               runbook_url: "docs/runbooks/quarantined.md"
 
   - name: "KvorumRepaired: it fires for a day"

@@ -3,11 +3,15 @@
 from kvorum.mvcc import member_progress
 from kvorum.node.consensus.driver import Driver
 from kvorum.node.consensus.membership import MembershipChanges
+from kvorum.node.integrity import decisions, history
+from kvorum.node.integrity.peers import SuspectPeers
 from kvorum.node.integrity.progress import ProgressTracker
 from kvorum.node.integrity.quarantine import Quarantine
-from kvorum.node.integrity.scrub import DiskScrub, Scrubber
+from kvorum.node.integrity.scrub import DiskScrub
 from kvorum.node.integrity.state_check import StateComparison
+from kvorum.node.status import repairs
 from kvorum.node.transport_view import LocalNodeState
+from kvorum.storage.scrub import StoredFiles
 from kvorum.transport import processes
 from tests.faults.mutants.mutant import Edit, Mutant
 
@@ -16,12 +20,54 @@ def _mutant(name: str, story: str, *edits: Edit) -> Mutant:
     return Mutant(name, story, ("copies",), edits)
 
 
+def _accident(name: str, story: str, *edits: Edit) -> Mutant:
+    return Mutant(name, story, ("accidents",), edits)
+
+
 COPIES = (
-    Mutant(
-        "exit-without-a-majority",
-        "a node that loses its directory exits although no majority has replaced it",
-        ("correlated",),
-        (Edit(Scrubber, "_watch_directory", "not self.is_replaced", "not fence.is_quarantined"),),
+    _accident(
+        "lost-directory-repaired",
+        "a node whose directory is away asks for a repair, and loses its vote",
+        Edit(decisions, "_operator_advice", "if Cause.DIRECTORY_LOST in causes:", "if False:"),
+        Edit(decisions, "_operator_advice", "if REPAIRABLE.isdisjoint(causes):", "if False:"),
+        Edit(decisions, "plan_repair", "is_confirmed or", "True or"),
+        Edit(processes, "asks_for_repair", " and reply.quarantine_cause in REPAIRABLE", ""),
+    ),
+    _accident(
+        "fork-in-one-term-not-seen",
+        "entries with the same index and term are assumed to be equal",
+        Edit(history, "_has_conflict", "(are_comparable and", "(False and"),
+    ),
+    _accident(
+        "mark-on-one-report",
+        "one peer's report of a fork marks a node permanently",
+        Edit(decisions, "assess_history", "if report.is_confirmed:", "if True:"),
+        Edit(decisions, "_is_history_accepted", "return bool(sharing) and", "return False and"),
+    ),
+    _accident(
+        "snapshot-directory-needed",
+        "a node is quarantined because its snapshot directory was removed",
+        Edit(StoredFiles, "is_in_place", "/ IDENTITY)", "/ IDENTITY, self._path / SNAPSHOTS)"),
+    ),
+    _accident(
+        "cluster-forms-beside-data",
+        "empty nodes form a cluster although a quarantined node has data",
+        Edit(SuspectPeers, "data_holder", "if not condition.is_empty", "if False"),
+    ),
+    _accident(
+        "cluster-formed-again-not-seen",
+        "a cluster that was formed again is taken for its predecessor",
+        Edit(history, "_has_conflict", "if _was_formed_again(own, peer):", "if False:"),
+    ),
+    _accident(
+        "sole-voter-does-not-wait",
+        "an image from before a scale-up leads before its peers can call it",
+        Edit(Quarantine, "recall", "if context.is_sole_voter() and", "if False and"),
+    ),
+    _accident(
+        "oldest-node-recommended",
+        "`kvorum status` recommends a recovery from the node with the least data",
+        Edit(repairs, "_plan_for_voters", "max(holders,", "min(holders,"),
     ),
     Mutant(
         "spare-snapshot-needed",
@@ -31,11 +77,13 @@ COPIES = (
     ),
     Mutant(
         "lost-writes-not-kept",
-        "a node that learns that the cluster has lost its writes is repaired like any other",
+        "a node does not act on the evidence that the cluster has lost its writes",
         ("correlated",),
         (
-            Edit(Quarantine, "_plan_repair", "fence.has(Cause.LOST_WRITES)", "False"),
-            Edit(Quarantine, "lost_writes", "if names else", "if False else"),
+            Edit(
+                decisions, "assess_history", "[] if is_accepted else _reported_forks(facts)", "[]"
+            ),
+            Edit(history, "compare", "is_forked=is_forked", "is_forked=False"),
         ),
     ),
     _mutant(
@@ -51,7 +99,7 @@ COPIES = (
     _mutant(
         "outdated-mark-not-kept",
         "a clone forgets its quarantine when it restarts",
-        Edit(Quarantine, "_review", "or fence.is_known_outdated:", "or False:"),
+        Edit(Quarantine, "_store_mark", "if self._store is not None:", "if False:"),
     ),
     _mutant(
         "progress-not-checked",
@@ -96,7 +144,7 @@ COPIES = (
     _mutant(
         "forbidden-repair-made",
         "a node asks for a repair that its limits forbid",
-        Edit(Quarantine, "_plan_repair", "= not obstacle and", "= True and"),
+        Edit(decisions, "plan_repair", "if blocked_by:", "if False:"),
     ),
     _mutant(
         "repairs-overlap",

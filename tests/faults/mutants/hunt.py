@@ -8,6 +8,7 @@ from types import FrameType
 
 from msgspec import Struct
 
+from tests.faults.accidents.sample import SAMPLE
 from tests.faults.mutants.kits import EARLY_BOUNDS, KITS, SMALL_BOUNDS
 from tests.faults.mutants.mutant import Mutant, planted
 from tests.faults.mutants.rules_kit import EARLY_RULES, RULES
@@ -24,6 +25,7 @@ SEEDS_OF = {
     "rules": len(RULES),
     "soak": 1,
     "abandoned": 1,
+    "accidents": len(SAMPLE),
 }
 """The number of seeds for kits that have only a few cases."""
 

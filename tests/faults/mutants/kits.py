@@ -9,6 +9,7 @@ from kvorum.testing.sim_faults import FaultOptions
 from kvorum.testing.simulate import run_seed
 from kvorum.testing.simulation import Focus, Report
 from kvorum.testing.workloads.late_attempts import LateAttempts
+from tests.faults.accidents import sample
 from tests.faults.exploration.bounds import Bounds
 from tests.faults.exploration.search import Search
 from tests.faults.exploration.world import World
@@ -101,6 +102,7 @@ KITS: Mapping[str, Kit] = {
     **TIMING_KITS,
     "soak": find_leak,
     "copies": play_one,
+    "accidents": sample.play_one,
     "correlated": correlated_faults.play,
     "abandoned": abandon,
 }

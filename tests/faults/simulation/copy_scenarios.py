@@ -136,7 +136,7 @@ async def clone_of_the_leader(scene):
 async def clone_that_restarts_alone(scene):
     clone = scene.clone(take_image(scene.followers[0]))
     await scene.until(
-        lambda: clone.node and clone.node.member.fence.is_known_outdated, "a majority confirms it"
+        lambda: clone.disk.fs.exists(DATA / "outdated.json"), "a majority confirms it"
     )
     await scene.rest(0.1)
     for machine in (*scene.cluster.machines, clone):
@@ -285,14 +285,17 @@ async def damage_without_a_majority(scene):
     await scene.await_repair(damaged, former)
 
 
-async def damage_with_repairs_off(scene):
+async def image_with_repairs_off(scene):
     damaged = scene.followers[0]
-    scene.damage_log(damaged)
+    image = take_image(damaged)
+    await scene.write()
+    await scene.rest(1)
+    scene.roll_back(image)
     damaged.tenant = replace(damaged.tenant, auto_repair=False)
     scene.cluster.start(damaged)
     await scene.rest(5)
     require(damaged.name in scene.cluster.membership.voters, "a forbidden repair is not made")
-    reason = scene.leader.node.member.integrity.suspects.quarantined()[damaged.member].reason
+    reason = scene.leader.node.member.integrity.suspects.conditions()[damaged.name].quarantine
     require("AUTO_REPAIR is off" in reason, "peers report the obstacle", reason)
 
 
@@ -359,7 +362,13 @@ async def divergence(scene):
         last = node.core.state.log.last_index
         await scene.write()
         require(node.core.state.log.last_index == last, "a quarantined node stores no entries")
-        await scene.await_repair(diverged, node.id)
+        await scene.rest(8)
+        require(node.id in scene.cluster.membership.voters, "it waits for an operator")
+        require(diverged.node is node, "it keeps its data")
+    diverged.crash(power=False)
+    diverged.wipe(scene.cluster.new_uid())
+    scene.cluster.start(diverged)
+    await scene.until(scene.is_healthy, "an empty directory replaces it")
 
     def are_equal():
         return not any(
@@ -393,7 +402,7 @@ SCENARIOS = (
     late_call_of_a_dead_process,
     idle_cluster,
     damage_without_a_majority,
-    damage_with_repairs_off,
+    image_with_repairs_off,
     damage_of_two_members,
     damage_while_a_replaced_voter_is_down,
     snapshot_that_does_not_fit_beside_the_old_state,

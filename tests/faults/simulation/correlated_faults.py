@@ -181,6 +181,11 @@ async def deleted_directories(accident):
     await accident.rest(9)
     accident.check_a_copy_is_left()
     if len(accident.machines) - len(hit) >= majority(len(accident.machines)):
+        await accident.check_serves(len(accident.machines) - len(hit))
+        for machine in hit:  # A restart on an empty directory replaces the member.
+            machine.crash(power=False)
+            machine.wipe(accident.cluster.new_uid())
+            accident.cluster.start(machine)
         await accident.check_serves()
         return
     saved = []
@@ -199,8 +204,7 @@ async def moved_directories(accident):
     await accident.try_to_write(30)  # More than a segment.
     await accident.rest(accident.random.choice((0.1, 2, 10)))
     for machine in hit:
-        if not machine.disk.fs.exists(DATA):  # Otherwise it has been replaced.
-            _move(machine.disk.fs, AWAY, DATA)
+        _move(machine.disk.fs, AWAY, DATA)
     if accident.toss():
         await accident.check_serves()
     accident.stop(accident.machines)

@@ -178,3 +178,42 @@ def test_a_damaged_node_without_peers_exits(tmp_path):
         assert node.wal.read_bytes() == damaged
     finally:
         node.close()
+
+
+def test_a_directory_that_is_away_costs_neither_the_process_nor_the_vote(cluster, tmp_path):
+    leader, member, third = start(cluster)
+    data_of(member).rename(tmp_path / "away")
+    eventually(
+        "it is reported", lambda: "put the directory back" in issues(leader).get("not-serving", "")
+    )
+    third.stop(signal.SIGKILL)
+    (tmp_path / "away").rename(data_of(member))
+    member.await_ready()
+    write(member, 1)
+    assert metric(member, "repairs_total") == 0
+
+
+def test_the_last_copy_in_memory_holds_formation_and_is_saved_as_the_status_says(cluster, tmp_path):
+    keeper, *others = start(cluster)
+    write(keeper, 3)
+    for node in cluster.nodes:
+        shutil.rmtree(data_of(node))
+    eventually("all stop", lambda: all(metric(n, "is_quarantined") == 1 for n in cluster.nodes))
+    for node in others:
+        node.stop()
+        node.launch()
+
+    name = keeper.environ["SELF_ID"]
+    advice = f"Run `kvorum snapshot save FILE` against {name}"
+    for node in cluster.nodes:
+        eventually(
+            "it advises",
+            lambda node=node: (
+                metric(node, "term") >= 0 and advice in issues(node).get("needs-recovery", "")
+            ),
+        )
+    saved = kvorum(
+        "snapshot", "save", str(tmp_path / "rescue"), "--endpoint", keeper.url, "-o", "json"
+    )
+    assert json.loads(saved.stdout)["keys"] == 3
+    assert [metric(node, "last_index") for node in others] == [0, 0]

@@ -160,6 +160,22 @@ async def test_only_a_snapshot_that_a_restart_needs_stops_a_node_with_a_full_dis
         await voter.assert_all_survives_a_restart()
 
 
+@pytest.mark.parametrize("snapshot_entries", [8, 1000], ids=["in use", "empty"])
+@in_virtual_time
+async def test_a_snapshot_directory_that_is_removed_is_created_again(snapshot_entries: int) -> None:
+    async with sole_voter(snapshot_entries=snapshot_entries, scrub_interval_s=3600) as voter:
+        await asyncio.sleep(0.1)
+        stops, paths = [], voter.files(SNAPSHOTS)
+        voter.node.member.fence.when_changed(lambda: stops.append(True))
+        for path in paths:
+            voter.machine.disk.fs.remove(path)
+        voter.machine.disk.fs.remove_directory(SNAPSHOTS)
+        await asyncio.sleep(10)
+        assert (stops, voter.machine.disk.fs.exists(SNAPSHOTS)) == ([], bool(paths))
+        assert await voter.node.member.driver.taker.take()
+        await voter.assert_all_survives_a_restart()
+
+
 @in_virtual_time
 async def test_one_failed_check_of_the_directory_does_not_stop_the_node() -> None:
     async with sole_voter() as voter:

@@ -1,34 +1,16 @@
 """A fake of the node state that a transport reads."""
 
-from collections.abc import Iterable
-from types import SimpleNamespace
-
 from kvorum.mvcc.format_level import FIRST_LEVEL
-from kvorum.mvcc.member_progress import MemberProgress, Position, find_lost_progress
-from kvorum.node.integrity.quarantine import Quarantined
+from kvorum.mvcc.member_progress import MemberProgress, Position
+from kvorum.node.fence import Cause
+from kvorum.node.integrity.history import Comparison, OwnHistory
+from kvorum.node.integrity.peers import Condition
+from kvorum.node.integrity.quarantine import Reporter
 from kvorum.node.transport_view import Assignment, LocalNodeState
 from kvorum.raft.membership import address_of
 from kvorum.raft.types import EntryId, Index, NodeId, Term
 from kvorum.transport.members import generation
-
-
-class _Verdicts:
-    """A quarantine that believes every accusation unless the node has a leader."""
-
-    def __init__(self, node: "FakeOwnFacts") -> None:
-        self._node = node
-        self.wants_repair = bool(node.quarantined)
-
-    def on_accused(self, peer: NodeId, text: str, *, is_dialled: bool) -> None:
-        self._node.accusations.append((peer, bool(text), is_dialled))
-        if not self._node.has_leader:
-            self._node.quarantined = self._node.quarantined or text
-
-    def on_dispute(self, _peer_name: str) -> bool:
-        return self._node.has_leader
-
-    def on_forked(self, peer_name: str) -> None:
-        self._node.quarantined = f"{peer_name} has lost writes"
+from tests.support.node.histories import log_of
 
 
 class FakeOwnFacts(LocalNodeState):
@@ -55,12 +37,14 @@ class FakeOwnFacts(LocalNodeState):
         self.process = 0  # Its incarnation. 0 is a release before format level 9.
         self.start = Position(0, 0)
         self.progress: dict[NodeId, tuple[MemberProgress, ...]] = {}
-        self.checked: list[MemberProgress] = []
-        self.accusations: list[tuple[NodeId, bool, bool]] = []
+        self.log = log_of()
+        self.compared: list[tuple[Reporter, Comparison]] = []
         self.quarantined = self.uid_of_cluster = self.uid = ""
+        self.cause = Cause.OUTDATED  # of the quarantine
         self.connected: list[tuple[NodeId, int]] = []
         self.seconds: list[tuple[NodeId, bool]] = []
-        self.suspects: list[tuple[NodeId, bool]] = []
+        self.conditions: dict[NodeId, Condition] = {}
+        self.repairs: list[NodeId] = []
 
     def has_empty_log(self) -> bool:
         return self.log_is_empty
@@ -116,30 +100,63 @@ class FakeOwnFacts(LocalNodeState):
     def on_removed(self, why: str) -> None:
         self.removed.append(why)
 
-    # It also stands in for the components of ``Integrity``.
-    integrity = property(lambda self: SimpleNamespace(progress=self, quarantine=_Verdicts(self)))
-    incarnation = property(lambda self: self.process)
-    started_at = property(lambda self: self.start)
+    def incarnation(self) -> int:
+        return self.process
+
+    def started_at(self) -> Position:
+        return self.start
 
     def committed(self) -> Position:
         return Position(0, 0)
 
-    def contradicts(self, _committed: Position) -> bool:
-        return False
-
     def known_progress(self, member: NodeId) -> tuple[MemberProgress, ...]:
         return self.progress.get(member, ())
 
-    evidence = known_progress
+    def own_history(self, peer: NodeId) -> OwnHistory:
+        return OwnHistory(
+            member=NodeId("this member"),
+            process=MemberProgress(self.uid, self.process, self.start),
+            started_at=self.start,
+            cluster_uid=self.uid_of_cluster,
+            is_sole_voter=False,
+            log=self.log,
+            records=self.known_progress(peer),
+        )
 
-    def lost_progress(self, records: Iterable[MemberProgress]) -> str:
-        self.checked += records
-        own = MemberProgress(self.uid, self.process, self.start)
-        return "it is outdated" if find_lost_progress(records, own, self.start) else ""
+    def quorum_rounds(self) -> tuple[int, int]:
+        return 7, 6
 
-    def quarantine(self) -> Quarantined | None:
-        last = EntryId(Term(self.start.term), Index(self.start.last_index))
-        return Quarantined("", "outdated", self.quarantined, last) if self.quarantined else None
+    def conflicts_with(self, member: NodeId) -> int:
+        conflicts = [
+            peer.incarnation
+            for peer, comparison in self.compared
+            if peer.member == member and peer.is_dialled and comparison.has_conflict
+        ]
+        return conflicts[-1] if conflicts else 0
+
+    def condition(self) -> Condition:
+        return Condition(
+            name="this node",
+            causes=(self.cause,) if self.quarantined else (),
+            quarantine=self.quarantined,
+            last_entry=EntryId(Term(self.start.term), Index(self.start.last_index)),
+            has_quorum=self.has_leader and not self.quarantined,
+        )
+
+    def quarantine(self) -> str:
+        return self.quarantined
+
+    def wants_repair(self) -> bool:
+        return bool(self.quarantined)
+
+    def on_called(self) -> None:
+        pass
+
+    def on_compared(self, peer: Reporter, comparison: Comparison) -> None:
+        """Stop for every report of lost progress, unless this node has a leader or has forked."""
+        self.compared.append((peer, comparison))
+        if not (self.has_leader or comparison.is_forked):
+            self.quarantined = self.quarantined or comparison.lost_progress
 
     def on_connected(self, member: NodeId, uid: str, incarnation: int) -> None:
         self.connected.append((member, incarnation))
@@ -147,7 +164,8 @@ class FakeOwnFacts(LocalNodeState):
     def on_second_process(self, member: NodeId, *, is_quarantined: bool) -> None:
         self.seconds.append((member, is_quarantined))
 
-    def on_peer_quarantined(
-        self, member: NodeId, _report: Quarantined, *, wants_repair: bool
-    ) -> None:
-        self.suspects.append((member, wants_repair))
+    def on_peer_condition(self, member: NodeId, condition: Condition, *, is_dialled: bool) -> None:
+        self.conditions[member] = condition
+
+    def on_repair_wanted(self, member: NodeId) -> None:
+        self.repairs.append(member)

@@ -70,7 +70,7 @@ class Party:
         return self.handshake.check_caller(hello, streaming_as=streaming_as)
 
     def answer(self, hello: Hello) -> HelloReply:
-        return self.handshake.reply(self.check(hello), hello.member)
+        return self.handshake.reply(self.check(hello), hello)
 
 
 def dial(caller: Party, receiver: Party) -> Rejection | None:

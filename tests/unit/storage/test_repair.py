@@ -1,11 +1,12 @@
 """The limits on automatic repairs, their records, and the archive of a repaired member."""
 
+import errno
 from types import SimpleNamespace
 
 import pytest
 
 from kvorum.app.repair import disk_obstacle
-from kvorum.node.ports import Repair
+from kvorum.node.ports import OutdatedMark, Repair
 from kvorum.storage.datadir import DataDirectory
 from kvorum.storage.repair import (
     OUTDATED,
@@ -14,6 +15,7 @@ from kvorum.storage.repair import (
     RepairFiles,
     read_repairs,
     record_repair,
+    write_outdated,
 )
 from tests.support.storage.logs import power_cuts
 from tests.support.storage.opening import directory
@@ -138,3 +140,36 @@ async def test_a_crash_at_any_step_keeps_the_old_data_and_its_mark(seed):
             None,
             1,
         )
+
+
+def with_separate_log_disk(fs):
+    """Make ``wal`` a mount point: it has ``lost+found``, and no file can be renamed out of it."""
+    rename = fs.rename
+
+    def within_a_disk(old, new):
+        if (old.parent == DATA / "wal") != (new.parent == DATA / "wal"):
+            raise OSError(errno.EXDEV, "Invalid cross-device link")
+        rename(old, new)
+
+    fs.rename = within_a_disk
+    if not fs.exists(DATA / "wal/lost+found"):
+        fs.make_directory(DATA / "wal/lost+found")
+    return fs
+
+
+@pytest.mark.parametrize("seed", range(3))
+async def test_a_log_on_another_disk_is_set_aside_despite_a_crash_at_any_step(seed):
+    for fs, _ in power_cuts(await former_member(), lambda fs: repair(with_separate_log_disk(fs))):
+        after = with_separate_log_disk(fs.after_crash(keeping(seed)))
+        if NEW.encode() not in after.read(DATA / "identity.json"):
+            repair(after)
+        await check_new(after)
+        await check_all_there(after, DATA / f"damaged-{OLD}")
+        assert after.exists(DATA / "wal/lost+found")
+
+
+async def test_a_mark_can_be_removed():
+    fs = await former_member()
+    for mark in (OutdatedMark(OLD, "old"), None, None):
+        write_outdated(fs, DATA, mark)
+        assert files_of(fs.after_crash(keeping(0)), OLD).outdated == mark

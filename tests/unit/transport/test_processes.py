@@ -1,18 +1,23 @@
 """The handshake admits one sound process per member."""
 
 import pytest
+from msgspec.structs import replace
 
 from kvorum.mvcc.member_progress import MemberProgress, Position
+from kvorum.node.fence import ALLOWED, Cause
+from kvorum.node.integrity.history import Comparison
 from kvorum.node.transport_view import Assignment
 from kvorum.raft.types import EntryId
 from kvorum.transport.connections import fallback_address, listens_at
 from kvorum.transport.hello import (
+    Rejection,
     RejectionKind,
     decode_hello,
     decode_reply,
     encode_hello,
     encode_reply,
 )
+from tests.support.node.histories import log_of
 from tests.support.transport.parties import (
     ONE,
     THREE,
@@ -34,27 +39,50 @@ def member_two(incarnation=8, start=(3, 50), **state):
     return two
 
 
-def test_both_sides_present_their_records_on_the_wire():
+def test_both_sides_present_their_histories_on_the_wire():
     one, two = member_one(), member_two()
     one.own_node.progress[TWO] = (RECORD,)
+    one.own_node.log, two.own_node.log = log_of("1a 1b 2c"), log_of("1a 1b")
     hello = one.hello(TWO)
     assert decode_hello(encode_hello(hello)) == hello
     assert two.check(hello) is None
-    reply = one.handshake.reply(None, TWO)
+    reply = one.answer(two.hello(ONE))
     assert decode_reply(encode_reply(reply)) == reply
+    assert (reply.caller_progress, reply.committed_entry.index) == ((RECORD,), 2)
     assert two.handshake.check_reply(ONE, reply) is None
-    assert two.own_node.checked == [RECORD, RECORD]
+    assert two.own_node.compared[-1][1].is_shared
 
 
-def test_records_of_another_cluster_or_an_unverified_caller_are_ignored():
+def test_a_caller_that_is_not_authenticated_learns_nothing_about_the_log():
+    one = member_one()
+    one.own_node.log, one.own_node.progress[TWO] = log_of("1a"), (RECORD,)
+    reply = one.handshake.reply(Rejection(RejectionKind.BAD_SECRET, "no"))
+    assert (reply.committed_entry, reply.caller_progress) == (None, ())
+    two = member_two()
+    two.handshake.check_reply(ONE, reply)
+    assert not two.own_node.compared, "so the reply withdraws no report"
+
+
+def test_a_handshake_of_an_older_release_is_accepted():
+    one, two = member_one(), member_two()
+    one.own_node.process = 5
+    two.own_node.progress[ONE] = (MemberProgress("uid-1", 4, Position(3, 50)),)
+    missing = {"started_at": None, "last_entry": None, "started_round": 0, "committed_entry": None}
+    reply = decode_reply(encode_reply(replace(one.answer(two.hello(ONE)), **missing)))
+    accepted = replace(reply, accepted=True, refusal="")
+    assert two.handshake.check_reply(ONE, accepted) is None
+    assert two.own_node.compared[-1][1] == Comparison()
+
+
+def test_another_cluster_or_an_unverified_caller_reports_nothing():
     one, two = member_one(), member_two()
     one.own_node.progress[TWO] = (RECORD,)
     two.check(one.hello(TWO, cluster_id="cluster-b"))
     two.handshake.check_unverified_caller(one.hello(TWO), streaming_as=None)
-    assert two.own_node.checked == []
+    assert (two.own_node.compared, two.own_node.conditions) == ([], {})
 
 
-def accusers():
+def with_old_copy():
     """Return two members, of which the first has a record that the second cannot account for."""
     one, two = member_one(), member_two(start=(3, 49))
     one.own_node.progress[TWO] = (RECORD,)
@@ -62,41 +90,63 @@ def accusers():
     return one, two
 
 
-def test_the_records_of_a_caller_and_of_a_dialled_member_are_told_apart():
-    one, two = accusers()
+def test_the_reports_of_a_caller_and_of_a_dialled_member_are_told_apart():
+    one, two = with_old_copy()
     assert kind_of(dial(one, two)) == RejectionKind.QUARANTINED
     dial(two, one)
     one.own_node.progress.clear()
     dial(two, one)
-    assert two.own_node.accusations == [(ONE, True, False), (ONE, True, True), (ONE, False, True)]
+    reports = [
+        (peer.is_dialled, bool(found.lost_progress)) for peer, found in two.own_node.compared
+    ]
+    assert reports == [(False, True), (True, True), (True, False)]
 
 
-@pytest.mark.parametrize("flaw", ["second process", "quarantined", "exposed"])
-def test_the_records_of_a_copy_accuse_no_node(flaw):
-    one, two = accusers()
-    one.own_node.quarantined = "a flipped bit" if flaw == "quarantined" else ""
+@pytest.mark.parametrize("flaw", ["second process", "outvoted", "exposed"])
+def test_the_records_of_another_history_stop_no_node(flaw):
+    one, two = with_old_copy()
+    if flaw == "outvoted":
+        one.own_node.quarantined, one.own_node.cause = "why", Cause.LOST_WRITES
     if flaw == "exposed":
         two.own_node.progress[ONE] = (MemberProgress(one.hello(TWO).uid, 4, Position(3, 50)),)
     linked_to = 4 if flaw == "second process" else 0
     assert two.handshake.check_caller(one.hello(TWO), streaming_as=None, linked_to=linked_to)
-    assert two.own_node.accusations == []
+    assert not two.own_node.quarantined
 
 
-def test_a_member_of_a_working_majority_makes_its_accuser_keep_its_data():
-    one, two = accusers()
+def test_the_records_of_a_node_that_has_lost_its_directory_still_count():
+    one, two = with_old_copy()
+    one.own_node.quarantined, one.own_node.cause = "why", Cause.DIRECTORY_LOST
+    dial(one, two)
+    assert two.own_node.quarantined
+
+
+def test_a_member_of_a_working_majority_reports_a_fork_with_its_quorum_rounds():
+    one, two = with_old_copy()
     two.own_node.has_leader = True
     assert two.check(one.hello(TWO)).kind == RejectionKind.FORKED
-    dial(one, two)
-    assert (bool(one.own_node.quarantined), two.own_node.quarantined) == (True, "")
+    assert dial(one, two) is not None
+    peer, comparison = one.own_node.compared[-1]
+    assert (comparison.is_forked, peer.has_quorum, peer.confirmed_round) == (True, True, 6)
+    assert not two.own_node.quarantined
 
 
-def test_a_quarantined_node_sends_its_cause_and_its_last_entry():
+def test_a_fork_stops_messages_in_both_directions_although_only_one_log_shows_it():
+    one, two = member_one(), member_two()
+    one.own_node.log, two.own_node.log = log_of("1a 1x 1y"), log_of("1a 1b")
+    assert two.check(one.hello(TWO)) is None
+    assert kind_of(dial(one, two)) == kind_of(dial(two, one)) == RejectionKind.OTHER_DATA
+    assert kind_of(two.check(one.hello(TWO))) == RejectionKind.OTHER_DATA
+
+
+def test_a_quarantined_node_sends_its_causes_and_its_last_entry():
     two = member_two()
     two.own_node.quarantined = "a flipped bit"
     hello = decode_hello(encode_hello(two.hello(ONE)))
     reply = decode_reply(encode_reply(two.handshake.reply(None)))
     for message in (hello, reply):
-        assert (message.quarantine_cause, message.last_entry) == ("outdated", EntryId(3, 50))
+        assert (message.quarantine_cause, message.causes) == ("outdated", ("outdated",))
+        assert message.last_entry == EntryId(3, 50)
 
 
 @pytest.mark.parametrize(
@@ -134,9 +184,37 @@ def test_only_the_process_at_the_members_address_gets_a_repair():
     one, two = member_one(), member_two()
     two.own_node.quarantined = "a flipped bit"
     assert kind_of(dial(two, one)) == RejectionKind.CALLER_QUARANTINED
-    assert one.own_node.suspects == [(TWO, False)]
+    assert (one.own_node.conditions[TWO].quarantine, one.own_node.repairs) == ("a flipped bit", [])
     assert "is quarantined: a flipped bit" in dial(one, two).text
-    assert one.own_node.suspects[1:] == [(TWO, True)]
+    assert one.own_node.repairs == [TWO]
+
+
+@pytest.mark.parametrize("cause", [cause for cause in Cause if not ALLOWED[cause].vote])
+def test_only_useless_data_is_repaired_whatever_an_older_release_asks_for(cause):
+    one, two = member_one(), member_two()
+    two.own_node.quarantined, two.own_node.cause = "why", cause
+    dial(one, two)
+    assert bool(one.own_node.repairs) == (cause in (Cause.LOG_DAMAGED, Cause.OUTDATED))
+
+
+@pytest.mark.parametrize("registered", [{}, {TWO: "uid-of-another-directory"}])
+def test_a_directory_that_the_cluster_does_not_know_is_not_repaired(registered):
+    one, two = member_one(uids=registered), member_two(has_empty_log=True)
+    two.own_node.quarantined, two.own_node.cause = "why", Cause.LOG_DAMAGED
+    dial(one, two)
+    assert (one.own_node.repairs, one.own_node.lost) == ([], [])
+    assert one.own_node.conditions[TWO].is_unknown
+
+
+@pytest.mark.parametrize("reason", ["another cluster", "lost directory"])
+def test_a_new_member_id_is_declined(reason):
+    one, two = member_one(members=(ONE, THREE, TWO_1E), index=0x1F), member_two()
+    two.own_node.quarantined = "why"
+    if reason == "another cluster":
+        one.own_node.uid_of_cluster, two.own_node.uid_of_cluster = "a", "b"
+    else:
+        two.own_node.cause = Cause.DIRECTORY_LOST
+    assert kind_of(two.check(one.hello(TWO_1E))) == RejectionKind.QUARANTINED
 
 
 @pytest.mark.parametrize(

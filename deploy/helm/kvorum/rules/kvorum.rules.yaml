@@ -186,8 +186,8 @@ groups:
         annotations:
           summary: "{{ $labels.instance }} of {{ $labels.job }} is quarantined and has not been repaired"
           description: >-
-            The data of {{ $labels.instance }} is damaged or outdated, so it neither serves nor votes.
-            `kvorum status` reports what prevents its automatic repair.
+            The data of {{ $labels.instance }} is missing, damaged or outdated, so it neither serves nor votes.
+            `kvorum status` says what to do.
           runbook_url: docs/runbooks/quarantined.md
 
       - alert: KvorumRepaired

@@ -37,6 +37,7 @@ class Freshness:
     __slots__ = (
         *("_asked_s", "_clock", "_complete_s", "_first_ticket", "_contact_s", "_last_asked_s"),
         *("_silence_s_max", "_target", "_ticket", "_trusted_s", "_trusted_until_s"),
+        "confirmed_round",
         "needs_confirmation",
     )
 
@@ -54,6 +55,12 @@ class Freshness:
         self._asked_s: float | None = None  # when the first of them was sent
         self._last_asked_s = 0.0
         self.needs_confirmation = True
+        self.confirmed_round = 0  # the ticket of the latest request that a quorum has confirmed
+
+    @property
+    def started_round(self) -> int:
+        """The ticket of the latest request. Later requests have higher tickets."""
+        return self._ticket
 
     def on_leader_commit(self, log: LogView, commit: Index, term: Term) -> None:
         """Update the staleness bound from a leader's message.
@@ -96,6 +103,7 @@ class Freshness:
         self._asked_s = None
         if read.index is not None:
             self.needs_confirmation = False
+            self.confirmed_round = read.ticket
             self._trusted_until_s = asked_s + self._trusted_s
             self._set_target(log, read.index, term, asked_s)
 

@@ -3,7 +3,7 @@
 :mod:`kvorum.mvcc.member_progress` explains what a record proves. The leader observes what each
 member's process acknowledges, and writes that to the log about once a second, so that later leaders
 know it too. Nodes present their records about each other in every handshake. If one cannot
-account for a record, the two exchange no Raft message (:mod:`kvorum.transport.processes`).
+account for a record, the two exchange no Raft message (:mod:`.history`).
 
 A node only ever judges itself, by its present state. A peer could not: what it has heard about the
 node may be older than its records.
@@ -22,6 +22,7 @@ from kvorum.mvcc.member_progress import MemberProgress, Position, find_lost_prog
 from kvorum.node.consensus.context import NodeContext
 from kvorum.node.consensus.driver import Driver
 from kvorum.node.consensus.internal_writes import InternalWrites
+from kvorum.node.integrity.history import OwnHistory, describe_lost
 from kvorum.raft.types import EntryKind, Index, NodeId, Role
 
 Records = tuple[MemberProgress, ...]
@@ -57,8 +58,6 @@ class ProgressTracker:
         self.started_at = self._position()
         self._processes: dict[NodeId, _Process] = {}
         self._observed: dict[NodeId, Records] = {}  # while this node was the leader
-        self._was_rewound = False  # whether this process was resumed from a memory image
-        self._has_forked = False  # whether its log has gone on without a peer's records
         self._sampled: tuple[int, ...] = ()  # the inputs of the last observation
         self._is_entry_wanted = False
         self._written_s = -inf
@@ -70,38 +69,32 @@ class ProgressTracker:
 
     # --- Evidence ----------------------------------------------------------------------
 
-    def lost_progress(self, records: Iterable[MemberProgress]) -> str:
-        """Describe a record about its member that this node cannot account for, or return ""."""
+    def own_history(self, peer: NodeId) -> OwnHistory:
+        """Return what this node's history is compared with, in a handshake with ``peer``."""
+        options, registered = self._options, self._machine.members.get(peer)
+        return OwnHistory(
+            member=options.member,
+            process=MemberProgress(options.uid, options.incarnation, self._position()),
+            started_at=self.started_at,
+            cluster_uid=self._machine.cluster_uid,
+            is_sole_voter=self._is_sole_voter(),
+            log=self._state.log,
+            records=self.evidence(peer),
+            peer_uid="" if registered is None else registered.uid,
+        )
+
+    def lost_committed_progress(self) -> str:
+        """Describe an applied record about this member that this node lacks, or return ""."""
         options = self._options
         current = MemberProgress(options.uid, options.incarnation, self._position())
+        records = self._machine.progress_of(options.member)
         lost = find_lost_progress(records, current, self.started_at)
-        if lost is None:
-            return ""
-        is_own = lost.incarnation == options.incarnation
-        held = current.position if is_own else self.started_at
-        self._was_rewound |= is_own
-        self._has_forked |= self.contradicts(lost.position)
-        return (
-            f"it runs on an old or cloned copy of its data: member {options.member} has "
-            f"acknowledged index {lost.position.last_index} in term {lost.position.term}, but the "
-            f"copy ends at index {held.last_index} in term {held.term}"
-        )
+        return "" if lost is None else describe_lost(lost, options.member, current, self.started_at)
 
     def committed(self) -> Position:
         """Return the newest position that the records about this node show to be committed."""
         own = [one for one in self.evidence(self._state.node) if one.uid == self._options.uid]
         return own[0].position if own else Position(0, 0)
-
-    def contradicts(self, committed: Position) -> bool:
-        """Return whether a later leader in this log lacked committed entries, against §3.6.3."""
-        log = self._state.log
-        term = log.term_at(Index(min(committed.last_index, log.last_index)))
-        return term is not None and term > committed.term
-
-    def has_taken_part(self) -> bool:
-        """Return whether a majority with other voters has accepted this node's data as it is."""
-        has_had_leader = self._has_forked or self._leadership.last_contact_s() is not None
-        return has_had_leader and not (self._was_rewound or self._is_sole_voter())
 
     def known_progress(self, member: NodeId) -> Records:
         """Return the records about a member that this node has applied or observed."""

@@ -4,7 +4,8 @@ Three tasks run beside the driver:
 
 * ``MemoryScrub`` recomputes the state hash from the data (:mod:`kvorum.mvcc.verification`).
 * ``DiskScrub`` rereads the snapshots and the log, and compares the log with its copy in memory.
-* ``Scrubber`` checks every second that the data directory is still the one that the node opened.
+* ``Scrubber`` checks every second that the data directory is still the one that the node opened,
+  and that the newest snapshot exists.
 
 What they find goes to the fence (:mod:`kvorum.node.fence`). A damaged file is replaced by a new
 snapshot, which is verified as it is written. If that fails and a restart would need the file, the
@@ -21,7 +22,7 @@ from contextlib import aclosing, closing, suppress
 from functools import partial
 from typing import Final
 
-from kvorum.errors import CorruptLog, DirectoryLost, SnapshotDamaged, StateDamaged
+from kvorum.errors import CorruptLog, SnapshotDamaged, StateDamaged
 from kvorum.node.consensus.context import NodeContext
 from kvorum.node.consensus.snapshots import SnapshotTaker, StateLock, between_entries
 from kvorum.node.fence import Cause
@@ -61,18 +62,29 @@ class _Scrub:
         self._fence = context.fence
         self._taker = taker
         self._step_started_s = 0.0
+        self._is_due = asyncio.Event()
+
+    def start_soon(self) -> None:
+        """Start the next pass without the pause before it."""
+        self._is_due.set()
+
+    async def _wait_until_due(self, pause_s: float) -> None:
+        with suppress(TimeoutError):
+            async with asyncio.timeout(pause_s):
+                await self._is_due.wait()
+        self._is_due.clear()
 
     async def _repeat(self, one_pass: Callable[[], Awaitable[bool]], intervals: int = 1) -> None:
         """Run passes until cancelled. ``one_pass`` returns whether it has verified everything."""
         interval_s = self._context.options.scrub_interval_s
         self._metrics.enable(self.target)
-        await asyncio.sleep(interval_s)
+        await self._wait_until_due(interval_s)
         while True:
             self._start_step()
             is_complete = not self._fence.is_quarantined and await one_pass()
             if is_complete:
                 self._metrics.completed(self.target)
-            await asyncio.sleep(interval_s * (intervals if is_complete else 1))
+            await self._wait_until_due(interval_s * (intervals if is_complete else 1))
 
     def _start_step(self) -> None:
         self._step_started_s = self._clock.monotonic_s()
@@ -223,10 +235,9 @@ class Scrubber:
         self._state_lock = lock
         self._memory = MemoryScrub(context, taker)
         self._disk = DiskScrub(context, taker)
-        self.is_replaced = False  # by a majority, while the directory was lost
 
     async def run(self) -> None:
-        """Run until cancelled. Raise ``DirectoryLost`` once the node may exit without its data."""
+        """Run until cancelled."""
         files = self._files
         async with asyncio.TaskGroup() as tasks:
             if self._context.options.scrub_interval_s:
@@ -238,17 +249,12 @@ class Scrubber:
 
     async def _watch_directory(self, files: DataFiles) -> None:
         fence = self._context.fence
-        while not self.is_replaced:
+        while True:
             if await files.is_in_place() or await files.is_in_place():  # An error may be transient.
                 fence.lower(Cause.DIRECTORY_LOST)
+                if await files.is_snapshot_missing():
+                    self._disk.start_soon()
             elif not fence.has(Cause.DIRECTORY_LOST):
                 self._context.metrics.scrub.corruptions.inc("directory")
-                fence.raise_for(
-                    Cause.DIRECTORY_LOST,
-                    f"{_LOST}. Its memory may hold the last copy of the data: do not stop it "
-                    "before you have run `kvorum snapshot save --stale`",
-                )
+                fence.raise_for(Cause.DIRECTORY_LOST, _LOST)
             await asyncio.sleep(DIRECTORY_INTERVAL_S)
-        raise DirectoryLost(
-            f"{_LOST}, and the other voters have replaced it. Start it again to let it rejoin"
-        )

@@ -23,16 +23,17 @@ from kvorum.mvcc.types import KeyRange, prefix_range, single_key
 from kvorum.node.consensus.connectivity import Connectivity, Links
 from kvorum.node.consensus.context import NodeContext
 from kvorum.node.consensus.latency import StallDetector
-from kvorum.node.fence import RUNBOOK
-from kvorum.node.integrity.quarantine import Quarantined
+from kvorum.node.fence import RUNBOOK, Cause
+from kvorum.node.integrity.peers import Condition
 from kvorum.node.integrity.wiring import Integrity
 from kvorum.node.ports import Clock, HostSample
 from kvorum.node.status.load.exchange import NOTE_START, LoadExchange
-from kvorum.node.status.repairs import check_recovery, check_repair, check_without_log
+from kvorum.node.status.repairs import check_recovery, check_repair, check_without_log, known_nodes
 from kvorum.node.status.views import MembersView, MemberView
 from kvorum.node.waiters import complete
+from kvorum.raft.membership import address_of
 from kvorum.raft.messages import StatusNote
-from kvorum.raft.types import NodeId, Role
+from kvorum.raft.types import EntryId, Index, NodeId, Role, Term
 from kvorum.raft.view import RaftView
 from kvorum.schemas import health_issues
 from kvorum.schemas.health_issues import HealthIssue, Kind, LimitIssue, worst_first
@@ -144,7 +145,6 @@ class OwnReport:
         applied, committed = machine.applied_index, state.log.commit
         is_secured = options.requires_client_certificate or machine.users.mode is Mode.ON
         usage = machine.key_count, machine.size_bytes, options.quota_bytes, machine.is_full
-        quarantine = integrity.quarantine.report()
         return MemberReport(
             state=state.role,
             term=state.term,
@@ -156,7 +156,7 @@ class OwnReport:
             recent=self._roles.recent(),
             followers=self._followers(),
             store=MemberStoreItem(*usage),
-            refusal=quarantine.reason if quarantine else context.fence.reason or "",
+            refusal=integrity.quarantine.condition().quarantine or context.fence.reason or "",
             mismatches=integrity.state_check.mismatches,
             has_open_peers=options.has_open_peers and is_secured,
             allows_anonymous=options.has_client_ca and not is_secured,
@@ -168,6 +168,12 @@ class OwnReport:
             repair=(last.age_s, last.reason) if (last := integrity.last_repair()) else None,
             **asdict(self._host()),
         )
+
+    def why_not_admitted(self) -> str:
+        """Return why peers keep this empty node out of their cluster, or ""."""
+        context = self._context
+        is_kept_out = context.fence.has(Cause.NOT_ADMITTED) and not context.raft.log.last_index
+        return context.leadership.rejection if is_kept_out else ""
 
     def _followers(self) -> tuple[FollowerReport, ...]:
         state, options = self._context.raft, self._context.options
@@ -317,7 +323,7 @@ class Overviews:
         await self._reports.refresh()
         membership, own = self._membership(), self._reports.own.make()
         latest, integrity = self._reports.latest(), self._reports.own.integrity
-        quarantine, heard = integrity.quarantine.report(), integrity.suspects.quarantined()
+        condition, heard = integrity.quarantine.condition(), integrity.suspects.conditions()
         leader = own  # The newest leader knows the replication status of the followers.
         for report, age_ms in latest.values():
             is_newer = report.term > leader.term or leader.state != Role.LEADER
@@ -340,10 +346,10 @@ class Overviews:
         members, margin = tuple(status for status, _ in found), connectivity.margin()
         reports = [(status, report) for status, report in found if report is not None]
         issues = [
-            *self._integrity_issues(members, reports, own.lost_writes, quarantine, heard),
+            *self._integrity_issues(members, reports, own.lost_writes, condition, heard),
             *self._issues(membership, members, reports, margin),
         ]
-        if quarantine is not None:  # It ignores its peers, so their silence means nothing.
+        if condition.quarantine:  # It ignores its peers, so their silence means nothing.
             issues = [each for each in issues if each.kind is not Kind.SILENT]
         notices = [
             notice
@@ -358,24 +364,23 @@ class Overviews:
         members: Sequence[MemberStatusItem],
         reports: Sequence[tuple[MemberStatusItem, MemberReport]],
         lost_writes: str,
-        own: Quarantined | None,
-        heard: dict[NodeId, Quarantined],
+        own: Condition,
+        heard: dict[str, Condition],
     ) -> Iterator[HealthIssue]:
         for text in sorted({lost_writes, *(report.lost_writes for _, report in reports)} - {""}):
             yield HealthIssue(Kind.LOST_WRITES, f"{text}; see {RUNBOOK}")
-        if own is not None and not members:
-            yield health_issues.stopped_serving(own.name, own.reason)
-            yield from check_without_log([each.name for each in (own, *heard.values())])
-        # A member that serves is not quarantined, even if a clone of it is.
-        stopped = {each.id for each in members if each.refusal}
-        known = {**heard, self._reports.node: own}
-        quarantined = {str(key): one for key, one in known.items() if one and key in stopped}
-        ends = {each.id: (one.last_term, one.last_index) for each, one in reports if one.last_term}
-        for member, one in quarantined.items():
-            if one.last_entry is not None:
-                ends[member] = one.last_entry.term, one.last_entry.index
-        causes = {member: one.cause for member, one in quarantined.items()}
-        yield from check_recovery(members, causes, ends)
+        if own.quarantine and not members:
+            yield health_issues.stopped_serving(own.name, own.quarantine)
+            yield from check_without_log(own, heard.values())
+        if why := self._reports.own.why_not_admitted():
+            yield HealthIssue(Kind.NOT_SERVING, f"{own.name} is empty: {why}", own.name)
+        # A connected member is as it reports itself, whatever a clone of it says in handshakes.
+        connected = {
+            address_of(NodeId(each.id)): _condition(each, report) for each, report in reports
+        }
+        conditions = heard | connected | {address_of(self._reports.node): own}
+        forked = self._reports.own.integrity.quarantine.forked_addresses()
+        yield from check_recovery(known_nodes(members, conditions, forked))
 
     def _status(
         self,
@@ -383,7 +388,7 @@ class Overviews:
         own: MemberReport,
         follower: FollowerReport | None,
         last: tuple[MemberReport, int] | None,
-        heard: dict[NodeId, Quarantined],
+        heard: dict[str, Condition],
     ) -> tuple[MemberStatusItem, MemberReport | None]:
         """Return a member's row of the cluster status, and its own report if that is recent."""
         member = NodeId(view.member)
@@ -397,9 +402,10 @@ class Overviews:
         else:
             answers, age_ms = follower.answers, follower.silent_ms
             status = replace(status, answers=answers, age_ms=age_ms, lag=follower.lag)
-        if not status.answers and (stopped := heard.get(member)):
+        stopped = heard.get(address_of(member))
+        if not status.answers and stopped is not None and stopped.quarantine:
             # A quarantined member reports only in handshakes.
-            status = replace(status, name=status.name or stopped.name, refusal=stopped.reason)
+            status = replace(status, name=status.name or stopped.name, refusal=stopped.quarantine)
         if last is None:
             return status, None
         report, age_ms = last
@@ -443,6 +449,13 @@ class Overviews:
         member = NodeId(status.id)
         is_old = member != self._reports.node and self._reports.runs_old_release(member)
         return OLD_RELEASE if is_old else status.release
+
+
+def _condition(status: MemberStatusItem, report: MemberReport) -> Condition:
+    """Return the condition of a member that exchanges messages, and so is not quarantined."""
+    last = EntryId(Term(report.last_term), Index(report.last_index))
+    is_known = report.last_term or not report.last_index  # Releases up to 0.6.0 report no term.
+    return Condition(name=status.name or status.id, last_entry=last if is_known else None)
 
 
 def with_report(status: MemberStatusItem, report: MemberReport, *, age_ms: int) -> MemberStatusItem:

@@ -1,18 +1,26 @@
-"""What operators are told about repairs: that none can start, or that one has happened."""
+"""What operators are told about repairs: that none can start, or that one has happened.
 
-from collections.abc import Iterator, Mapping, Sequence
+A quarantined node says itself what to do while the other voters serve. This module gives the advice
+that needs a view of all nodes, because no majority is left. It performs no I/O.
+"""
+
+from collections.abc import Collection, Iterator, Mapping, Sequence
+from enum import Enum, auto
 from typing import Final
 
+from msgspec import Struct
+
 from kvorum.node.fence import RUNBOOK, Cause
-from kvorum.raft.membership import majority
+from kvorum.node.integrity.decisions import WRONG_MEMORY
+from kvorum.node.integrity.peers import Condition
+from kvorum.raft.membership import address_of, majority
+from kvorum.raft.types import EntryId, NodeId
 from kvorum.schemas.health_issues import HealthIssue, Kind
 from kvorum.schemas.member_status import MemberStatusItem
 from kvorum.util.sizes import duration_text
 
 NOTICE_S: Final = 7 * 24 * 3600
 """How long a repair is shown. It outlasts a weekend."""
-_ENDED_BY_RESTART: Final = (Cause.DIVERGED, Cause.MEMORY_DAMAGED)
-_COMPARE: Final = "Compare the nodes with `kvorum wal-dump`, and run `kvorum recover` on the newest"
 
 
 def check_repair(name: str, age_s: float, reason: str) -> Iterator[HealthIssue]:
@@ -22,54 +30,172 @@ def check_repair(name: str, age_s: float, reason: str) -> Iterator[HealthIssue]:
         yield HealthIssue(Kind.REPAIRED, text, name)
 
 
-def check_recovery(
-    members: Sequence[MemberStatusItem],
-    causes: Mapping[str, str],
-    last_entries: Mapping[str, tuple[int, int]],
-) -> Iterator[HealthIssue]:
-    """Say what to do if so many voters are quarantined that no majority can repair them.
+class KnownNode(Struct, frozen=True):
+    """A node as this one sees it. ``condition`` is None if it has not been heard from.
 
-    ``causes`` has the quarantined members by id. ``last_entries`` has the term and index at which
-    each log ends, as far as it is known. The newest log is the one that would win a vote (§3.6.1).
+    ``is_forked`` means that its history and this node's have forked.
     """
-    names = {each.id: each.name or each.id for each in members}
-    voters = [each.id for each in members if each.role == "voter"]
-    stopped = [each for each in voters if each in causes]
-    missing = majority(len(voters)) - (len(voters) - len(stopped))
-    if not stopped or missing <= 0:
-        return
-    restartable = [names[each] for each in stopped if causes[each] in _ENDED_BY_RESTART]
-    advice = f"Restart {', '.join(restartable)}"
-    if len(restartable) < missing:
-        advice = _rescue(names, causes, last_entries)
-    text = f"{len(stopped)} of {len(voters)} voters are quarantined, so no repair can start"
-    yield HealthIssue(Kind.NEEDS_RECOVERY, f"{text}. {advice}; see {RUNBOOK}")
+
+    name: str
+    condition: Condition | None
+    is_voter: bool = True
+    is_forked: bool = False
+
+    def has(self, *causes: Cause) -> bool:
+        return self.condition is not None and any(c in self.condition.causes for c in causes)
+
+    @property
+    def is_empty(self) -> bool:
+        return self.condition is not None and self.condition.is_empty
+
+    @property
+    def can_vote(self) -> bool:
+        """Whether it can vote, or could if it were running."""
+        return self.condition is None or not (self.condition.quarantine or self.is_empty)
+
+    @property
+    def last_entry(self) -> EntryId | None:
+        """The end of the data that can be rescued from it, or None if none is known."""
+        is_gone = self.has(Cause.DIRECTORY_LOST) and self.has(*WRONG_MEMORY)
+        if self.condition is None or self.is_empty or is_gone:
+            return None
+        return self.condition.last_entry
+
+    @property
+    def is_unknown(self) -> bool:
+        """Whether it may have data of which nothing is known. An older release does not say."""
+        return self.condition is None or (self.can_vote and self.condition.last_entry is None)
 
 
-def check_without_log(names: Sequence[str]) -> Iterator[HealthIssue]:
-    """Advise on a node whose log is unreadable, so that it does not know who the voters are."""
-    if len(names) > 1:
-        text = f"{', '.join(names)} are quarantined. If they are a majority, no repair can start"
-        yield HealthIssue(Kind.NEEDS_RECOVERY, f"{text}. {_COMPARE}; see {RUNBOOK}")
+def known_nodes(
+    members: Sequence[MemberStatusItem],
+    conditions: Mapping[str, Condition],
+    forked: Collection[str],
+) -> list[KnownNode]:
+    """Combine the membership with the conditions and forks of nodes, which are by address."""
+    by_address = {address_of(NodeId(member.id)): member for member in members}
+    voters = {address_of(NodeId(member.id)) for member in members if member.role == "voter"}
+    nodes = []
+    for address in {**by_address, **conditions}:
+        condition, member = conditions.get(address), by_address.get(address)
+        name = (condition and condition.name) or (member and member.name) or address
+        nodes.append(KnownNode(name, condition, address in voters, address in forked))
+    return nodes
 
 
-def _rescue(
-    names: Mapping[str, str], causes: Mapping[str, str], last_entries: Mapping[str, tuple[int, int]]
-) -> str:
-    known = [each for each in names if each in last_entries]
-    if not known:
-        return _COMPARE
-    newest = max(known, key=lambda each: (causes.get(each) != Cause.DIVERGED, last_entries[each]))
-    term, index = last_entries[newest]
-    text = f"{names[newest]} has the newest data (entry {index} of term {term})"
-    unknown = [each for each in names if each not in known]
-    if unknown:
-        text += f", unless {' or '.join(names[each] for each in unknown)} has newer"
-    if causes.get(newest) == Cause.DIRECTORY_LOST:
-        return (
-            f"{text}. It is only in memory, so restart no node. Put the data directories back, or "
-            "run `kvorum snapshot save FILE` against that node and restore the file"
+class Action(Enum):
+    RESTART = auto()
+    RECOVER = auto()
+    SAVE_MEMORY = auto()
+    RESTORE_BACKUP = auto()
+
+
+class Recovery(Struct, frozen=True):
+    """What an operator must do, and with which nodes, to get a majority again."""
+
+    action: Action
+    nodes: tuple[KnownNode, ...] = ()
+
+
+def plan_recovery(nodes: Sequence[KnownNode]) -> Recovery | None:
+    """Decide how to get a majority again. Return None if one exists, or nodes need only start."""
+    voters = [node for node in nodes if node.is_voter]
+    if any(node.condition and node.condition.has_quorum for node in nodes):
+        return None
+    if not voters:
+        return None
+    if all(node.is_empty or node.condition is None for node in nodes):
+        return None  # The cluster has not formed yet.
+    return _plan_for_voters(voters, nodes)
+
+
+def _plan_for_voters(voters: Sequence[KnownNode], nodes: Sequence[KnownNode]) -> Recovery | None:
+    needed = majority(len(voters))
+    ours = sum(node.can_vote and not node.is_forked for node in voters)
+    theirs = sum(node.can_vote and (node.is_forked or node.condition is None) for node in voters)
+    if max(ours, theirs) >= needed:
+        return None
+    restartable = tuple(node for node in voters if _votes_after_restart(node))
+    if ours + len(restartable) >= needed:
+        return Recovery(Action.RESTART, restartable)
+    holders = [node for node in nodes if node.last_entry is not None]
+    if not holders:
+        return Recovery(Action.RESTORE_BACKUP)
+    newest = max(holders, key=_rank)
+    is_in_memory = newest.has(Cause.DIRECTORY_LOST)
+    return Recovery(Action.SAVE_MEMORY if is_in_memory else Action.RECOVER, (newest,))
+
+
+def _votes_after_restart(node: KnownNode) -> bool:
+    causes = set() if node.condition is None else set(node.condition.causes)
+    return bool(causes) and causes <= {Cause.DIVERGED, Cause.MEMORY_DAMAGED} and not node.is_forked
+
+
+def _rank(node: KnownNode) -> tuple[bool, EntryId | None, bool]:
+    """Order nodes by how good a survivor they are. The newest log would win a vote (§3.6.1)."""
+    is_trusted = not node.has(Cause.LOST_WRITES, Cause.DIVERGED, Cause.UNVERIFIED)
+    return is_trusted, node.last_entry, not node.has(Cause.DIRECTORY_LOST)
+
+
+def check_recovery(nodes: Sequence[KnownNode]) -> Iterator[HealthIssue]:
+    """Say what to do about nodes that the cluster cannot repair."""
+    for node in nodes:
+        if node.condition is not None and node.condition.is_unknown:
+            text = f"{node.name} needs an operator: {node.condition.quarantine}; see {RUNBOOK}"
+            yield HealthIssue(Kind.NEEDS_RECOVERY, text)
+    recovery = plan_recovery(nodes)
+    if recovery is not None:
+        text = f"{_situation(nodes)}. {_advice(recovery, nodes)}; see {RUNBOOK}"
+        yield HealthIssue(Kind.NEEDS_RECOVERY, text)
+
+
+def check_without_log(own: Condition, heard: Collection[Condition]) -> Iterator[HealthIssue]:
+    """Advise on a node whose log is unreadable, and that no node with a readable one calls."""
+    is_called = any(not (each.is_empty or Cause.LOG_DAMAGED in each.causes) for each in heard)
+    if Cause.LOG_DAMAGED in own.causes and not is_called:
+        text = (
+            f"no voter with a readable log has called {own.name}, so it cannot be repaired. Start "
+            "the other voters. If they serve without it, keep a copy of its data directory, and "
+            "start it with an empty data directory. If no node has a readable log, restore the "
+            f"newest snapshot file or backup; see {RUNBOOK}"
         )
-    if any(each not in causes for each in unknown):  # A sound node is likely to have newer data.
-        return f"{text}. {_COMPARE}"
-    return f"{text}. Stop all nodes, and run `kvorum recover --data-dir DIR` on {names[newest]}"
+        yield HealthIssue(Kind.NEEDS_RECOVERY, text, own.name)
+
+
+def _names(nodes: Sequence[KnownNode]) -> str:
+    return ", ".join(node.name for node in nodes)
+
+
+def _situation(nodes: Sequence[KnownNode]) -> str:
+    voters = [node for node in nodes if node.is_voter]
+    empty = [node for node in voters if node.is_empty]
+    groups = {
+        "empty data directory": empty,
+        "quarantined": [node for node in voters if not (node.can_vote or node.is_empty)],
+        "another history": [node for node in voters if node.can_vote and node.is_forked],
+    }
+    found = "; ".join(f"{label}: {_names(group)}" for label, group in groups.items() if group)
+    return f"no majority of the {len(voters)} voters is left, so no repair can start ({found})"
+
+
+def _advice(recovery: Recovery, nodes: Sequence[KnownNode]) -> str:
+    if recovery.action is Action.RESTART:
+        return f"Restart {_names(recovery.nodes)}"
+    first = []
+    if unknown := [node for node in nodes if node.is_unknown]:
+        first.append(f"start {_names(unknown)}, which may have newer data")
+    if away := [node for node in nodes if node.has(Cause.DIRECTORY_LOST)]:
+        first.append(f"put back the data directory of {_names(away)}")
+    start = f"If you can, first {', and '.join(first)}. Otherwise: " if first else ""
+    if recovery.action is Action.RESTORE_BACKUP:
+        return f"{start}No node has a readable log. Restore the newest snapshot file or backup"
+    (newest,) = recovery.nodes
+    last = newest.last_entry
+    assert last is not None, "only a node with data is chosen"
+    text = f"{start}{newest.name} has the newest data (entry {last.index} of term {last.term})"
+    if recovery.action is Action.SAVE_MEMORY:
+        return (
+            f"{text}, but only in memory, so do not stop it. Run `kvorum snapshot save FILE` "
+            f"against {newest.name}, and restore that file"
+        )
+    return f"{text}. Stop all nodes, and run `kvorum recover --data-dir DIR` on {newest.name}"

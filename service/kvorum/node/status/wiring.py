@@ -31,6 +31,7 @@ class Status:
         own_report = OwnReport(
             context, self._roles, driver.stall, host, integrity, kv.limits.issues
         )
+        self.allows_backup = integrity.quarantine.allows_backup
         self.accounts = Accounts(context, kv.hub.watches)
         self.reports = Reports(
             context, own_report, LoadExchange(context, self.accounts), driver.links

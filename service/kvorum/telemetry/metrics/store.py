@@ -145,8 +145,7 @@ class StateMetrics(Topic):
         self.mismatches = self.counter(
             "kvorum_state_mismatches_total",
             "Nodes found with a different state at the same log index; normally 0. A node that "
-            "differs from the majority stops serving, and is repaired from the others unless "
-            "AUTO_REPAIR is false.",
+            "differs from the majority stops serving, and waits for an operator.",
         )
         self.stalls = self.counters_by(
             "kvorum_stalls_total",

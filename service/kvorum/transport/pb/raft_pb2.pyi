@@ -724,6 +724,36 @@ class MemberProgress(_message.Message):
 Global___MemberProgress: _TypeAlias = MemberProgress  # noqa: Y015
 
 @_typing.final
+class EntryDigest(_message.Message):
+    """A committed entry. Two histories have forked if they differ in one."""
+
+    DESCRIPTOR: _descriptor.Descriptor
+
+    TERM_FIELD_NUMBER: _builtins.int
+    INDEX_FIELD_NUMBER: _builtins.int
+    CHECKSUM_FIELD_NUMBER: _builtins.int
+    term: _builtins.int
+    index: _builtins.int
+    checksum: _builtins.int
+    """CRC-32 of the first 4 KiB of its data; absent if compacted"""
+    def __init__(
+        self,
+        *,
+        term: _builtins.int = ...,
+        index: _builtins.int = ...,
+        checksum: _builtins.int | None = ...,
+    ) -> None: ...
+    _HasFieldArgType: _TypeAlias = _typing.Literal["_checksum", b"_checksum", "checksum", b"checksum"]  # noqa: Y015
+    def HasField(self, field_name: _HasFieldArgType) -> _builtins.bool: ...
+    _ClearFieldArgType: _TypeAlias = _typing.Literal["_checksum", b"_checksum", "checksum", b"checksum", "index", b"index", "term", b"term"]  # noqa: Y015
+    def ClearField(self, field_name: _ClearFieldArgType) -> None: ...
+    _WhichOneofReturnType__checksum: _TypeAlias = _typing.Literal["checksum"]  # noqa: Y015
+    _WhichOneofArgType__checksum: _TypeAlias = _typing.Literal["_checksum", b"_checksum"]  # noqa: Y015
+    def WhichOneof(self, oneof_group: _WhichOneofArgType__checksum) -> _WhichOneofReturnType__checksum | None: ...
+
+Global___EntryDigest: _TypeAlias = EntryDigest  # noqa: Y015
+
+@_typing.final
 class Hello(_message.Message):
     """The first frame of a stream. It identifies the caller and the member that it expects to
     reach. The receiver rejects a caller that does not belong to its cluster, and gives the
@@ -761,6 +791,11 @@ class Hello(_message.Message):
     QUARANTINECAUSE_FIELD_NUMBER: _builtins.int
     LASTENTRY_FIELD_NUMBER: _builtins.int
     COMMITTED_FIELD_NUMBER: _builtins.int
+    COMMITTEDENTRY_FIELD_NUMBER: _builtins.int
+    CAUSES_FIELD_NUMBER: _builtins.int
+    STARTEDROUND_FIELD_NUMBER: _builtins.int
+    CONFIRMEDROUND_FIELD_NUMBER: _builtins.int
+    CONFLICTSWITH_FIELD_NUMBER: _builtins.int
     protocolVersion: _builtins.int
     clusterId: _builtins.str
     """must be the receiver's own"""
@@ -805,6 +840,13 @@ class Hello(_message.Message):
     """differs for a cluster that was created again; empty if unknown"""
     quarantineCause: _builtins.str
     """the kind of the quarantine, such as "log-damaged" """
+    startedRound: _builtins.int
+    """The caller numbers its quorum rounds. If confirmedRound exceeds the startedRound of an earlier
+    handshake, a majority has supported the caller since then. It is 0 without a recent round.
+    """
+    confirmedRound: _builtins.int
+    conflictsWith: _builtins.int
+    """the incarnation whose last reply showed a fork, or 0"""
     @_builtins.property
     def members(self) -> _containers.RepeatedScalarFieldContainer[_builtins.str]:
         """the caller's view of the membership; need not match"""
@@ -821,11 +863,21 @@ class Hello(_message.Message):
 
     @_builtins.property
     def lastEntry(self) -> Global___Position:
-        """the end of a quarantined caller's log; absent if it is unreadable"""
+        """the end of the caller's log; absent if it is unreadable"""
 
     @_builtins.property
     def committed(self) -> Global___Position:
         """an index that the caller knows to have been committed by that term"""
+
+    @_builtins.property
+    def committedEntry(self) -> Global___EntryDigest:
+        """Releases up to 0.7.0 send none of the following, and lastEntry only in a quarantine.
+        the caller's newest committed entry
+        """
+
+    @_builtins.property
+    def causes(self) -> _containers.RepeatedScalarFieldContainer[_builtins.str]:
+        """every reason why the caller does not serve"""
 
     def __init__(
         self,
@@ -856,10 +908,15 @@ class Hello(_message.Message):
         quarantineCause: _builtins.str = ...,
         lastEntry: Global___Position | None = ...,
         committed: Global___Position | None = ...,
+        committedEntry: Global___EntryDigest | None = ...,
+        causes: _abc.Iterable[_builtins.str] | None = ...,
+        startedRound: _builtins.int = ...,
+        confirmedRound: _builtins.int = ...,
+        conflictsWith: _builtins.int = ...,
     ) -> None: ...
-    _HasFieldArgType: _TypeAlias = _typing.Literal["committed", b"committed", "lastEntry", b"lastEntry", "startedAt", b"startedAt"]  # noqa: Y015
+    _HasFieldArgType: _TypeAlias = _typing.Literal["committed", b"committed", "committedEntry", b"committedEntry", "lastEntry", b"lastEntry", "startedAt", b"startedAt"]  # noqa: Y015
     def HasField(self, field_name: _HasFieldArgType) -> _builtins.bool: ...
-    _ClearFieldArgType: _TypeAlias = _typing.Literal["asksToJoin", b"asksToJoin", "clusterId", b"clusterId", "clusterUid", b"clusterUid", "committed", b"committed", "directHost", b"directHost", "executedCommandsKey", b"executedCommandsKey", "hasEmptyLog", b"hasEmptyLog", "incarnation", b"incarnation", "lastEntry", b"lastEntry", "levelMax", b"levelMax", "listensAt", b"listensAt", "member", b"member", "members", b"members", "membershipIndex", b"membershipIndex", "movedTo", b"movedTo", "nodeId", b"nodeId", "protocolVersion", b"protocolVersion", "quarantine", b"quarantine", "quarantineCause", b"quarantineCause", "receiverAddress", b"receiverAddress", "receiverMember", b"receiverMember", "receiverProgress", b"receiverProgress", "receiverVacant", b"receiverVacant", "senderAddress", b"senderAddress", "startedAt", b"startedAt", "uid", b"uid"]  # noqa: Y015
+    _ClearFieldArgType: _TypeAlias = _typing.Literal["asksToJoin", b"asksToJoin", "causes", b"causes", "clusterId", b"clusterId", "clusterUid", b"clusterUid", "committed", b"committed", "committedEntry", b"committedEntry", "confirmedRound", b"confirmedRound", "conflictsWith", b"conflictsWith", "directHost", b"directHost", "executedCommandsKey", b"executedCommandsKey", "hasEmptyLog", b"hasEmptyLog", "incarnation", b"incarnation", "lastEntry", b"lastEntry", "levelMax", b"levelMax", "listensAt", b"listensAt", "member", b"member", "members", b"members", "membershipIndex", b"membershipIndex", "movedTo", b"movedTo", "nodeId", b"nodeId", "protocolVersion", b"protocolVersion", "quarantine", b"quarantine", "quarantineCause", b"quarantineCause", "receiverAddress", b"receiverAddress", "receiverMember", b"receiverMember", "receiverProgress", b"receiverProgress", "receiverVacant", b"receiverVacant", "senderAddress", b"senderAddress", "startedAt", b"startedAt", "startedRound", b"startedRound", "uid", b"uid"]  # noqa: Y015
     def ClearField(self, field_name: _ClearFieldArgType) -> None: ...
     def WhichOneof(self, oneof_group: _Never) -> None: ...
 
@@ -910,6 +967,13 @@ class HelloReply(_message.Message):
     WANTSREPAIR_FIELD_NUMBER: _builtins.int
     QUARANTINECAUSE_FIELD_NUMBER: _builtins.int
     LASTENTRY_FIELD_NUMBER: _builtins.int
+    CLUSTERUID_FIELD_NUMBER: _builtins.int
+    STARTEDAT_FIELD_NUMBER: _builtins.int
+    COMMITTED_FIELD_NUMBER: _builtins.int
+    COMMITTEDENTRY_FIELD_NUMBER: _builtins.int
+    CAUSES_FIELD_NUMBER: _builtins.int
+    STARTEDROUND_FIELD_NUMBER: _builtins.int
+    CONFIRMEDROUND_FIELD_NUMBER: _builtins.int
     accepted: _builtins.bool
     reason: _builtins.str
     """human-readable; empty if accepted"""
@@ -938,6 +1002,10 @@ class HelloReply(_message.Message):
     """the receiver is quarantined, and asks the leader to replace it"""
     quarantineCause: _builtins.str
     """as in Hello, for the receiver"""
+    clusterUid: _builtins.str
+    """Releases up to 0.7.0 send none of the following. They are as in Hello, for the receiver."""
+    startedRound: _builtins.int
+    confirmedRound: _builtins.int
     @_builtins.property
     def members(self) -> _containers.RepeatedScalarFieldContainer[_builtins.str]: ...
     @_builtins.property
@@ -952,6 +1020,16 @@ class HelloReply(_message.Message):
     def lastEntry(self) -> Global___Position:
         """as in Hello, for the receiver"""
 
+    @_builtins.property
+    def startedAt(self) -> Global___Position: ...
+    @_builtins.property
+    def committed(self) -> Global___Position: ...
+    @_builtins.property
+    def committedEntry(self) -> Global___EntryDigest:
+        """at the index of the caller's, if the receiver has that"""
+
+    @_builtins.property
+    def causes(self) -> _containers.RepeatedScalarFieldContainer[_builtins.str]: ...
     def __init__(
         self,
         *,
@@ -976,10 +1054,17 @@ class HelloReply(_message.Message):
         wantsRepair: _builtins.bool = ...,
         quarantineCause: _builtins.str = ...,
         lastEntry: Global___Position | None = ...,
+        clusterUid: _builtins.str = ...,
+        startedAt: Global___Position | None = ...,
+        committed: Global___Position | None = ...,
+        committedEntry: Global___EntryDigest | None = ...,
+        causes: _abc.Iterable[_builtins.str] | None = ...,
+        startedRound: _builtins.int = ...,
+        confirmedRound: _builtins.int = ...,
     ) -> None: ...
-    _HasFieldArgType: _TypeAlias = _typing.Literal["lastEntry", b"lastEntry"]  # noqa: Y015
+    _HasFieldArgType: _TypeAlias = _typing.Literal["committed", b"committed", "committedEntry", b"committedEntry", "lastEntry", b"lastEntry", "startedAt", b"startedAt"]  # noqa: Y015
     def HasField(self, field_name: _HasFieldArgType) -> _builtins.bool: ...
-    _ClearFieldArgType: _TypeAlias = _typing.Literal["accepted", b"accepted", "assigned", b"assigned", "callerProgress", b"callerProgress", "clusterId", b"clusterId", "etcdAddress", b"etcdAddress", "hasEmptyLog", b"hasEmptyLog", "incarnation", b"incarnation", "lastEntry", b"lastEntry", "levelMax", b"levelMax", "member", b"member", "memberHosts", b"memberHosts", "members", b"members", "membershipIndex", b"membershipIndex", "nodeId", b"nodeId", "protocolVersion", b"protocolVersion", "quarantineCause", b"quarantineCause", "reason", b"reason", "refusal", b"refusal", "release", b"release", "uid", b"uid", "wantsRepair", b"wantsRepair"]  # noqa: Y015
+    _ClearFieldArgType: _TypeAlias = _typing.Literal["accepted", b"accepted", "assigned", b"assigned", "callerProgress", b"callerProgress", "causes", b"causes", "clusterId", b"clusterId", "clusterUid", b"clusterUid", "committed", b"committed", "committedEntry", b"committedEntry", "confirmedRound", b"confirmedRound", "etcdAddress", b"etcdAddress", "hasEmptyLog", b"hasEmptyLog", "incarnation", b"incarnation", "lastEntry", b"lastEntry", "levelMax", b"levelMax", "member", b"member", "memberHosts", b"memberHosts", "members", b"members", "membershipIndex", b"membershipIndex", "nodeId", b"nodeId", "protocolVersion", b"protocolVersion", "quarantineCause", b"quarantineCause", "reason", b"reason", "refusal", b"refusal", "release", b"release", "startedAt", b"startedAt", "startedRound", b"startedRound", "uid", b"uid", "wantsRepair", b"wantsRepair"]  # noqa: Y015
     def ClearField(self, field_name: _ClearFieldArgType) -> None: ...
     def WhichOneof(self, oneof_group: _Never) -> None: ...
 

@@ -9,7 +9,7 @@ import pytest
 
 from kvorum.node.consensus.connectivity import LINKS_NOTE_START
 from kvorum.node.fence import Cause
-from kvorum.node.integrity.quarantine import Quarantined
+from kvorum.node.integrity.peers import Condition
 from kvorum.node.status.overview import (
     CHANGES_KEPT,
     ROUND_S,
@@ -180,8 +180,11 @@ async def test_lost_writes_and_repairs_of_peers_are_reported() -> None:
 async def test_a_quarantined_majority_needs_a_recovery() -> None:
     async with OverviewBench(away=[OTHER, THIRD]) as cluster:
         for index, peer in enumerate((OTHER, THIRD), 7):
-            report = Quarantined(f"n{index}", Cause.OUTDATED, "why", EntryId(term=9, index=index))
-            cluster.member.integrity.suspects.on_quarantined(peer, report)
+            last = EntryId(term=9, index=index)
+            condition = Condition(
+                name=f"n{index}", causes=(Cause.OUTDATED,), quarantine="why", last_entry=last
+            )
+            cluster.member.integrity.suspects.on_condition(peer, condition, is_dialled=True)
         overview = await cluster.look()
         assert kinds(overview) == [Kind.NEEDS_RECOVERY, Kind.NO_LEADER, *[Kind.NOT_SERVING] * 2]
         assert "(entry 8 of term 9)" in overview.findings[0].text

@@ -3,57 +3,119 @@
 import pytest
 
 from kvorum.node.fence import Cause
-from kvorum.node.status.repairs import NOTICE_S, check_recovery, check_repair, check_without_log
+from kvorum.node.integrity.peers import Condition
+from kvorum.node.status.repairs import (
+    NOTICE_S,
+    Action,
+    KnownNode,
+    check_recovery,
+    check_repair,
+    check_without_log,
+    plan_recovery,
+)
+from kvorum.raft.types import ORIGIN, EntryId
 from kvorum.schemas.health_issues import Kind
-from tests.support.cli.statuses import THREE, member
-
-ENDS = {1: (2, 90), 2: (3, 40), 3: (3, 41)}
 
 
-def advice(causes: dict[int, Cause], ends: dict[int, tuple[int, int]] = ENDS) -> str:
-    by_id = {f"h:{number}": cause for number, cause in causes.items()}
-    issues = list(check_recovery(THREE, by_id, {f"h:{n}": end for n, end in ends.items()}))
-    assert {issue.kind for issue in issues} <= {Kind.NEEDS_RECOVERY}
-    return "".join(issue.text for issue in issues)
+def node(name, *causes, last=(3, 40), has_quorum=False, **facts):
+    condition = Condition(
+        name=name,
+        causes=causes,
+        quarantine="why" if causes else "",
+        last_entry=None if Cause.LOG_DAMAGED in causes else EntryId(*last),
+        has_quorum=has_quorum,
+    )
+    return KnownNode(name, condition, **facts)
 
 
-def test_a_quarantined_minority_needs_no_operator() -> None:
-    assert not advice({1: Cause.OUTDATED})
-    replicas = [*THREE, member(4, role="learner")]
-    assert not list(check_recovery(replicas, dict.fromkeys(("h:1", "h:4"), Cause.OUTDATED), {}))
+def empty(name):
+    return KnownNode(name, Condition(name=name, last_entry=ORIGIN))
 
 
-def test_the_newest_log_has_the_highest_term_and_then_the_highest_index() -> None:
-    text = advice({1: Cause.OUTDATED, 2: Cause.OUTDATED})
-    assert "Node-3 has the newest data (entry 41 of term 3)" in text
-    assert "`kvorum recover --data-dir DIR` on Node-3" in text
+def down(name):
+    return KnownNode(name, None)
 
 
-def test_a_node_whose_state_is_wrong_is_the_last_choice() -> None:
-    assert "DIR` on Node-2" in advice({1: Cause.OUTDATED, 2: Cause.OUTDATED, 3: Cause.DIVERGED})
+def plan(*nodes):
+    recovery = plan_recovery(nodes)
+    return recovery and (recovery.action, "".join(each.name for each in recovery.nodes))
 
 
-def test_unreadable_logs_do_not_prevent_the_advice_but_an_unknown_sound_one_does() -> None:
-    assert "DIR` on Node-3" in advice(dict.fromkeys((1, 2), Cause.LOG_DAMAGED), {3: (3, 41)})
-    text = advice(dict.fromkeys((1, 2), Cause.OUTDATED), {1: (3, 1), 2: (3, 2)})
-    assert "unless Node-3 has newer. Compare the nodes" in text
+def advice(*nodes):
+    (issue,) = check_recovery(nodes)
+    assert issue.kind == Kind.NEEDS_RECOVERY
+    return issue.text
 
 
-def test_data_that_is_only_in_memory_is_saved_and_not_recovered() -> None:
-    text = advice(dict.fromkeys((1, 2, 3), Cause.DIRECTORY_LOST))
-    assert "kvorum snapshot save" in text
-    assert "kvorum recover" not in text
+OLD, GONE = Cause.OUTDATED, Cause.DIRECTORY_LOST
 
 
-def test_a_restart_is_advised_if_it_restores_the_majority() -> None:
-    assert "Restart Node-2;" in advice({1: Cause.OUTDATED, 2: Cause.MEMORY_DAMAGED})
+@pytest.mark.parametrize(
+    "nodes",
+    [
+        (node("a", OLD), node("b"), node("c")),
+        (node("a", OLD), node("b"), down("c")),
+        (node("a", OLD), node("b"), node("c"), node("d", OLD, is_voter=False)),
+        (node("a"), node("b", is_forked=True), node("c", is_forked=True)),
+        (empty("a"), empty("b"), down("c")),
+        (empty("a"), empty("b"), node("c", has_quorum=True)),
+    ],
+)
+def test_no_recovery_is_advised_while_a_majority_may_be_left(nodes):
+    assert plan(*nodes) is None
 
 
-@pytest.mark.parametrize(("names", "count"), [(["a"], 0), (["a", "b"], 1)])
-def test_a_node_without_a_log_advises_if_it_is_not_alone(names: list[str], count: int) -> None:
-    assert [issue.kind for issue in check_without_log(names)] == [Kind.NEEDS_RECOVERY] * count
+def test_the_newest_log_has_the_highest_term_and_then_the_highest_index():
+    text = advice(node("a", OLD, last=(2, 90)), node("b", OLD), node("c", last=(3, 41)))
+    assert "c has the newest data (entry 41 of term 3)" in text
+    assert "`kvorum recover --data-dir DIR` on c" in text
+
+
+def test_a_read_replica_can_be_the_survivor():
+    replica = node("d", last=(3, 41), is_voter=False)
+    assert plan(empty("a"), empty("b"), node("c"), replica) == (Action.RECOVER, "d")
+
+
+@pytest.mark.parametrize("cause", [Cause.DIVERGED, Cause.LOST_WRITES])
+def test_a_node_whose_state_is_not_the_clusters_is_the_last_choice(cause):
+    wrong = node("c", cause, last=(4, 50))
+    assert plan(node("a", OLD, last=(1, 1)), node("b", OLD), wrong) == (Action.RECOVER, "b")
+
+
+def test_empty_directories_are_named():
+    text = advice(empty("a"), empty("b"), node("c"))
+    assert "empty data directory: a, b" in text
+    assert "DIR` on c" in text
+
+
+def test_a_node_that_is_down_may_have_newer_data():
+    assert "first start c, which may have newer" in advice(
+        node("a", OLD), node("b", OLD), down("c")
+    )
+
+
+def test_data_that_is_only_in_memory_is_saved_unless_a_disk_has_it_too():
+    newer = node("a", GONE, last=(3, 41))
+    assert plan(newer, node("b", GONE), node("c")) == (Action.SAVE_MEMORY, "a")
+    assert plan(node("a", GONE), node("b", GONE), node("c")) == (Action.RECOVER, "c")
+    assert "put back the data directory of a, b" in advice(newer, node("b", GONE), node("c"))
+
+
+def test_without_a_readable_log_a_backup_is_restored():
+    nothing = node("a", GONE, Cause.MEMORY_DAMAGED), node("b", Cause.LOG_DAMAGED), empty("c")
+    assert plan(*nothing) == (Action.RESTORE_BACKUP, "")
+
+
+def test_a_node_without_a_log_advises_only_while_no_node_with_one_calls():
+    own = node("a", Cause.LOG_DAMAGED).condition
+    assert [issue.member for issue in check_without_log(own, [empty("b").condition])] == ["a"]
+    assert not list(check_without_log(own, [node("b").condition]))
+
+
+def test_a_restart_is_advised_if_it_restores_the_majority():
+    assert plan(node("a", OLD), node("b", Cause.MEMORY_DAMAGED), node("c")) == (Action.RESTART, "b")
 
 
 @pytest.mark.parametrize(("age_s", "count"), [(0, 1), (NOTICE_S - 1, 1), (NOTICE_S, 0)])
-def test_a_repair_is_a_notice_for_a_week(age_s: float, count: int) -> None:
+def test_a_repair_is_a_notice_for_a_week(age_s, count):
     assert [each.severity for each in check_repair("a", age_s, "why")] == ["notice"] * count

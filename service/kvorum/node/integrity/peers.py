@@ -1,0 +1,131 @@
+"""What recent handshakes have revealed about the other nodes.
+
+Quarantined and empty nodes exchange no Raft messages or status reports, so handshakes are the only
+source. A rejected peer repeats its handshake every two seconds.
+"""
+
+import logging
+from typing import Final
+
+from msgspec import Struct
+
+from kvorum.node.consensus.context import NodeContext
+from kvorum.node.fence import Cause
+from kvorum.raft.membership import address_of
+from kvorum.raft.types import EntryId, NodeId
+
+_log = logging.getLogger("kvorum.node")
+
+REPORT_S: Final = 10.0
+"""How long the result of a handshake holds."""
+DUPLICATE_GRACE_S: Final = 8.0
+"""A second process that is rejected for this long is a duplicate.
+
+A process that has merely restarted is accepted as soon as the link to its predecessor times out.
+"""
+PEERS_MAX: Final = 256
+"""The most nodes that are tracked at once. Beyond that, the oldest is forgotten."""
+
+
+class Condition(Struct, frozen=True, kw_only=True):
+    """The state of a node's data, as the node itself reports it.
+
+    ``causes`` are the values of :class:`~kvorum.node.fence.Cause` that stop it from serving.
+    ``quarantine`` says why it is quarantined and what happens next, or is "". ``last_entry`` is the
+    end of its log, and None if that is unreadable or its release does not report it.
+    ``is_unknown`` means that this cluster cannot tell whether that data is its own, and
+    ``has_lost_disk`` that the node's member is registered with another directory.
+    """
+
+    name: str
+    causes: tuple[str, ...] = ()
+    quarantine: str = ""
+    last_entry: EntryId | None = None
+    has_quorum: bool = False
+    is_unknown: bool = False
+    has_lost_disk: bool = False
+
+    @property
+    def is_empty(self) -> bool:
+        return self.last_entry is not None and not self.last_entry.index
+
+
+class _Heard(Struct, frozen=True):
+    condition: Condition
+    is_dialled: bool
+    at_s: float
+
+
+class SuspectPeers:
+    """The conditions of other nodes, and the members of which two processes run."""
+
+    def __init__(self, context: NodeContext) -> None:
+        self._now_s = context.clock.monotonic_s
+        self._name_of = context.name_of
+        self._raft = context.raft
+        self._conditions: dict[str, _Heard] = {}  # by address
+        self._suspects: dict[NodeId, tuple[float, float]] = {}  # when first and last heard
+        self._duplicates: dict[NodeId, float] = {}  # when last heard
+
+    def on_condition(self, member: NodeId, condition: Condition, *, is_dialled: bool) -> None:
+        """Record a node's condition. A dialled node precedes a caller, which may be a clone."""
+        address, now_s = address_of(member), self._now_s()
+        known = self._conditions.get(address)
+        if known and known.is_dialled and not is_dialled and known.at_s > now_s - REPORT_S:
+            return
+        self._conditions.pop(address, None)
+        self._conditions[address] = _Heard(condition, is_dialled, now_s)
+        if len(self._conditions) > PEERS_MAX:
+            del self._conditions[next(iter(self._conditions))]
+
+    def on_second_process(self, member: NodeId, *, is_quarantined: bool) -> None:
+        """Record a call from a process of ``member`` while another one is connected."""
+        now_s = self._now_s()
+        first_s, _ = self._suspects.get(member, (now_s, now_s))
+        self._suspects[member] = first_s, now_s
+        if not is_quarantined and now_s - first_s < DUPLICATE_GRACE_S:
+            return
+        if member not in self._duplicates:
+            _log.critical(
+                "two processes run as one member, from copies of one data directory: stop the "
+                "copy; see docs/runbooks/duplicate-member.md",
+                extra={"peer": self._name_of(member)},
+            )
+        self._duplicates[member] = now_s
+
+    def on_accepted(self, member: NodeId) -> None:
+        """Record an accepted call. An earlier second process may just have been a successor."""
+        self._suspects.pop(member, None)
+
+    def conditions(self) -> dict[str, Condition]:
+        """Return the conditions that nodes have recently reported, by their addresses.
+
+        An empty node that the cluster accepts is about to catch up, and makes no further handshake.
+        A node with data therefore leaves it out.
+        """
+        since_s = self._now_s() - REPORT_S
+        has_data = bool(self._raft.log.last_index)
+        return {
+            address: heard.condition
+            for address, heard in self._conditions.items()
+            if heard.at_s > since_s
+            and not (has_data and heard.condition.is_empty and not heard.condition.has_lost_disk)
+        }
+
+    def data_holder(self) -> str:
+        """Return the name of a node that had data when it was last heard, however long ago."""
+        conditions = (heard.condition for heard in self._conditions.values())
+        return next((condition.name for condition in conditions if not condition.is_empty), "")
+
+    def holders_of_lost_writes(self) -> list[str]:
+        conditions = self.conditions().values()
+        return [condition.name for condition in conditions if Cause.LOST_WRITES in condition.causes]
+
+    def duplicates(self) -> tuple[NodeId, ...]:
+        """Return the members of which two processes are running."""
+        return tuple(self._duplicates)
+
+    def expire(self) -> None:
+        since_s = self._now_s() - REPORT_S
+        self._suspects = {k: v for k, v in self._suspects.items() if v[1] > since_s}
+        self._duplicates = {k: at_s for k, at_s in self._duplicates.items() if at_s > since_s}

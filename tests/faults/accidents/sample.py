@@ -1,0 +1,41 @@
+"""The sequences that CI runs, with their outcomes. Most have exposed a fault, or a mutant."""
+
+from kvorum.testing.checks import require
+from tests.faults.accidents.search import needs_grown_cluster
+from tests.faults.accidents.steps import Step
+from tests.faults.accidents.trial import Outcome, play
+
+SAMPLE = {
+    "away:b crash:c back:b": Outcome.OPERATOR,
+    "away:abc back:abc": Outcome.RECOVERED,
+    "crash:a old_image:bc restart:bc": Outcome.OPERATOR,
+    "upgrade:a crash:c revert:a": Outcome.OPERATOR,
+    "upgrade:b crash:c revert:b": Outcome.OPERATOR,
+    "delete_snapshots:abc": Outcome.RECOVERED,
+    "delete:abc restart:ab": Outcome.OPERATOR,
+    "crash:abc delete:ab restart:ab": Outcome.OPERATOR,
+    "image_before_scale_up:a": Outcome.RECOVERED,
+    "crash:bc image_before_scale_up:a": Outcome.OPERATOR,
+    "old_image:ab": Outcome.OPERATOR,
+    "old_image:a damage_log:b": Outcome.RECOVERED,
+    "revert:a add_member:abc": Outcome.RECOVERED,
+    "damage_memory:ab damage_snapshot:c": Outcome.OPERATOR,
+    "rehearsal_copy:ab damage_log:abc": Outcome.OPERATOR,
+    "clone:b rehearsal_copy:a": Outcome.OPERATOR,
+    "add_member:abc rehearsal_copy:ab": Outcome.OPERATOR,
+    "damage_log:bc image_before_scale_up:a": Outcome.NO_COPY_LEFT,
+    "old_image:abc": Outcome.NO_COPY_LEFT,
+    "crash:a old_image:bc compact:abc restart:bc": Outcome.EVIDENCE_COMPACTED,
+}
+
+
+def steps_of(text):
+    return [Step.parse(word) for word in text.split()]
+
+
+def play_one(seed):
+    """Run the sequence that the seed selects. Raises ``InvariantBroken``."""
+    text, expected = list(SAMPLE.items())[seed - 1]
+    sequence = steps_of(text)
+    outcome = play(sequence, grown=needs_grown_cluster(sequence))
+    require(outcome is expected, "the sequence ends as it did", text, outcome)

@@ -1,0 +1,249 @@
+"""One sequence of accidents, with writes between them, and the invariants that must hold.
+
+1. No automatic action destroys the last copy of an acknowledged write. No node exits, and none
+   sets its data aside unless that is unreadable or a copy.
+2. If a majority is running with intact data, the cluster serves.
+3. If ``kvorum status`` exits with 0, the cluster has every write that any node has.
+4. Otherwise, following its advice brings the cluster back with every such write.
+
+The checks know what each accident has done, and never ask a node what it has concluded.
+"""
+
+import asyncio
+from enum import StrEnum
+
+from kvorum.raft.membership import majority
+from kvorum.testing.checks import require
+from kvorum.testing.sim_boot import WAL
+from kvorum.testing.sim_clock import LoopClock
+from kvorum.testing.trace import Trace
+from kvorum.testing.virtual_time import VirtualTimeLoop
+from tests.faults.accidents.operator import Operator, is_clean, keys_of, keys_on_disk, status
+from tests.faults.accidents.site import AWAY, POLL_S, Machine, Site
+
+KEEPS_THE_LAST_COPY = "no automatic action destroys the last copy of a write"
+KEEPS_ITS_DATA = "a node neither exits, nor sets data aside that is of use"
+SERVES_AGAIN = "a majority with intact data serves"
+REPORTS_LOST_WRITES = "lost writes are reported"
+ADVICE_WORKS = "the advice of `kvorum status` brings back every write"
+
+WRITES_PER_STEP = 3
+QUIET_S = 3.0
+"""A cluster in which nothing has changed for this long is waiting for something."""
+WAIT_S_MAX = 20.0
+ACTIONS_MAX = 8
+
+
+class Outcome(StrEnum):
+    """How a sequence ends. The values of the last two are headings in the manual."""
+
+    RECOVERED = "recovered"
+    OPERATOR = "waited for an operator"
+    NO_COPY_LEFT = "No copy is left"
+    EVIDENCE_COMPACTED = "The evidence is compacted"
+
+
+UNDETECTABLE = (Outcome.NO_COPY_LEFT, Outcome.EVIDENCE_COMPACTED)
+
+
+class Trial:
+    """A site in its own event loop. No loop runs between calls, so the process can then fork."""
+
+    def __init__(self, *, grown=False, write=None):
+        self._loop = VirtualTimeLoop()
+        self._loop.set_exception_handler(_raise_errors_of_callbacks)
+        self._trace = Trace(LoopClock(self._loop), write)
+        self._is_grown = grown
+        self.sequence = ()
+        self.site = None
+        self._expected = set()  # the writes that no accident has destroyed
+        self._seen = set()  # the writes that were acknowledged when that was last updated
+        self._compacted_away = set()  # the writes that a cluster lacked when it compacted its log
+        self._run(self._set_up())
+
+    def _run(self, work):
+        with self._trace.with_logs():
+            return self._loop.run_until_complete(work)
+
+    async def _set_up(self):
+        self.site = Site(self._trace, grown=self._is_grown)
+        await self.site.set_up()
+
+    def take(self, step):
+        """Let a step happen, write, and wait. Raises ``InvariantBroken``."""
+        self.sequence += (step,)
+        self._run(self._take(step))
+
+    def finish(self):
+        """Let the cluster and then an operator recover. Return the ``Outcome``."""
+        return self._run(self._finish())
+
+    def close(self):
+        self._loop.set_exception_handler(lambda _loop, _context: None)
+        self._run(self._close())
+        self._loop.close()
+
+    async def _close(self):
+        self.site.close()
+        while tasks := asyncio.all_tasks() - {asyncio.current_task()}:
+            for task in tasks:
+                task.cancel()
+            await asyncio.gather(*tasks, return_exceptions=True)
+
+    # --- Steps ---
+
+    async def _take(self, step):
+        site = self.site
+        await step.happen(site)
+        if step.kind == "compact":
+            for machine in site.serving():
+                self._compacted_away |= site.acknowledged - keys_of(machine.node.machine)
+        self._expected, self._seen = site.acknowledged & self._held(), set(site.acknowledged)
+        await self._settle(WRITES_PER_STEP)
+        self._check_copies(KEEPS_THE_LAST_COPY)
+        await self._check_serves()
+
+    async def _settle(self, writes=0):
+        """Write whenever a node leads, and wait until the cluster is healthy or has gone quiet."""
+        site, state, quiet_s = self.site, None, 0.0
+        for _ in range(round(WAIT_S_MAX / POLL_S)):
+            before, state = state, self.signature()
+            quiet_s = quiet_s + POLL_S if state == before else 0.0
+            if writes and site.start_writes():
+                writes, quiet_s = writes - 1, 0.0
+            is_intact = all(map(Machine.is_intact, site.machines)) and not site.clones
+            is_unharmed = is_intact and site.is_healthy()
+            if quiet_s >= (1.0 if is_unharmed else QUIET_S):
+                break
+            await site.sleep(POLL_S)
+        for machine in site.serving():
+            machine.is_suspect = False
+
+    def signature(self):
+        """Describe the state of each machine, as far as later accidents may depend on it."""
+        site = self.site
+        return tuple(_describe(machine) for machine in (*site.machines, *site.clones))
+
+    # --- Invariants ---
+
+    def _held(self):
+        """Return the acknowledged writes that a node has, in memory or on its disk."""
+        return set().union(*(self._held_by(machine) for machine in self.site.machines))
+
+    def _held_by(self, machine):
+        node, acknowledged = machine.node, self.site.acknowledged
+        if node is None:
+            return acknowledged & keys_on_disk(machine)
+        if machine.has_damaged_memory():
+            return acknowledged & keys_on_disk(machine) if machine.is_in_place() else set()
+        log, applied = node.core.state.log, keys_of(node.machine)
+        unapplied = b"".join(each.data for each in log.page(log.applied + 1, log.last_index))
+        return {key for key in acknowledged if key in applied or key in unapplied}
+
+    def _check_copies(self, rule, rescued=frozenset()):
+        site = self.site
+        for machine in site.machines:
+            require(
+                not (machine.has_exited or machine.replaced_in_error), KEEPS_ITS_DATA, machine.name
+            )
+        self._expected |= site.acknowledged - self._seen
+        self._seen = set(site.acknowledged)
+        lost = self._expected - self._held() - rescued
+        require(lost <= self._compacted_away, rule, sorted(lost))
+        self._expected -= lost
+
+    async def _check_serves(self):
+        site = self.site
+        running = [each for each in site.machines if each.is_intact()]
+        held = [self._held_by(machine) for machine in running]
+        # Nodes whose histories have forked are no majority, however intact each of them is.
+        intact = max((sum(other <= keys for other in held) for keys in held), default=0)
+        if intact >= majority(len(site.machines)):
+            needed = majority(len(site.machines))
+            serves = await site.wait_for(lambda: len(site.serving()) >= needed, WAIT_S_MAX)
+            require(serves, SERVES_AGAIN, *(machine.name for machine in running))
+
+    async def _finish(self):
+        operator = Operator(self.site)
+        for _ in range(ACTIONS_MAX):
+            overview = await self._status_when_settled()
+            self._check_copies(
+                ADVICE_WORKS if operator.actions else KEEPS_THE_LAST_COPY, operator.rescued
+            )
+            if is_clean(overview):
+                break
+            await self._act(operator, overview)
+            if operator.restored is not None:
+                break
+            await self._settle()
+            if set(operator.actions) <= {"start", "put back", "stop the copy"}:
+                await self._check_serves()
+        else:
+            require(False, ADVICE_WORKS, operator.actions, *(each.text for each in overview.issues))
+        return self._outcome(operator)
+
+    async def _status_when_settled(self):
+        overview = await status(self.site)
+        for issue in overview.issues:
+            self._trace.tell("status", issue.text)
+        return overview
+
+    async def _act(self, operator, overview):
+        """Follow the advice. If there is none yet, the cluster must get on by itself."""
+        for _ in range(round(WAIT_S_MAX / 2)):
+            if is_clean(overview) or await operator.act(overview):
+                return
+            await self.site.sleep(2)
+            overview = await self._status_when_settled()
+        require(False, ADVICE_WORKS, operator.actions, *(each.text for each in overview.issues))
+
+    def _outcome(self, operator):
+        site, served = self.site, operator.restored
+        if served is None:
+            served = set.intersection(*(keys_of(each.node.machine) for each in site.machines))
+        missing = self._expected - served - operator.rescued
+        require(not missing, ADVICE_WORKS if operator.actions else REPORTS_LOST_WRITES, missing)
+        lost = site.acknowledged - served - operator.rescued
+        if lost and not {"recover", "restore", "rescue"}.intersection(operator.actions):
+            is_compacted = lost & self._compacted_away
+            return Outcome.EVIDENCE_COMPACTED if is_compacted else Outcome.NO_COPY_LEFT
+        return Outcome.OPERATOR if operator.actions else Outcome.RECOVERED
+
+
+def _describe(machine):
+    node = machine.node
+    disk = (
+        machine.fs.exists(WAL),
+        machine.has_snapshot(),
+        machine.fs.exists(AWAY),
+        machine.is_suspect,
+    )
+    if node is None:
+        return disk
+    member = node.member
+    return (
+        *disk,
+        node.id != machine.name,
+        node.is_leader,
+        node.service.is_ready()[0],
+        str(member.fence.cause),
+        member.integrity.quarantine.wants_repair,
+        len(member.raft.membership.learners),
+    )
+
+
+def _raise_errors_of_callbacks(_loop, context):
+    if "handle" in context and isinstance(context.get("exception"), BaseException):
+        raise context["exception"]
+
+
+def play(sequence, *, grown=False, write=None):
+    """Run one sequence, and return its ``Outcome``. Raises ``InvariantBroken``."""
+    trial = Trial(grown=grown, write=write)
+    try:
+        for step in sequence:
+            require(step.applies(trial.site), "the step applies", step)
+            trial.take(step)
+        return trial.finish()
+    finally:
+        trial.close()

@@ -1,0 +1,117 @@
+"""When a node stops, marks its directory and asks for a repair."""
+
+from itertools import combinations
+
+import pytest
+
+from kvorum.node.fence import ALLOWED, Cause
+from kvorum.node.integrity.decisions import (
+    HistoryFacts,
+    Report,
+    allows_backup,
+    assess_history,
+    plan_repair,
+)
+from kvorum.node.integrity.history import Comparison
+from kvorum.node.ports import OutdatedMark
+
+OLD = Comparison(lost_progress="old")
+FORKED = Comparison(is_forked=True)
+OLD_AND_FORKED = Comparison(lost_progress="old", is_forked=True)
+SHARED = Comparison(is_shared=True)
+UNKNOWN = Comparison()
+OLD_MARK, LOST_MARK = OutdatedMark("a", "old"), OutdatedMark("a", "lost", has_lost_writes=True)
+
+
+def report(comparison, peer="b", *, has_quorum=False, is_confirmed=False):
+    has_quorum |= is_confirmed
+    return Report(
+        peer=peer,
+        name=peer,
+        comparison=comparison,
+        has_quorum=has_quorum,
+        is_confirmed=is_confirmed,
+    )
+
+
+def assessed(*reports, voters=("a", "b", "c"), **facts):
+    """Return the cause, and whether the directory is marked."""
+    result = assess_history(HistoryFacts(member="a", voters=voters, reports=reports, **facts))
+    return result.cause, result.mark is not None
+
+
+@pytest.mark.parametrize(
+    ("comparison", "suspected", "confirmed"),
+    [(OLD, Cause.OUTDATED, Cause.OUTDATED), (FORKED, Cause.FORK_SUSPECTED, Cause.LOST_WRITES)],
+)
+def test_one_report_stops_a_node_but_only_a_later_quorum_round_marks_it(
+    comparison, suspected, confirmed
+):
+    assert assessed(report(comparison, has_quorum=True)) == (suspected, False)
+    assert assessed(report(comparison, is_confirmed=True)) == (confirmed, True)
+
+
+@pytest.mark.parametrize("comparison", [OLD, FORKED])
+def test_a_node_in_a_working_majority_is_not_stopped(comparison):
+    assert assessed(report(comparison, is_confirmed=True), has_quorum=True) == (None, False)
+
+
+def test_a_process_that_was_resumed_from_a_memory_image_does_not_trust_its_quorum():
+    rewound = Comparison(lost_progress="old", is_rewound=True)
+    assert assessed(report(rewound), has_quorum=True) == (Cause.OUTDATED, False)
+
+
+def test_another_history_without_a_majority_stops_only_a_sole_voter():
+    assert assessed(report(OLD_AND_FORKED)) == (None, False)
+    sole_voter = assessed(report(OLD_AND_FORKED), voters=("a",), has_quorum=True)
+    assert sole_voter == (Cause.OUTDATED, False)
+
+
+def test_an_old_copy_that_has_forked_keeps_its_data():
+    reports = report(OLD, is_confirmed=True), report(OLD_AND_FORKED, "c", is_confirmed=True)
+    assert assessed(*reports, mark=OLD_MARK) == (Cause.LOST_WRITES, True)
+
+
+def test_a_mark_of_lost_writes_ends_only_when_a_majority_provably_has_them():
+    assert assessed(report(SHARED), report(FORKED, "c", has_quorum=True), mark=LOST_MARK) == (
+        None,
+        False,
+    )
+    unproven = report(UNKNOWN), report(UNKNOWN, "c"), report(SHARED, "a learner")
+    assert assessed(*unproven, mark=LOST_MARK) == (Cause.LOST_WRITES, True)
+
+
+def test_a_mark_of_an_old_copy_ends_only_when_a_majority_without_it_has_no_record():
+    assert assessed(report(SHARED), mark=OLD_MARK) == (Cause.OUTDATED, True)
+    assert assessed(report(SHARED), report(UNKNOWN, "c"), mark=OLD_MARK) == (None, False)
+
+
+def test_a_committed_record_confirms_an_old_copy():
+    assert assessed(lost_committed="old", has_quorum=True) == (Cause.OUTDATED, True)
+
+
+QUARANTINES = [cause for cause in Cause if not ALLOWED[cause].vote]
+
+
+@pytest.mark.parametrize("causes", [*combinations(QUARANTINES, 1), *combinations(QUARANTINES, 2)])
+def test_only_useless_data_is_repaired(causes):
+    is_useless = set(causes) - {Cause.MEMORY_DAMAGED} in (
+        {Cause.LOG_DAMAGED},
+        {Cause.OUTDATED},
+        {Cause.LOG_DAMAGED, Cause.OUTDATED},
+    )
+    assert plan_repair(causes, is_confirmed=True, blocked_by="").wants_repair == is_useless
+    assert not plan_repair(causes, is_confirmed=True, blocked_by="a limit").wants_repair
+
+
+def test_an_old_copy_is_repaired_only_once_that_is_confirmed():
+    assert not plan_repair([Cause.OUTDATED], is_confirmed=False, blocked_by="").wants_repair
+
+
+def test_a_backup_needs_correct_memory_and_either_the_last_copy_or_consent_to_stale_data():
+    lost = [Cause.DIRECTORY_LOST]
+    assert not allows_backup(lost, stale=False, is_last_copy=False)
+    assert allows_backup(lost, stale=True, is_last_copy=False)
+    assert allows_backup(lost, stale=False, is_last_copy=True)
+    assert not allows_backup([*lost, Cause.MEMORY_DAMAGED], stale=True, is_last_copy=True)
+    assert not allows_backup([Cause.OUTDATED], stale=True, is_last_copy=True)
