@@ -53,6 +53,7 @@ class Release:
             image={"repository": repository, "tag": tag},
             resources={"requests": {"cpu": "100m", "memory": "128Mi"}},
             auth={"applications": APPLICATIONS},
+            hookLogs=True,
         )
 
     def set(self, **values):
