@@ -217,11 +217,7 @@ def _reason_to_stand_by(attempt: Attempt, survey: Survey, progress: Progress) ->
 
 
 def _unready_note(survey: Survey) -> str:
-    unready = [
-        voter
-        for voter in survey.voters
-        if voter in survey.absent or not survey.states[voter].has_leader
-    ]
+    unready = [node for node, state in survey.states.items() if not state.has_leader]
     if not unready:
         return ""
     return (
@@ -297,10 +293,8 @@ def _survivor_problem(survivor: str, states: Mapping[str, NodeState]) -> str:
 
 def _after_commit(request: RestoreRequest, survey: Survey, progress: Progress) -> Step:
     restored = survey.restored(request).values()
-    if survey.has_leader and not all(request.created(state.cluster_id) for state in restored):
-        return Finished(
-            f"restore {request.name} was done before a later one, so this Job changed no data"
-        )
+    if not all(request.created(state.cluster_id) for state in restored):
+        return _superseded(request, survey, progress)
     newest = max(restored, key=lambda state: state.has_leader)
     cluster_id = newest.cluster_id
     others = {node: one for node, one in survey.states.items() if one.cluster_id != cluster_id}
@@ -315,6 +309,14 @@ def _after_commit(request: RestoreRequest, survey: Survey, progress: Progress) -
         if not state.is_empty:
             return Switch(node, "")
     return _completion(request, cluster_id, survey, progress)
+
+
+def _superseded(request: RestoreRequest, survey: Survey, progress: Progress) -> Step:
+    done = f"restore {request.name} was done before a later one"
+    if survey.has_leader:
+        return Finished(f"{done}, so this Job changed no data")
+    why = f"{done}, and the cluster has no leader"
+    return Abort(why) if progress.is_settled and survey.has_all_voters else Wait(why)
 
 
 def _completion(
@@ -361,7 +363,9 @@ def consequences(attempt: Attempt, survey: Survey, switched: Collection[str]) ->
     ``survey`` is from after the request was closed. ``switched`` are the nodes that have confirmed
     their switch, and may not respond because they are restarting.
     """
-    changed = {*survey.restored(attempt.request), *(survey.absent.keys() & switched)}
+    restored = survey.restored(attempt.request).items()
+    changed = {node for node, state in restored if attempt.request.created(state.cluster_id)}
+    changed |= survey.absent.keys() & switched
     unknown = [node for node in survey.voters if node in survey.absent and node not in changed]
     if 2 * len(changed & {*survey.voters}) > len(survey.voters):
         return (

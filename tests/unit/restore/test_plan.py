@@ -107,6 +107,14 @@ def test_a_rollback_to_an_earlier_request_changes_nothing() -> None:
     assert isinstance(step(RESTORED, joined_later, SUPERSEDED), Finished), "an old volume"
 
 
+def test_an_earlier_request_does_not_finish_a_later_one() -> None:
+    nodes = replace(SUPERSEDED, has_leader=False), replace(EMPTY, staged=LATER), ALONE
+
+    assert isinstance(step(*nodes), Wait)
+    assert isinstance(step(*nodes, is_settled=True), Abort)
+    assert "is on a minority: c." in consequences(attempt(), survey(*nodes), ())
+
+
 def test_a_second_restore_needs_a_new_id() -> None:
     assert isinstance(step(RESTORED, RESTORED, RESTORED, request="1/another point"), Abort)
     assert step(RESTORED, RESTORED, RESTORED, request="2/point") == Load()
