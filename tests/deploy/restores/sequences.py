@@ -117,6 +117,7 @@ def _restore_as_advised(release: Release) -> None:
         if not (world.serving or any("a new restore.id" in one for one in world.messages)):
             world.faults.append("the cluster does not serve, and no message says what to do")
     if not world.serving:
+        release.setup = release.setup._replace(form=Form.TOKEN)  # Messages advise only that form.
         release.deploy(release.new_values("backup"))
 
 
