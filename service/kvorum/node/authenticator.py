@@ -247,6 +247,8 @@ class Authenticator:
         kv: Kv,
         users: Users,
         new_service: Callable[[Permissions], KvService],
+        *,
+        explain_empty: Callable[[], str],
     ) -> None:
         machine, clock = context.machine, context.clock
         self._new_service = new_service
@@ -273,6 +275,7 @@ class Authenticator:
         self._rates = RateLimiter(per_s, clock) if per_s else None
         self._metrics = context.metrics.users
         self.first_users = bootstrap.first_users
+        self._explain_empty = explain_empty
         self._needs_setup = self._options.begins_with_users
         self._verifier = CredentialVerifier(
             machine, users.admin.passwords, clock, self.internal.catch_up, usage.propose
@@ -349,7 +352,7 @@ class Authenticator:
         if service is not None:
             return service
         if self.awaits_users:
-            raise Rejected(self.first_users.reason())
+            raise Rejected(self._explain_empty() or self.first_users.reason())
         found = self._cached_session(caller)  # if cached, the user is over the rate limit
         try:
             found = found or await self._authenticate(caller)
@@ -484,7 +487,7 @@ class Authenticator:
     async def _verify_login(self, user: str, password: str, address: str) -> User:
         """Return the user with this password. A failure is written to the audit log."""
         if self.awaits_users:
-            raise Rejected(self.first_users.reason())
+            raise Rejected(self._explain_empty() or self.first_users.reason())
         try:
             return await self._verifier.check_password(user, password, address)
         except (Unauthenticated, Rejected) as error:

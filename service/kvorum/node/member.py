@@ -38,6 +38,7 @@ from kvorum.node.ports import (
     SnapshotStore,
 )
 from kvorum.node.service import KvService
+from kvorum.node.status.empty_node import explain_empty_node
 from kvorum.node.status.wiring import Status
 from kvorum.raft.types import RandomTicks
 from kvorum.telemetry.metrics.all_metrics import MemberMetrics
@@ -90,7 +91,10 @@ class Member:
         new_service = partial(
             KvService, context, driver, bootstrap, kv=kv, users=users, status=self.status
         )
-        self.auth = Authenticator(context, bootstrap, kv, users, new_service)
+        explain_empty = partial(explain_empty_node, context, self.integrity)
+        self.auth = Authenticator(
+            context, bootstrap, kv, users, new_service, explain_empty=explain_empty
+        )
         self.service = self.auth.anonymous
         driver.subscribers.tick = self._tick
         # A revocation must end a watch before the watch delivers the events that follow it.

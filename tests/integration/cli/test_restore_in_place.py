@@ -45,6 +45,12 @@ class Release:
         for number in numbers:
             self.pods.start(number, **self.settings)
 
+    def require_users(self, directory: Path) -> None:
+        directory.mkdir()
+        for name, password in PASSWORDS.items():
+            (directory / name).write_text(password)
+        self.settings["AUTH_SETUP_DIR"] = str(directory)
+
     def replace_volume(self, number: int) -> None:
         self.pods[number].stop(signal.SIGKILL)
         rmtree(self.pods.data(number))
@@ -144,7 +150,8 @@ def test_a_cluster_is_restored_once_and_recovered_from_one_volume(
     three.replace_volume(0)
     three.replace_volume(1)
     three.start(0, 1)
-    await_status(pods, 2, "no leader")
+    for number in range(3):
+        await_status(pods, number, "restore.fromPod=")
     (pods.data(2) / MISMATCH).write_text("unreadable")
     code, output = three.restore(f"2@{three.token(2)}/c", "--from-node", pods.peer(2))
     assert (code, output.count("WRONG DATA")) == (0, 1), output
@@ -205,19 +212,26 @@ def test_a_voter_that_loses_its_staged_data_joins_the_restored_cluster(
 
 @pytest.mark.long
 @pytest.mark.timeout(300)
-def test_a_survivor_that_restarts_without_a_quorum_names_its_data(three: Release) -> None:
+def test_a_secured_cluster_that_lost_two_volumes_says_how_to_recover(
+    three: Release, tmp_path: Path
+) -> None:
+    three.require_users(tmp_path / "users")
     three.start(0, 1, 2)
-    with three.client(2) as client:
+    with three.client(2, user="root", password=PASSWORDS["root"]) as client:
         client.put("colour", "green")
-    before = three.token(2).rpartition("-")[0]
     three.pods[2].stop(signal.SIGKILL)
     three.replace_volume(0)
     three.replace_volume(1)
     three.start(0, 1, 2)
-    await_status(three.pods, 2, "no leader")
+    names = [three.pods[number].environ["SELF_ID"] for number in range(3)]
 
-    token = three.token(2)
-    assert token.startswith(before)
+    await_status(three.pods, 0, f"empty data directory: {names[0]}, {names[1]})")
+    await_status(three.pods, 1, f"restore.fromPod={names[2]}")
+    owner = CommandLine("")
+    owner.environ = {"DATA_DIR": str(three.pods.data(2))}
+    eventually("it advises", lambda: "restore.fromPod" in owner.shown("status", "--once")[0])
+    token = json.loads(owner.shown("status", "-o", "json")[0])["restoreReplaces"]
+    assert not token.startswith("unknown")
     assert three.restore(f"1@{token}/a", "--from-node", three.pods.peer(2))[0] == 0
 
 
@@ -231,10 +245,7 @@ def test_a_new_release_waits_for_its_backup_and_gets_the_initial_users(
     backup = save_backup(node, tmp_path / "backup")
     (tmp_path / "damaged").write_bytes(Path(backup).read_bytes()[:-9])
     single.replace_volume(0)
-    (tmp_path / "users").mkdir()
-    for name, password in PASSWORDS.items():
-        (tmp_path / "users" / name).write_text(password)
-    single.settings["AUTH_SETUP_DIR"] = str(tmp_path / "users")
+    single.require_users(tmp_path / "users")
     single.request_file.write_text("1/a")
     single.start(0)
 

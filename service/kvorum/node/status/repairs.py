@@ -198,4 +198,7 @@ def _advice(recovery: Recovery, nodes: Sequence[KnownNode]) -> str:
             f"{text}, but only in memory, so do not stop it. Run `kvorum snapshot save FILE` "
             f"against {newest.name}, and restore that file"
         )
-    return f"{text}. Stop all nodes, and run `kvorum recover --data-dir DIR` on {newest.name}"
+    return (
+        f"{text}. Stop all nodes, and run `kvorum recover --data-dir DIR` on {newest.name}. With "
+        f"the Helm chart, upgrade with restore.fromPod={newest.name} instead"
+    )

@@ -1,0 +1,23 @@
+"""What an empty node of an existing cluster tells clients, who cannot log in to see its status."""
+
+from kvorum.node.consensus.context import NodeContext
+from kvorum.node.integrity.wiring import Integrity
+from kvorum.node.status.repairs import KnownNode, check_recovery
+from kvorum.raft.membership import address_of
+
+
+def explain_empty_node(context: NodeContext, integrity: Integrity) -> str:
+    """Say why this node is empty and what to do, or return "" if its cluster may be new."""
+    holder = integrity.suspects.data_holder()
+    if context.raft.log.last_index or not holder:
+        return ""
+    own = {address_of(context.raft.node): integrity.quarantine.condition()}
+    conditions = integrity.suspects.conditions() | own
+    voters = [address_of(voter) for voter in context.raft.membership.voters]
+    nodes = []
+    for address in dict.fromkeys([*voters, *conditions]):
+        condition = conditions.get(address)
+        name = condition.name if condition else address
+        nodes.append(KnownNode(name, condition, is_voter=address in voters))
+    advice = [issue.text for issue in check_recovery(nodes)]
+    return ". ".join(advice) or f"this node is empty, and waits to join the cluster of {holder}"
