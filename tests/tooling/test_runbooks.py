@@ -15,3 +15,8 @@ def test_kubectl_and_helm_follow_the_words_on_kubernetes(page: Path) -> None:
     for step in START_OF_A_STEP.split(page.read_text(encoding="utf-8")):
         general = re.split(r"[Oo]n\s+Kubernetes", step)[0]
         assert not re.search(r"\b(kubectl|helm) ", general), step
+
+
+@pytest.mark.parametrize("page", RUNBOOKS, ids=lambda page: str(page.stem))
+def test_no_command_assumes_plain_http(page: Path) -> None:
+    assert "http://" not in page.read_text(encoding="utf-8")

@@ -16,6 +16,7 @@ from typing import TypeVar
 import pytest
 
 from kvorum.client.errors import Full
+from tests.deploy.rules.rule_file import rules
 from tests.deploy.runbooks.machines import Machine, Page, Site
 from tests.faults.chaos.places import why_no_tmpfs
 from tests.faults.chaos.slow_disk import LAUNCH, SlowDisk, why_no_slow_disk
@@ -55,9 +56,23 @@ def check(machine: Machine, name: str, expected: str) -> str:
     return eventually(f"the check of {name} shows {expected}", shown)
 
 
-def rescue(machine: Machine, options: str = "") -> None:
+def rescue(machine: Machine, template: str = "{}") -> None:
+    """Save a node's data, with the index's command in place of the template's braces."""
     command = INDEX.command("snapshot save").replace("/tmp/", "").strip()
-    assert "verified" in machine(f"{command} {options}")
+    assert "verified" in machine(template.format(command))
+
+
+def restart_with(machine: Machine, patch: str) -> None:
+    """Restart a node with Python code that runs before it."""
+    (machine.directory / "sitecustomize.py").write_text(patch)
+    machine.environ["PYTHONPATH"] = str(machine.directory)
+    machine.systemctl("restart")
+    machine.node.await_ready()
+
+
+def test_every_runbook_of_a_critical_alert_is_followed() -> None:
+    paging = {rule.runbook.removesuffix(".md") for rule in rules() if rule.severity == "critical"}
+    assert paging <= FOLLOWED
 
 
 @follows("member-down", "no-leader", "not-scraped")
@@ -213,11 +228,8 @@ cgroup.cgroup_memory = lambda *_: cgroup.MemoryUse(99 << 20, int(limit.read_text
 def test_a_node_is_short_of_memory(site: Site) -> None:
     site.install()
     machine = site.founders[0]
-    (machine.directory / "sitecustomize.py").write_text(CGROUP)
     (machine.directory / "limit").write_text("100")
-    machine.environ["PYTHONPATH"] = str(machine.directory)
-    machine.systemctl("restart")
-    machine.node.await_ready()
+    restart_with(machine, CGROUP)
     eventually("it is reported", lambda: "memory" in machine("kvorum status", codes=UNHEALTHY))
     assert "kept" in machine(runbook("memory").command("kvorum du"))
     assert "CLIENT" in machine(runbook("memory").command("kvorum top"))
@@ -273,3 +285,43 @@ def test_a_machine_is_cloned(site: Site) -> None:
     assert "not serving" not in check(original, "duplicate-member", original.name)
     clone.systemctl("stop")
     site.await_recovery()
+
+
+@pytest.mark.long
+@follows("damaged-data", "quarantined")
+def test_a_data_directory_is_lost(site: Site) -> None:
+    site.install(SCRUB_INTERVAL_S="1")
+    leader, machine, _ = site.by_role()
+    shutil.rmtree(machine.data)
+    check(leader, "damaged-data", f"ISSUE {machine.name} .*data directory")
+    check(leader, "quarantined", f"{machine.name} .* not serving")
+    password = site.workstation.directory / "users/root"
+    rescue(machine, f"KVORUM_PASSWORD_FILE={password} {{}} {INDEX.command('--user')}")
+    machine.systemctl("restart")
+    site.await_recovery()
+
+
+MISAPPLY = """
+from kvorum.mvcc import state_machine
+decode = state_machine.decode_batch
+state_machine.decode_batch = lambda data: decode(bytes(data).replace(b"intended", b"mistaken"))
+"""
+
+
+@pytest.mark.long
+@follows("state-mismatch")
+def test_the_state_of_one_node_differs(site: Site) -> None:
+    site.install(STATE_CHECK_INTERVAL_S="1")
+    leader, machine, _ = site.by_role()
+    restart_with(machine, MISAPPLY)
+    leader("kvorum put value intended")
+    check(leader, "state-mismatch", f"ISSUE {machine.name} .*differs")
+    rescue(leader)
+    assert "fingerprint" in leader("kvorum snapshot status rescue.snapshot")
+
+    machine.systemctl("stop")
+    machine.data.rename(machine.directory / "evidence")
+    machine.environ.clear()
+    machine.start()
+    site.await_recovery()
+    assert machine("kvorum get value --stale") == "intended\n"
