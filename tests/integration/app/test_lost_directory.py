@@ -38,13 +38,16 @@ def test_a_sole_voter_stops_acknowledging_and_still_gives_a_backup(
         assert [key for key, _ in machine.store] == [b"kept"]
 
 
-def test_a_member_exits_once_it_is_replaced_and_rejoins_after_its_restart(tmp_path: Path) -> None:
+def test_a_member_stays_up_without_its_directory_and_rejoins_after_a_restart(
+    tmp_path: Path,
+) -> None:
     with LocalCluster(tmp_path) as cluster:
         cluster.start_all()
         node = cluster.leader()
         assert node.put("kept", 1).status_code == 200
         shutil.rmtree(node.wal.parent.parent)
-        assert node.exit_code() == 1
-        assert "deleted, replaced or unmounted" in node.log
+        eventually("it is not ready", lambda: not node.is_ready())
+        assert "deleted, replaced or unmounted" in node.request("GET", "/readyz").text
+        node.stop()
         node.start()
         assert node.request("GET", "/key/kept").status_code == 200
