@@ -5,6 +5,7 @@ share a hash seed, and skip the interpreter's start and shutdown. The tests of t
 smoke, end-to-end and chaos tests, execute a command instead.
 """
 
+import logging
 import multiprocessing
 import os
 import signal
@@ -67,4 +68,7 @@ def _serve(environ: Mapping[str, str], log: Path) -> None:
         os.dup2(file.fileno(), sys.stderr.fileno())
     os.environ.clear()
     os.environ.update(environ)
-    sys.exit(main(["serve"]))
+    try:
+        sys.exit(main(["serve"]))
+    finally:
+        logging.shutdown()  # A forked process skips the exit handler that writes the queued lines.
