@@ -11,9 +11,7 @@ can also lead to an automatic repair (:mod:`.integrity.decisions`).
 import logging
 from collections.abc import Callable, Mapping
 from enum import StrEnum
-from typing import Final
-
-from msgspec import Struct
+from typing import Final, NamedTuple
 
 from kvorum.errors import Stopped
 
@@ -59,7 +57,7 @@ class Cause(StrEnum):
     """A follower's log write is overdue. Ends with that write."""
 
 
-class Allowed(Struct, frozen=True, kw_only=True):
+class Allowed(NamedTuple):
     """What a node may do while a cause lasts."""
 
     serve: bool

@@ -67,7 +67,7 @@ DISKS = (
         "segment-name-not-synced",
         "the directory is not synced after a new segment",
         ("disk", "simulator"),
-        (Edit(segment, "create_segment", "fs.sync_directory(directory)", "pass"),),
+        (Edit(segment, "create_segment", "fs.rename_durably(", "fs.rename("),),
     ),
     Mutant(
         "vote-not-read-back",
