@@ -38,7 +38,11 @@ DOCUMENT = ROOT / "docs" / "internals" / "performance.md"
 REPORT = RESULTS / "shown.md"
 DISTURBED_MAX = 3
 FAILURES = (
-    *(WrongDataError, RuntimeError, OSError, ValueError, ExceptionGroup),
+    WrongDataError,
+    RuntimeError,
+    OSError,
+    ValueError,
+    ExceptionGroup,
     subprocess.SubprocessError,
 )
 """Of a step: a system that does not answer as it should, a generator that does not run."""
@@ -53,7 +57,7 @@ class Found(Struct, frozen=True):
 
 def measure(steps: Sequence[Step], effort: Effort, etcd: Path) -> Iterator[Found]:
     """Run the steps in order. Steps that share a scene share its clusters."""
-    scenes = [(scene, list(each)) for scene, each in groupby(steps, lambda step: step.scene)]
+    scenes = [(scene, list(group)) for scene, group in groupby(steps, lambda step: step.scene)]
     total_s = sum(scene.start_s for scene, _ in scenes)
     total_s += sum(step.takes_s(effort) for step in steps)
     progress = Progress(len(steps), total_s)

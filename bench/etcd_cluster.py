@@ -48,7 +48,7 @@ class EtcdCluster(Cluster):
     def start(self, node: int) -> None:
         name = f"n{node}"
         scheme = "http" if self._tls is None else "https"
-        peers = {each: f"{scheme}://127.0.0.1:{PEER_PORT + each}" for each in self.nodes}
+        peers = {peer: f"{scheme}://127.0.0.1:{PEER_PORT + peer}" for peer in self.nodes}
         port = listen_port(PEER_PORT + node, is_delayed=self._is_delayed)
         options = {
             "name": name,
@@ -57,7 +57,7 @@ class EtcdCluster(Cluster):
             "advertise-client-urls": self.url(node),
             "listen-peer-urls": f"{scheme}://127.0.0.1:{port}",
             "initial-advertise-peer-urls": peers[node],
-            "initial-cluster": ",".join(f"n{each}={url}" for each, url in peers.items()),
+            "initial-cluster": ",".join(f"n{peer}={url}" for peer, url in peers.items()),
             "initial-cluster-state": "new",
         }
         if self._tls is not None:

@@ -9,7 +9,7 @@ import asyncio
 import signal
 import time
 from collections.abc import Awaitable, Callable, Mapping, Sequence
-from dataclasses import dataclass, field
+from dataclasses import dataclass
 
 import uvloop
 
@@ -29,15 +29,15 @@ TRIAL_MAX_S = 30.0
 KEYS = Keys("failover/", count=100)
 
 
-@dataclass
 class Writer:
     """A client that writes every ``INTERVAL_S`` to ``nodes`` in rotation. ``nodes`` may change."""
 
-    system: System
-    nodes: Sequence[int]
-    done: list[Done] = field(default_factory=list)
-    _free: dict[int, list[Connection]] = field(default_factory=dict)
-    sent: int = 0
+    def __init__(self, system: System, nodes: Sequence[int]) -> None:
+        self.system = system
+        self.nodes = nodes
+        self.done: list[Done] = []
+        self.sent = 0
+        self._free: dict[int, list[Connection]] = {}
 
     async def run(self) -> None:
         """Send writes until cancelled."""
@@ -140,7 +140,7 @@ async def roll(writer: Writer) -> float:
 
     async def replace_all() -> None:
         for node in system.cluster.nodes:
-            writer.nodes = [each for each in system.cluster.nodes if each != node]
+            writer.nodes = [other for other in system.cluster.nodes if other != node]
             await asyncio.sleep(0.1)
             await asyncio.to_thread(system.cluster.stop, node, signal.SIGTERM)
             await asyncio.to_thread(restart, system, node)

@@ -104,11 +104,11 @@ def _row(
     reports: Mapping[str, Sequence[Report]],
     pick: Callable[[Report], float],
 ) -> Row:
-    return Row(load, at, measure, {name: list(map(pick, each)) for name, each in reports.items()})
+    return Row(load, at, measure, {name: list(map(pick, runs)) for name, runs in reports.items()})
 
 
 def _show(stage: Stage, row: Row) -> None:
-    medians = ", ".join(f"{name} {median(each):,.1f}" for name, each in row.values.items())
+    medians = ", ".join(f"{name} {median(values):,.1f}" for name, values in row.values.items())
     stage.progress.found(f"{row.at}, {row.measure}: {medians}")
 
 

@@ -90,7 +90,9 @@ class _Followers:
     def send(self, messages: Sequence[Message]) -> None:
         encode_batch(messages)
         assert self.leader is not None, "nothing is sent before the member runs"
-        responses = [response for each in messages if (response := _response(each)) is not None]
+        responses = [
+            response for message in messages if (response := _response(message)) is not None
+        ]
         asyncio.get_running_loop().call_soon(self.leader.driver.deliver, responses)
 
     def set_members(self, index: Index, members: Sequence[NodeId]) -> None:
@@ -205,7 +207,7 @@ def main() -> None:
     parser.add_argument("--rounds", type=int, default=6)
     options = parser.parse_args()
     found = uvloop.run(measure(options.connections, options.puts, options.rounds))
-    print(f"{min(found):.1f} us per put;", "rounds:", *(f"{each:.1f}" for each in found))
+    print(f"{min(found):.1f} us per put;", "rounds:", *(f"{cost_us:.1f}" for cost_us in found))
 
 
 if __name__ == "__main__":

@@ -56,12 +56,11 @@ def main() -> None:
             leader = nodes.leader()
             served_by = next((node for node in nodes.nodes if node is not leader), leader)
             command = [
-                *(str(program), f"-endpoint={served_by.environ['ETCD_ADDRESS']}"),
-                *(
-                    f"-leases={arguments.leases}",
-                    f"-ttl={arguments.ttl_s}",
-                    f"-duration={seconds}s",
-                ),
+                str(program),
+                f"-endpoint={served_by.environ['ETCD_ADDRESS']}",
+                f"-leases={arguments.leases}",
+                f"-ttl={arguments.ttl_s}",
+                f"-duration={seconds}s",
             ]
             with subprocess.Popen(command, stdout=subprocess.PIPE, text=True) as client:
                 assert client.stdout is not None

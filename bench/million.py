@@ -105,7 +105,7 @@ class Restart:
                 system.cluster.stop(node, signal.SIGKILL)
                 system.cluster.start(node)
                 took[name].append(system.await_healthy(node))
-        summary = ", ".join(f"{name} {max(each):.1f} s" for name, each in took.items())
+        summary = ", ".join(f"{name} {max(times):.1f} s" for name, times in took.items())
         stage.progress.found(f"time to serve again, worst: {summary}")
         return Row(SERVING, SERVING_AT, "s", took)
 
@@ -162,7 +162,7 @@ class Million:
                     runs[name].append(ran)
                     if name in written and load == "put":
                         written[name].add(ran.requests, CONNECTIONS)
-        summary = ", ".join(f"{name} {each[-1].per_s:,.0f}/s" for name, each in runs.items())
+        summary = ", ".join(f"{name} {rounds[-1].per_s:,.0f}/s" for name, rounds in runs.items())
         stage.progress.found(f"{load}, {CONNECTIONS} connections: {summary}")
         return _rows_of(load, f"{CONNECTIONS} connections, {MILLION}", runs)
 
@@ -221,9 +221,9 @@ def _summary(run: Run) -> str:
 
 
 def _rows_of(load: str, at: str, runs: Mapping[str, Sequence[Run]]) -> Sequence[Row]:
-    rates = {name: [run.per_s for run in each] for name, each in runs.items()}
-    p99s = {name: [run.p99_ms or 0.0 for run in each] for name, each in runs.items()}
-    longest = {name: [run.longest_ms or 0.0 for run in each] for name, each in runs.items()}
+    rates = {name: [run.per_s for run in rounds] for name, rounds in runs.items()}
+    p99s = {name: [run.p99_ms or 0.0 for run in rounds] for name, rounds in runs.items()}
+    longest = {name: [run.longest_ms or 0.0 for run in rounds] for name, rounds in runs.items()}
     return [
         Row(load, at, "per second", rates),
         Row(load, at, "p99 ms", p99s),

@@ -197,7 +197,7 @@ def slowest(probed: Path, begin_s: float, end_s: float) -> str:
     *lines, _ = probed.read_text().splitlines()  # The last line may be incomplete.
     responses = [tuple(map(float, line.split())) for line in lines]
     took_ms = sorted(1000 * took_s for at_s, took_s in responses if begin_s <= at_s < end_s)
-    longest = ", ".join(f"{each:.1f}" for each in took_ms[-5:])
+    longest = ", ".join(f"{time_ms:.1f}" for time_ms in took_ms[-5:])
     return f"{len(took_ms)} responses, the slowest took {longest} ms"
 
 

@@ -110,7 +110,9 @@ def main() -> int:
     for number in range(1, trials + 1):
         asyncio.run(trial(image, measured))
         latest = [row[-1] for row in (measured.first, measured.again, measured.killed)]
-        print(f"trial {number}: {json.dumps([round(each, 2) for each in latest])}", flush=True)
+        print(
+            f"trial {number}: {json.dumps([round(seconds, 2) for seconds in latest])}", flush=True
+        )
     print(table(measured))
     return 0
 

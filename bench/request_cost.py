@@ -346,8 +346,8 @@ async def measure(cluster: ProfiledCluster, options: argparse.Namespace) -> dict
         for through, node in (("leader", leader), ("follower", leader % 3 + 1)):
             title = f"{load}-{through}"
             async with AsyncExitStack() as stack:
-                for each in cluster.nodes if load == "update" else ():
-                    watcher = _watcher(cluster.etcd_port(each), title.encode())
+                for member in cluster.nodes if load == "update" else ():
+                    watcher = _watcher(cluster.etcd_port(member), title.encode())
                     await stack.enter_async_context(watcher)
                 connection = connect("localhost", cluster.etcd_port(node))
                 client = await stack.enter_async_context(connection)

@@ -85,8 +85,8 @@ def ratio(ours: Sequence[float], theirs: Sequence[float]) -> Ratio | None:
     if len(ours) != len(theirs):
         found = median(ours) / median(theirs)
         return Ratio(found, found, found)
-    each = [one / other for one, other in zip(ours, theirs, strict=True)]
-    return Ratio(median(each), min(each), max(each))
+    ratios = [our / their for our, their in zip(ours, theirs, strict=True)]
+    return Ratio(median(ratios), min(ratios), max(ratios))
 
 
 def share(values: Sequence[float], part: float) -> float:

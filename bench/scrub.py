@@ -30,7 +30,7 @@ def cpu_share(pid: int, seconds: float) -> float:
 
     def cpu_s() -> float:
         threads = Path(f"/proc/{pid}/task").glob("*/schedstat")
-        return sum(int(one.read_text().split()[0]) for one in threads) / 1e9
+        return sum(int(thread.read_text().split()[0]) for thread in threads) / 1e9
 
     before_s = cpu_s()
     time.sleep(seconds)

@@ -54,7 +54,7 @@ class Secured:
                 if system.cluster.leader() != leaders[name]:
                     raise DisturbedError(f"{name}: the leader changed during the run")
                 writes = writes_between(before[name], check_replicas(system, self.keys))
-                requests = sum(each.run.requests for each in found[name])
+                requests = sum(sample.run.requests for sample in found[name])
                 cut_off = len(found[name]) * (_CONNECTIONS + 1)
                 check_writes(f"{name}, {self.title}", LOADS[self.load], writes, requests, cut_off)
         return self._rows(stage, found)
@@ -90,13 +90,13 @@ class Secured:
         return lambda: _timed(system, file, url, _seconds(stage.effort))
 
     def _rows(self, stage: Stage, found: Mapping[str, Sequence[Timed]]) -> Sequence[Row]:
-        rates = {name: [each.run.per_s for each in runs] for name, runs in found.items()}
+        rates = {name: [sample.run.per_s for sample in runs] for name, runs in found.items()}
         summary = (f"{name} {median(values):,.0f}/s" for name, values in rates.items())
         stage.progress.found(", ".join(summary))
         picked: Mapping[Measure, Callable[[Timed], float]] = {
-            "p50 ms": lambda each: each.run.p50_ms or 0.0,
-            "p99 ms": lambda each: each.run.p99_ms or 0.0,
-            "µs": lambda each: each.processor_us,
+            "p50 ms": lambda sample: sample.run.p50_ms or 0.0,
+            "p99 ms": lambda sample: sample.run.p99_ms or 0.0,
+            "µs": lambda sample: sample.processor_us,
         }
         rows = [Row(self.load, self.at, "per second", rates)]
         for measure, pick in picked.items():

@@ -25,8 +25,13 @@ from bench.targets import (
 
 Line = tuple[str, ...]
 RATES: Line = (
-    *("load", "kvorum per s", "etcd per s", "ratio"),
-    *("p50 ms", "p99 ms", "CPU µs"),
+    "load",
+    "kvorum per s",
+    "etcd per s",
+    "ratio",
+    "p50 ms",
+    "p99 ms",
+    "CPU µs",
 )
 OTHERS: Line = ("what", "measure", "kvorum", "etcd", "ratio")
 HEADLINES: Line = ("summary", "result", "lowest–highest")

@@ -36,19 +36,33 @@ GO_LOADS = {
 }
 """The titles of the workloads in ``etcd_load.go``."""
 GO_RATIOS = (
-    *(("put", 1, 1.0), ("put", 64, 1.5), ("get", 1, 1.3), ("get", 64, 2.0)),
-    *(("update", 1, 1.0), ("update", 64, 1.5)),
-    *(("list", 4, 1.5), ("lease", 64, 2.0), ("mutex", 32, 1.3), ("mix", 16, 1.0)),
+    ("put", 1, 1.0),
+    ("put", 64, 1.5),
+    ("get", 1, 1.3),
+    ("get", 64, 2.0),
+    ("update", 1, 1.0),
+    ("update", 64, 1.5),
+    ("list", 4, 1.5),
+    ("lease", 64, 2.0),
+    ("mutex", 32, 1.3),
+    ("mix", 16, 1.0),
 )
 """The workload, number of clients and minimum ratio to etcd's rate of each row."""
 ZONE_RATIOS = (
-    *(("put", 1, 1.25), ("put", 64, 1.25), ("get", 1, 1.4)),
-    *(("update", 1, 1.25), ("mutex", 32, 1.25), ("mix", 16, 1.0)),
+    ("put", 1, 1.25),
+    ("put", 64, 1.25),
+    ("get", 1, 1.4),
+    ("update", 1, 1.25),
+    ("mutex", 32, 1.25),
+    ("mix", 16, 1.0),
 )
 """The same for the rows with a delay between the nodes (:mod:`bench.zones`)."""
 SINGLE_RATIOS = (
-    *(("put", 1, 1.1), ("put", 64, 1.5), ("get", 1, 1.1)),
-    *(("update", 1, 1.1), ("mutex", 32, 1.5)),
+    ("put", 1, 1.1),
+    ("put", 64, 1.5),
+    ("get", 1, 1.1),
+    ("update", 1, 1.1),
+    ("mutex", 32, 1.5),
 )
 """The same for one node that shares its core with neither another node nor the client."""
 ACROSS_ZONES, OWN_CORE = "across zones", "one node on its own core"

@@ -54,7 +54,7 @@ class Throughput:
     def run(self, stage: Stage) -> Sequence[Row]:
         stage.fill(self.keys)
         load = LOADS[self.load]
-        before = {name: check_replicas(each, self.keys) for name, each in stage.systems.items()}
+        before = {name: check_replicas(system, self.keys) for name, system in stage.systems.items()}
         turns = self._turns(stage)
         found: dict[str, list[Timed]] = {name: [] for name in turns}
         for _ in range(stage.effort.rounds):
@@ -62,7 +62,7 @@ class Throughput:
                 found[name].append(turn())
                 check_run(f"{name}, {self.title}", found[name][-1].run, load, self.keys.value_bytes)
         for name, system in stage.systems.items():
-            runs = [each.run for contender in _same_store(name, found) for each in contender]
+            runs = [sample.run for contender in _same_store(name, found) for sample in contender]
             writes = writes_between(before[name], check_replicas(system, self.keys))
             check_writes(
                 f"{name}, {self.title}",
@@ -104,15 +104,15 @@ class Throughput:
         self, load: Load, found: Mapping[str, Sequence[Timed]], stage: Stage
     ) -> Sequence[Row]:
         rates = {
-            name: [each.run.per_s * load.per_request for each in runs]
+            name: [sample.run.per_s * load.per_request for sample in runs]
             for name, runs in found.items()
         }
         middle = {name: median(values) for name, values in rates.items()}
         stage.progress.found(", ".join(f"{name} {rate:,.0f}/s" for name, rate in middle.items()))
         picked: Mapping[Measure, Callable[[Timed], float | None]] = {
-            "p50 ms": lambda each: each.run.p50_ms,
-            "p99 ms": lambda each: each.run.p99_ms,
-            "µs": lambda each: each.processor_us,
+            "p50 ms": lambda sample: sample.run.p50_ms,
+            "p99 ms": lambda sample: sample.run.p99_ms,
+            "µs": lambda sample: sample.processor_us,
         }
         rows = [Row(self.load, self.at, "per second", rates)]
         for measure, pick in picked.items():
@@ -129,7 +129,7 @@ def _known(pick: Callable[[Timed], float | None], runs: Sequence[Timed]) -> list
 def _same_store(name: str, found: Mapping[str, list[Timed]]) -> Sequence[list[Timed]]:
     """Return the runs that wrote to the named system, over any protocol."""
     names = (ETCD, ETCD_GRPC) if name == ETCD else (name,)
-    return [found[each] for each in names if each in found]
+    return [found[contender] for contender in names if contender in found]
 
 
 def timed(system: System, run: Callable[[], Run]) -> Timed:

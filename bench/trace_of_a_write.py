@@ -15,7 +15,10 @@ from tests.support.otlp_receiver import Received, otlp_receiver
 
 _COMMON = ("kvorum.fsync", "kvorum.apply")
 OF_A_WRITE = (
-    *("kvorum.propose", "kvorum.append", "kvorum.commit", *_COMMON),
+    "kvorum.propose",
+    "kvorum.append",
+    "kvorum.commit",
+    *_COMMON,
     *2 * ("kvorum.replicate", "kvorum.follow", *_COMMON),
 )
 OF_A_READ = ("kvorum.read_index", "kvorum.read")
@@ -28,7 +31,7 @@ def tree(spans: Sequence[Received]) -> Iterator[str]:
     known = {span.span_id for span in spans}
 
     def lines(parent_id: str, depth: int) -> Iterator[str]:
-        for span in sorted(spans, key=lambda each: each.start_ns):
+        for span in sorted(spans, key=lambda span: span.start_ns):
             if (span.parent_id if span.parent_id in known else "") == parent_id:
                 yield _line(span, began_ns, depth)
                 yield from lines(span.span_id, depth + 1)

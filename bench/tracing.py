@@ -64,17 +64,17 @@ class RestClients:
         )
 
     def put(self) -> None:
-        for each in self._sockets:
-            each.sendall(next(self._requests))
-        for each in self._sockets:
+        for connection in self._sockets:
+            connection.sendall(next(self._requests))
+        for connection in self._sockets:
             response = b""
             while not response.endswith(b"}"):
-                response += _receive(each)
+                response += _receive(connection)
             assert response.startswith(b"HTTP/1.1 200"), response
 
     def close(self) -> None:
-        for each in self._sockets:
-            each.close()
+        for connection in self._sockets:
+            connection.close()
 
 
 class GrpcClients:
@@ -158,12 +158,14 @@ def compare(clusters: Sequence[LocalCluster], options: argparse.Namespace) -> No
                 before = [cpu_us(cluster) for cluster in clusters]
                 for _, load in product(range(turns), loads):
                     load.put()
-                used = (cpu_us(each) - was for each, was in zip(clusters, before, strict=True))
-                rounds.append([each / (turns * clients) for each in used])
+                used = (
+                    cpu_us(cluster) - was for cluster, was in zip(clusters, before, strict=True)
+                )
+                rounds.append([used_us / (turns * clients) for used_us in used])
         base, *others = zip(*rounds[1:], strict=True)  # The first round warms up.
         row = f"{api:<6}{caller:<13}{clients:>7}  {median(base):6.1f}"
         for other in others:
-            ratios = [one / off for one, off in zip(other, base, strict=True)]
+            ratios = [traced / off for traced, off in zip(other, base, strict=True)]
             spread = f"({min(ratios):.3f} to {max(ratios):.3f})"
             row += f" | {median(other):6.1f}  {median(ratios):.3f} {spread}"
         print(row, flush=True)

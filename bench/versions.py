@@ -83,7 +83,7 @@ def compare(
     print(f"{median(ratios):.2f} × ({min(ratios):.2f}–{max(ratios):.2f})")
     for name, runs in found.items():
         per_s, p50_ms, leader_us, follower_us = (
-            median(getattr(one, field) for one in runs) for field in Found.__struct_fields__
+            median(getattr(run, field) for run in runs) for field in Found.__struct_fields__
         )
         print(
             f"  {name:5}  {per_s:9,.0f}/s  p50 {p50_ms:.2f} ms  "
@@ -112,8 +112,8 @@ def main() -> None:
             cluster = stack.enter_context(local_cluster(3, environ, offset=number * PORTS))
             systems[name] = Kvorum(cluster)
             systems[name].fill(Keys("few/"))
-        for one in options.loads.split(","):
-            load, _, connections = one.partition(":")
+        for choice in options.loads.split(","):
+            load, _, connections = choice.partition(":")
             effort = options.rounds, options.seconds
             compare(systems, scratch, load, int(connections), effort)
 

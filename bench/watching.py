@@ -169,7 +169,9 @@ async def deliver(system: System, keys: int, per_s: float, seconds: float) -> De
     async def run(arrivals: Arrivals) -> None:
         watchers = await _open(system, port, names, arrivals)
         connections = [await Connection.open(port) for _ in range(CONNECTIONS)]
-        await puts.run([_sender(each, system.dialect, names) for each in connections], count)
+        await puts.run(
+            [_sender(connection, system.dialect, names) for connection in connections], count
+        )
         await arrivals.settle()
         for connection in connections:
             connection.close()
@@ -191,8 +193,8 @@ async def delivered(
 
     Raises ``WrongDataError`` unless events match puts.
     """
-    each = Counter(number % keys for number in range(WATCHERS))
-    expected = Counter({number: each[number % keys] for number in range(count)})
+    watchers = Counter(number % keys for number in range(WATCHERS))
+    expected = Counter({number: watchers[number % keys] for number in range(count)})
     arrivals = Arrivals(expected.total())
     gc.collect()
     gc.freeze()  # Keep this process's GC pauses out of the measurement.
@@ -213,7 +215,7 @@ async def _open(
     loop = asyncio.get_running_loop()
     watchers: list[Watcher] = []
 
-    async def one(number: int) -> None:
+    async def open_watcher(number: int) -> None:
         key = names[number % len(names)]
         _, watcher = await loop.create_connection(
             lambda: Watcher(system.dialect, key, arrivals), HOST, port
@@ -222,7 +224,7 @@ async def _open(
         watchers.append(watcher)
 
     for first in range(0, WATCHERS, _TOGETHER):
-        await asyncio.gather(*(one(first + number) for number in range(_TOGETHER)))
+        await asyncio.gather(*(open_watcher(first + number) for number in range(_TOGETHER)))
     return watchers
 
 
@@ -255,8 +257,8 @@ class Watching:
             for name, system in stage.systems.items():
                 run = self.deliver(system, self.keys, self.puts_per_s, stage.effort.seconds)
                 found[name].append(uvloop.run(run))
-        for name, each in found.items():
-            last = each[-1]
+        for name, deliveries in found.items():
+            last = deliveries[-1]
             stage.progress.found(f"{name} p50 {last.p50_ms:.1f} ms, p99 {last.p99_ms:.1f} ms")
         picked: dict[Measure, dict[str, list[float]]] = {
             "p50 ms": {name: [run.p50_ms for run in runs] for name, runs in found.items()},

@@ -568,7 +568,7 @@ class Execution:
                 return self._missing_lease(command, time_ms)
             changed = yield from self._writes.end_whole(lease)
             return self._outcome(command, _SUCCESS, SUCCESS_MESSAGE, time_ms, changed)
-        decision = Decision(lambda: store, lambda one: leases.get(one, time_ms) is not None)
+        decision = Decision(lambda: store, lambda lease: leases.get(lease, time_ms) is not None)
         try:
             yield from decision.evaluate(command)
         except BranchRejected as error:
@@ -719,7 +719,7 @@ class Execution:
         if isinstance(command, LeaseGrant):
             return self._grant(command, time_ms)
         if isinstance(command, LeaseKeepAlives):
-            ttls_ms = tuple([self._renew(one, time_ms) for one in command.leases])
+            ttls_ms = tuple([self._renew(lease_id, time_ms) for lease_id in command.leases])
             return self._success(command, time_ms, 0, Renewed(ttls_ms))
         lease = self._leases.get(command.lease, time_ms)
         if lease is None:

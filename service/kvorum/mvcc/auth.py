@@ -403,7 +403,7 @@ def _plain(value: object) -> object:
         case Struct():
             return _fields_of(value)
         case tuple():
-            return [_plain(one) for one in value]
+            return [_plain(item) for item in value]
         case int() if hasattr(value, "name"):  # an enum member
             return value.name.lower()
     return value
@@ -489,7 +489,7 @@ def change_user(
 
 
 def without_role(user: User, role: str) -> User:
-    return replace(user, roles=tuple(one for one in user.roles if one != role))
+    return replace(user, roles=tuple(held for held in user.roles if held != role))
 
 
 def _keep_root(table: UsersTable, is_lost: bool) -> None:
@@ -557,7 +557,7 @@ def change_role(
             _grant_permission(table, _role(table, name), permission, index)
         case RevokePermission(name, keys):
             role = _role(table, name)
-            left = tuple(one for one in role.permissions if one.keys != keys)
+            left = tuple(held for held in role.permissions if held.keys != keys)
             if len(left) == len(role.permissions):
                 raise AuthChangeRejected(AuthReason.PERMISSION_NOT_GRANTED)
             table.put_role(Role(name, left))
@@ -592,13 +592,13 @@ def _add_role(table: UsersTable, name: str, index: int) -> None:
 def _grant_permission(table: UsersTable, role: Role, permission: Permission, index: int) -> None:
     """Grant a permission, replacing any for the same range, as etcd does."""
     permissions = list(role.permissions)
-    place = next((at for at, one in enumerate(permissions) if one.keys == permission.keys), None)
+    place = next((at for at, held in enumerate(permissions) if held.keys == permission.keys), None)
     if len(permissions) - (place is not None) >= PERMISSIONS_MAX or table.size_bytes >= BYTES_MAX:
         raise AuthChangeRejected(AuthReason.FULL)
     revokes = False
     if place is None:
         permissions.append(permission)
-        permissions.sort(key=lambda one: one.keys.start)  # stable: the newest last on ties
+        permissions.sort(key=lambda held: held.keys.start)  # stable: the newest last on ties
     else:
         revokes = permission.access not in (permissions[place].access, Access.BOTH)
         permissions[place] = permission
@@ -623,7 +623,11 @@ def change_token(
             _rotate(table, change, index, now_ms)
         case RevokeTokens(ids):
             by_id = table.tokens.by_id
-            _revoke(table, [by_id[one] for one in dict.fromkeys(ids) if one in by_id], index)
+            _revoke(
+                table,
+                [by_id[token_id] for token_id in dict.fromkeys(ids) if token_id in by_id],
+                index,
+            )
         case RevokeAllTokens(""):
             if table.tokens:
                 table.remove_all_tokens()
@@ -666,11 +670,11 @@ def _add_token(table: UsersTable, change: AddToken, index: int, now_ms: int) -> 
     if change.id in table.tokens.by_id:
         raise AuthChangeRejected(AuthReason.TOKEN_EXISTS)
     is_login = bool(change.idle_ms)
-    others = [one for one in table.tokens.of_user(user.number) if one.is_login == is_login]
+    others = [held for held in table.tokens.of_user(user.number) if held.is_login == is_login]
     if is_login:
         if len(others) >= LOGINS_MAX:  # Evict one, so that old logins cannot lock a user out.
-            table.remove_tokens((min(others, key=lambda one: (one.used_ms, one.made_ms)),))
-    elif any(one.name == change.name for one in others):
+            table.remove_tokens((min(others, key=lambda held: (held.used_ms, held.made_ms)),))
+    elif any(held.name == change.name for held in others):
         raise AuthChangeRejected(AuthReason.TOKEN_EXISTS)
     elif len(others) >= SERVICE_TOKENS_MAX:
         raise AuthChangeRejected(AuthReason.FULL)
@@ -710,8 +714,8 @@ def _revoke(table: UsersTable, tokens: Iterable[Token], index: int) -> None:
 
 def _use(table: UsersTable, ids: Iterable[str], now_ms: int) -> None:
     """Update the tokens' last-use time. This does not count as a change to the table."""
-    for one in ids:
-        token = table.tokens.by_id.get(one)
+    for token_id in ids:
+        token = table.tokens.by_id.get(token_id)
         if token is not None and token.used_ms < now_ms:
             table.put_token(replace(token, used_ms=now_ms))
 

@@ -131,9 +131,9 @@ def lasting_users(table: UsersTable) -> UsersBlock:
     )
 
 
-def are_same_users(one: UsersBlock, other: UsersBlock) -> bool:
+def are_same_users(first: UsersBlock, second: UsersBlock) -> bool:
     """Compare two auth tables. ``==`` cannot, as a decoded one has lists instead of tuples."""
-    return _encode(one) == _encode(other)
+    return _encode(first) == _encode(second)
 
 
 def _frames(
@@ -197,7 +197,7 @@ class Replay:
         self._until_revision, self._until_ms = until_revision, until_ms
         self._records = dict(base.store)
         leases = chain(base.leases_expiring(-1, base.time_ms), base.leases("", base.lease_count))
-        self._leases = {one.id: (one.ttl_ms, one.deadline_ms) for one in leases}
+        self._leases = {lease.id: (lease.ttl_ms, lease.deadline_ms) for lease in leases}
         self._offset_ms: int | None = None  # Unix time minus log time at the previous batch
         self._log_ms = base.time_ms
         self._users_index = self._index = base.applied_index

@@ -84,7 +84,9 @@ class Segment:
 
     def complete(self) -> None:
         """Convert a full segment's lists to tuples and arrays, to reduce garbage collection."""
-        self.event_count = sum(1 if isinstance(one, Event) else len(one) for one in self.entries)
+        self.event_count = sum(
+            1 if isinstance(entry, Event) else len(entry) for entry in self.entries
+        )
         self.entries = cast("MutableSequence[Entry]", tuple(self.entries))
         self.digests = cast("MutableSequence[int]", tuple(self.digests))
         self.times = array("Q", self.times)
@@ -447,12 +449,12 @@ class History:
         first = bisect_right(self._starts, self.compacted_revision + 1) - 1
         if oldest_ms < oldest_allowed_ms:
             segment = _last_segment(
-                self._segments, first, lambda one: one.times[0] < oldest_allowed_ms
+                self._segments, first, lambda segment: segment.times[0] < oldest_allowed_ms
             )
             limit = segment.start + bisect_left(segment.times, oldest_allowed_ms) - 1
         # Keep from the first revision whose running total is at least that.
         if self._first_size < least:
-            segment = _last_segment(self._segments, first, lambda one: one.sizes[0] < least)
+            segment = _last_segment(self._segments, first, lambda segment: segment.sizes[0] < least)
             limit = max(limit, segment.start + bisect_left(segment.sizes, least) - 1)
         return limit
 
@@ -539,7 +541,7 @@ def _last_segment(
     segments: list[Segment], first: int, is_before: Callable[[Segment], bool]
 ) -> Segment:
     """Binary-search from index ``first`` for the last segment that satisfies ``is_before``."""
-    place = bisect_left(segments, True, first, key=lambda one: not is_before(one))
+    place = bisect_left(segments, True, first, key=lambda segment: not is_before(segment))
     return segments[max(first, place - 1)]
 
 

@@ -105,8 +105,15 @@ class Leases:
     """All leases, including expired ones that await removal. ``now_ms`` is always log time."""
 
     __slots__ = (
-        *("_by_id", "_deadlines", "_ended", "_ended_before", "_granted"),
-        *("_ids", "_sum", "_view", "newest"),
+        "_by_id",
+        "_deadlines",
+        "_ended",
+        "_ended_before",
+        "_granted",
+        "_ids",
+        "_sum",
+        "_view",
+        "newest",
     )
 
     def __init__(self) -> None:

@@ -161,8 +161,17 @@ class Restore:
     """
 
     __slots__ = (
-        *("_alarms", "_etcd_addresses", "_head", "_leases", "_level", "_newest_id"),
-        *("_newest_index", "_outcomes", "_progress", "_store", "_users"),
+        "_alarms",
+        "_etcd_addresses",
+        "_head",
+        "_leases",
+        "_level",
+        "_newest_id",
+        "_newest_index",
+        "_outcomes",
+        "_progress",
+        "_store",
+        "_users",
     )
 
     def __init__(self) -> None:

@@ -185,8 +185,19 @@ class FrozenState:
     """
 
     __slots__ = (
-        *("_closed", "_events", "_head", "_lease_rows", "_leases", "_leases_view", "_level"),
-        *("_outcomes", "_records", "_small_blocks", "_store", "_users", "_view"),
+        "_closed",
+        "_events",
+        "_head",
+        "_lease_rows",
+        "_leases",
+        "_leases_view",
+        "_level",
+        "_outcomes",
+        "_records",
+        "_small_blocks",
+        "_store",
+        "_users",
+        "_view",
     )
 
     def __init__(
@@ -289,10 +300,18 @@ def _record_batches(view: StoreView) -> Iterator[Records]:
 
 def _outcome_block(outcomes: Sequence[tuple[Outcome, int]]) -> OutcomeBlock | ResultBlock:
     rows = [
-        (one.request_id, one.status, one.message, one.revision, one.time_ms, one.changed, index)
-        for one, index in outcomes
+        (
+            outcome.request_id,
+            outcome.status,
+            outcome.message,
+            outcome.revision,
+            outcome.time_ms,
+            outcome.changed,
+            index,
+        )
+        for outcome, index in outcomes
     ]
-    results = [one.result for one, _ in outcomes]
+    results = [outcome.result for outcome, _ in outcomes]
     return ResultBlock(rows, results) if any(results) else OutcomeBlock(rows)
 
 
@@ -308,7 +327,7 @@ def _users_blocks(view: UsersView) -> Iterator[UsersBlock]:
 
 
 def _size_of(role: Role) -> int:
-    return sum(len(one.keys.start) + len(one.keys.end or b"") + 8 for one in role.permissions)
+    return sum(len(held.keys.start) + len(held.keys.end or b"") + 8 for held in role.permissions)
 
 
 def _sized_records(view: StoreView) -> Iterator[tuple[tuple[bytes, Record], int]]:

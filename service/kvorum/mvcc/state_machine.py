@@ -51,8 +51,14 @@ class StateReads:
     """
 
     __slots__ = (
-        *("_leases", "_level", "_members", "_outcomes"),
-        *("_quota", "_store", "_visible", "users"),
+        "_leases",
+        "_level",
+        "_members",
+        "_outcomes",
+        "_quota",
+        "_store",
+        "_visible",
+        "users",
     )
 
     _leases: Leases
@@ -167,7 +173,7 @@ class StateReads:
     @property
     def restore_history(self) -> frozenset[str]:
         """The clusters that this one has replaced, and the restore requests that it has closed."""
-        return frozenset(one[1:] for one in self.members if one.startswith(RECORD))
+        return frozenset(name[1:] for name in self.members if name.startswith(RECORD))
 
     def etcd_address_of(self, member: str) -> str:
         """Return the address that a member last advertised for etcd's API, or ""."""
@@ -205,8 +211,14 @@ RECENT_STEP_MS: Final = 1000
 """The same for history that was kept only for its minimum age."""
 _OFF: Final = Mode.OFF  # Cached, because enum member lookup is slow.
 _CONTENTS: Final = (
-    *("applied_index", "_level", "_store", "_leases"),
-    *("_quota", "_outcomes", "_members", "users"),
+    "applied_index",
+    "_level",
+    "_store",
+    "_leases",
+    "_quota",
+    "_outcomes",
+    "_members",
+    "users",
 )
 """The attributes that hold the replicated state. The others are derived from them."""
 
@@ -219,8 +231,17 @@ class StateMachine(StateReads):
     """
 
     __slots__ = (
-        *("applied_index", "_execution", "_puts", "_sliced", "_steps", "_writes"),
-        *("count", "events", "get", "get_at", "range"),
+        "_execution",
+        "_puts",
+        "_sliced",
+        "_steps",
+        "_writes",
+        "applied_index",
+        "count",
+        "events",
+        "get",
+        "get_at",
+        "range",
     )
 
     applied_index: int
@@ -428,7 +449,7 @@ class StateMachine(StateReads):
         elif oldest_ms is not None:
             oldest_ms += stamp.history_age_s_max * 1000 + HISTORY_STEP_MS
         due = (self._leases.first_deadline_ms, self.users.tokens.due_ms, oldest_ms)
-        return min((one for one in due if one is not None), default=None)
+        return min((due_ms for due_ms in due if due_ms is not None), default=None)
 
     def hold_history(self, revision: int) -> None:
         """Keep the events after ``revision`` in memory. This does not change the state."""

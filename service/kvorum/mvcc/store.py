@@ -398,7 +398,9 @@ class StoreReads:
         if self.revision - revision < RECENT_EVENTS:
             later = list(islice(self._history.later(revision), RECENT_EVENTS))
             if len(later) < RECENT_EVENTS:
-                deleted = {one.key for one in later if one.record is None and one.key in keys}
+                deleted = {
+                    event.key for event in later if event.record is None and event.key in keys
+                }
                 return iter(sorted(filterfalse(self.get, deleted), reverse=reverse))
         return self._history.gone.between(keys.start, keys.end, reverse=reverse)
 

@@ -184,7 +184,7 @@ class Slice:
                 self._shared[selector] = shared
         if after <= self.after:
             return shared
-        return tuple(each for each in shared if each.revision > after)
+        return tuple(change for change in shared if change.revision > after)
 
     def _positions(self, keys: KeyRange) -> list[int]:
         start = bisect_left(self._keys, keys.start)
