@@ -81,7 +81,10 @@ projected:
 {{- else if and $account (hasPrefix "system:serviceaccount:" $subject) -}}
 {{- /* It has the same issuer as the service accounts. */ -}}
 {{- else if and $account $subject -}}
-{{- $problems = append $problems (printf "auth.applications.%s.subject and auth.applications.%s.serviceAccount need different issuers, but nodes accept only one. Give one of them a password (existingSecret) or an API token instead" $name $account) -}}
+{{- $problems = append $problems (printf (cat
+  "auth.applications.%s.subject and auth.applications.%s.serviceAccount need different issuers,"
+  "but nodes accept only one. Give one of them a password (existingSecret) or an API token instead")
+  $name $account) -}}
 {{- else if and $subject (not (include "kvorum.oidcIssuer" $)) -}}
 {{- $problems = append $problems (printf "auth.applications.%s.subject needs an issuer. Set auth.oidc.issuer, or use serviceAccount" $name) -}}
 {{- end -}}

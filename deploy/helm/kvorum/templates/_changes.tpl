@@ -26,7 +26,10 @@ StatefulSet selector.
 {{- range include "kvorum.liveSets" . | fromYaml -}}
 {{- $had := dig "selector" "matchLabels" "app.kubernetes.io/name" $name . -}}
 {{- if ne $had $name -}}
-{{- $problems = append $problems (printf "nameOverride would make the Services select pods named %s, but the running pods are named %s and cannot be renamed. Set nameOverride=%s" $name $had $had) -}}
+{{- $problems = append $problems (printf (cat
+  "nameOverride would make the Services select pods named %s,"
+  "but the running pods are named %s and cannot be renamed. Set nameOverride=%s")
+  $name $had $had) -}}
 {{- end -}}
 {{- end -}}
 {{- toYaml (uniq $problems) -}}
@@ -46,11 +49,15 @@ ignored, because Kubernetes or other tools may have added them.
 {{- end -}}
 {{- $class := dig "spec" "storageClassName" "" $claim -}}
 {{- if and $wanted.storageClass (ne $wanted.storageClass $class) -}}
-{{- $changes = append $changes (printf "persistence.storageClass is %s, but the PVC template has %s" $wanted.storageClass ($class | default "the default class")) -}}
+{{- $changes = append $changes (printf
+  "persistence.storageClass is %s, but the PVC template has %s"
+  $wanted.storageClass ($class | default "the default class")) -}}
 {{- end -}}
 {{- $modes := dig "spec" "accessModes" list $claim -}}
 {{- if ne (toJson $wanted.accessModes) (toJson $modes) -}}
-{{- $changes = append $changes (printf "persistence.accessModes is %s, but the PVC template has %s" (join "," $wanted.accessModes) (join "," $modes)) -}}
+{{- $changes = append $changes (printf
+  "persistence.accessModes is %s, but the PVC template has %s"
+  (join "," $wanted.accessModes) (join "," $modes)) -}}
 {{- end -}}
 {{- range $map := list "labels" "annotations" -}}
 {{- range $key, $value := index $wanted $map -}}
@@ -79,7 +86,12 @@ keep running.
 {{- end -}}
 {{- end -}}
 {{- with $changes | uniq -}}
-{{- $problems = append $problems (printf "%s. PVC templates are immutable. Keep the previous value, or recreate the StatefulSet without deleting its pods: to expand volumes, first patch each PVC (kubectl -n %s patch pvc data-%s-0 …), then run kubectl -n %s delete statefulset %s --cascade=orphan, and upgrade again" (join "; " .) $.Release.Namespace (keys $sets | sortAlpha | first) $.Release.Namespace (keys $sets | sortAlpha | join " ")) -}}
+{{- $problems = append $problems (printf (cat
+  "%s. PVC templates are immutable."
+  "Keep the previous value, or recreate the StatefulSet without deleting its pods: to expand volumes,"
+  "first patch each PVC (kubectl -n %s patch pvc data-%s-0 …),"
+  "then run kubectl -n %s delete statefulset %s --cascade=orphan, and upgrade again")
+  (join "; " .) $.Release.Namespace (keys $sets | sortAlpha | first) $.Release.Namespace (keys $sets | sortAlpha | join " ")) -}}
 {{- end -}}
 {{- toYaml (uniq $problems) -}}
 {{- end -}}
@@ -99,8 +111,12 @@ prefix).
 {{- define "kvorum.tlsSteps" -}}
 {{- $problems := list -}}
 {{- $steps := dict
-  "off" "requiring TLS in one step would reject existing clients. Upgrade with tls.stage=optional, switch the clients to https://, then upgrade with tls.stage=required"
-  "required" "disabling TLS in one step would reject existing clients. Upgrade with tls.stage=optional, switch the clients to http://, then upgrade with tls.mode=off"
+  "off" (cat
+    "requiring TLS in one step would reject existing clients."
+    "Upgrade with tls.stage=optional, switch the clients to https://, then upgrade with tls.stage=required")
+  "required" (cat
+    "disabling TLS in one step would reject existing clients."
+    "Upgrade with tls.stage=optional, switch the clients to http://, then upgrade with tls.mode=off")
   "PEER_off" "requiring peer TLS in one step would disconnect new pods from old ones. Upgrade with tls.peers=optional, then with tls.peers=required"
   "PEER_required" "disabling peer TLS in one step would disconnect new pods from old ones. Upgrade with tls.peers=optional, then with tls.peers=off"
 -}}
@@ -170,17 +186,32 @@ CA that Helm generated cannot have signed any other.
 {{- $wanted := include "kvorum.authoritiesOf" $new -}}
 {{- $way := "upgrade with tls.stage=optional,tls.peers=optional first and set them back to required afterwards (see docs/how-to/kubernetes.md)" -}}
 {{- if $isNewCa -}}
-{{- $problems = append $problems (printf "tls.mode=%s creates a new CA that the running pods do not trust, so old and new pods would reject each other. Keep the current tls.mode and the Secret %s, or %s" $mode $from $way) -}}
+{{- $problems = append $problems (printf (cat
+  "tls.mode=%s creates a new CA that the running pods do not trust, so old and new pods would reject each other."
+  "Keep the current tls.mode and the Secret %s, or %s")
+  $mode $from $way) -}}
 {{- else if and (ne $known "[]") (ne $wanted "[]") (ne $known $wanted) (ne (index $old "tls.crt") (index $new "tls.crt")) -}}
-{{- $problems = append $problems (printf "the Secret %s has a different certificate and ca.crt from %s, which the pods use now, so old and new pods would reject each other. Put both CAs into ca.crt of both Secrets and wait until all pods have loaded it, or %s" $to $from $way) -}}
+{{- $problems = append $problems (printf (cat
+  "the Secret %s has a different certificate and ca.crt from %s, which the pods use now,"
+  "so old and new pods would reject each other."
+  "Put both CAs into ca.crt of both Secrets and wait until all pods have loaded it, or %s")
+  $to $from $way) -}}
 {{- end -}}
 {{- else if $isTaken -}}
-{{- $problems = append $problems (printf "tls.mode=generated creates the Secret %s, but cert-manager already manages it. Delete it together with its Certificate, or cert-manager recreates it: kubectl -n %s delete certificate/%s secret/%s" $to .Release.Namespace (dig "metadata" "annotations" "cert-manager.io/certificate-name" "" $next) $to) -}}
+{{- $problems = append $problems (printf (cat
+  "tls.mode=generated creates the Secret %s, but cert-manager already manages it."
+  "Delete it together with its Certificate, or cert-manager recreates it:"
+  "kubectl -n %s delete certificate/%s secret/%s")
+  $to .Release.Namespace (dig "metadata" "annotations" "cert-manager.io/certificate-name" "" $next) $to) -}}
 {{- end -}}
 {{- /* Older chart versions created the Secret without the keep annotation. */ -}}
 {{- $isOwn := eq $to (printf "%s-tls" (include "kvorum.fullname" .)) -}}
 {{- if and (eq $mode "existing") $isOwn (eq $maker "generated") (ne "keep" (dig "metadata" "annotations" "helm.sh/resource-policy" "" $next)) -}}
-{{- $problems = append $problems (printf "certificates.existingSecret is %s, which tls.mode=generated created, so Helm would delete it when the mode changes. To keep it, run: kubectl -n %s annotate secret %s helm.sh/resource-policy=keep" $to .Release.Namespace $to) -}}
+{{- $problems = append $problems (printf (cat
+  "certificates.existingSecret is %s, which tls.mode=generated created,"
+  "so Helm would delete it when the mode changes."
+  "To keep it, run: kubectl -n %s annotate secret %s helm.sh/resource-policy=keep")
+  $to .Release.Namespace $to) -}}
 {{- end -}}
 {{- toYaml $problems -}}
 {{- end -}}

@@ -90,6 +90,7 @@ The settings of all pods, except OTHER_NODES. They do not depend on replicaCount
 
 {{/* OpenTelemetry resource attributes: those from Kubernetes, plus any from config. */}}
 {{- define "kvorum.resourceAttributes" -}}
-k8s.namespace.name=$(POD_NAMESPACE),k8s.pod.name=$(POD_NAME),k8s.node.name=$(NODE_NAME),k8s.statefulset.name={{ include "kvorum.fullname" . }},k8s.container.name=kvorum
+k8s.namespace.name=$(POD_NAMESPACE),k8s.pod.name=$(POD_NAME),k8s.node.name=$(NODE_NAME)
+{{- printf ",k8s.statefulset.name=%s,k8s.container.name=kvorum" (include "kvorum.fullname" .) }}
 {{- with get (.Values.config | default dict) "OTEL_RESOURCE_ATTRIBUTES" }},{{ . }}{{ end -}}
 {{- end -}}

@@ -80,5 +80,5 @@ spec:
 
 {{/* A checksum of everything whose change replaces, adds or removes a node's pod. */}}
 {{- define "kvorum.podsChecksum" -}}
-{{- print (include (print .Template.BasePath "/statefulset.yaml") .) .Values.readReplicas | sha256sum | trunc 16 -}}
+{{- printf "%s\n%v" (include "kvorum.statefulSet" (dict "root" .)) .Values.readReplicas | sha256sum | trunc 16 -}}
 {{- end -}}

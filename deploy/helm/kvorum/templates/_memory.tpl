@@ -4,7 +4,9 @@
 {{- define "kvorum.amount" -}}
 {{- $quantity := toString . -}}
 {{- $unit := regexFind "([KMGTPE]i|[numkMGTPE])$" $quantity -}}
-{{- $units := dict "n" 1e-9 "u" 1e-6 "m" 1e-3 "k" 1e3 "M" 1e6 "G" 1e9 "T" 1e12 "P" 1e15 "E" 1e18 "Ki" 1024 "Mi" 1048576 "Gi" 1073741824 "Ti" 1099511627776 "Pi" 1125899906842624 "Ei" 1152921504606846976 -}}
+{{- $units := dict
+  "n" 1e-9 "u" 1e-6 "m" 1e-3 "k" 1e3 "M" 1e6 "G" 1e9 "T" 1e12 "P" 1e15 "E" 1e18
+  "Ki" 1024 "Mi" 1048576 "Gi" 1073741824 "Ti" 1099511627776 "Pi" 1125899906842624 "Ei" 1152921504606846976 -}}
 {{- mulf (trimSuffix $unit $quantity | float64) (get $units $unit | default 1 | float64) -}}
 {{- end -}}
 
@@ -19,7 +21,10 @@ only when the Job is created.
 */}}
 {{- define "kvorum.resourceProblems" -}}
 {{- $problems := list -}}
-{{- $jobs := dict "rollout" (or .Values.rollout.before.enabled .Values.rollout.after.enabled) "selftest" .Values.selftest.enabled "backup" .Values.backup.enabled -}}
+{{- $jobs := dict
+  "rollout" (or .Values.rollout.before.enabled .Values.rollout.after.enabled)
+  "selftest" .Values.selftest.enabled
+  "backup" .Values.backup.enabled -}}
 {{- $all := dict "resources" .Values.resources -}}
 {{- range $job, $runs := $jobs -}}
 {{- if $runs -}}{{- $_ := set $all (print $job ".resources") (get $.Values $job).resources -}}{{- end -}}
@@ -29,7 +34,9 @@ only when the Job is created.
 {{- range $kind, $request := dig "requests" dict ($resources | default dict) -}}
 {{- $limit := get $limits $kind -}}
 {{- if and (hasKey $limits $kind) (gt (include "kvorum.amount" $request | float64) (include "kvorum.amount" $limit | float64)) -}}
-{{- $problems = append $problems (printf "%s.requests.%s (%v) exceeds %s.limits.%s (%v). Lower the request or raise the limit" $path $kind $request $path $kind $limit) -}}
+{{- $problems = append $problems (printf
+  "%s.requests.%s (%v) exceeds %s.limits.%s (%v). Lower the request or raise the limit"
+  $path $kind $request $path $kind $limit) -}}
 {{- end -}}
 {{- end -}}
 {{- end -}}

@@ -15,7 +15,14 @@
 {{- define "kvorum.restoreSource" -}}
 {{- $restore := include "kvorum.restoreValues" . | fromYaml -}}
 {{- $args := list -}}
-{{- range $option, $value := dict "--from" $restore.from "--from-node" $restore.fromPod "--until" $restore.until "--until-revision" $restore.untilRevision "--chain" $restore.chain "--users" $restore.users -}}
+{{- $options := dict
+  "--from" $restore.from
+  "--from-node" $restore.fromPod
+  "--until" $restore.until
+  "--until-revision" $restore.untilRevision
+  "--chain" $restore.chain
+  "--users" $restore.users -}}
+{{- range $option, $value := $options -}}
 {{- if and (not (kindIs "invalid" $value)) (ne (toString $value) "") -}}
 {{- $args = concat $args (list $option (include "kvorum.scalar" $value)) -}}
 {{- end -}}
@@ -30,7 +37,8 @@ must give the same text in every version of the chart.
 {{- define "kvorum.restoreRequest" -}}
 {{- $restore := include "kvorum.restoreValues" . | fromYaml -}}
 {{- if or $restore.from $restore.fromPod -}}
-{{ $restore.id }}{{ with $restore.replaces }}@{{ . }}{{ end }}/{{ include "kvorum.restoreSource" . | fromYamlArray | join " " | sha256sum | trunc 16 }}
+{{- $hash := include "kvorum.restoreSource" . | fromYamlArray | join " " | sha256sum | trunc 16 -}}
+{{ $restore.id }}{{ with $restore.replaces }}@{{ . }}{{ end }}/{{ $hash }}
 {{- end -}}
 {{- end -}}
 
@@ -66,29 +74,38 @@ a scratch directory in place of its volume. Takes (list $ args resources).
 */}}
 {{- define "kvorum.restorePod" -}}
 {{- $root := index . 0 -}}
-{{- $node := (include (print $root.Template.BasePath "/statefulset.yaml") $root | fromYaml).spec.template.spec -}}
 {{- $volumes := dict "data" (dict "emptyDir" dict) -}}
-{{- range $node.volumes -}}
+{{- range include "kvorum.nodeVolumes" $root | fromYamlArray -}}
 {{- if not (or .persistentVolumeClaim .ephemeral (eq .name "data")) }}{{ $_ := set $volumes .name . }}{{ end -}}
 {{- end -}}
-{{- $container := pick (first $node.containers) "image" "imagePullPolicy" "securityContext" "env" "envFrom" -}}
 {{- $mounts := list -}}
 {{- $used := list -}}
-{{- range (first $node.containers).volumeMounts -}}
+{{- range include "kvorum.nodeMounts" $root | fromYamlArray -}}
 {{- if hasKey $volumes .name -}}
 {{- $renamed := dict "name" (printf "node-%s" .name | trunc 63) -}}
 {{- $used = append $used (merge (dict) $renamed (get $volumes .name)) -}}
 {{- $mounts = append $mounts (merge (dict) $renamed .) -}}
 {{- end -}}
 {{- end -}}
-{{- $args := list "rollout" "restore" "--request" (include "kvorum.restoreRequest" $root) "--timeout" (printf "%ds" (int (include "kvorum.restoreValues" $root | fromYaml).timeoutSeconds)) -}}
+{{- $timeout := printf "%ds" (int (include "kvorum.restoreValues" $root | fromYaml).timeoutSeconds) -}}
+{{- $args := list "rollout" "restore" "--request" (include "kvorum.restoreRequest" $root) "--timeout" $timeout -}}
 {{- $args = concat $args (list "--replicas" ($root.Values.replicaCount | int | toString) "--members" (include "kvorum.memberPattern" $root)) -}}
 {{- if $root.Values.readReplicas }}{{ $args = concat $args (include "kvorum.readArguments" $root | fromYamlArray) }}{{ end -}}
 {{- $operation := include "kvorum.releaseVariable" (list $root "KVORUM_RESTORE_OPERATION" "desired" "restore-operation") | fromYaml -}}
-{{- $_ := set $container "env" (append $container.env $operation) -}}
-{{- $container = merge $container (dict "name" "restore" "args" (concat $args (index . 1)) "volumeMounts" $mounts "resources" (index . 2 | default dict)) -}}
+{{- $env := include "kvorum.uniqueVariables" (include "kvorum.nodeVariables" $root | fromYamlArray) | fromYamlArray -}}
+{{- $container := merge (include "kvorum.containerBasics" $root | fromYaml) (dict
+  "name" "restore"
+  "args" (concat $args (index . 1))
+  "env" (append $env $operation)
+  "envFrom" (include "kvorum.nodeEnvFrom" $root | fromYamlArray)
+  "volumeMounts" $mounts
+  "resources" (index . 2 | default dict)) -}}
 {{- $spec := print (include "kvorum.podBasics" $root) (include "kvorum.placement" $root) | fromYaml -}}
-{{- merge $spec (dict "restartPolicy" "Never" "serviceAccountName" $node.serviceAccountName "containers" (list $container) "volumes" (uniq $used)) | toYaml -}}
+{{- merge $spec (dict
+  "restartPolicy" "Never"
+  "serviceAccountName" (include "kvorum.serviceAccountName" $root)
+  "containers" (list $container)
+  "volumes" (uniq $used)) | toYaml -}}
 {{- end -}}
 
 {{/* The pod template of a Job that can read the backup. Takes (list $ args). */}}
@@ -117,7 +134,8 @@ a scratch directory in place of its volume. Takes (list $ args resources).
 {{- $users := dict "key" "app.kubernetes.io/component" "operator" "In" "values" (list "backup" "restore") -}}
 {{- $selector := dict "matchLabels" (include "kvorum.releaseLabels" $root | fromYaml) "matchExpressions" (list $users) -}}
 {{- $term := dict "topologyKey" "kubernetes.io/hostname" "labelSelector" $selector -}}
-{{- $_ := set $fields "affinity" (dict "podAffinity" (dict "preferredDuringSchedulingIgnoredDuringExecution" (list (dict "weight" 100 "podAffinityTerm" $term)))) -}}
+{{- $preferred := list (dict "weight" 100 "podAffinityTerm" $term) -}}
+{{- $_ := set $fields "affinity" (dict "podAffinity" (dict "preferredDuringSchedulingIgnoredDuringExecution" $preferred)) -}}
 {{- end -}}
 {{- $spec := include "kvorum.restorePod" (list $root $args ($restore.resources | default $backup.resources)) | fromYaml -}}
 {{- range $field, $value := $fields }}{{ if $value }}{{ $_ := set $spec $field $value }}{{ end }}{{ end -}}
@@ -139,7 +157,9 @@ a scratch directory in place of its volume. Takes (list $ args resources).
 {{- $_ := set $container "volumeMounts" $mounts -}}
 {{- $_ := set $spec "volumes" (uniq $volumes) -}}
 {{- $metadata := dict "labels" (include "kvorum.jobPodLabels" (list $root "restore") | fromYaml) -}}
-{{- with merge (dict) ($backup.podAnnotations | default dict) ($root.Values.jobPodAnnotations | default dict) }}{{ $_ := set $metadata "annotations" . }}{{ end -}}
+{{- with merge (dict) ($backup.podAnnotations | default dict) ($root.Values.jobPodAnnotations | default dict) -}}
+{{- $_ := set $metadata "annotations" . -}}
+{{- end -}}
 {{- toYaml (dict "metadata" $metadata "spec" $spec) -}}
 {{- end -}}
 
@@ -173,7 +193,9 @@ podFailurePolicy:
 {{- if and $restore.from $restore.fromPod -}}
 {{- $problems = append $problems "restore has two sources, restore.from and restore.fromPod. Choose one" -}}
 {{- else if and (not $restore.from) (or $restore.until $hasRevision $restore.chain (eq $restore.users "latest")) -}}
-{{- $problems = append $problems "restore.until, untilRevision, chain and users=latest select a point of a continuous backup. Set restore.from, or remove them" -}}
+{{- $problems = append $problems (cat
+  "restore.until, untilRevision, chain and users=latest select a point of a continuous backup."
+  "Set restore.from, or remove them") -}}
 {{- else if and $restore.until $hasRevision -}}
 {{- $problems = append $problems "restore.until conflicts with restore.untilRevision. Choose one" -}}
 {{- end -}}

@@ -27,5 +27,6 @@ data:
 {{- $_ := set $pod "args" (list "auth" "apply" (printf "%s/applications.yaml" $directory) "--timeout" "120s") }}
 {{- $_ := set $pod "volumes" (list (dict "name" "applications" "projected" (dict "defaultMode" 0440 "sources" $sources))) }}
 {{- $_ := set $pod "volumeMounts" (list (dict "name" "applications" "mountPath" $directory "readOnly" true)) }}
-{{- include "kvorum.hookJob" (dict "root" . "name" "auth" "component" "auth" "hook" "post-install,post-upgrade,post-rollback" "weight" 10 "timeoutSeconds" 880 "backoffLimit" 6 "pod" $pod) }}
+{{- include "kvorum.hookJob" (dict "root" . "name" "auth" "component" "auth"
+  "hook" "post-install,post-upgrade,post-rollback" "weight" 10 "timeoutSeconds" 880 "backoffLimit" 6 "pod" $pod) }}
 {{- end }}

@@ -111,7 +111,8 @@ apiVersion: v1
 kind: PersistentVolumeClaim
 metadata:
   name: {{ $fullname }}-backup
-  {{- include "kvorum.metadata" (list $ "backup" (merge (dict "helm.sh/resource-policy" "keep") (.persistence.annotations | default dict))) | nindent 2 }}
+  {{- $annotations := merge (dict "helm.sh/resource-policy" "keep") (.persistence.annotations | default dict) }}
+  {{- include "kvorum.metadata" (list $ "backup" $annotations) | nindent 2 }}
 spec:
   accessModes:
     {{- toYaml .persistence.accessModes | nindent 4 }}

@@ -10,17 +10,24 @@ Checks of value combinations that the schema cannot express. All problems are re
 {{- /* Members */}}
 {{- $count := int $values.replicaCount }}
 {{- if and (eq (mod $count 2) 0) (not $values.allowEvenReplicas) }}
-{{- $problems = append $problems (printf "replicaCount is %d, but an even number of voters tolerates no more failures than %d and commits more slowly. Use %d or %d, or set allowEvenReplicas=true" $count (sub $count 1) (sub $count 1) (add $count 1)) }}
+{{- $problems = append $problems (printf (cat
+  "replicaCount is %d, but an even number of voters tolerates no more failures than %d and commits more slowly."
+  "Use %d or %d, or set allowEvenReplicas=true")
+  $count (sub $count 1) (sub $count 1) (add $count 1)) }}
 {{- end }}
 
 {{- /* Immutable values */}}
 {{- with $live }}
 {{- $pattern := include "kvorum.memberPattern" $ }}
 {{- if and .members (ne .members $pattern) }}
-{{- $problems = append $problems (printf "clusterDomain would change the member addresses to %s from %s, and no node would start. To use another domain, install a new release from a backup" $pattern .members) }}
+{{- $problems = append $problems (printf (cat
+  "clusterDomain would change the member addresses to %s from %s, and no node would start."
+  "To use another domain, install a new release from a backup")
+  $pattern .members) }}
 {{- end }}
 {{- end }}
-{{- range $found := list "kvorum.selectorProblems" "kvorum.claimProblems" "kvorum.tlsSteps" "kvorum.authorityProblems" "kvorum.applicationProblems" "kvorum.restoreProblems" }}
+{{- range $found := list "kvorum.selectorProblems" "kvorum.claimProblems" "kvorum.tlsSteps"
+  "kvorum.authorityProblems" "kvorum.applicationProblems" "kvorum.restoreProblems" }}
 {{- $problems = concat $problems (include $found $ | fromYamlArray) }}
 {{- end }}
 
@@ -28,7 +35,12 @@ Checks of value combinations that the schema cannot express. All problems are re
 {{- if and $values.persistence.enabled (not $live) }}
 {{- $last := include "kvorum.keptReplicas" . }}
 {{- if and $last (ne (int $last) (int $values.replicaCount)) }}
-{{- $problems = append $problems (printf "replicaCount is %d, but the PVCs retained from an earlier release belong to a cluster of %s nodes, and an install cannot scale it. Install with replicaCount=%s, then scale with helm upgrade. To discard the data, delete the PVCs first (kubectl -n %s delete pvc data-%s-0 …). If the cluster was last resized with kubectl scale, delete the outdated ConfigMap %s-cluster" (int $values.replicaCount) $last $last $.Release.Namespace $fullname $fullname) }}
+{{- $problems = append $problems (printf (cat
+  "replicaCount is %d, but the PVCs retained from an earlier release belong to a cluster of %s nodes,"
+  "and an install cannot scale it. Install with replicaCount=%s, then scale with helm upgrade."
+  "To discard the data, delete the PVCs first (kubectl -n %s delete pvc data-%s-0 …)."
+  "If the cluster was last resized with kubectl scale, delete the outdated ConfigMap %s-cluster")
+  (int $values.replicaCount) $last $last $.Release.Namespace $fullname $fullname) }}
 {{- end }}
 {{- end }}
 
@@ -41,9 +53,16 @@ not a rename, but another aliased dependency of a parent chart.
 {{- if and (dig "metadata" "annotations" "kvorum/members" "" .) (eq $.Release.Name (dig "metadata" "labels" "app.kubernetes.io/instance" "" .)) }}
 {{- $name := dig "spec" "selector" "matchLabels" "app.kubernetes.io/name" "" . }}
 {{- if regexMatch (printf "^%s-[0-9]+[.]" $.Chart.Name) (dig "metadata" "labels" "helm.sh/chart" "" .) }}
-{{- $problems = append $problems (printf "this release runs the cluster %s, and renaming it to %s would replace it with an empty one, because PVC names and member addresses contain the name. Set nameOverride=%s and fullnameOverride=%s, or install %s as a new release from a backup" .metadata.name $fullname $name .metadata.name $fullname) }}
+{{- $problems = append $problems (printf (cat
+  "this release runs the cluster %s, and renaming it to %s would replace it with an empty one,"
+  "because PVC names and member addresses contain the name."
+  "Set nameOverride=%s and fullnameOverride=%s, or install %s as a new release from a backup")
+  .metadata.name $fullname $name .metadata.name $fullname) }}
 {{- else if eq $name (include "kvorum.name" $) }}
-{{- $problems = append $problems (printf "nameOverride is %s, which the cluster %s in this release also uses, so each Service would select the pods of both. Choose a different name" $name .metadata.name) }}
+{{- $problems = append $problems (printf (cat
+  "nameOverride is %s, which the cluster %s in this release also uses,"
+  "so each Service would select the pods of both. Choose a different name")
+  $name .metadata.name) }}
 {{- end }}
 {{- end }}
 {{- end }}
@@ -52,12 +71,18 @@ not a rename, but another aliased dependency of a parent chart.
 {{- /* Names */}}
 {{- $tag := regexFind ":[^:/]+$" $values.image.repository }}
 {{- if and $tag (not $values.image.digest) }}
-{{- $problems = append $problems (printf "image.repository ends in a tag: set image.repository=%s and image.tag=%s" (trimSuffix $tag $values.image.repository) (trimPrefix ":" $tag)) }}
+{{- $problems = append $problems (printf
+  "image.repository ends in a tag: set image.repository=%s and image.tag=%s"
+  (trimSuffix $tag $values.image.repository) (trimPrefix ":" $tag)) }}
 {{- end }}
 {{- if not (regexMatch "^[a-z]([-a-z0-9]*[a-z0-9])?$" $fullname) }}
-{{- $problems = append $problems (printf "%q is not a valid Service name: it must start with a letter and contain only a-z, 0-9 and dashes. Rename the release, or set fullnameOverride" $fullname) }}
+{{- $problems = append $problems (printf (cat
+  "%q is not a valid Service name: it must start with a letter and contain only a-z, 0-9 and dashes."
+  "Rename the release, or set fullnameOverride")
+  $fullname) }}
 {{- end }}
-{{- $labels := dict "commonLabels" $values.commonLabels "podLabels" $values.podLabels "jobPodLabels" $values.jobPodLabels "service.labels" $values.service.labels "persistence.labels" $values.persistence.labels }}
+{{- $labels := dict "commonLabels" $values.commonLabels "podLabels" $values.podLabels "jobPodLabels" $values.jobPodLabels
+  "service.labels" $values.service.labels "persistence.labels" $values.persistence.labels }}
 {{- range $map := list "serviceMonitor" "rules" "dashboards" }}
 {{- $_ := set $labels (printf "monitoring.%s.labels" $map) (index $values.monitoring $map).labels }}
 {{- end }}
@@ -73,7 +98,10 @@ not a rename, but another aliased dependency of a parent chart.
 {{- $owned := splitList " " (include "kvorum.ownedVariables" . | trim) }}
 {{- range $name := $owned }}
 {{- if hasKey $config $name }}
-{{- $problems = append $problems (printf "config.%s is set by the chart, from the pod name, replicaCount, readReplicas, clusterDomain, bindAddress, persistence and restore. Remove it" $name) }}
+{{- $problems = append $problems (printf (cat
+  "config.%s is set by the chart, from the pod name, replicaCount, readReplicas, clusterDomain, bindAddress,"
+  "persistence and restore. Remove it")
+  $name) }}
 {{- end }}
 {{- end }}
 {{- range $values.extraEnv }}
@@ -88,21 +116,33 @@ not a rename, but another aliased dependency of a parent chart.
 {{- $high := get $config "MAX_ELECTION_TIMEOUT_MS" | default 700 | include "kvorum.milliseconds" | int }}
 {{- $heartbeat := get $config "BROADCAST_TIME_MS" | default 100 | include "kvorum.milliseconds" | int }}
 {{- if ge $low $high }}
-{{- $problems = append $problems (printf "config.MIN_ELECTION_TIMEOUT_MS (%d) must be less than MAX_ELECTION_TIMEOUT_MS (%d), because the timeout is chosen randomly between them" $low $high) }}
+{{- $problems = append $problems (printf (cat
+  "config.MIN_ELECTION_TIMEOUT_MS (%d) must be less than MAX_ELECTION_TIMEOUT_MS (%d),"
+  "because the timeout is chosen randomly between them")
+  $low $high) }}
 {{- end }}
 {{- if lt $low (mul 2 $heartbeat | int) }}
-{{- $problems = append $problems (printf "config.MIN_ELECTION_TIMEOUT_MS (%d) must be at least twice BROADCAST_TIME_MS (%d), or one late heartbeat starts an election. Typical values are %d to %d" $low $heartbeat (mul 5 $heartbeat) (mul 10 $heartbeat)) }}
+{{- $problems = append $problems (printf (cat
+  "config.MIN_ELECTION_TIMEOUT_MS (%d) must be at least twice BROADCAST_TIME_MS (%d),"
+  "or one late heartbeat starts an election. Typical values are %d to %d")
+  $low $heartbeat (mul 5 $heartbeat) (mul 10 $heartbeat)) }}
 {{- end }}
 {{- with get $config "OTEL_EXPORTER_OTLP_ENDPOINT" }}
 {{- if not (regexMatch "^https?://[^/]+:[0-9]+/?$" .) }}
-{{- $problems = append $problems (printf "config.OTEL_EXPORTER_OTLP_ENDPOINT is %q, but it must be a URL with a port, such as http://otel-collector.observability:4317" .) }}
+{{- $problems = append $problems (printf (cat
+  "config.OTEL_EXPORTER_OTLP_ENDPOINT is %q, but it must be a URL with a port,"
+  "such as http://otel-collector.observability:4317")
+  .) }}
 {{- end }}
 {{- end }}
 
 {{- /* Pods */}}
 {{- $needed := add (int $values.preStopSeconds) 10 }}
 {{- if lt (int $values.terminationGracePeriodSeconds) (int $needed) }}
-{{- $problems = append $problems (printf "terminationGracePeriodSeconds is %d, but after preStopSeconds (%d) a node needs 10 seconds to transfer leadership and drain. Set it to at least %d" (int $values.terminationGracePeriodSeconds) (int $values.preStopSeconds) $needed) }}
+{{- $problems = append $problems (printf (cat
+  "terminationGracePeriodSeconds is %d,"
+  "but after preStopSeconds (%d) a node needs 10 seconds to transfer leadership and drain. Set it to at least %d")
+  (int $values.terminationGracePeriodSeconds) (int $values.preStopSeconds) $needed) }}
 {{- end }}
 {{- $users := ternary (list "users") list $values.auth.enabled }}
 {{- $clientTls := ternary list (list "client-tls") (empty $values.tls.clientSecret) }}
@@ -125,12 +165,18 @@ not a rename, but another aliased dependency of a parent chart.
 {{- $problems = append $problems "httpRoute.enabled requires httpRoute.parentRefs. List the Gateway to attach to" }}
 {{- end }}
 {{- if and $values.certificates.enabled (not $values.certificates.existingSecret) (not $values.certificates.issuerRef.name) }}
-{{- $problems = append $problems "certificates.enabled requires a source. Set certificates.existingSecret, or certificates.issuerRef.name for cert-manager" }}
+{{- $problems = append $problems (cat
+  "certificates.enabled requires a source."
+  "Set certificates.existingSecret, or certificates.issuerRef.name for cert-manager") }}
 {{- end }}
 
 {{- with $values.certificates }}
-{{- if and (include "kvorum.isIssued" $) .duration (ge (include "kvorum.milliseconds" (include "kvorum.renewBefore" $) | int) (include "kvorum.milliseconds" .duration | int)) }}
-{{- $problems = append $problems (printf "certificates.renewBefore (%s) must be less than certificates.duration (%s). Unset renewBefore, or raise the duration" .renewBefore .duration) }}
+{{- if and (include "kvorum.isIssued" $) .duration
+  (ge (include "kvorum.milliseconds" (include "kvorum.renewBefore" $) | int) (include "kvorum.milliseconds" .duration | int)) }}
+{{- $problems = append $problems (printf (cat
+  "certificates.renewBefore (%s) must be less than certificates.duration (%s)."
+  "Unset renewBefore, or raise the duration")
+  .renewBefore .duration) }}
 {{- end }}
 {{- end }}
 
@@ -148,15 +194,22 @@ not a rename, but another aliased dependency of a parent chart.
 {{- end }}
 {{- end }}
 {{- if and (eq $values.tls.mode "generated") $values.tls.publicAuthority }}
-{{- $problems = append $problems "tls.mode=generated conflicts with tls.publicAuthority, because no trust store contains a generated CA. Unset publicAuthority" }}
+{{- $problems = append $problems (cat
+  "tls.mode=generated conflicts with tls.publicAuthority,"
+  "because no trust store contains a generated CA. Unset publicAuthority") }}
 {{- end }}
 {{- if and (ne $values.tls.peers "off") $values.tls.publicAuthority }}
-{{- $problems = append $problems "tls.peers conflicts with tls.publicAuthority, because peer authentication needs certificates from your own CA. Unset one of them" }}
+{{- $problems = append $problems (cat
+  "tls.peers conflicts with tls.publicAuthority,"
+  "because peer authentication needs certificates from your own CA. Unset one of them") }}
 {{- end }}
 {{- end }}
 
 {{- if and (eq $values.tls.mode "off") (eq (include "kvorum.tlsModeOf" (list $config "")) "required") }}
-{{- $problems = append $problems "config.TLS_MODE or config.TLS_CERT_FILE makes the nodes reject plain HTTP, which probes and Jobs use with tls.mode=off. Set tls.mode instead (existing uses certificates.existingSecret), or set config.TLS_MODE=optional" }}
+{{- $problems = append $problems (cat
+  "config.TLS_MODE or config.TLS_CERT_FILE makes the nodes reject plain HTTP,"
+  "which probes and Jobs use with tls.mode=off."
+  "Set tls.mode instead (existing uses certificates.existingSecret), or set config.TLS_MODE=optional") }}
 {{- end }}
 {{- if and (eq $values.tls.mode "off") (ne $values.tls.peers "off") }}
 {{- $problems = append $problems "tls.peers needs certificates: set tls.mode" }}
@@ -165,13 +218,17 @@ not a rename, but another aliased dependency of a parent chart.
 {{- $problems = append $problems "tls.clientSecret needs TLS: set tls.mode" }}
 {{- end }}
 {{- if and $values.tls.requireClientCertificate (not $values.tls.clientSecret) }}
-{{- $problems = append $problems "tls.requireClientCertificate needs tls.clientSecret: name a Secret with the clients' CA (ca.crt) and a client certificate for the chart's jobs (tls.crt, tls.key)" }}
+{{- $problems = append $problems (cat
+  "tls.requireClientCertificate needs tls.clientSecret:"
+  "name a Secret with the clients' CA (ca.crt) and a client certificate for the chart's jobs (tls.crt, tls.key)") }}
 {{- end }}
 {{- if and $values.tls.requireClientCertificate (ne $values.tls.stage "required") }}
 {{- $problems = append $problems "tls.requireClientCertificate needs tls.stage=required: plain HTTP carries no certificate" }}
 {{- end }}
 {{- if eq (get $config "TLS_CLIENT_CERT_REQUIRED" | toString) "true" }}
-{{- $problems = append $problems "config.TLS_CLIENT_CERT_REQUIRED would lock out the chart's jobs: set tls.requireClientCertificate and tls.clientSecret instead" }}
+{{- $problems = append $problems (cat
+  "config.TLS_CLIENT_CERT_REQUIRED would lock out the chart's jobs:"
+  "set tls.requireClientCertificate and tls.clientSecret instead") }}
 {{- end }}
 
 {{- /* Authentication */}}
@@ -180,7 +237,10 @@ not a rename, but another aliased dependency of a parent chart.
 {{- end }}
 {{- with $values.monitoring.serviceMonitor }}
 {{- if and $values.auth.enabled .enabled .namespace (ne .namespace $.Release.Namespace) }}
-{{- $problems = append $problems "auth.enabled conflicts with monitoring.serviceMonitor.namespace, because a ServiceMonitor can read the password only from its own namespace. Unset the namespace, and let Prometheus select ServiceMonitors in the release namespace" }}
+{{- $problems = append $problems (cat
+  "auth.enabled conflicts with monitoring.serviceMonitor.namespace,"
+  "because a ServiceMonitor can read the password only from its own namespace."
+  "Unset the namespace, and let Prometheus select ServiceMonitors in the release namespace") }}
 {{- end }}
 {{- end }}
 
@@ -190,17 +250,25 @@ does not exist yet; without a cluster, lookup returns nothing. */}}
 {{- $risk := "but the chart is rendered without a cluster to look up the existing one, so each apply would replace it and lock out clients" }}
 {{- $otherwise := "render with --dry-run=server --take-ownership, or set allowOfflineSecrets=true if this output is applied at most once" }}
 {{- if eq $values.tls.mode "generated" }}
-{{- $problems = append $problems (printf "tls.mode=generated creates the Secret %s, %s. Set tls.mode to existing or cert-manager, %s" (include "kvorum.certificateSecret" .) $risk $otherwise) }}
+{{- $problems = append $problems (printf
+  "tls.mode=generated creates the Secret %s, %s. Set tls.mode to existing or cert-manager, %s"
+  (include "kvorum.certificateSecret" .) $risk $otherwise) }}
 {{- end }}
 {{- if and $values.auth.enabled (not $values.auth.existingSecret) }}
-{{- $problems = append $problems (printf "auth.enabled creates the Secret %s, %s. Set auth.existingSecret, %s" (include "kvorum.usersSecret" .) $risk $otherwise) }}
+{{- $problems = append $problems (printf
+  "auth.enabled creates the Secret %s, %s. Set auth.existingSecret, %s"
+  (include "kvorum.usersSecret" .) $risk $otherwise) }}
 {{- end }}
 {{- end }}
 
 {{- /* Monitoring */}}
 {{- with $values.monitoring.serviceMonitor }}
-{{- if and .enabled .interval (gt (include "kvorum.milliseconds" (include "kvorum.scrapeTimeout" $) | int) (include "kvorum.milliseconds" .interval | int)) }}
-{{- $problems = append $problems (printf "monitoring.serviceMonitor.scrapeTimeout (%s) exceeds the interval (%s), so Prometheus would scrape nothing. Unset scrapeTimeout, or raise the interval" .scrapeTimeout .interval) }}
+{{- if and .enabled .interval
+  (gt (include "kvorum.milliseconds" (include "kvorum.scrapeTimeout" $) | int) (include "kvorum.milliseconds" .interval | int)) }}
+{{- $problems = append $problems (printf (cat
+  "monitoring.serviceMonitor.scrapeTimeout (%s) exceeds the interval (%s), so Prometheus would scrape nothing."
+  "Unset scrapeTimeout, or raise the interval")
+  .scrapeTimeout .interval) }}
 {{- end }}
 {{- end }}
 
@@ -214,7 +282,9 @@ does not exist yet; without a cluster, lookup returns nothing. */}}
 {{- $problems = append $problems "backup has two destinations, backup.persistence and backup.s3.bucket. Choose one" }}
 {{- end }}
 {{- if and .s3.bucket (not .s3.existingSecret) (not .s3.workloadIdentity) }}
-{{- $problems = append $problems "backup.s3 requires credentials. Set backup.s3.existingSecret, or backup.s3.workloadIdentity=true to use the pod's service account" }}
+{{- $problems = append $problems (cat
+  "backup.s3 requires credentials."
+  "Set backup.s3.existingSecret, or backup.s3.workloadIdentity=true to use the pod's service account") }}
 {{- end }}
 {{- $own := concat (list "tmp") $users $clientTls (ternary (list "backups") list .persistence.enabled) }}
 {{- if include "kvorum.trustEnv" $ }}

@@ -1,8 +1,14 @@
 {{- if .Values.podDisruptionBudget.enabled }}
+{{ include "kvorum.disruptionBudget" (dict "root" .) }}
+{{- end }}
+
+{{- /* The budget of the voters or the read replicas. Takes a dict: root, and optionally isReadReplica. */}}
+{{- define "kvorum.disruptionBudget" -}}
+{{- with .root -}}
 apiVersion: policy/v1
 kind: PodDisruptionBudget
 metadata:
-  name: {{ include "kvorum.fullname" . }}
+  name: {{ include "kvorum.groupName" $ }}
   {{- include "kvorum.metadata" (list . "node") | nindent 2 }}
 spec:
   maxUnavailable: {{ .Values.podDisruptionBudget.maxUnavailable }}
@@ -10,4 +16,5 @@ spec:
   selector:
     matchLabels:
       {{- include "kvorum.nodeLabels" . | nindent 6 }}
+{{- end }}
 {{- end }}

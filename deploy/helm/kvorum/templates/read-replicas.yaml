@@ -1,39 +1,26 @@
 {{- if .Values.readReplicas }}
-{{- $name := include "kvorum.readName" . }}
-{{- $set := include "kvorum.readObject" (list . "/statefulset.yaml" $name) | fromYaml }}
-{{- $_ := set $set.metadata "annotations" (omit $set.metadata.annotations "kvorum/members") }}
-{{- $_ := set $set.spec "replicas" .Values.readReplicas }}
-{{- if .Values.persistence.enabled }}
-{{- /*
-Read replica PVCs can be deleted: removing a replica needs a quorum, which has all data. For quorum
-loss, see docs/how-to/restore.md.
-*/}}
-{{- $_ := set $set.spec "persistentVolumeClaimRetentionPolicy" (dict "whenDeleted" "Delete" "whenScaled" "Delete") }}
-{{- end }}
-{{- $container := first $set.spec.template.spec.containers }}
-{{- $_ := set $container "env" (append $container.env (dict "name" "READ_REPLICA" "value" "true")) }}
+{{- $group := dict "root" . "isReadReplica" true }}
 # Read replicas: the same pods as the voters, with READ_REPLICA set.
-{{ toYaml $set }}
+{{ include "kvorum.statefulSet" $group | list . | include "kvorum.withReadNames" }}
 ---
 # DNS names of the read replica pods.
-{{ include "kvorum.readObject" (list . "/service-headless.yaml" (printf "%s-headless" $name)) }}
+{{ include "kvorum.headlessService" . | list . | include "kvorum.withReadNames" }}
 ---
 # For clients that mostly read and watch. Writes are forwarded to the leader.
-{{- $service := include "kvorum.readObject" (list . "/service.yaml" $name) | fromYaml }}
-{{- range $port := $service.spec.ports }}
-{{- $_ := unset $port "nodePort" }}
-{{- end }}
-{{- $spec := pick $service.spec "ipFamilyPolicy" "ipFamilies" "trafficDistribution" "ports" "selector" }}
-{{- $_ := set $service "spec" (set $spec "type" "ClusterIP") }}
-{{ toYaml $service }}
+{{ include "kvorum.service" $group | list . | include "kvorum.withReadNames" }}
 {{- if .Values.podDisruptionBudget.enabled }}
 ---
-{{ include "kvorum.readObject" (list . "/poddisruptionbudget.yaml" $name) }}
+{{ include "kvorum.disruptionBudget" $group | list . | include "kvorum.withReadNames" }}
 {{- end }}
 {{- end }}
 
 {{- define "kvorum.readName" -}}
 {{- include "kvorum.fullname" . }}-read
+{{- end -}}
+
+{{/* The name of the voters' or the read replicas' resources. Takes a dict: root, and optionally isReadReplica. */}}
+{{- define "kvorum.groupName" -}}
+{{- include (empty .isReadReplica | ternary "kvorum.fullname" "kvorum.readName") .root -}}
 {{- end -}}
 
 {{/* The address pattern of the read replicas, with {} in place of the ordinal. */}}
@@ -43,18 +30,17 @@ loss, see docs/how-to/restore.md.
 {{- end -}}
 
 {{/*
-Render one of the voters' resources for the read replicas, with their own name and selector. Takes
-(list $ "/template.yaml" "name").
+Replace the voters' component label, headless Service and StatefulSet name with those of the read
+replicas. This applies to the whole text, because values such as affinity and config.REST_URL contain
+them too. Takes (list $ text).
 */}}
-{{- define "kvorum.readObject" -}}
+{{- define "kvorum.withReadNames" -}}
 {{- $root := index . 0 -}}
-{{- $object := include (print $root.Template.BasePath (index . 1)) $root
+{{- $name := include "kvorum.readName" $root -}}
+{{- index . 1
   | replace "app.kubernetes.io/component: node" "app.kubernetes.io/component: read-replica"
-  | replace (include "kvorum.headless" $root) (printf "%s-headless" (include "kvorum.readName" $root))
-  | replace (printf "k8s.statefulset.name=%s," (include "kvorum.fullname" $root)) (printf "k8s.statefulset.name=%s," (include "kvorum.readName" $root))
-  | fromYaml -}}
-{{- $_ := set $object.metadata "name" (index . 2) -}}
-{{- toYaml $object -}}
+  | replace (include "kvorum.headless" $root) (printf "%s-headless" $name)
+  | replace (printf "k8s.statefulset.name=%s," (include "kvorum.fullname" $root)) (printf "k8s.statefulset.name=%s," $name) -}}
 {{- end -}}
 
 {{/*

@@ -2,7 +2,8 @@
 {{- /* Role in service/kvorum/restore/plan.py explains why there are two Jobs. */}}
 {{- $operation := include "kvorum.restoreOperation" . }}
 {{- /* Helm deletes a hook that it has stopped waiting for, which ends the request. */}}
-{{- $hook := dict "root" . "name" "await-restore" "component" "restore" "hook" "post-install,post-upgrade" "weight" -10 "timeoutSeconds" 0 "backoffLimit" 6 "isRestore" true }}
+{{- $hook := dict "root" . "name" "await-restore" "component" "restore"
+  "hook" "post-install,post-upgrade" "weight" -10 "timeoutSeconds" 0 "backoffLimit" 6 "isRestore" true }}
 {{- if eq $operation "kept" }}
 {{- /* This upgrade only checks that the restore was done, so the backup may be gone. */}}
 {{- $_ := set $hook "spec" (include "kvorum.restorePod" (list . (list "--wait") .Values.rollout.resources) | fromYaml) }}

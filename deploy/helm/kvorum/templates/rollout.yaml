@@ -12,7 +12,8 @@ name.
 {{- end }}
 ---
 {{- if .Values.rollout.after.enabled }}
-{{- include "kvorum.rolloutJob" (dict "root" . "phase" "after" "hook" "upgrade" "also" ",post-rollback" "serviceAccountName" (include "kvorum.serviceAccountName" .)) }}
+{{- $account := include "kvorum.serviceAccountName" . }}
+{{- include "kvorum.rolloutJob" (dict "root" . "phase" "after" "hook" "upgrade" "also" ",post-rollback" "serviceAccountName" $account) }}
 {{- end }}
 
 {{/*
@@ -23,9 +24,13 @@ hook (upgrade|rollback), also (more hook names), serviceAccountName and extraArg
 {{- $root := .root -}}
 {{- $options := index $root.Values.rollout .phase -}}
 {{- $hook := printf "%s-%s" (eq .phase "before" | ternary "pre" "post") .hook }}
-{{- $args := list "rollout" .phase "--replicas" ($root.Values.replicaCount | int | toString) "--members" (include "kvorum.memberPattern" $root) "--timeout" (printf "%ds" (int $options.timeoutSeconds)) }}
+{{- $args := list "rollout" .phase
+  "--replicas" ($root.Values.replicaCount | int | toString)
+  "--members" (include "kvorum.memberPattern" $root)
+  "--timeout" (printf "%ds" (int $options.timeoutSeconds)) }}
 {{- $args = concat $args (include "kvorum.readArguments" $root | fromYamlArray) }}
-{{- $drain := add (mul $root.Values.probes.readiness.periodSeconds $root.Values.probes.readiness.failureThreshold) (int $root.Values.preStopSeconds) }}
+{{- $readiness := $root.Values.probes.readiness }}
+{{- $drain := add (mul $readiness.periodSeconds $readiness.failureThreshold) (int $root.Values.preStopSeconds) }}
 {{- if and (eq .phase "before") (gt $drain 10) }}{{/* versions that drain wait 10 s by default */}}
 {{- $args = concat $args (list "--drain" (printf "%ds" $drain)) }}
 {{- end }}
@@ -42,6 +47,8 @@ hook (upgrade|rollback), also (more hook names), serviceAccountName and extraArg
 {{- else }}
 {{- $env = append $env (dict "name" "KVORUM_ROLLOUT_READ_MEMBERS" "value" (include "kvorum.readPattern" $root)) }}
 {{- end }}
-{{- $pod := dict "name" "rollout" "endpoint" (include "kvorum.podEndpoints" $root) "args" $args "env" $env "resources" $root.Values.rollout.resources "serviceAccountName" .serviceAccountName }}
-{{- include "kvorum.hookJob" (dict "root" $root "name" $hook "component" "rollout" "hook" (print $hook (.also | default "")) "timeoutSeconds" $options.timeoutSeconds "backoffLimit" $options.backoffLimit "pod" $pod) }}
+{{- $pod := dict "name" "rollout" "endpoint" (include "kvorum.podEndpoints" $root) "args" $args "env" $env
+  "resources" $root.Values.rollout.resources "serviceAccountName" .serviceAccountName }}
+{{- include "kvorum.hookJob" (dict "root" $root "name" $hook "component" "rollout" "hook" (print $hook (.also | default ""))
+  "timeoutSeconds" $options.timeoutSeconds "backoffLimit" $options.backoffLimit "pod" $pod) }}
 {{- end }}

@@ -1,5 +1,8 @@
 # DNS names of the pods, for peers and Prometheus. It includes pods that are not ready, because
 # nodes must find each other before any of them can become ready.
+{{ include "kvorum.headlessService" . }}
+
+{{- define "kvorum.headlessService" -}}
 apiVersion: v1
 kind: Service
 metadata:
@@ -32,3 +35,4 @@ spec:
     {{- with include "kvorum.etcdPort" . }}{{ . | nindent 4 }}{{ end }}
   selector:
     {{- include "kvorum.nodeLabels" . | nindent 4 }}
+{{- end }}

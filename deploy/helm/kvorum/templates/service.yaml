@@ -1,11 +1,17 @@
 # The client Service. Every ready pod serves reads and writes.
+{{ include "kvorum.service" (dict "root" .) }}
+
+{{- /* The client Service of the voters or the read replicas. Takes a dict: root, and optionally isReadReplica. */}}
+{{- define "kvorum.service" -}}
+{{- with .root -}}
+{{- $type := empty $.isReadReplica | ternary .Values.service.type "ClusterIP" -}}
 apiVersion: v1
 kind: Service
 metadata:
-  name: {{ include "kvorum.fullname" . }}
+  name: {{ include "kvorum.groupName" $ }}
   {{- include "kvorum.metadata" (list . "node" .Values.service.annotations .Values.service.labels) | nindent 2 }}
 spec:
-  type: {{ .Values.service.type }}
+  type: {{ $type }}
   {{- with .Values.service.ipFamilyPolicy }}
   ipFamilyPolicy: {{ . }}
   {{- end }}
@@ -16,12 +22,12 @@ spec:
   {{- with .Values.service.trafficDistribution }}
   trafficDistribution: {{ . }}
   {{- end }}
-  {{- if ne .Values.service.type "ClusterIP" }}
+  {{- if ne $type "ClusterIP" }}
   {{- with .Values.service.externalTrafficPolicy }}
   externalTrafficPolicy: {{ . }}
   {{- end }}
   {{- end }}
-  {{- if eq .Values.service.type "LoadBalancer" }}
+  {{- if eq $type "LoadBalancer" }}
   {{- with .Values.service.loadBalancerClass }}
   loadBalancerClass: {{ . }}
   {{- end }}
@@ -35,9 +41,11 @@ spec:
       port: {{ .Values.service.port }}
       targetPort: http
       appProtocol: {{ include "kvorum.scheme" . }}
-      {{- if and (ne .Values.service.type "ClusterIP") .Values.service.nodePort }}
+      {{- if and (ne $type "ClusterIP") .Values.service.nodePort }}
       nodePort: {{ .Values.service.nodePort }}
       {{- end }}
     {{- with include "kvorum.etcdPort" . }}{{ . | nindent 4 }}{{ end }}
   selector:
     {{- include "kvorum.nodeLabels" . | nindent 4 }}
+{{- end }}
+{{- end }}

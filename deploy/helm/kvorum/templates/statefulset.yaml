@@ -1,13 +1,21 @@
+{{ include "kvorum.statefulSet" (dict "root" .) }}
+
+{{- /* The StatefulSet of the voters or the read replicas. Takes a dict: root, and optionally isReadReplica. */}}
+{{- define "kvorum.statefulSet" -}}
+{{- with .root -}}
 apiVersion: apps/v1
 kind: StatefulSet
 metadata:
-  name: {{ include "kvorum.fullname" . }}
+  name: {{ include "kvorum.groupName" $ }}
+  {{- $facts := dict }}
+  {{- if not $.isReadReplica }}
   {{- /* Later upgrades read this annotation. */}}
-  {{- $facts := dict "kvorum/members" (include "kvorum.memberPattern" .) }}
+  {{- $facts = dict "kvorum/members" (include "kvorum.memberPattern" .) }}
+  {{- end }}
   {{- include "kvorum.metadata" (list . "node" $facts) | nindent 2 }}
 spec:
   serviceName: {{ include "kvorum.headless" . }}
-  replicas: {{ .Values.replicaCount }}
+  replicas: {{ if $.isReadReplica }}{{ .Values.readReplicas }}{{ else }}{{ .Values.replicaCount }}{{ end }}
   # Start all pods together. A node is ready only with a quorum, so an ordered start would deadlock.
   podManagementPolicy: Parallel
   minReadySeconds: {{ .Values.minReadySeconds }}
@@ -23,7 +31,16 @@ spec:
     {{- end }}
   {{- if .Values.persistence.enabled }}
   persistentVolumeClaimRetentionPolicy:
+    {{- if $.isReadReplica }}
+    {{- /*
+    Read replica PVCs can be deleted: removing a replica needs a quorum, which has all data. For quorum
+    loss, see docs/how-to/restore.md.
+    */}}
+    whenDeleted: Delete
+    whenScaled: Delete
+    {{- else }}
     {{- toYaml .Values.persistence.retentionPolicy | nindent 4 }}
+    {{- end }}
   {{- end }}
   selector:
     matchLabels:
@@ -76,16 +93,12 @@ spec:
           args: [serve]
           env:
             {{- include "kvorum.uniqueVariables" (include "kvorum.nodeVariables" . | fromYamlArray) | nindent 12 }}
+            {{- if $.isReadReplica }}
+            - name: READ_REPLICA
+              value: "true"
+            {{- end }}
           envFrom:
-            - configMapRef:
-                name: {{ include "kvorum.fullname" . }}
-            {{- with .Values.existingSecret }}
-            - secretRef:
-                name: {{ . }}
-            {{- end }}
-            {{- with .Values.extraEnvFrom }}
-            {{- toYaml . | nindent 12 }}
-            {{- end }}
+            {{- include "kvorum.nodeEnvFrom" . | nindent 12 }}
           ports:
             - name: http
               containerPort: 8081
@@ -113,72 +126,12 @@ spec:
             {{- toYaml . | nindent 12 }}
           {{- end }}
           volumeMounts:
-            - name: data
-              mountPath: /var/lib/kvorum
-            - name: tmp
-              mountPath: /tmp
-            - name: kvorum-desired
-              mountPath: /etc/kvorum/desired
-              readOnly: true
-            {{- if or .Values.certificates.enabled (ne .Values.tls.mode "off") }}
-            - name: tls
-              mountPath: {{ include "kvorum.tlsDirectory" . }}
-              readOnly: true
-            {{- end }}
-            {{- if .Values.tls.clientSecret }}
-            - name: client-tls
-              mountPath: {{ include "kvorum.clientTlsDirectory" . }}
-              readOnly: true
-            {{- end }}
-            {{- if .Values.auth.enabled }}
-            - name: users
-              mountPath: {{ include "kvorum.usersDirectory" . }}
-              readOnly: true
-            {{- end }}
-            {{- if include "kvorum.usesApiServer" . }}
-            - name: oidc
-              mountPath: /etc/kvorum/oidc
-              readOnly: true
-            {{- end }}
-            {{- with .Values.extraVolumeMounts }}
-            {{- toYaml . | nindent 12 }}
-            {{- end }}
+            {{- include "kvorum.nodeMounts" . | nindent 12 }}
         {{- with .Values.extraContainers }}
         {{- toYaml . | nindent 8 }}
         {{- end }}
       volumes:
-        - name: tmp
-          emptyDir:
-            sizeLimit: 64Mi
-        - name: kvorum-desired
-          configMap:
-            name: {{ include "kvorum.desiredName" . }}
-        {{- if not .Values.persistence.enabled }}
-        - name: data
-          emptyDir:
-            sizeLimit: {{ .Values.persistence.size }}
-        {{- end }}
-        {{- if or .Values.certificates.enabled (ne .Values.tls.mode "off") }}
-        - name: tls
-          secret:
-            secretName: {{ include "kvorum.certificateSecret" . }}
-            defaultMode: 0440
-        {{- end }}
-        {{- if .Values.tls.clientSecret }}
-        - {{ include "kvorum.clientTlsVolume" (list . "ca.crt") | nindent 10 | trim }}
-        {{- end }}
-        {{- if .Values.auth.enabled }}
-        - name: users
-          secret:
-            secretName: {{ include "kvorum.usersSecret" . }}
-            defaultMode: 0440
-        {{- end }}
-        {{- if include "kvorum.usesApiServer" . }}
-        - {{ include "kvorum.oidcVolume" . | nindent 10 | trim }}
-        {{- end }}
-        {{- with .Values.extraVolumes }}
-        {{- toYaml . | nindent 8 }}
-        {{- end }}
+        {{- include "kvorum.nodeVolumes" . | nindent 8 }}
   {{- if .Values.persistence.enabled }}
   # Immutable after installation, so this must not change between chart versions.
   volumeClaimTemplates:
@@ -205,52 +158,5 @@ spec:
           requests:
             storage: {{ .Values.persistence.size }}
   {{- end }}
-
-{{- /* The variables of a node, as a YAML list. */}}
-{{- define "kvorum.nodeVariables" -}}
-- name: POD_NAME
-  valueFrom:
-    fieldRef:
-      fieldPath: metadata.name
-- name: POD_NAMESPACE
-  valueFrom:
-    fieldRef:
-      fieldPath: metadata.namespace
-- name: NODE_NAME
-  valueFrom:
-    fieldRef:
-      fieldPath: spec.nodeName
-- name: SELF_ID
-  value: $(POD_NAME)
-- name: SELF_ADDRESS
-  value: $(POD_NAME).{{ include "kvorum.headless" . }}.$(POD_NAMESPACE).svc.{{ .Values.clusterDomain }}:8001
-{{- if kindIs "invalid" (index (.Values.config | default dict) "SELF_MACHINE") }}
-- name: SELF_MACHINE
-  value: $(NODE_NAME)
-{{- end }}
-{{- if kindIs "invalid" (index (.Values.config | default dict) "SELF_ZONE") }}
-{{- /* Kubernetes 1.35 and newer copy this label from the machine. Otherwise it is empty. */}}
-- name: SELF_ZONE
-  valueFrom:
-    fieldRef:
-      fieldPath: metadata.labels['topology.kubernetes.io/zone']
-{{- end }}
-- name: RESTORE_REQUEST_FILE
-  value: /etc/kvorum/desired/restore
-- name: OTEL_RESOURCE_ATTRIBUTES
-  value: {{ include "kvorum.resourceAttributes" . | quote }}
-{{- $url := index (.Values.config | default dict) "REST_URL" }}
-{{- if not (kindIs "invalid" $url) }}
-- name: REST_URL
-  value: {{ $url | quote }}
-{{- end }}
-{{- if eq (include "kvorum.scheme" .) "https" }}
-{{- /* For commands that an operator runs in the pod. */}}
-- name: KVORUM_ENDPOINT
-  value: https://localhost:8081
-{{- with include "kvorum.trustEnv" . }}{{ . | nindent 0 }}{{ end }}
-{{- end }}
-{{- with .Values.extraEnv }}
-{{- toYaml . | nindent 0 }}
 {{- end }}
 {{- end }}

@@ -11,5 +11,6 @@ metadata:
   {{- with include "kvorum.annotations" (list . (merge $hook (.Values.jobPodAnnotations | default dict))) }}{{ . | nindent 2 }}{{ end }}
 spec:
   activeDeadlineSeconds: {{ .Values.selftest.timeoutSeconds }}
-  {{- include "kvorum.commandPod" (dict "root" . "name" "selftest" "args" (list "selftest") "resources" .Values.selftest.resources "serviceAccountName" (include "kvorum.serviceAccountName" .)) | nindent 2 }}
+  {{- include "kvorum.commandPod" (dict "root" . "name" "selftest" "args" (list "selftest")
+    "resources" .Values.selftest.resources "serviceAccountName" (include "kvorum.serviceAccountName" .)) | nindent 2 }}
 {{- end }}

@@ -1,0 +1,133 @@
+{{/* The settings and credentials of a node, which its pod shares with the pods of a restore. */}}
+
+{{/* The variables of a node, as a YAML list. */}}
+{{- define "kvorum.nodeVariables" -}}
+- name: POD_NAME
+  valueFrom:
+    fieldRef:
+      fieldPath: metadata.name
+- name: POD_NAMESPACE
+  valueFrom:
+    fieldRef:
+      fieldPath: metadata.namespace
+- name: NODE_NAME
+  valueFrom:
+    fieldRef:
+      fieldPath: spec.nodeName
+- name: SELF_ID
+  value: $(POD_NAME)
+- name: SELF_ADDRESS
+  value: $(POD_NAME).{{ include "kvorum.headless" . }}.$(POD_NAMESPACE).svc.{{ .Values.clusterDomain }}:8001
+{{- if kindIs "invalid" (index (.Values.config | default dict) "SELF_MACHINE") }}
+- name: SELF_MACHINE
+  value: $(NODE_NAME)
+{{- end }}
+{{- if kindIs "invalid" (index (.Values.config | default dict) "SELF_ZONE") }}
+{{- /* Kubernetes 1.35 and newer copy this label from the machine. Otherwise it is empty. */}}
+- name: SELF_ZONE
+  valueFrom:
+    fieldRef:
+      fieldPath: metadata.labels['topology.kubernetes.io/zone']
+{{- end }}
+- name: RESTORE_REQUEST_FILE
+  value: /etc/kvorum/desired/restore
+- name: OTEL_RESOURCE_ATTRIBUTES
+  value: {{ include "kvorum.resourceAttributes" . | quote }}
+{{- $url := index (.Values.config | default dict) "REST_URL" }}
+{{- if not (kindIs "invalid" $url) }}
+- name: REST_URL
+  value: {{ $url | quote }}
+{{- end }}
+{{- if eq (include "kvorum.scheme" .) "https" }}
+{{- /* For commands that an operator runs in the pod. */}}
+- name: KVORUM_ENDPOINT
+  value: https://localhost:8081
+{{- with include "kvorum.trustEnv" . }}{{ . | nindent 0 }}{{ end }}
+{{- end }}
+{{- with .Values.extraEnv }}
+{{- toYaml . | nindent 0 }}
+{{- end }}
+{{- end }}
+
+{{/* The ConfigMaps and Secrets from which a node reads further variables, as a YAML list. */}}
+{{- define "kvorum.nodeEnvFrom" -}}
+- configMapRef:
+    name: {{ include "kvorum.fullname" . }}
+{{- with .Values.existingSecret }}
+- secretRef:
+    name: {{ . }}
+{{- end }}
+{{- with .Values.extraEnvFrom }}
+{{- toYaml . | nindent 0 }}
+{{- end }}
+{{- end -}}
+
+{{/* The volume mounts of a node, as a YAML list. */}}
+{{- define "kvorum.nodeMounts" -}}
+- name: data
+  mountPath: /var/lib/kvorum
+- name: tmp
+  mountPath: /tmp
+- name: kvorum-desired
+  mountPath: /etc/kvorum/desired
+  readOnly: true
+{{- if or .Values.certificates.enabled (ne .Values.tls.mode "off") }}
+- name: tls
+  mountPath: {{ include "kvorum.tlsDirectory" . }}
+  readOnly: true
+{{- end }}
+{{- if .Values.tls.clientSecret }}
+- name: client-tls
+  mountPath: {{ include "kvorum.clientTlsDirectory" . }}
+  readOnly: true
+{{- end }}
+{{- if .Values.auth.enabled }}
+- name: users
+  mountPath: {{ include "kvorum.usersDirectory" . }}
+  readOnly: true
+{{- end }}
+{{- if include "kvorum.usesApiServer" . }}
+- name: oidc
+  mountPath: /etc/kvorum/oidc
+  readOnly: true
+{{- end }}
+{{- with .Values.extraVolumeMounts }}
+{{- toYaml . | nindent 0 }}
+{{- end }}
+{{- end -}}
+
+{{/* The volumes of a node, except its PVC, as a YAML list. */}}
+{{- define "kvorum.nodeVolumes" -}}
+- name: tmp
+  emptyDir:
+    sizeLimit: 64Mi
+- name: kvorum-desired
+  configMap:
+    name: {{ include "kvorum.desiredName" . }}
+{{- if not .Values.persistence.enabled }}
+- name: data
+  emptyDir:
+    sizeLimit: {{ .Values.persistence.size }}
+{{- end }}
+{{- if or .Values.certificates.enabled (ne .Values.tls.mode "off") }}
+- name: tls
+  secret:
+    secretName: {{ include "kvorum.certificateSecret" . }}
+    defaultMode: 0440
+{{- end }}
+{{- if .Values.tls.clientSecret }}
+- {{ include "kvorum.clientTlsVolume" (list . "ca.crt") | nindent 2 | trim }}
+{{- end }}
+{{- if .Values.auth.enabled }}
+- name: users
+  secret:
+    secretName: {{ include "kvorum.usersSecret" . }}
+    defaultMode: 0440
+{{- end }}
+{{- if include "kvorum.usesApiServer" . }}
+- {{ include "kvorum.oidcVolume" . | nindent 2 | trim }}
+{{- end }}
+{{- with .Values.extraVolumes }}
+{{- toYaml . | nindent 0 }}
+{{- end }}
+{{- end -}}
