@@ -183,23 +183,17 @@ check: setup ## check lint, types, import layers and generated files
 types:
 	$(BIN)/mypy service tools bench examples/shop.py
 
+# tools/generate_*.py, in the order in which they must run.
+GENERATORS := version proto openapi client chart_docs metrics cli_docs python_docs settings dashboards runbooks
+
 rules:
 	$(BIN)/ruff check .
 	$(BIN)/ruff format --check .
 	$(BIN)/lint-imports --no-logo
-	$(BIN)/python -m tools.generate_version --check
-	$(BIN)/python -m tools.generate_proto --check
-	$(BIN)/python -m tools.generate_openapi --check
-	$(BIN)/python -m tools.generate_client --check
-	$(BIN)/python -m tools.generate_chart_docs --check
-	$(BIN)/python -m tools.generate_metrics --check
-	$(BIN)/python -m tools.generate_cli_docs --check
-	$(BIN)/python -m tools.generate_python_docs --check
-	$(BIN)/python -m tools.generate_settings --check
-	$(BIN)/python -m tools.generate_dashboards --check
+	@set -e; for name in $(GENERATORS); do (set -x; $(BIN)/python -m tools.generate_$$name --check); done
 
 console: setup programs ## build the console's files, which nodes serve under /console/
-	@$(BIN)/python tools/build_console.py
+	@$(BIN)/python -m tools.build_console
 
 console-scale: setup programs ## test the console with 100,000 keys and nine browser tabs (minutes)
 	@$(BIN)/pytest -s tests/integration/console/try_scale.py
@@ -208,17 +202,8 @@ fix: setup generate ## apply lint fixes, format the code and update generated fi
 	$(BIN)/ruff check --fix .
 	$(BIN)/ruff format .
 
-generate: setup ## regenerate the chart's version, protobuf code, OpenAPI documents, sync client, reference docs and dashboards
-	$(BIN)/python -m tools.generate_version
-	$(BIN)/python -m tools.generate_proto
-	$(BIN)/python -m tools.generate_openapi
-	$(BIN)/python -m tools.generate_client
-	$(BIN)/python -m tools.generate_chart_docs
-	$(BIN)/python -m tools.generate_metrics
-	$(BIN)/python -m tools.generate_cli_docs
-	$(BIN)/python -m tools.generate_python_docs
-	$(BIN)/python -m tools.generate_settings
-	$(BIN)/python -m tools.generate_dashboards
+generate: setup ## regenerate the chart's version, protobuf code, OpenAPI documents, sync client, reference docs, dashboards and the console's runbooks
+	@set -e; for name in $(GENERATORS); do (set -x; $(BIN)/python -m tools.generate_$$name); done
 
 lock: setup ## regenerate requirements*.lock from pyproject.toml
 	$(BIN)/python tools/lock.py

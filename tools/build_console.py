@@ -6,18 +6,18 @@ The output is committed, so that releases and running nodes do not need Node.js.
 
 import argparse
 import gzip
-import json
 import shutil
 import subprocess
 import sys
 import tempfile
 from pathlib import Path
 
-ROOT = Path(__file__).resolve().parent.parent
+from tools.generate_runbooks import runbooks_json
+from tools.generated_files import ROOT
+
 SOURCE = ROOT / "console"
 PROGRAMS = SOURCE / "node_modules" / ".bin"
 BUILT = ROOT / "service" / "kvorum" / "rest" / "console_files"
-RUNBOOKS = ROOT / "docs" / "runbooks"
 COPIED = ("index.html", "icon.svg")
 BUNDLED = ("preact", "@preact/signals", "@preact/signals-core")
 LICENCES = "LICENSES.txt"
@@ -30,8 +30,12 @@ def build(target: Path) -> None:
     """Build the console reproducibly. Raises ``CalledProcessError`` if tsc or esbuild fails."""
     esbuild = [str(PROGRAMS / "esbuild"), "--bundle", "--minify", "--log-level=warning"]
     script = [
-        *("src/main.tsx", "--format=iife", "--target=es2022", "--jsx=automatic"),
-        *("--jsx-import-source=preact", f"--outfile={target / 'console.js'}"),
+        "src/main.tsx",
+        "--format=iife",
+        "--target=es2022",
+        "--jsx=automatic",
+        "--jsx-import-source=preact",
+        f"--outfile={target / 'console.js'}",
     ]
     style = ["src/console.css", f"--outfile={target / 'console.css'}"]
     subprocess.run([PROGRAMS / "tsc"], cwd=SOURCE, check=True)
@@ -39,15 +43,8 @@ def build(target: Path) -> None:
     subprocess.run([*esbuild, *style], cwd=SOURCE, check=True)
     for name in COPIED:
         shutil.copyfile(SOURCE / "src" / name, target / name)
-    (target / "runbooks.json").write_text(runbooks(), encoding="utf-8")
+    (target / "runbooks.json").write_text(runbooks_json(), encoding="utf-8")
     (target / LICENCES).write_text(licences(), encoding="utf-8")
-
-
-def runbooks() -> str:
-    """Return the runbooks as JSON, so that the console can show them without internet access."""
-    pages = sorted(RUNBOOKS.glob("*.md"))
-    texts = {page.stem: page.read_text(encoding="utf-8") for page in pages if page.stem != "README"}
-    return json.dumps(texts, ensure_ascii=False, indent=0) + "\n"
 
 
 def licences() -> str:
