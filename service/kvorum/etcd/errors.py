@@ -145,7 +145,6 @@ _OWN_LIMIT_MESSAGES = frozenset(
 _BY_WRITE_STATUS: Mapping[WriteStatus, EtcdError] = {
     WriteStatus.COMPACTED: EtcdError.COMPACTED,
     WriteStatus.CONFLICT: EtcdError.LEASE_EXISTS,
-    WriteStatus.EXPIRED: EtcdError.TIMED_OUT,
     WriteStatus.FULL: EtcdError.NO_SPACE,
     WriteStatus.FUTURE_REVISION: EtcdError.FUTURE_REVISION,
     WriteStatus.KEY_NOT_FOUND: EtcdError.KEY_NOT_FOUND,

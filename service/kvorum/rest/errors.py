@@ -160,7 +160,6 @@ _BY_EXCEPTION: Final[Mapping[type, ProblemType]] = {
 BY_STATUS: Final[Mapping[Status, ProblemType]] = {
     Status.KEY_NOT_FOUND: KEY_NOT_FOUND,
     Status.VALUE_MISMATCH: VALUE_MISMATCH,
-    Status.EXPIRED: CONFLICT,
     Status.CONFLICT: CONFLICT,
     Status.OTHERWISE: PRECONDITION_FAILED,
     Status.LEASE_NOT_FOUND: LEASE_NOT_FOUND,

@@ -47,7 +47,7 @@ TARGETS: Final = {
 }
 BRANCH_RAN: Final = (Status.SUCCESS, Status.OTHERWISE)
 """The statuses of a transaction that ran ``then`` or ``else``."""
-_FAILURES: Final = (Status.LEASE_NOT_FOUND, Status.FULL, Status.TOO_MANY, Status.EXPIRED)
+_FAILURES: Final = (Status.LEASE_NOT_FOUND, Status.FULL, Status.TOO_MANY)
 _PUT_RESULT: Final = schemas.TxnOpResult(put=schemas.TxnPut())
 
 _Operand = TypeVar("_Operand", bool, str, int)

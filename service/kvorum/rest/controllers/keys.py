@@ -615,7 +615,7 @@ class RangeController(Controller):
                 f"give limit={DELETE_KEYS_MAX} or less, and repeat the request while more is true",
             )
         if outcome.status is not Status.SUCCESS:
-            raise command_error(outcome, expected=(Status.EXPIRED,))
+            raise command_error(outcome, expected=())
         request.context.keys = selection.range, outcome.changed
         is_at_limit = limit is not None and outcome.changed >= limit
         more = is_at_limit and await _has_keys(kv, request_id, selection.range)

@@ -109,7 +109,7 @@ LeaseInPath = Annotated[str, in_path("id", "Lease id.", "worker-7", pattern=LEAS
 After = Annotated[str | None, in_query("Start the page after this id.")]
 WithKeys = Annotated[bool, in_query("Include the first 10,000 attached keys.")]
 
-_FAILURES = (Status.LEASE_NOT_FOUND, Status.EXPIRED)
+_FAILURES = (Status.LEASE_NOT_FOUND,)
 
 
 class LeaseController(Controller):
@@ -151,7 +151,7 @@ class LeaseController(Controller):
         if outcome.changed:  # A grant changes no keys, so another request used this id.
             raise command_error(outcome, expected=())
         if outcome.status is not Status.SUCCESS:
-            raise command_error(outcome, expected=(Status.CONFLICT, Status.FULL, Status.EXPIRED))
+            raise command_error(outcome, expected=(Status.CONFLICT, Status.FULL))
         body = GrantResponse(
             **common_fields(kv, request_id),
             id=lease,

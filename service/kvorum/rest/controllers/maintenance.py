@@ -187,7 +187,7 @@ class MaintenanceController(Controller):
             if outcome.changed:  # Compaction changes no keys, so another request used this id.
                 raise command_error(outcome, expected=())
             if outcome.status not in (Status.SUCCESS, Status.COMPACTED):
-                raise command_error(outcome, expected=(Status.FUTURE_REVISION, Status.EXPIRED))
+                raise command_error(outcome, expected=(Status.FUTURE_REVISION,))
             headers = replay_headers(outcome)
         oldest = kv.store_info().compacted_revision
         body = CompactResponse(**common_fields(kv, request_id), compacted_revision=oldest)
