@@ -135,7 +135,7 @@ class EtcdServer:
         """
         if state is Serving.YES:
             self._server.set_handshakes(Handshakes.COMPLETE)
-        elif state is Serving.FENCED:
+        elif state is Serving.RESTRICTED:
             self._server.set_handshakes(Handshakes.REJECT)
             self.shed_clients()
         else:

@@ -11,7 +11,7 @@ import logging
 from collections.abc import Sequence
 
 from kvorum.app.connected_node import Node
-from kvorum.node.fence import Cause
+from kvorum.node.restrictions import Cause
 from kvorum.raft.types import NodeId
 from kvorum.restore.agent import RestoreAgent
 
@@ -27,16 +27,16 @@ async def hold_formation(node: Node, awaited: Sequence[str], agent: RestoreAgent
     already forbidden campaigning.
     """
     member, logged = node.member, ""
-    while not member.raft.log.last_index and (why := _obstacle(node, awaited, agent)):
+    while not member.raft.log.last_index and (why := _reason_to_wait(node, awaited, agent)):
         if not member.leadership.rejection:
             member.leadership.on_rejected(why)
         if why != logged:
             _log.info(logged := why)
         await asyncio.sleep(_POLL_S)
-    member.fence.lower(Cause.FORMATION_HELD)
+    member.restrictions.clear(Cause.FORMATION_HELD)
 
 
-def _obstacle(node: Node, awaited: Sequence[str], agent: RestoreAgent) -> str:
+def _reason_to_wait(node: Node, awaited: Sequence[str], agent: RestoreAgent) -> str:
     if (request := agent.request) is not None:
         return (
             f"this node is empty, and waits for restore {request.name} or to join its cluster. If "

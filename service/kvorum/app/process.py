@@ -38,11 +38,11 @@ from kvorum.app.options import (
 )
 from kvorum.app.repair import (
     apply_assignment,
-    disk_obstacle,
     fail_if_alone,
     open_or_stand_in,
     open_repair_files,
     scratch_directory,
+    why_disk_blocks_repair,
 )
 from kvorum.app.security import (
     NodeTls,
@@ -63,9 +63,9 @@ from kvorum.mvcc.state_machine import StateMachine
 from kvorum.net.listen import bind
 from kvorum.node.consensus.internal_writes import InternalWrites
 from kvorum.node.consensus.snapshots import load_state
-from kvorum.node.fence import Cause
 from kvorum.node.kv.audit import Audit
 from kvorum.node.ports import HostSample, RepairStore, origin_of
+from kvorum.node.restrictions import Cause
 from kvorum.node.transport_view import Assignment
 from kvorum.rest.api import create_api
 from kvorum.rest.app import create_app
@@ -305,7 +305,7 @@ class _Process:
                         self._damage,
                         auto_repair=auto_repair,
                         now_s=time.time,
-                        check_disk=disk_obstacle,
+                        check_disk=why_disk_blocks_repair,
                     )
                     return await self._run_node(storage, repairs)
                 finally:
@@ -465,8 +465,12 @@ class _Process:
         )
         node.member.limits.add(web.limiter.shares.limit, rest.body_limit)
         web.limiter.unread.check_memory = node.member.limits.memory.check_read
-        fence = node.member.fence  # Idle clients of a node that stops reconnect to another one.
-        fence.when_changed(lambda: None if fence.cause is None else web.shed_clients())
+        restrictions = (
+            node.member.restrictions
+        )  # Idle clients of a node that stops reconnect to another one.
+        restrictions.when_changed(
+            lambda: None if restrictions.cause is None else web.shed_clients()
+        )
         return web
 
     def _background(
@@ -501,7 +505,7 @@ class _Process:
         if self._damage is not None and not settings.other_nodes:
             yield "repair", fail_if_alone(node.member.integrity.quarantine, self._damage)
         if self._holds_formation(node):
-            node.member.fence.raise_for(Cause.FORMATION_HELD)
+            node.member.restrictions.add(Cause.FORMATION_HELD)
             awaited = set(self._identity.members) - {settings.self_address}
             awaited = awaited if settings.wait_for_all_nodes else set()
             yield "formation", hold_formation(node, sorted(awaited), self._agent)

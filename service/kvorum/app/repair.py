@@ -18,8 +18,8 @@ from tempfile import TemporaryDirectory
 from typing import TypeVar
 
 from kvorum.errors import CorruptLog, DataDirectoryError
-from kvorum.node.fence import RUNBOOK
 from kvorum.node.integrity.quarantine import Quarantine
+from kvorum.node.restrictions import RUNBOOK
 from kvorum.node.transport_view import Assignment
 from kvorum.storage.datadir import DataDirectory, Storage, open_scratch_directory
 from kvorum.storage.fs import FileSystem, OsFileSystem
@@ -89,7 +89,7 @@ def open_repair_files(
             worker,
             is_enabled=auto_repair,
             now_s=now_s,
-            disk_obstacle=lambda: check_disk(directory),
+            check_disk=lambda: check_disk(directory),
             is_log_damaged=damage is not None,
         )
     except OSError as error:
@@ -99,7 +99,7 @@ def open_repair_files(
         ) from error
 
 
-def disk_obstacle(directory: DataDirectory) -> str:
+def why_disk_blocks_repair(directory: DataDirectory) -> str:
     """Return why the disk cannot take a new copy of the data, or "" if it can or is unreadable.
 
     Files on another disk are copied to the archive, so they need the same space there.
@@ -134,14 +134,14 @@ def apply_assignment(
         if (member, assignment.cluster_id) != (former.member_id, former.cluster_id):
             directory.adopt(member, assignment.cluster_id)
         return
-    is_repair = bool(assignment.doubt)
+    is_repair = bool(assignment.repair_reason)
     if is_repair:
-        directory.record_repair(assignment.doubt, now_s)
+        directory.record_repair(assignment.repair_reason, now_s)
     aside = directory.reinitialize(member, uid, segment_bytes=segment_bytes, is_repair=is_repair)
     extra = {"member": member, "former": former.member_id, "aside": str(aside)}
     what = "it rejoins empty, and its old data was set aside"
     if is_repair:
         message = f"repairing this node: {what}. Check its disk and memory; see {RUNBOOK}"
-        _log.error(message, extra=extra | {"why": assignment.doubt})
+        _log.error(message, extra=extra | {"why": assignment.repair_reason})
     else:
         _log.warning("this node was removed and added again: %s", what, extra=extra)

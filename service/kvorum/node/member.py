@@ -20,7 +20,6 @@ from kvorum.node.consensus.driver import Driver
 from kvorum.node.consensus.leader import KnownLeader
 from kvorum.node.consensus.scheduler import Scheduler
 from kvorum.node.consensus.tracing import NodeTracing
-from kvorum.node.fence import Fence
 from kvorum.node.integrity.wiring import Integrity
 from kvorum.node.kv.audit import Audit
 from kvorum.node.kv.wiring import Kv
@@ -37,6 +36,7 @@ from kvorum.node.ports import (
     RepairStore,
     SnapshotStore,
 )
+from kvorum.node.restrictions import Restrictions
 from kvorum.node.service import KvService
 from kvorum.node.status.empty_node import explain_empty_node
 from kvorum.node.status.wiring import Status
@@ -78,7 +78,7 @@ class Member:
         self.context = context = _new_context(options, origin, ports, metrics, scheduler)
         self.options, self.machine, self.raft = options, context.machine, context.raft
         self.core = context.core  # for the simulator, which checks its private state
-        self.leadership, self.fence = context.leadership, context.fence
+        self.leadership, self.restrictions = context.leadership, context.restrictions
 
         self.driver = driver = Driver(context, scheduler)
         self.bootstrap = bootstrap = Bootstrap(context, driver)
@@ -99,7 +99,7 @@ class Member:
         driver.subscribers.tick = self._tick
         # A revocation must end a watch before the watch delivers the events that follow it.
         driver.applier.listeners += (users.revocations, kv.hub)
-        self.fence.when_changed(self._on_fence_changed)
+        self.restrictions.when_changed(self._on_restrictions_changed)
         self.integrity.recall()
 
     async def run(self) -> None:
@@ -137,8 +137,8 @@ class Member:
             except Rejected as reason:  # The core picks another successor next.
                 _log.info("leadership transfer before stopping failed: %s", reason)
 
-    def _on_fence_changed(self) -> None:
-        if self.fence.reason is not None:
+    def _on_restrictions_changed(self) -> None:
+        if self.restrictions.reason is not None:
             self.fail_pending_requests()
         elif not self.status.readiness.is_stopping:
             self.driver.reopen()
@@ -156,7 +156,7 @@ def _new_context(
         leadership=KnownLeader(
             options, ports.clock, lambda peer: ports.peers.level_max_of(peer) > 0, ports.boot_clock
         ),
-        fence=Fence(),
+        restrictions=Restrictions(),
         clock=ports.clock,
         peers=ports.peers,
         log=ports.log,

@@ -197,7 +197,7 @@ class RepairStore(Protocol):
     def mark_diverged(self, wrong_at: Index | None) -> "Future[None]":
         """Durably record a divergence, or clear that record with None."""
 
-    def obstacle(self) -> str:
+    def why_blocked(self) -> str:
         """Return why this node must not be repaired now, or "" if it may be."""
 
 

@@ -141,7 +141,7 @@ class KvService(WriteService):
             backup = await self._driver.backups.open()
             try:
                 self._permissions.check_role(BACKUP, action)  # Again, with the newer state.
-                self._fence.check()
+                self._restrictions.check()
             except KvorumError:
                 backup.close()
                 raise
@@ -158,7 +158,7 @@ class KvService(WriteService):
         await self.catch_up()
         frames = await self._driver.backups.changes(after, users_index, self._log_time.now_ms)
         self._permissions.check_role(BACKUP, action)  # Again, with the newer state.
-        self._fence.check()
+        self._restrictions.check()
         if self._auditor is not None:
             self._auditor.record_read("changes", (EVERYTHING,))
         return frames

@@ -7,12 +7,12 @@ from msgspec.structs import replace
 
 from kvorum.mvcc.commands import Introduce
 from kvorum.mvcc.member_progress import MemberProgress, Position
-from kvorum.node.fence import Cause
 from kvorum.node.integrity.history import Comparison, OwnHistory
 from kvorum.node.integrity.peers import Condition
 from kvorum.node.integrity.quarantine import Reporter
 from kvorum.node.integrity.wiring import Integrity
 from kvorum.node.member import Member
+from kvorum.node.restrictions import Cause
 from kvorum.raft.types import Index, NodeId
 
 
@@ -20,14 +20,14 @@ class Assignment(Struct, frozen=True):
     """The member id that the cluster ``cluster_id`` has assigned to this node's address.
 
     ``discards_data`` means that the node's data belongs to a removed member and must not be reused.
-    ``doubt`` says what is wrong with that data, if the assignment repairs this node.
+    ``repair_reason`` says what is wrong with that data, if the assignment repairs this node.
     ``replaces_cluster`` means that a restore has replaced the node's cluster with that one.
     """
 
     member_id: NodeId
     cluster_id: str
     discards_data: bool = False
-    doubt: str = ""
+    repair_reason: str = ""
     replaces_cluster: bool = False
 
 
@@ -120,17 +120,17 @@ class LocalNodeState:
 
         An assignment that implies this node's removal is ignored while it still has a leader.
         """
-        fence = self.member.fence
-        if fence.has(Cause.DIRECTORY_LOST):  # Its path may lead to other data.
+        restrictions = self.member.restrictions
+        if restrictions.has(Cause.DIRECTORY_LOST):  # Its path may lead to other data.
             return
         if assignment.discards_data and not self.member.leadership.is_leaderless():
             return
-        is_repair = fence.is_quarantined or fence.has(Cause.UNVERIFIED)
-        self._assigned(replace(assignment, doubt=fence.text if is_repair else ""))
+        is_repair = restrictions.is_quarantined or restrictions.has(Cause.UNVERIFIED)
+        self._assigned(replace(assignment, repair_reason=restrictions.text if is_repair else ""))
 
     def on_excluded(self, *, is_excluded: bool) -> None:
         """Forbid campaigning while the cluster does not recognize this node, or allow it again."""
-        self.member.fence.require(not is_excluded, otherwise=Cause.NOT_ADMITTED)
+        self.member.restrictions.require(not is_excluded, otherwise=Cause.NOT_ADMITTED)
 
     def on_refused(self, why: str) -> None:
         """Record why a peer rejected this node. The text includes advice for the operator."""
@@ -139,7 +139,7 @@ class LocalNodeState:
     def on_removed(self, why: str) -> None:
         """Stop serving because a peer reports this node's removal, unless it still has a leader."""
         if self.member.leadership.is_leaderless():
-            self.member.fence.raise_for(Cause.REMOVED, f"it was removed from the cluster: {why}")
+            self.member.restrictions.add(Cause.REMOVED, f"it was removed from the cluster: {why}")
 
     # --- Processes and their progress --------------------------------------------------
 
@@ -177,7 +177,7 @@ class LocalNodeState:
 
     def quarantine(self) -> str:
         """Return why this node is quarantined and what happens next, or ""."""
-        return self.condition().quarantine if self.member.fence.is_quarantined else ""
+        return self.condition().quarantine if self.member.restrictions.is_quarantined else ""
 
     def wants_repair(self) -> bool:
         return self.integrity.quarantine.wants_repair

@@ -62,7 +62,7 @@ def record_repair(fs: FileSystem, path: Path, member_id: str, reason: str, now_s
 class RepairFiles:
     """The implementation of ``node.ports.RepairStore`` on a data directory.
 
-    ``now_s`` is the wall clock. ``disk_obstacle`` returns why the disk allows no repair, or "".
+    ``now_s`` is the wall clock. ``check_disk`` returns why the disk allows no repair, or "".
     Creating this reads three small files, and raises OSError.
     """
 
@@ -75,7 +75,7 @@ class RepairFiles:
         *,
         is_enabled: bool,
         now_s: Callable[[], float],
-        disk_obstacle: Callable[[], str] = str,
+        check_disk: Callable[[], str] = str,
         is_log_damaged: bool = False,
     ) -> None:
         self._fs = fs
@@ -84,7 +84,7 @@ class RepairFiles:
         self._worker = worker
         self._is_enabled = is_enabled
         self._now_s = now_s
-        self._disk_obstacle = disk_obstacle
+        self._check_disk = check_disk
         self._last = read_repairs(fs, path, now_s())
         self.outdated = read_outdated(fs, path, member_id)
         self.wrong_at = read_diverged_index(fs, path, member_id)
@@ -102,7 +102,7 @@ class RepairFiles:
         write = partial(write_diverged_index, self._fs, self._path, self._member_id, wrong_at)
         return self._worker.submit(write)
 
-    def obstacle(self) -> str:
+    def why_blocked(self) -> str:
         if not self._is_enabled:
             return "AUTO_REPAIR is off"
         # A repair in the future counts as recent, so a clock that steps back only delays the next.
@@ -110,4 +110,4 @@ class RepairFiles:
         if self._last.count and wait_s > 0:
             wait = duration_text(wait_s)
             return f"it was repaired less than a day ago (the next repair is allowed in {wait})"
-        return self._disk_obstacle()
+        return self._check_disk()

@@ -15,10 +15,10 @@ from prometheus_client import CollectorRegistry
 
 from kvorum.mvcc.state_machine import StateMachine
 from kvorum.node.authenticator import Authenticator
-from kvorum.node.fence import Cause
 from kvorum.node.member import Member, Ports
 from kvorum.node.options import INCARNATION_BITS, NodeOptions
 from kvorum.node.ports import LogStore, Origin
+from kvorum.node.restrictions import Cause
 from kvorum.node.service import KvService
 from kvorum.node.transport_view import Assignment
 from kvorum.raft.core import Core
@@ -170,8 +170,8 @@ class SimulatedMachine:
 
     def _after_callback(self, node: RunningNode) -> None:
         self._invariants.look(node)
-        if node.member.fence.cause in (Cause.OUTDATED, Cause.LOST_WRITES):
-            require(self.is_damaged, "a sound node is never taken for a copy", node.id)
+        if node.member.restrictions.cause in (Cause.OUTDATED, Cause.LOST_WRITES):
+            require(self.is_damaged, "an undamaged node is never taken for a copy", node.id)
         if step_s := self.apply_step_s if node.machine.is_applying else self.step_s:
             self._loop.spend(step_s)
 
@@ -214,7 +214,7 @@ class SimulatedMachine:
         self._trace.tell(self.name, "is assigned", assignment.member_id)
         self.crash(power=False)
         if assignment.discards_data:
-            what = "repair" if assignment.doubt else "begins anew"
+            what = "repair" if assignment.repair_reason else "begins anew"
             self._trace.fault(what, self.name, assignment.member_id)
             self._forget()
             uid = f"{self._random.getrandbits(64):016x}"

@@ -112,7 +112,7 @@ class Operator:
         not detect it.
         """
         founders = [each for each in self._cluster.machines if each.tenant.is_founder]
-        kept = [each for each in founders if each is not machine and _has_sound_log(each)]
+        kept = [each for each in founders if each is not machine and _has_intact_log(each)]
         return 2 * (len(founders) - len(kept)) > len(founders)
 
     def _is_known(self, member: NodeId, others: Sequence[NodeId]) -> bool:
@@ -124,7 +124,7 @@ class Operator:
         return any(node.id in others and member in node.machine.members for node in running)
 
 
-def _has_sound_log(machine: SimulatedMachine) -> bool:
+def _has_intact_log(machine: SimulatedMachine) -> bool:
     node = machine.node
     return node is not None and not machine.is_damaged and node.core.state.log.last_index > 0
 

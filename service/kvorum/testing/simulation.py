@@ -255,7 +255,11 @@ class _Simulation:
             workload.check(oracle)
         for node in cluster.running:
             check_state(oracle, node.machine, node.id)
-            require(node.member.fence.reason is None, "members serve", node.member.fence.reason)
+            require(
+                node.member.restrictions.reason is None,
+                "members serve",
+                node.member.restrictions.reason,
+            )
 
     def _report(self, cluster: SimulatedCluster) -> Report:
         operations = cluster.history.operations

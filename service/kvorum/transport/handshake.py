@@ -246,7 +246,7 @@ class Handshake:
         self.own_node.on_connected(hello.member, hello.uid, hello.incarnation)
 
     def recheck(self, hello: Hello, linked_to: int = 0) -> Rejection | None:
-        """Check that a connected peer is still the sound process of a member, in a usable release.
+        """Check that a connected peer is still a member's admitted process, in a usable release.
 
         Its log is no longer assumed to be empty. Return the rejection, or None.
         """

@@ -22,7 +22,6 @@ from msgspec import Struct
 from msgspec.structs import replace
 
 from kvorum.mvcc.member_progress import MemberProgress
-from kvorum.node.fence import Cause
 from kvorum.node.integrity.decisions import REPAIRABLE
 from kvorum.node.integrity.history import (
     Comparison,
@@ -33,6 +32,7 @@ from kvorum.node.integrity.history import (
 )
 from kvorum.node.integrity.peers import Condition
 from kvorum.node.integrity.quarantine import Reporter
+from kvorum.node.restrictions import Cause
 from kvorum.node.transport_view import LocalNodeState
 from kvorum.raft.membership import address_of
 from kvorum.raft.types import ORIGIN, NodeId

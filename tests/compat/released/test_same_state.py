@@ -1,7 +1,7 @@
 """The same log produces the same states in the current and in released programs.
 
 During an upgrade, members apply the same entries with different programs. A member that reached a
-different state would be fenced off by the hash comparison.
+different state would be quarantined by the hash comparison.
 """
 
 import json

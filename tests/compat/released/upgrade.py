@@ -87,7 +87,7 @@ async def can_be_backed_up(arena: Arena, node: int, released: Released) -> None:
 
 
 async def cannot_increment(arena: Arena, node: int) -> None:
-    """Check that a command of format 8 is rejected, and that the error names the obstacle."""
+    """Check that a command of format 8 is rejected, and that the error gives the reason."""
     async with httpx.AsyncClient(timeout=30) as http:
         url = "http://{}:{}/increment/n".format(*arena.processes.places.clients[node])
         response = await http.post(url)

@@ -483,7 +483,7 @@ tests:
               description: "2 nodes of kv have been leaders for a minute, which is impossible in one cluster. Either two clusters are scraped under the same job, or the cluster has split in two."
               runbook_url: "docs/runbooks/many-leaders.md"
 
-  - name: "KvorumNotServing: one has fenced itself off"
+  - name: "KvorumNotServing: one has stopped serving"
     interval: 1m
     input_series:
       - series: 'kvorum_has_leader{job="kv", instance="n1"}'

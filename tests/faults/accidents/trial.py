@@ -226,7 +226,7 @@ def _describe(machine):
         node.id != machine.name,
         node.is_leader,
         node.service.is_ready()[0],
-        str(member.fence.cause),
+        str(member.restrictions.cause),
         member.integrity.quarantine.wants_repair,
         len(member.raft.membership.learners),
     )

@@ -139,7 +139,7 @@ COPIES = (
     _mutant(
         "quarantined-node-acknowledges",
         "a quarantined node processes Raft messages until its connections close",
-        Edit(Driver, "deliver", "if self._fence.is_quarantined:", "if False:"),
+        Edit(Driver, "deliver", "if self._restrictions.is_quarantined:", "if False:"),
     ),
     _mutant(
         "forbidden-repair-made",

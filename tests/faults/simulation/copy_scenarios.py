@@ -102,7 +102,7 @@ class Scene:
 
 
 def is_quarantined(machine):
-    return machine.node is not None and machine.node.member.fence.is_quarantined
+    return machine.node is not None and machine.node.member.restrictions.is_quarantined
 
 
 # --- Clones ---
@@ -258,7 +258,7 @@ async def late_call_of_a_dead_process(scene):
     tracker.on_connected(dead.member, dead.uid, follower.node.member.options.incarnation)
     scene.cluster.network.heal()
     await scene.rest(3)
-    require(follower.member == dead.member and scene.is_healthy(), "a sound node is left alone")
+    require(follower.member == dead.member and scene.is_healthy(), "a healthy node is left alone")
 
 
 async def idle_cluster(scene):
@@ -296,7 +296,7 @@ async def image_with_repairs_off(scene):
     await scene.rest(5)
     require(damaged.name in scene.cluster.membership.voters, "a forbidden repair is not made")
     reason = scene.leader.node.member.integrity.suspects.conditions()[damaged.name].quarantine
-    require("AUTO_REPAIR is off" in reason, "peers report the obstacle", reason)
+    require("AUTO_REPAIR is off" in reason, "peers report why repair is blocked", reason)
 
 
 async def damage_of_two_members(scene):

@@ -363,7 +363,7 @@ async def stray_copy_that_calls(accident):
     stray.crash(power=True)
     accident.cluster.start(image.machine)
     await accident.check_serves()
-    require(members == [each.member for each in accident.machines], "sound members are kept")
+    require(members == [each.member for each in accident.machines], "healthy members are kept")
 
 
 async def stray_copy_in_place_of_a_member(accident):

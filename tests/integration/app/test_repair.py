@@ -155,8 +155,8 @@ def test_a_damaged_log_is_repaired_once_a_day_and_only_with_a_majority(cluster):
     damage_log(member)
     assert "damaged at byte" in member.refuses_to_start(AUTO_REPAIR="false")
     member.launch()
-    obstacle = "repaired less than a day ago"
-    eventually("the limit is reported", lambda: obstacle in issues(third).get("not-serving", ""))
+    reason = "repaired less than a day ago"
+    eventually("the limit is reported", lambda: reason in issues(third).get("not-serving", ""))
 
     # The operator's replacement is not limited, and deletes no archive.
     leader, address = cluster.leader(), member.environ["SELF_ADDRESS"]

@@ -4,7 +4,7 @@ import asyncio
 
 import pytest
 
-from kvorum.node.fence import Cause
+from kvorum.node.restrictions import Cause
 from kvorum.node.status.readiness import Serving
 from kvorum.raft.membership import Remove
 from kvorum.raft.types import NodeId
@@ -117,14 +117,14 @@ async def test_slow_disks_on_all_nodes_turn_no_client_away() -> None:
 
 
 @in_virtual_time
-async def test_a_fenced_node_does_not_serve() -> None:
+async def test_a_quarantined_or_removed_node_does_not_serve() -> None:
     async with cluster_of(3) as cluster:
         leader = await cluster.leader()
         await all_serve(cluster)
         removed, diverged = cluster.others(leader)
-        cluster[diverged].member.fence.raise_for(Cause.UNVERIFIED, "its state differs")
-        assert state(cluster, diverged) is Serving.FENCED
-        cluster[diverged].member.fence.lower(Cause.UNVERIFIED)
+        cluster[diverged].member.restrictions.add(Cause.UNVERIFIED, "its state differs")
+        assert state(cluster, diverged) is Serving.RESTRICTED
+        cluster[diverged].member.restrictions.clear(Cause.UNVERIFIED)
         await all_serve(cluster)
         await cluster[leader].service.change_members(Remove(removed))
-        await cluster.until(lambda: state(cluster, removed) is Serving.FENCED)
+        await cluster.until(lambda: state(cluster, removed) is Serving.RESTRICTED)

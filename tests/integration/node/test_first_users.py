@@ -22,7 +22,7 @@ from kvorum.node.auth import admin
 from kvorum.node.auth.admin import NewUser
 from kvorum.node.auth.login import Caller, Passwords
 from kvorum.node.bootstrap.first_revision import LEVEL_WAIT_S
-from kvorum.node.fence import Cause
+from kvorum.node.restrictions import Cause
 from kvorum.rest.app import create_app
 from kvorum.rest.types import RestOptions
 from tests.integration.etcd.closed_node import SecuredNode
@@ -158,7 +158,7 @@ async def test_metrics_are_served_while_a_cluster_waits_for_its_initial_users() 
 async def test_a_node_with_a_damaged_log_does_not_wait_for_initial_users() -> None:
     async with cluster_of(3, begins_with_users=True) as cluster:
         member = cluster[cluster.ids[0]].member
-        member.context.fence.raise_for(Cause.LOG_DAMAGED, "its log is damaged")
+        member.context.restrictions.add(Cause.LOG_DAMAGED, "its log is damaged")
         service = await member.auth.service_for(Caller())
         with pytest.raises(Stopped):
             await service.put("id", b"key", b"1")

@@ -101,7 +101,7 @@ async def test_a_leader_removes_itself_and_stops_campaigning() -> None:
         leader, *others = await cluster.settled()
         await cluster[leader].service.change_members(Remove(leader))
         await cluster.until(lambda: cluster.agreed_leader(others))
-        await cluster.until(lambda: cluster[leader].member.fence.reason)
+        await cluster.until(lambda: cluster[leader].member.restrictions.reason)
         ready, why = cluster[leader].service.is_ready()
         assert not ready
         assert "removed from the cluster" in why

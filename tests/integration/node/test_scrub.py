@@ -11,7 +11,7 @@ import pytest
 from msgspec.structs import replace
 
 from kvorum.errors import Stopped
-from kvorum.node.fence import Cause
+from kvorum.node.restrictions import Cause
 from kvorum.storage.inspection import Damage, read_log
 from kvorum.testing.memory_faults import flip_value, flipped
 from kvorum.testing.sim_boot import SNAPSHOTS, WAL
@@ -43,9 +43,9 @@ class SoleVoter:
         self.cluster.start(self.machine)
         await self.cluster.until(lambda: self.cluster.leader, TIMEOUT_S, "a leader")
 
-    async def until_fenced(self) -> str:
-        await self.cluster.until(lambda: self.node.member.fence.reason, TIMEOUT_S, "fenced")
-        return self.node.member.fence.reason or ""
+    async def until_not_serving(self) -> str:
+        await self.cluster.until(lambda: self.node.member.restrictions.reason, TIMEOUT_S, "fenced")
+        return self.node.member.restrictions.reason or ""
 
     async def until_found(self, location: str) -> None:
         found = self.node.member.context.metrics.scrub.corruptions.values
@@ -86,7 +86,7 @@ async def test_a_damaged_record_that_no_snapshot_covers_is_replaced_from_memory(
         assert not voter.files(SNAPSHOTS)
         voter.damage(voter.files(WAL)[-1])
         await voter.until_found("log")
-        assert voter.node.member.fence.reason is None
+        assert voter.node.member.restrictions.reason is None
         assert not [one for one in read_log(voter.machine.disk.fs, WAL) if isinstance(one, Damage)]
         await voter.assert_all_survives_a_restart()
 
@@ -121,7 +121,7 @@ async def test_an_idle_node_replaces_both_its_snapshots(harm: str) -> None:
             for path in paths:
                 voter.damage(path) if harm == "flipped" else fs.remove(path)
         await voter.until_found("snapshot")
-        assert voter.node.member.fence.reason is None
+        assert voter.node.member.restrictions.reason is None
         await voter.assert_all_survives_a_restart()
 
 
@@ -131,7 +131,7 @@ async def test_a_node_that_cannot_replace_a_damaged_file_stops_serving_until_it_
         segments = voter.files(WAL)
         voter.damage(segments[-1])
         voter.machine.disk.fails_with = errno.ENOSPC
-        assert "a damaged file cannot be replaced" in await voter.until_fenced()
+        assert "a damaged file cannot be replaced" in await voter.until_not_serving()
         assert voter.files(WAL) == segments
         with closing(await voter.node.service.open_backup()) as backup:
             assert backup.revision == voter.node.machine.revision
@@ -154,7 +154,7 @@ async def test_only_a_snapshot_that_a_restart_needs_stops_a_node_with_a_full_dis
         for place in lost:
             voter.machine.disk.fs.remove(paths[place])
         await voter.until_found("snapshot")
-        assert voter.node.member.fence.cause is expected
+        assert voter.node.member.restrictions.cause is expected
         voter.machine.disk.fails_with = None
         await voter.cluster.until(lambda: voter.node.service.is_ready()[0], TIMEOUT_S, "healing")
         await voter.assert_all_survives_a_restart()
@@ -166,7 +166,7 @@ async def test_a_snapshot_directory_that_is_removed_is_created_again(snapshot_en
     async with sole_voter(snapshot_entries=snapshot_entries, scrub_interval_s=3600) as voter:
         await asyncio.sleep(0.1)
         stops, paths = [], voter.files(SNAPSHOTS)
-        voter.node.member.fence.when_changed(lambda: stops.append(True))
+        voter.node.member.restrictions.when_changed(lambda: stops.append(True))
         for path in paths:
             voter.machine.disk.fs.remove(path)
         voter.machine.disk.fs.remove_directory(SNAPSHOTS)
@@ -180,7 +180,7 @@ async def test_a_snapshot_directory_that_is_removed_is_created_again(snapshot_en
 async def test_one_failed_check_of_the_directory_does_not_stop_the_node() -> None:
     async with sole_voter() as voter:
         stops, exists = [], voter.machine.disk.fs.exists
-        voter.node.member.fence.when_changed(lambda: stops.append(True))
+        voter.node.member.restrictions.when_changed(lambda: stops.append(True))
 
         def fail_once(_path: Path) -> bool:
             voter.machine.disk.fs.exists = exists
@@ -195,7 +195,7 @@ async def test_one_failed_check_of_the_directory_does_not_stop_the_node() -> Non
 async def test_damaged_memory_stops_the_node_until_a_restart_reloads_the_data() -> None:
     async with sole_voter() as voter:
         flip_value(voter.node.machine, b"k7")
-        assert "the keys and values in its memory are damaged" in await voter.until_fenced()
+        assert "the keys and values in its memory are damaged" in await voter.until_not_serving()
         assert voter.node.service.readiness.has_diverged
         for request in (lambda: voter.node.service.get("", b"k7"), voter.node.service.open_backup):
             with pytest.raises(Stopped, match="damaged"):
@@ -210,7 +210,7 @@ async def test_a_snapshot_of_damaged_memory_replaces_no_intact_one_even_without_
         intact = voter.files(SNAPSHOTS)
         flip_value(voter.node.machine, b"k7")
         assert not await voter.node.member.driver.taker.take()
-        assert "damaged" in await voter.until_fenced()
+        assert "damaged" in await voter.until_not_serving()
         assert voter.files(SNAPSHOTS) == intact
 
 

@@ -12,7 +12,7 @@ import pytest
 
 from kvorum.errors import Rejected, Stopped
 from kvorum.mvcc.types import single_key
-from kvorum.node.fence import Cause
+from kvorum.node.restrictions import Cause
 from kvorum.raft.types import Entry, HardState, NodeId
 from kvorum.schemas.health_issues import Kind
 from tests.integration.node.clients import value, write
@@ -140,7 +140,7 @@ async def test_a_diverged_replica_stops_serving_with_a_reason() -> None:
         with pytest.raises(Rejected, match="differs"):
             await cluster[odd].service.open_backup(stale=True)
         for node in cluster.others(odd):
-            assert cluster[node].member.fence.reason is None
+            assert cluster[node].member.restrictions.reason is None
         assert await value(cluster, leader, b"k") == b"1"
 
 
@@ -149,7 +149,7 @@ async def test_a_diverged_replica_serves_after_a_restart_only_once_it_matches() 
     async with cluster_of(3, state_check_interval_s=0.2) as cluster:
         odd, *others = await cluster.roles()
         await diverge(cluster, odd)
-        await _write_until(cluster, others[0], lambda: cluster[odd].member.fence.reason)
+        await _write_until(cluster, others[0], lambda: cluster[odd].member.restrictions.reason)
         await cluster.restart(odd)
         for ask in (cluster[odd].service.get, cluster[odd].service.get_stale):
             with pytest.raises(Stopped, match="differs"):
@@ -157,24 +157,26 @@ async def test_a_diverged_replica_serves_after_a_restart_only_once_it_matches() 
         leader, *_ = await cluster.settled()
         with pytest.raises(Rejected):
             await cluster[leader].service.transfer_leadership(odd)
-        await _write_until(cluster, others[0], lambda: cluster[odd].member.fence.reason is None)
+        await _write_until(
+            cluster, others[0], lambda: cluster[odd].member.restrictions.reason is None
+        )
         watch = cluster[odd].service.watch(single_key(b"k"))
         await write(cluster, odd, b"k", b"2", "again")
         assert await value(cluster, odd, b"k") == b"2"
         watch.close()
         await cluster[leader].service.transfer_leadership(odd)
         await cluster.restart(odd)
-        assert cluster[odd].member.fence.reason is None
+        assert cluster[odd].member.restrictions.reason is None
 
 
 @in_virtual_time
-async def test_lifting_a_fence_during_shutdown_does_not_resume_serving() -> None:
+async def test_clearing_a_restriction_during_shutdown_does_not_resume_serving() -> None:
     async with cluster_of(1) as cluster:
         node = cluster[await cluster.leader()]
-        node.member.fence.raise_for(Cause.UNVERIFIED, "it differs")
+        node.member.restrictions.add(Cause.UNVERIFIED, "it differs")
         node.service.readiness.announce_stop()
         node.member.fail_pending_requests()
-        node.member.fence.lower(Cause.UNVERIFIED)
+        node.member.restrictions.clear(Cause.UNVERIFIED)
         for ask in (
             lambda: node.service.put("w", b"k", b"1"),
             lambda: node.service.get("r", b"k"),
@@ -200,7 +202,7 @@ async def test_a_diverged_leader_steps_down() -> None:
         for number in range(1, 40):
             await write(cluster, others[0], b"k", b"1", f"w{number}")
             await asyncio.sleep(0.02)
-        assert cluster[odd].member.fence.reason is not None
+        assert cluster[odd].member.restrictions.reason is not None
         assert cluster.agreed_leader(others) in others
 
 
@@ -212,6 +214,6 @@ async def test_matching_replicas_pass_state_checks() -> None:
             await write(cluster, leader, b"k", b"1", f"w{number}")
             await asyncio.sleep(0.02)
         for node in cluster.ids:
-            assert cluster[node].member.fence.reason is None
+            assert cluster[node].member.restrictions.reason is None
             assert cluster[node].counted("kvorum_state_checks_total") > 3
             assert cluster[node].counted("kvorum_state_mismatches_total") == 0

@@ -9,7 +9,7 @@ from collections.abc import Sequence
 import pytest
 
 from kvorum.errors import Conflict, Rejected
-from kvorum.node.fence import Cause
+from kvorum.node.restrictions import Cause
 from kvorum.raft.messages import Message, TimeoutNow
 from kvorum.raft.types import NodeId
 from tests.integration.node.clients import assert_same_state
@@ -93,7 +93,7 @@ async def test_a_target_that_failed_to_take_over_is_not_chosen_again() -> None:
     async with cluster_of(3) as cluster:
         leader, *_ = await cluster.settled()
         unfit = cluster[leader].core.membership.peers_of(leader)[0]
-        cluster[unfit].member.fence.raise_for(Cause.UNVERIFIED, "it is not well")
+        cluster[unfit].member.restrictions.add(Cause.UNVERIFIED, "it is not well")
         start_s = asyncio.get_running_loop().time()
         with pytest.raises(Rejected, match="transfer failed"):
             await cluster[leader].service.transfer_leadership(None)
@@ -104,11 +104,11 @@ async def test_a_target_that_failed_to_take_over_is_not_chosen_again() -> None:
 
 
 @in_virtual_time
-async def test_a_stopping_leader_tries_another_target_if_the_first_is_fenced() -> None:
+async def test_a_stopping_leader_tries_another_target_if_the_first_is_restricted() -> None:
     async with cluster_of(3) as cluster:
         leader, *_ = await cluster.settled()
         unfit, fit = cluster[leader].core.membership.peers_of(leader)
-        cluster[unfit].member.fence.raise_for(Cause.UNVERIFIED, "it is not well")
+        cluster[unfit].member.restrictions.add(Cause.UNVERIFIED, "it is not well")
         await cluster[leader].member.hand_over()
         assert cluster[leader].leadership.leader == fit
 
@@ -118,7 +118,7 @@ async def test_a_stopping_leader_gives_up_the_transfer_if_no_follower_is_healthy
     async with cluster_of(3) as cluster:
         leader, *_ = await cluster.settled()
         for unfit in cluster.others(leader):
-            cluster[unfit].member.fence.raise_for(Cause.UNVERIFIED, "it is not well")
+            cluster[unfit].member.restrictions.add(Cause.UNVERIFIED, "it is not well")
         start_s = asyncio.get_running_loop().time()
         await cluster[leader].member.hand_over()
         assert cluster[leader].leadership.is_leader

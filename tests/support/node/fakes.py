@@ -25,8 +25,8 @@ from kvorum.node.consensus.context import NodeContext, core_options
 from kvorum.node.consensus.leader import KnownLeader
 from kvorum.node.consensus.linearizable import LinearizableReads, ReadBatchDelay
 from kvorum.node.consensus.proposals import Proposals
-from kvorum.node.fence import Fence
 from kvorum.node.options import NodeOptions
+from kvorum.node.restrictions import Restrictions
 from kvorum.raft.core import Core
 from kvorum.raft.membership import Membership
 from kvorum.raft.messages import Message
@@ -189,7 +189,7 @@ def node_context(
         core=Core(core_options(node_options), Membership((SELF, OTHER, THIRD)), max, HardState()),
         machine=machine,
         leadership=KnownLeader(node_options, clock),
-        fence=Fence(),
+        restrictions=Restrictions(),
         clock=clock,
         peers=RecordingPeers(),
         log=ManualLog(),

@@ -2,10 +2,10 @@
 
 from kvorum.mvcc.format_level import FIRST_LEVEL
 from kvorum.mvcc.member_progress import MemberProgress, Position
-from kvorum.node.fence import Cause
 from kvorum.node.integrity.history import Comparison, OwnHistory
 from kvorum.node.integrity.peers import Condition
 from kvorum.node.integrity.quarantine import Reporter
+from kvorum.node.restrictions import Cause
 from kvorum.node.transport_view import Assignment, LocalNodeState
 from kvorum.raft.membership import address_of
 from kvorum.raft.types import EntryId, Index, NodeId, Term

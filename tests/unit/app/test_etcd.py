@@ -181,7 +181,7 @@ async def test_grpc_handshakes_wait_until_the_node_has_caught_up() -> None:
     await etcd.stop(grace_s=5)
 
 
-@pytest.mark.parametrize("state", [Serving.FENCED, Serving.STARTING])
+@pytest.mark.parametrize("state", [Serving.RESTRICTED, Serving.STARTING])
 async def test_a_node_that_does_not_serve_never_completes_a_grpc_handshake(
     state: Serving, monkeypatch: pytest.MonkeyPatch
 ) -> None:
@@ -198,7 +198,7 @@ async def test_a_node_that_does_not_serve_never_completes_a_grpc_handshake(
     await etcd.stop(grace_s=5)
 
 
-@pytest.mark.parametrize("state", [Serving.YES, Serving.FENCED, Serving.STARTING])
+@pytest.mark.parametrize("state", [Serving.YES, Serving.RESTRICTED, Serving.STARTING])
 async def test_probes_are_served_over_http2_in_every_state(state: Serving) -> None:
     listening = socket.create_server(("127.0.0.1", 0))
     etcd = server(listening, 10)

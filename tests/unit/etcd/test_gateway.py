@@ -16,7 +16,7 @@ from kvorum.etcd.metrics import NAMES, EtcdAliasRegistry
 from kvorum.etcd.pb import etcd_pb2 as pb
 from kvorum.mvcc.commands import Put
 from kvorum.net.http2.calls import CallFailed, Handlers, Status, StreamCall
-from kvorum.node.fence import Cause
+from kvorum.node.restrictions import Cause
 from kvorum.telemetry.metrics.all_metrics import ServiceMetrics
 from tests.support.etcd.asgi_client import Client
 from tests.support.etcd.node_services import node_services
@@ -252,7 +252,7 @@ async def test_probes(node: FakeService) -> None:
 
 
 async def test_a_node_that_has_diverged_reports_the_corrupt_alarm(node: FakeService) -> None:
-    node.readiness._fence.raise_for(Cause.DIVERGED, "any wording")
+    node.readiness._restrictions.add(Cause.DIVERGED, "any wording")
     assert (await ask(node, "GET", "/health")).json["reason"] == "ALARM CORRUPT"
     response = await ask(node, "GET", "/readyz/data_corruption")
     assert response.status == 503

@@ -41,7 +41,11 @@ class ServiceBench(Bench):
             ),
             MemberMetrics(CollectorRegistry()),
         )
-        self.core, self.machine, self.fence = member.core, member.machine, member.fence
+        self.core, self.machine, self.restrictions = (
+            member.core,
+            member.machine,
+            member.restrictions,
+        )
         self.proposals, self.reads = member.driver.proposals, member.driver.reads
         self.leadership = member.leadership
         self.leadership.report(OTHER)

@@ -8,8 +8,8 @@ from prometheus_client import CollectorRegistry
 
 from kvorum.mvcc.commands import Put, Stamp, encode_batch, encode_command
 from kvorum.mvcc.state_machine import StateMachine
-from kvorum.node.fence import Fence
 from kvorum.node.integrity.state_check import CHECKS_KEPT_MAX, StateComparison
+from kvorum.node.restrictions import Restrictions
 from kvorum.raft.core import Core
 from kvorum.raft.membership import Membership
 from kvorum.raft.messages import InstallSnapshot, Snapshot, StateHash
@@ -131,7 +131,11 @@ class CheckBench:
     def __init__(
         self, voters: tuple[NodeId, ...] = (SELF, OTHER, THIRD), mark: MemoryMark | None = None
     ) -> None:
-        self.machine, self.peers, self.fence = StateMachine(), RecordingPeers(), Fence()
+        self.machine, self.peers, self.restrictions = (
+            StateMachine(),
+            RecordingPeers(),
+            Restrictions(),
+        )
         self.registry = CollectorRegistry()
         core = Core(
             CoreOptions(
@@ -147,7 +151,7 @@ class CheckBench:
             core=core,
             machine=self.machine,
             peers=self.peers,
-            fence=self.fence,
+            restrictions=self.restrictions,
         )
         self.check = StateComparison(context, mark, lambda: None)
 
@@ -164,7 +168,7 @@ class CheckBench:
         )
 
     def reason(self) -> str:
-        return self.fence.reason or ""
+        return self.restrictions.reason or ""
 
     def counted(self, name: str) -> float:
         return self.registry.get_sample_value(name) or 0.0
@@ -228,7 +232,7 @@ async def test_a_mismatch_persists_until_a_later_check_succeeds() -> None:
     assert (mark.wrong_at, bench.reason()) == (None, "")
 
 
-async def test_the_node_is_fenced_even_if_the_mark_cannot_be_saved(
+async def test_the_node_is_quarantined_even_if_the_mark_cannot_be_saved(
     caplog: pytest.LogCaptureFixture,
 ) -> None:
     class FullDisk(MemoryMark):
@@ -246,23 +250,23 @@ async def test_the_node_is_fenced_even_if_the_mark_cannot_be_saved(
     assert "cannot save" in caplog.text
 
 
-def test_a_diverged_peer_is_counted_but_does_not_fence_this_node() -> None:
+def test_a_diverged_peer_is_counted_but_does_not_quarantine_this_node() -> None:
     bench = CheckBench()
     index = bench.apply(1000)
     bench.hear(OTHER, index, bench.machine.state_hash)
     bench.hear(THIRD, index, 7)
     bench.hear(THIRD, index, 7)
-    assert bench.fence.reason is None
+    assert bench.restrictions.reason is None
     assert bench.counted("kvorum_state_mismatches_total") == 1
     assert bench.counted("kvorum_state_checks_total") >= 1
 
 
-def test_a_mismatch_between_two_nodes_is_counted_but_fences_neither() -> None:
+def test_a_mismatch_between_two_nodes_is_counted_but_quarantines_neither() -> None:
     """Neither is known to be right, and stopping both would not help."""
     bench = CheckBench((SELF, OTHER))
     index = bench.apply(1000)
     bench.hear(OTHER, index, 7)
-    assert bench.fence.reason is None
+    assert bench.restrictions.reason is None
     assert bench.counted("kvorum_state_mismatches_total") == 1
 
 
@@ -272,7 +276,7 @@ def test_a_tie_is_reported_after_the_third_voter_misses_an_interval() -> None:
     bench.hear(OTHER, index, 7)
     assert bench.counted("kvorum_state_mismatches_total") == 0, "the third one may decide"
     bench.apply(2000)
-    assert (bench.check.mismatches, bench.fence.reason) == (1, None)
+    assert (bench.check.mismatches, bench.restrictions.reason) == (1, None)
     assert bench.counted("kvorum_state_mismatches_total") == 1
     bench.apply(3000)
     assert bench.counted("kvorum_state_mismatches_total") == 1, "that is known"

@@ -7,9 +7,9 @@ import pytest
 from kvorum.errors import Forbidden, Rejected, TooLarge
 from kvorum.mvcc.commands import UNSTAMPED, CompareAndSet, Delete, LeaseKeepAlive, Put, encode_batch
 from kvorum.mvcc.types import Outcome, Record, Status
-from kvorum.node.fence import Cause
 from kvorum.node.kv.writes import WriteChecks
 from kvorum.node.options import COMMAND_BYTES_MAX
+from kvorum.node.restrictions import Cause
 from kvorum.node.status.views import Leadership
 from kvorum.node.types import ReadResult, Staleness
 from kvorum.raft.messages import AppendEntries, ReadState
@@ -201,7 +201,7 @@ async def test_leadership_names_the_leader() -> None:
 
 async def test_a_node_that_stopped_serving_does_not_pretend_to_catch_up() -> None:
     bench = ServiceBench()
-    bench.fence.raise_for(Cause.REMOVED, "it was removed from the cluster")
+    bench.restrictions.add(Cause.REMOVED, "it was removed from the cluster")
     with pytest.raises(Rejected, match="stopped serving: it was removed from the cluster"):
         await bench.service.catch_up()
     assert bench.reads.pending == 0

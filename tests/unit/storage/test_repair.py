@@ -5,7 +5,7 @@ from types import SimpleNamespace
 
 import pytest
 
-from kvorum.app.repair import disk_obstacle
+from kvorum.app.repair import why_disk_blocks_repair
 from kvorum.node.ports import OutdatedMark, Repair
 from kvorum.storage.datadir import DataDirectory
 from kvorum.storage.repair import (
@@ -39,11 +39,11 @@ def files_of(fs, member_id, **options):
     return RepairFiles(fs, DATA, member_id, None, **options)
 
 
-async def obstacle(repaired_s=None, **options):
+async def why_blocked(repaired_s=None, **options):
     fs = await former_member()
     if repaired_s is not None:
         record_repair(fs, DATA, OLD, "a flipped bit", repaired_s)
-    return files_of(fs, NEW, **options).obstacle()
+    return files_of(fs, NEW, **options).why_blocked()
 
 
 def repair(fs):
@@ -56,13 +56,13 @@ def repair(fs):
 
 
 async def test_a_repair_is_allowed_once_a_day():
-    assert not await obstacle()
-    assert not await obstacle(NOW_S - REPAIR_INTERVAL_S)
-    assert "allowed in 60 min" in await obstacle(NOW_S - REPAIR_INTERVAL_S + 3599)
+    assert not await why_blocked()
+    assert not await why_blocked(NOW_S - REPAIR_INTERVAL_S)
+    assert "allowed in 60 min" in await why_blocked(NOW_S - REPAIR_INTERVAL_S + 3599)
 
 
 async def test_a_clock_that_stepped_back_does_not_allow_a_second_repair():
-    assert "less than a day ago" in await obstacle(NOW_S + 7 * REPAIR_INTERVAL_S)
+    assert "less than a day ago" in await why_blocked(NOW_S + 7 * REPAIR_INTERVAL_S)
 
 
 @pytest.mark.parametrize(
@@ -78,12 +78,12 @@ async def test_a_repair_needs_a_writable_disk_with_space_for_a_second_copy(
         (part / "file").write_bytes(bytes(1024))
     monkeypatch.setattr("shutil.disk_usage", lambda _: SimpleNamespace(free=free_bytes))
     monkeypatch.setattr("os.access", lambda *_: is_writable)
-    found = await obstacle(disk_obstacle=lambda: disk_obstacle(data))
+    found = await why_blocked(check_disk=lambda: why_disk_blocks_repair(data))
     assert expected in found if expected else not found
 
 
 async def test_repairs_can_be_disabled():
-    assert await obstacle(is_enabled=False) == "AUTO_REPAIR is off"
+    assert await why_blocked(is_enabled=False) == "AUTO_REPAIR is off"
 
 
 async def test_an_interrupted_repair_is_counted_once():
@@ -98,7 +98,7 @@ async def test_damaged_records_count_against_the_node():
     fs.replace(DATA / REPAIRS, b"\xff")
     fs.replace(DATA / OUTDATED, b"{")
     files = files_of(fs, OLD)
-    assert "less than a day ago" in files.obstacle()
+    assert "less than a day ago" in files.why_blocked()
     assert OUTDATED in files.outdated.reason
 
 

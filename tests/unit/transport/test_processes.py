@@ -1,11 +1,11 @@
-"""The handshake admits one sound process per member."""
+"""The handshake admits one process per member, and none that is quarantined."""
 
 import pytest
 from msgspec.structs import replace
 
 from kvorum.mvcc.member_progress import MemberProgress, Position
-from kvorum.node.fence import ALLOWED, Cause
 from kvorum.node.integrity.history import Comparison
+from kvorum.node.restrictions import ALLOWED, Cause
 from kvorum.node.transport_view import Assignment
 from kvorum.raft.types import EntryId
 from kvorum.transport.connections import fallback_address, listens_at

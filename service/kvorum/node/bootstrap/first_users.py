@@ -3,7 +3,7 @@
 from kvorum.mvcc.format_level import USERS_LEVEL
 from kvorum.mvcc.state_machine import StateMachine
 from kvorum.node.consensus.context import NodeContext
-from kvorum.node.fence import Cause
+from kvorum.node.restrictions import Cause
 
 
 class FirstUsers:
@@ -12,7 +12,7 @@ class FirstUsers:
     def __init__(self, context: NodeContext) -> None:
         self._begins_with_users = context.options.begins_with_users
         self._machine = context.machine
-        self._fence = context.fence
+        self._restrictions = context.restrictions
         self._levels = context.levels_of_peers
         self._name_of = context.name_of
 
@@ -23,13 +23,13 @@ class FirstUsers:
         This is false for a store that is already in use, whose clients must not be locked out. It
         is also false while a member runs a release without authentication. That member serves all
         clients anyway, and a rolling upgrade only reaches it once this node is ready. A node whose
-        log is damaged only looks new: it runs on empty storage, and its fence rejects clients.
+        log is damaged only looks new: it runs on empty storage, and rejects clients.
         """
         return (
             self._begins_with_users
             and self._machine.users.is_untouched
             and is_new(self._machine)
-            and not self._fence.has(Cause.LOG_DAMAGED)
+            and not self._restrictions.has(Cause.LOG_DAMAGED)
             and not any(0 < level < USERS_LEVEL for level in self._levels().values())
         )
 

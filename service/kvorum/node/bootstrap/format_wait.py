@@ -41,7 +41,7 @@ class FormatWait:
         await self._catch_up()  # This node may not have applied the new level yet.
         problem = f"{feature} requires format level {level}"
         while context.machine.level < level:
-            context.fence.check()
+            context.restrictions.check()
             older, absent = self._blocking_members(level)
             waited_s = loop.time() - start_s
             if older:

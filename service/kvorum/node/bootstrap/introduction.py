@@ -5,7 +5,7 @@ from kvorum.mvcc.format_level import CLIENT_ADDRESSES_LEVEL
 from kvorum.node.consensus.context import NodeContext
 from kvorum.node.consensus.internal_writes import InternalWrites
 from kvorum.node.consensus.proposals import Proposals
-from kvorum.node.fence import Cause
+from kvorum.node.restrictions import Cause
 
 
 class SelfIntroduction:
@@ -24,7 +24,7 @@ class SelfIntroduction:
         self._machine = context.machine
         self._writes = InternalWrites("introduce", context.options, proposals)
         self._leadership = context.leadership
-        self._fence = context.fence
+        self._restrictions = context.restrictions
         self._clock = context.clock
         self._next_attempt_s = 0.0
         self._was_introduced = False
@@ -32,12 +32,12 @@ class SelfIntroduction:
     def tick(self) -> None:
         """Propose this member's name, data directory id and address if the log lacks them.
 
-        Fence the node if its id belongs to another data directory.
+        Stop serving if its id belongs to another data directory.
         """
         options = self._options
         known = self._machine.members.get(options.member)
         if known is not None and known.uid != options.uid:
-            self._fence.raise_for(
+            self._restrictions.add(
                 Cause.FOREIGN_ID,
                 f"its id {options.member} belongs to another data directory. Restore its original "
                 "directory, or start it with an empty one to have it replaced",
@@ -62,5 +62,5 @@ class SelfIntroduction:
         return (
             self._machine.level >= CLIENT_ADDRESSES_LEVEL
             and self._machine.etcd_address_of(self._options.member) != self._options.etcd_address
-            and self._fence.reason is None
+            and self._restrictions.reason is None
         )

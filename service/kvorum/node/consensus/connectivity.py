@@ -243,7 +243,7 @@ class Links:
                 for follower, progress in state.progress.items()
                 if progress.is_active(timeout) and follower not in unreachable
             ),
-            is_healthy=context.fence.reason is None and not self._stall.is_disk_stalled,
+            is_healthy=context.restrictions.reason is None and not self._stall.is_disk_stalled,
         )
 
     def _is_connected(self, peer: NodeId) -> bool:

@@ -7,9 +7,9 @@ from kvorum.mvcc.state_machine import StateMachine
 from kvorum.node.consensus.leader import KnownLeader
 from kvorum.node.consensus.timeline import Timeline
 from kvorum.node.consensus.tracing import NodeTracing
-from kvorum.node.fence import Fence
 from kvorum.node.options import NodeOptions
 from kvorum.node.ports import Clock, LogStore, MemoryUse, Origin, Peers, SnapshotStore
+from kvorum.node.restrictions import Restrictions
 from kvorum.raft.core import Core
 from kvorum.raft.types import CoreOptions, NodeId, RandomTicks
 from kvorum.raft.view import RaftView
@@ -32,7 +32,7 @@ class NodeContext:
     core: Core
     machine: StateMachine
     leadership: KnownLeader
-    fence: Fence
+    restrictions: Restrictions
     clock: Clock
     peers: Peers
     log: LogStore

@@ -59,7 +59,7 @@ from kvorum.node.consensus.snapshots import (
     SnapshotTaker,
     StateLock,
 )
-from kvorum.node.fence import Cause
+from kvorum.node.restrictions import Cause
 from kvorum.raft.core import quiet_ticks
 from kvorum.raft.membership import Membership
 from kvorum.raft.messages import (
@@ -121,7 +121,7 @@ class Driver:
         self._snapshots = context.snapshots
         self._peers = context.peers
         self._leadership = context.leadership
-        self._fence = context.fence
+        self._restrictions = context.restrictions
         self._metrics = context.metrics.raft
         self._tracing = context.tracing
         self._scheduler = scheduler
@@ -140,7 +140,7 @@ class Driver:
         self._notice_s = inf  # when to report the commit index to followers that lack it
         self._notice_timer: TimerHandle | None = None
         self._membership: Membership | None = None  # as last passed to the transport
-        self._is_removed = False  # The fence goes up once the removal has been applied.
+        self._is_removed = False  # The node stops serving once the removal has been applied.
         self._loaded: tuple[Snapshot, StateMachine, Future[None]] | None = None
         self._offered: tuple[Snapshot, Index] | None = None
         self._term_and_leader: tuple[Term, NodeId | None] = (Term(0), None)
@@ -149,11 +149,11 @@ class Driver:
 
     def _build_health(self, context: NodeContext) -> None:
         options, clock, metrics = context.options, context.clock, context.metrics
-        self._fence.when_changed(self._on_fence_changed)
+        self._restrictions.when_changed(self._on_restrictions_changed)
         self._monitor = LatencyMonitor(
             options, self._state, clock, self._leadership.latency, lambda: self._machine.level
         )
-        set_healthy = partial(self._fence.require, otherwise=Cause.DISK_STALLED)
+        set_healthy = partial(self._restrictions.require, otherwise=Cause.DISK_STALLED)
         self.stall = StallDetector(
             options, clock, metrics.state, set_healthy, core=self._core, monitor=self._monitor
         )
@@ -198,7 +198,7 @@ class Driver:
 
     def deliver(self, messages: Sequence[Message]) -> None:
         """Queue messages for the next step. Any beyond the limit are dropped; Raft resends them."""
-        if self._fence.is_quarantined:
+        if self._restrictions.is_quarantined:
             return
         if self._tracing is not None:
             self._tracing.delivered(messages)
@@ -212,9 +212,9 @@ class Driver:
         """Drop the queued messages from ``sender``."""
         self._inbox = [message for message in self._inbox if message.sender != sender]
 
-    def _on_fence_changed(self) -> None:
-        self._core.set_eligible(self._fence.may_lead)
-        if self._fence.is_quarantined:  # It neither votes nor acknowledges.
+    def _on_restrictions_changed(self) -> None:
+        self._core.set_eligible(self._restrictions.may_lead)
+        if self._restrictions.is_quarantined:  # It neither votes nor acknowledges.
             self._inbox = []
 
     async def run(self) -> None:
@@ -586,4 +586,4 @@ class Driver:
             self._peers.set_members(state.membership_index, state.membership.members)
             self.subscribers.members_changed(state.membership.members)
         if self._is_removed and not self._core.has_more():
-            self._fence.raise_for(Cause.REMOVED, "it was removed from the cluster")
+            self._restrictions.add(Cause.REMOVED, "it was removed from the cluster")

@@ -386,7 +386,7 @@ class LinearizableReads:
                 read.waiter.set_exception(NoLeader(self._leadership.no_leader_message()))
 
     def close(self) -> None:
-        """Fail all pending reads and reject new ones, because the node stops or is fenced."""
+        """Fail all pending reads and reject new ones, because the node has stopped serving."""
         self._is_closed = True
         for batch in (self._in_flight, self._next, *(batch for _, batch in self._confirmed)):
             self._fail(batch)

@@ -315,7 +315,7 @@ def node_sample(
         is_learner=state.node in membership.learners,
         is_read_replica=context.options.is_read_replica,
         has_leader=leader is not None,
-        is_serving=context.fence.reason is None,
+        is_serving=context.restrictions.reason is None,
         is_disk_stalled=stall.is_disk_stalled,
         is_committing_early=early_commit.is_active(state),
         election_timeout_seconds=options.election_timeout_s_max

@@ -15,7 +15,7 @@ can fail in two ways, which must never be confused:
   The write is queued again too, since the state machine ignores duplicate ids (thesis §6.3). But
   it is now *in doubt*, and the only error that its client can get is ``OutcomeUnknown``.
 
-The doubt outlives the request: ``PendingWrites`` remembers the id, so that a client's retry is not
+That state outlives the request: ``PendingWrites`` remembers the id, so that a client's retry is not
 reported as "not applied" either.
 """
 
@@ -289,7 +289,7 @@ class PendingWrites:
         if len(self._in_doubt) > self._in_doubt_max:
             del self._in_doubt[next(iter(self._in_doubt))]
 
-    def _expire_doubts(self, now_s: float) -> None:
+    def _expire_in_doubt(self, now_s: float) -> None:
         """Stop remembering the ids of possibly applied writes after the outcome retention time."""
         last_s = now_s - self._options.outcomes_age_s_max
         while self._in_doubt:
@@ -302,7 +302,7 @@ class PendingWrites:
         """Fail the writes that timed out, or all of them if the leaderless grace period is over."""
         now_s = self._clock.monotonic_s()
         if self._in_doubt:
-            self._expire_doubts(now_s)
+            self._expire_in_doubt(now_s)
         if not self._by_age:
             return
         is_leaderless = self._leadership.is_leaderless()
@@ -685,7 +685,7 @@ class Proposals:
             self._requeue_in_doubt(self.sent.pop(ticket))
 
     def close(self) -> None:
-        """Fail all pending writes and reject new ones, because the node stops or is fenced."""
+        """Fail all pending writes and reject new ones, because the node has stopped serving."""
         self.writes.close()
 
     def reopen(self) -> None:

@@ -32,8 +32,8 @@ from kvorum.mvcc.restore import Restore
 from kvorum.mvcc.snapshot import FrozenState
 from kvorum.mvcc.state_machine import StateMachine
 from kvorum.node.consensus.context import NodeContext
-from kvorum.node.fence import Cause
 from kvorum.node.ports import Clock, SnapshotSink, SnapshotStore
+from kvorum.node.restrictions import Cause
 from kvorum.raft.core import Core
 from kvorum.raft.membership import Membership
 from kvorum.raft.messages import ChunkWanted, InstallSnapshot, InstallSnapshotResponse, Snapshot
@@ -94,7 +94,7 @@ class _Component:
         self._peers = context.peers
         self._clock = context.clock
         self._metrics = context.metrics.state
-        self._fence = context.fence
+        self._restrictions = context.restrictions
         self._wake = asyncio.Event()
 
     def _failed(self, message: str, **fields: object) -> None:
@@ -186,7 +186,7 @@ class SnapshotTaker(_Component):
         async with self._state_lock:
             await between_entries(self._machine)
             # The path of a lost directory may lead to other data.
-            is_unsafe = self._fence.has(Cause.MEMORY_DAMAGED, Cause.DIRECTORY_LOST)
+            is_unsafe = self._restrictions.has(Cause.MEMORY_DAMAGED, Cause.DIRECTORY_LOST)
             return not is_unsafe and await self._take()
 
     async def _until_due(self) -> None:

@@ -35,9 +35,9 @@ from typing import Final
 
 from msgspec import Struct
 
-from kvorum.node.fence import Cause
 from kvorum.node.integrity.history import Comparison
 from kvorum.node.ports import OutdatedMark
+from kvorum.node.restrictions import Cause
 from kvorum.raft.membership import address_of, majority
 from kvorum.raft.types import NodeId
 

@@ -10,7 +10,7 @@ from typing import Final
 from msgspec import Struct
 
 from kvorum.node.consensus.context import NodeContext
-from kvorum.node.fence import Cause
+from kvorum.node.restrictions import Cause
 from kvorum.raft.membership import address_of
 from kvorum.raft.types import EntryId, NodeId
 
@@ -30,7 +30,7 @@ PEERS_MAX: Final = 256
 class Condition(Struct, frozen=True, kw_only=True):
     """The state of a node's data, as the node itself reports it.
 
-    ``causes`` are the values of :class:`~kvorum.node.fence.Cause` that stop it from serving.
+    ``causes`` are the values of :class:`~kvorum.node.restrictions.Cause` that stop it from serving.
     ``quarantine`` says why it is quarantined and what happens next, or is "". ``last_entry`` is the
     end of its log, and None if that is unreadable or its release does not report it.
     ``is_unknown`` means that this cluster cannot tell whether that data is its own, and

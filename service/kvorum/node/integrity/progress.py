@@ -50,7 +50,7 @@ class ProgressTracker:
         self._peers = context.peers
         self._clock = context.clock
         self._leadership = context.leadership
-        self._fence = context.fence
+        self._restrictions = context.restrictions
         self._write = InternalWrites("progress", context.options, driver.proposals).write
         self._is_sole_voter = context.is_sole_voter
         self._discard_messages = driver.discard_messages
@@ -191,7 +191,7 @@ class ProgressTracker:
             and since_s >= self._options.election_timeout_s_min
             and self._machine.level >= PROGRESS_LEVEL
             and self._leadership.leader is not None
-            and self._fence.reason is None
+            and self._restrictions.reason is None
         )
 
     def _write_if_due(self) -> None:

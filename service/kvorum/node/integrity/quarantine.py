@@ -7,7 +7,6 @@ from typing import Final
 from msgspec import Struct
 
 from kvorum.node.consensus.context import NodeContext
-from kvorum.node.fence import RUNBOOK, Cause
 from kvorum.node.integrity.decisions import (
     HISTORY_CAUSES,
     Assessment,
@@ -23,6 +22,7 @@ from kvorum.node.integrity.history import Comparison
 from kvorum.node.integrity.peers import PEERS_MAX, REPORT_S, Condition, SuspectPeers
 from kvorum.node.integrity.progress import ProgressTracker
 from kvorum.node.ports import RepairStore
+from kvorum.node.restrictions import RUNBOOK, Cause
 from kvorum.raft.membership import address_of
 from kvorum.raft.types import NodeId
 from kvorum.util.logs import log_failure
@@ -118,7 +118,7 @@ class Quarantine:
         self, context: NodeContext, progress: ProgressTracker, store: RepairStore | None
     ) -> None:
         self._context = context
-        self._fence = context.fence
+        self._restrictions = context.restrictions
         self._now_s = context.clock.monotonic_s
         self._progress = progress
         self._store = store
@@ -131,21 +131,21 @@ class Quarantine:
         self._logged: tuple[tuple[Cause, ...], bool] | None = None  # the causes; if it was blocked
         self._awaits_peers_until_s: float | None = None
         self.has_peers = False  # whether a member of its cluster has called this node
-        self._fence.when_changed(self._plan_repair)
+        self._restrictions.when_changed(self._plan_repair)
 
     def recall(self) -> None:
         """Restrict the node at start-up, according to what its data directory holds."""
         context, store = self._context, self._store
         if store is not None and store.damage:
-            self._fence.raise_for(Cause.LOG_DAMAGED, store.damage)
+            self._restrictions.add(Cause.LOG_DAMAGED, store.damage)
         if context.is_sole_voter() and context.raft.log.last_index:
-            self._fence.raise_for(Cause.AWAITING_PEERS)
+            self._restrictions.add(Cause.AWAITING_PEERS)
         self._review()
 
     def tick(self) -> None:
-        if self._fence.has(Cause.AWAITING_PEERS):
+        if self._restrictions.has(Cause.AWAITING_PEERS):
             self._await_peers()
-        if self._fence.has(Cause.PEER_HAS_DATA):
+        if self._restrictions.has(Cause.PEER_HAS_DATA):
             self._hold_formation()
         if self._now_s() < self._next_poll_s:
             return
@@ -163,15 +163,15 @@ class Quarantine:
         """Return whether this node is up to date with a working majority."""
         context = self._context
         age_s = context.leadership.freshness.age_s(context.raft.log)
-        return age_s is not None and age_s <= CONTACT_S and not self._fence.is_quarantined
+        return age_s is not None and age_s <= CONTACT_S and not self._restrictions.is_quarantined
 
     def condition(self) -> Condition:
-        fence, context, plan = self._fence, self._context, self._plan
+        restrictions, context, plan = self._restrictions, self._context, self._plan
         return Condition(
             name=context.options.node_id,
-            causes=fence.causes,
-            quarantine="" if plan is None else f"{fence.text}. {plan.advice}; see {RUNBOOK}",
-            last_entry=None if fence.has(Cause.LOG_DAMAGED) else context.raft.log.last,
+            causes=restrictions.causes,
+            quarantine="" if plan is None else f"{restrictions.text}. {plan.advice}; see {RUNBOOK}",
+            last_entry=None if restrictions.has(Cause.LOG_DAMAGED) else context.raft.log.last,
             has_quorum=self.has_quorum(),
         )
 
@@ -179,7 +179,7 @@ class Quarantine:
         """Say which nodes hold acknowledged writes that others lack, or return ""."""
         name = self._context.options.node_id
         holders = self.suspects.holders_of_lost_writes()
-        if self._fence.has(Cause.LOST_WRITES):
+        if self._restrictions.has(Cause.LOST_WRITES):
             holders.insert(0, name)
         if holders:
             return f"{holders[0]} holds acknowledged writes that the cluster has lost"
@@ -196,7 +196,7 @@ class Quarantine:
 
     def allows_backup(self, *, stale: bool) -> bool:
         """Return whether this node gives a backup although it does not serve."""
-        causes = self._fence.causes
+        causes = self._restrictions.causes
         return bool(causes) and allows_backup(
             causes, stale=stale, is_last_copy=self._is_last_copy()
         )
@@ -215,7 +215,7 @@ class Quarantine:
 
     def on_compared(self, peer: Reporter, comparison: Comparison) -> None:
         """Act on the comparison of this node's history with a peer's."""
-        if not self._fence.has(Cause.LOG_DAMAGED):  # Its empty stand-in has no history.
+        if not self._restrictions.has(Cause.LOG_DAMAGED):  # Its empty stand-in has no history.
             self.reports.add(peer, comparison)
             self._review()
 
@@ -234,13 +234,13 @@ class Quarantine:
             timeout_s = self._context.options.election_timeout_s_max
             self._awaits_peers_until_s = self._now_s() + timeout_s
         elif self._now_s() >= self._awaits_peers_until_s:
-            self._fence.lower(Cause.AWAITING_PEERS)
+            self._restrictions.clear(Cause.AWAITING_PEERS)
 
     def _hold_formation(self) -> None:
         """Keep an empty node from campaigning, and so from forming a cluster, beside any data."""
         context = self._context
         holder = "" if context.raft.log.last_index else self.suspects.data_holder()
-        self._fence.require(not holder, otherwise=Cause.PEER_HAS_DATA)
+        self._restrictions.require(not holder, otherwise=Cause.PEER_HAS_DATA)
         if holder and not context.leadership.rejection:
             text = f"this node is empty, and forms no new cluster because {holder} has data"
             context.leadership.on_rejected(text)
@@ -259,17 +259,17 @@ class Quarantine:
         )
         self._assessment = after = assess_history(facts)
         if after.cause is not None:  # First, so that the node does not serve in between.
-            self._fence.raise_for(after.cause, after.text)
+            self._restrictions.add(after.cause, after.text)
         for cause in HISTORY_CAUSES:
             if cause is not after.cause:
-                self._fence.lower(cause)
+                self._restrictions.clear(cause)
         self._plan_repair()
         self._store_mark()
 
     def _store_mark(self) -> None:
         mark = self._assessment.mark
         # The path of a lost directory may lead to other data.
-        if mark == self._stored_mark or self._fence.has(Cause.DIRECTORY_LOST):
+        if mark == self._stored_mark or self._restrictions.has(Cause.DIRECTORY_LOST):
             return
         self._stored_mark = mark
         if mark is None:
@@ -280,15 +280,17 @@ class Quarantine:
             stored.add_done_callback(log_failure(_log, logging.ERROR, failure))
 
     def _plan_repair(self) -> None:
-        fence = self._fence
-        if not fence.is_quarantined:
+        restrictions = self._restrictions
+        if not restrictions.is_quarantined:
             self._plan = self._logged = None
             return
-        blocked_by = "it has no data directory" if self._store is None else self._store.obstacle()
+        blocked_by = (
+            "it has no data directory" if self._store is None else self._store.why_blocked()
+        )
         is_confirmed = self._assessment.is_confirmed
         self._plan = plan = plan_repair(
-            fence.causes, is_confirmed=is_confirmed, blocked_by=blocked_by
+            restrictions.causes, is_confirmed=is_confirmed, blocked_by=blocked_by
         )
-        if self._logged != (fence.causes, bool(blocked_by)):
-            self._logged = fence.causes, bool(blocked_by)
+        if self._logged != (restrictions.causes, bool(blocked_by)):
+            self._logged = restrictions.causes, bool(blocked_by)
             _log.error("this node is quarantined. %s; see %s", plan.advice, RUNBOOK)

@@ -7,7 +7,7 @@ Three tasks run beside the driver:
 * ``Scrubber`` checks every second that the data directory is still the one that the node opened,
   and that the newest snapshot exists.
 
-What they find goes to the fence (:mod:`kvorum.node.fence`). A damaged file is replaced by a new
+Damage can restrict the node (:mod:`kvorum.node.restrictions`). A damaged file is replaced by a new
 snapshot, which is verified as it is written. If that fails and a restart would need the file, the
 node rejects clients until a retry succeeds.
 
@@ -25,8 +25,8 @@ from typing import Final
 from kvorum.errors import CorruptLog, SnapshotDamaged, StateDamaged
 from kvorum.node.consensus.context import NodeContext
 from kvorum.node.consensus.snapshots import SnapshotTaker, StateLock, between_entries
-from kvorum.node.fence import Cause
 from kvorum.node.ports import DataFiles
+from kvorum.node.restrictions import Cause
 from kvorum.raft.types import Entry
 
 _log = logging.getLogger("kvorum.node")
@@ -47,7 +47,7 @@ _LOST: Final = "its data directory was deleted, replaced or unmounted"
 def on_memory_damaged(context: NodeContext, damage: StateDamaged) -> None:
     """Stop serving. Nothing is marked: damaged data reaches no file, so a restart heals it."""
     context.metrics.scrub.corruptions.inc("memory")
-    context.fence.raise_for(Cause.MEMORY_DAMAGED, str(damage))
+    context.restrictions.add(Cause.MEMORY_DAMAGED, str(damage))
 
 
 class _Scrub:
@@ -59,7 +59,7 @@ class _Scrub:
         self._context = context
         self._clock = context.clock
         self._metrics = context.metrics.scrub
-        self._fence = context.fence
+        self._restrictions = context.restrictions
         self._taker = taker
         self._step_started_s = 0.0
         self._is_due = asyncio.Event()
@@ -81,7 +81,7 @@ class _Scrub:
         await self._wait_until_due(interval_s)
         while True:
             self._start_step()
-            is_complete = not self._fence.is_quarantined and await one_pass()
+            is_complete = not self._restrictions.is_quarantined and await one_pass()
             if is_complete:
                 self._metrics.completed(self.target)
             await self._wait_until_due(interval_s * (intervals if is_complete else 1))
@@ -197,14 +197,14 @@ class DiskScrub(_Scrub):
             "a file is damaged; replacing it from memory. Check the disk", extra={"why": why}
         )
         while not await heal():
-            self._fence.raise_for(
+            self._restrictions.add(
                 Cause.FILE_DAMAGED,
                 "a damaged file cannot be replaced yet. Free space on its disk, and do not stop "
                 "it: see docs/runbooks/damaged-data.md",
             )
             await asyncio.sleep(HEAL_RETRY_S)
         _log.warning("the damaged file is no longer needed; no data was lost")
-        self._fence.lower(Cause.FILE_DAMAGED)
+        self._restrictions.clear(Cause.FILE_DAMAGED)
 
     async def _replace_snapshot(self, files: DataFiles) -> bool:
         """Try to take a snapshot. Return whether the files are complete, with or without it."""
@@ -248,13 +248,13 @@ class Scrubber:
                 await self._watch_directory(files)
 
     async def _watch_directory(self, files: DataFiles) -> None:
-        fence = self._context.fence
+        restrictions = self._context.restrictions
         while True:
             if await files.is_in_place() or await files.is_in_place():  # An error may be transient.
-                fence.lower(Cause.DIRECTORY_LOST)
+                restrictions.clear(Cause.DIRECTORY_LOST)
                 if await files.is_snapshot_missing():
                     self._disk.start_soon()
-            elif not fence.has(Cause.DIRECTORY_LOST):
+            elif not restrictions.has(Cause.DIRECTORY_LOST):
                 self._context.metrics.scrub.corruptions.inc("directory")
-                fence.raise_for(Cause.DIRECTORY_LOST, _LOST)
+                restrictions.add(Cause.DIRECTORY_LOST, _LOST)
             await asyncio.sleep(DIRECTORY_INTERVAL_S)

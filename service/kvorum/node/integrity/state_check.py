@@ -5,8 +5,8 @@ from collections.abc import Callable
 from functools import partial
 
 from kvorum.node.consensus.context import NodeContext
-from kvorum.node.fence import Cause
 from kvorum.node.ports import RepairStore
+from kvorum.node.restrictions import Cause
 from kvorum.raft.membership import majority
 from kvorum.raft.messages import StateHash
 from kvorum.raft.types import Index, NodeId
@@ -20,7 +20,7 @@ _DIFFERS = "its state at index {} differs from the majority's"
 
 
 class StateComparison:
-    """Compares state machine hashes between replicas, and fences this node if it has diverged.
+    """Compares state hashes between replicas, and quarantines this node if it has diverged.
 
     Whenever log time crosses a multiple of the check interval, all replicas are at the same entry
     and should have the same state. Each sends its hash to the others. A node whose hash differs
@@ -40,7 +40,7 @@ class StateComparison:
         self._context = context
         self._raft = context.raft
         self._machine = context.machine
-        self._fence = context.fence
+        self._restrictions = context.restrictions
         self._store = store
         self._advance_time = advance_time
         self._wrong_at = None if store is None else store.wrong_at
@@ -55,7 +55,7 @@ class StateComparison:
     def recall(self) -> None:
         """Stop serving at start-up if an earlier process recorded a mismatch."""
         if self._wrong_at is not None:
-            self._fence.raise_for(Cause.UNVERIFIED, _DIFFERS.format(self._wrong_at))
+            self._restrictions.add(Cause.UNVERIFIED, _DIFFERS.format(self._wrong_at))
 
     def tick(self) -> None:
         """Advance log time on a follower that awaits the next check, even if no client writes.
@@ -146,7 +146,7 @@ class StateComparison:
             extra={"peer": self._context.name_of(node), "index": index, "majority": has_majority},
         )
         if has_majority and node == self._raft.node:
-            self._fence.raise_for(Cause.DIVERGED, _DIFFERS.format(index))
+            self._restrictions.add(Cause.DIVERGED, _DIFFERS.format(index))
             self._mark(index)
 
     def _on_match(self, index: Index) -> None:
@@ -155,9 +155,9 @@ class StateComparison:
         A late check from before the mismatch does not clear it.
         """
         is_later = self._wrong_at is not None and index > self._wrong_at
-        if is_later and not self._fence.has(Cause.DIVERGED):
+        if is_later and not self._restrictions.has(Cause.DIVERGED):
             self._mark(None)
-            self._fence.lower(Cause.UNVERIFIED)
+            self._restrictions.clear(Cause.UNVERIFIED)
 
     def _mark(self, wrong_at: Index | None) -> None:
         self._wrong_at = wrong_at

@@ -20,7 +20,7 @@ class Integrity:
         files: DataFiles | None,
         repairs: RepairStore | None,
     ) -> None:
-        self._fence = context.fence
+        self._restrictions = context.restrictions
         self._repairs = repairs
         self.state_check = check = StateComparison(context, repairs, driver.propose_empty_batch)
         check.restored()
@@ -50,7 +50,7 @@ class Integrity:
     def _sample(self) -> RepairSample:
         last = self.last_repair() or Repair()
         return RepairSample(
-            is_quarantined=self._fence.is_quarantined,
+            is_quarantined=self._restrictions.is_quarantined,
             duplicate_members=len(self.suspects.duplicates()),
             repairs=last.count,
             last_repair_timestamp_seconds=last.time_s,

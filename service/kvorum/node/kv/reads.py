@@ -153,7 +153,7 @@ class ReadService:
         self._raft = context.raft
         self._machine = context.machine
         self._leadership = context.leadership
-        self._fence = context.fence
+        self._restrictions = context.restrictions
         self._reads = driver.reads
         self._log_time = driver.log_time
         self._shared = shared
@@ -178,7 +178,7 @@ class ReadService:
             execute, weight = self._get, 1
         else:
             execute, weight = self._plan(query)
-        self._fence.check()
+        self._restrictions.check()
         if self._read_auditor is not None:
             operation, keys = _describe(query)
             waiter = self._read_auditor.follow_read(operation, keys, waiter)
@@ -301,7 +301,7 @@ class ReadService:
     def get_stale(self, request_id: str, key: bytes) -> ReadResult:
         """Read a key from local state. The result's ``staleness`` says how old it may be."""
         self._check_key(key)
-        self._fence.check()
+        self._restrictions.check()
         staleness = self.staleness()
         self._permissions.check_age(staleness.behind_ms)
         result = self._get(KeyQuery(request_id, key), staleness)
@@ -392,7 +392,7 @@ class ReadService:
         await self.count(request_id, keys, stale=stale)  # Authorizes, audits and catches up.
         report = await self._shared.usage_scans.run(UsageScan(self._machine, keys, prefix, limit))
         self._permissions.check_keys(_READ, keys)  # It may have been revoked during the scan.
-        self._fence.check()
+        self._restrictions.check()
         return report
 
     def watch(
@@ -409,7 +409,7 @@ class ReadService:
         With ``needs_leader``, it ends when this node has had no leader for some seconds. Raises
         ``Compacted`` or ``Overloaded``.
         """
-        self._fence.check()
+        self._restrictions.check()
         self.check_age()
         permissions = self._permissions
         watch = self._shared.hub.open(
@@ -476,9 +476,9 @@ class ReadService:
     def local_store(self) -> StoreReads:
         """Return the local store for synchronous reads. Call this again after every await.
 
-        Raises ``Stopped`` if the node is fenced.
+        Raises ``Stopped`` if the node has stopped serving.
         """
-        self._fence.check()
+        self._restrictions.check()
         self.check_age()
         self._permissions.check_keys(_READ, EVERYTHING)
         return self._machine.store
@@ -498,7 +498,7 @@ class ReadService:
 
     def catch_up(self) -> "Future[None]":
         """Wait until this node has applied every write acknowledged before the call (§6.4)."""
-        self._fence.check()
+        self._restrictions.check()
         future = self._futures.new()
         self._reads.submit(_Barrier(future), self._permissions)
         return future

@@ -320,7 +320,7 @@ class WriteService(ReadService):
         request_id = self._prefix + request.request_id
         command = replace(command, request_id=request_id, after_index=after_index)
 
-        self._fence.check()
+        self._restrictions.check()
         permissions.check_command(command)
         encoded = encode_command(command)
         if txn is not None or type(command) is EtcdTxn:  # Others are far below the limit.

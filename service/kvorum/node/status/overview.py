@@ -23,10 +23,10 @@ from kvorum.mvcc.types import KeyRange, prefix_range, single_key
 from kvorum.node.consensus.connectivity import Connectivity, Links
 from kvorum.node.consensus.context import NodeContext
 from kvorum.node.consensus.latency import StallDetector
-from kvorum.node.fence import RUNBOOK, Cause
 from kvorum.node.integrity.peers import Condition
 from kvorum.node.integrity.wiring import Integrity
 from kvorum.node.ports import Clock, HostSample
+from kvorum.node.restrictions import RUNBOOK, Cause
 from kvorum.node.status.load.exchange import NOTE_START, LoadExchange
 from kvorum.node.status.repairs import check_recovery, check_repair, check_without_log, known_nodes
 from kvorum.node.status.views import MembersView, MemberView
@@ -156,7 +156,9 @@ class OwnReport:
             recent=self._roles.recent(),
             followers=self._followers(),
             store=MemberStoreItem(*usage),
-            refusal=integrity.quarantine.condition().quarantine or context.fence.reason or "",
+            refusal=integrity.quarantine.condition().quarantine
+            or context.restrictions.reason
+            or "",
             mismatches=integrity.state_check.mismatches,
             has_open_peers=options.has_open_peers and is_secured,
             allows_anonymous=options.has_client_ca and not is_secured,
@@ -172,7 +174,9 @@ class OwnReport:
     def why_not_admitted(self) -> str:
         """Return why peers keep this empty node out of their cluster, or ""."""
         context = self._context
-        is_kept_out = context.fence.has(Cause.NOT_ADMITTED) and not context.raft.log.last_index
+        is_kept_out = (
+            context.restrictions.has(Cause.NOT_ADMITTED) and not context.raft.log.last_index
+        )
         return context.leadership.rejection if is_kept_out else ""
 
     def _followers(self) -> tuple[FollowerReport, ...]:

@@ -11,8 +11,8 @@ from enum import Enum
 from kvorum.node.bootstrap.wiring import Bootstrap
 from kvorum.node.consensus.context import NodeContext
 from kvorum.node.consensus.latency import StallDetector
-from kvorum.node.fence import Cause
 from kvorum.node.ports import Clock
+from kvorum.node.restrictions import Cause
 from kvorum.raft.membership import added_at_index
 from kvorum.schemas.health_issues import LAG_MAX
 
@@ -26,7 +26,7 @@ class Serving(Enum):
     STARTING = "it has not caught up since it started"
     BEHIND = "it is catching up with the leader"
     UNREACHABLE_LEADER = "it cannot reach the leader"
-    FENCED = "it has stopped serving"
+    RESTRICTED = "it has stopped serving"
 
 
 class Availability:
@@ -45,7 +45,7 @@ class Availability:
         self._raft = context.raft
         self._machine = context.machine
         self._leadership = context.leadership
-        self._fence = context.fence
+        self._restrictions = context.restrictions
         self._clock = context.clock
         # Lag is measured against the request timeout, so a node that is merely slow keeps serving.
         self._fresh_s = max(
@@ -56,7 +56,7 @@ class Availability:
         self._stale_since_s: float | None = None
         self.state = Serving.STARTING
         self.on_change: Callable[[Serving], None] = lambda _: None
-        context.fence.when_changed(self.tick)
+        context.restrictions.when_changed(self.tick)
 
     def tick(self) -> None:
         """Re-evaluate whether this node should accept client connections. Call it on every tick."""
@@ -71,8 +71,8 @@ class Availability:
 
     def _next_state(self) -> Serving:
         leadership = self._leadership
-        if self._fence.reason is not None:
-            return Serving.FENCED
+        if self._restrictions.reason is not None:
+            return Serving.RESTRICTED
         if leadership.leader is not None and not leadership.is_leader:
             if leadership.is_leader_unreachable():
                 return Serving.UNREACHABLE_LEADER
@@ -147,7 +147,7 @@ class Readiness:
         self._machine = context.machine
         self._leadership = context.leadership
         self._bootstrap = bootstrap
-        self._fence = context.fence
+        self._restrictions = context.restrictions
         self._stall = stall
         self.drain = Drain(context.clock)
         self.availability = Availability(context)
@@ -162,7 +162,7 @@ class Readiness:
     def has_diverged(self) -> bool:
         """Whether this node has stopped serving because its state has diverged or is damaged."""
         damage = Cause.DIVERGED, Cause.UNVERIFIED, Cause.MEMORY_DAMAGED, Cause.FILE_DAMAGED
-        return self._fence.has(*damage)
+        return self._restrictions.has(*damage)
 
     def check(self) -> tuple[bool, str]:
         """Return whether this node is ready, and a human-readable reason."""
@@ -196,8 +196,8 @@ class Readiness:
             return "this node is stopping"
         if self.drain.is_on():
             return "this node is draining"
-        if self._fence.reason is not None:
-            return f"this node stopped serving: {self._fence.reason}"
+        if self._restrictions.reason is not None:
+            return f"this node stopped serving: {self._restrictions.reason}"
         return "the disk is not responding" if self._stall.hung_s() else ""
 
     def _pending_setup(self) -> str:

@@ -10,9 +10,9 @@ from typing import Final
 
 from msgspec import Struct
 
-from kvorum.node.fence import RUNBOOK, Cause
 from kvorum.node.integrity.decisions import WRONG_MEMORY
 from kvorum.node.integrity.peers import Condition
+from kvorum.node.restrictions import RUNBOOK, Cause
 from kvorum.raft.membership import address_of, majority
 from kvorum.raft.types import EntryId, NodeId
 from kvorum.schemas.health_issues import HealthIssue, Kind

@@ -172,7 +172,9 @@ class Copies(Workload):
 
         def switch_off() -> None:
             node = clone.node
-            self.counts["quarantined clones"] += bool(node and node.member.fence.is_quarantined)
+            self.counts["quarantined clones"] += bool(
+                node and node.member.restrictions.is_quarantined
+            )
             clone.crash(power=True)
 
         self.faults.later(switch_off)

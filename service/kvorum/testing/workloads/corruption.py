@@ -107,7 +107,7 @@ class Corruption(Workload):
             await self._tick()
 
     def _are_all_serving(self) -> bool:
-        return all(node.member.fence.reason is None for node in self.cluster.running)
+        return all(node.member.restrictions.reason is None for node in self.cluster.running)
 
     async def _tick(self) -> None:
         request_id = self.new_id()
@@ -158,7 +158,7 @@ class Corruption(Workload):
             node.gate.call_soon(taker.request_snapshot, Index(node.machine.applied_index + 1))
         await self._until(  # An entry that is dropped from memory can do no harm.
             machine,
-            lambda: node.member.fence.reason or log.first_index > index,
+            lambda: node.member.restrictions.reason or log.first_index > index,
             f"a damaged {part} is detected",
         )
         await asyncio.sleep(1)  # A snapshot that was being written has ended.
@@ -170,7 +170,7 @@ class Corruption(Workload):
         await self._until(
             machine, lambda: not _has_damaged_file(machine), f"a damaged {part} is replaced"
         )
-        require(node.member.fence.reason is None, "a node that can heal keeps serving")
+        require(node.member.restrictions.reason is None, "a node that can heal keeps serving")
 
     async def _until(
         self, machine: SimulatedMachine, condition: Callable[[], object], what: str

@@ -701,7 +701,7 @@ async def test_an_unknown_attempt_keeps_the_outcome_unknown(
 
 
 async def test_unknown_outcomes_are_tracked_per_write(bench: Bench) -> None:
-    doubtful = bench.submit("a", put_command("a"))
+    in_doubt = bench.submit("a", put_command("a"))
     send(bench)
     bench.proposals.on_new_leader()
     certain = bench.submit("b", put_command("b"))
@@ -709,7 +709,7 @@ async def test_unknown_outcomes_are_tracked_per_write(bench: Bench) -> None:
     assert ids_of(data) == ["a", "b"]
     bench.proposals.on_receipt(Receipt(ticket, None), NOTHING_APPLIED)
     pass_request_timeout(bench)
-    assert isinstance(doubtful.exception(), OutcomeUnknown)
+    assert isinstance(in_doubt.exception(), OutcomeUnknown)
     assert isinstance(certain.exception(), Overloaded)
 
 

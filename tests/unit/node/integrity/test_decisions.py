@@ -4,7 +4,6 @@ from itertools import combinations
 
 import pytest
 
-from kvorum.node.fence import ALLOWED, Cause
 from kvorum.node.integrity.decisions import (
     HistoryFacts,
     Report,
@@ -14,6 +13,7 @@ from kvorum.node.integrity.decisions import (
 )
 from kvorum.node.integrity.history import Comparison
 from kvorum.node.ports import OutdatedMark
+from kvorum.node.restrictions import ALLOWED, Cause
 
 OLD = Comparison(lost_progress="old")
 FORKED = Comparison(is_forked=True)

@@ -8,8 +8,8 @@ import msgspec
 import pytest
 
 from kvorum.node.consensus.connectivity import LINKS_NOTE_START
-from kvorum.node.fence import Cause
 from kvorum.node.integrity.peers import Condition
+from kvorum.node.restrictions import Cause
 from kvorum.node.status.overview import (
     CHANGES_KEPT,
     ROUND_S,
@@ -158,10 +158,10 @@ async def test_the_leader_knows_since_when_a_member_is_silent() -> None:
 
 async def test_health_issues_are_sorted_by_severity() -> None:
     full = MemberStoreItem(1, 100, 100, is_full=True)
-    fenced = msgspec.structs.replace(REPORT, refusal="it was removed", store=full)
+    removed = msgspec.structs.replace(REPORT, refusal="it was removed", store=full)
     lagging = msgspec.structs.replace(REPORT, lag=1000, mismatches=2)
     async with OverviewBench() as cluster:
-        overview = await cluster.look(other=fenced, third=lagging)
+        overview = await cluster.look(other=removed, third=lagging)
         assert kinds(overview) == [
             *(Kind.NO_LEADER, Kind.FULL, Kind.MISMATCH, Kind.NO_MARGIN),
             *(Kind.NOT_SERVING, Kind.LAGGING),
@@ -192,7 +192,7 @@ async def test_a_quarantined_majority_needs_a_recovery() -> None:
 
 async def test_a_node_with_lost_writes_says_so_and_calls_no_peer_silent() -> None:
     async with OverviewBench(away=[OTHER, THIRD]) as cluster:
-        cluster.member.context.fence.raise_for(Cause.LOST_WRITES, "why")
+        cluster.member.context.restrictions.add(Cause.LOST_WRITES, "why")
         assert kinds(await cluster.look()) == [Kind.LOST_WRITES, Kind.NO_LEADER, Kind.NOT_SERVING]
 
 

@@ -2,8 +2,8 @@
 
 import pytest
 
-from kvorum.node.fence import Cause
 from kvorum.node.integrity.peers import Condition
+from kvorum.node.restrictions import Cause
 from kvorum.node.status.repairs import (
     NOTICE_S,
     Action,

@@ -89,7 +89,7 @@ ALLOWED: Final[Mapping[Cause, Allowed]] = {
 }
 
 
-class Fence:
+class Restrictions:
     """The causes that restrict this node.
 
     ``causes`` are those that stop it from serving, and ``cause`` is the most severe of them.
@@ -120,22 +120,23 @@ class Fence:
 
     # --- Transitions -------------------------------------------------------------------
 
-    def raise_for(self, cause: Cause, text: str = "") -> None:
+    def add(self, cause: Cause, text: str = "") -> None:
         """Start a cause. If it has already started, its first explanation is kept."""
         if cause not in self._causes:
             self._causes[cause] = text
             self._update()
 
-    def lower(self, cause: Cause) -> None:
+    def clear(self, cause: Cause) -> None:
+        """End a cause, if it has started."""
         if self._causes.pop(cause, None) is not None:
             self._update()
 
     def require(self, holds: bool, *, otherwise: Cause) -> None:
         """End a cause if a condition holds, and start it if not."""
         if holds:
-            self.lower(otherwise)
+            self.clear(otherwise)
         else:
-            self.raise_for(otherwise)
+            self.add(otherwise)
 
     def _update(self) -> None:
         before = self.cause
