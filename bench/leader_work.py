@@ -93,7 +93,7 @@ class _Followers:
         responses = [
             response for message in messages if (response := _response(message)) is not None
         ]
-        asyncio.get_running_loop().call_soon(self.leader.driver.deliver, responses)
+        asyncio.get_running_loop().call_soon(self.leader.deliver, responses)
 
     def set_members(self, index: Index, members: Sequence[NodeId]) -> None:
         """Do nothing, because the membership is fixed."""

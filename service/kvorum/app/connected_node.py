@@ -78,7 +78,7 @@ class Node:
         tracing = None if spans is None else NodeTracing(spans, self._name_of)
         self.transport = Transport(
             transport_options,
-            lambda messages: self.member.driver.deliver(messages),  # noqa: PLW0108 - created below
+            lambda messages: self.member.deliver(messages),  # noqa: PLW0108 - created below
             own_facts,
             self._open_watch,
             observer=metrics.peers,
@@ -102,7 +102,7 @@ class Node:
                 name_of=self._name_of,
                 tracing=tracing,
                 host=host,
-                memory=cgroup_memory,
+                memory=cgroup_memory if options.has_memory_guard else lambda: None,
                 restart=partial(assigned, Assignment(options.member, options.cluster_id)),
                 audit=audit,
             ),
@@ -111,7 +111,7 @@ class Node:
         own_facts.member = self.member
         self.service = self.member.service
         self.has_been_ready = asyncio.Event()  # set by report_readiness()
-        metrics.peers.labels_of = lambda members: labels_of(members, self._name_of)
+        metrics.peers.name_by(lambda members: labels_of(members, self._name_of))
 
     def etcd_address_of(self, member: str) -> str:
         """Return the address at which a member serves etcd's API, or "" if that is unknown.

@@ -3,7 +3,6 @@
 import logging
 import secrets
 import socket
-from functools import partial
 from typing import TYPE_CHECKING
 
 from kvorum.node.consensus.log_time import RETRY_WINDOW_MS
@@ -29,10 +28,8 @@ _YEAR_S = 366 * 86_400
 
 
 def node_options(settings: Settings, identity: Identity, *, has_open_peers: bool) -> NodeOptions:
-    """Build the node's options. One not set here is copied from the setting of its name, if any."""
     tick_ms = max(1.0, settings.broadcast_time_ms / _TICKS_PER_HEARTBEAT)
-    options = partial(NodeOptions, **settings.model_dump(include={*NodeOptions.__struct_fields__}))
-    return options(
+    return NodeOptions(
         node_id=settings.self_id,
         cluster_id=identity.cluster_id,
         member=NodeId(identity.member_id),
@@ -45,12 +42,33 @@ def node_options(settings: Settings, identity: Identity, *, has_open_peers: bool
         election_ticks_min=round(settings.min_election_timeout_ms / tick_ms),
         election_ticks_max=round(settings.max_election_timeout_ms / tick_ms),
         request_timeout_s=settings.request_timeout_ms / 1000,
+        pending_writes_max=settings.pending_writes_max,
+        pending_bytes_max=settings.pending_bytes_max,
+        pending_reads_max=settings.pending_reads_max,
+        outcomes_count_max=settings.outcomes_count_max,
         outcomes_age_s_max=max(settings.outcomes_age_s_max, RETRY_WINDOW_MS // 1000),
+        history_revisions_max=settings.history_revisions_max,
         history_age_s_max=_history_age_s(settings),
+        history_bytes_max=settings.history_bytes_max,
         history_age_s_min=_history_age_s_min(settings),
+        history_recent_bytes_max=settings.history_recent_bytes_max,
+        quota_bytes=settings.quota_bytes,
         has_memory_guard=settings.memory_guard,
         lease_checkpoint_s=settings.lease_checkpoint_ms / 1000,
+        watchers_max=settings.watchers_max,
+        watch_buffer_events_max=settings.watch_buffer_events_max,
+        key_bytes_max=settings.key_bytes_max,
+        value_bytes_max=settings.value_bytes_max,
+        snapshot_entries=settings.snapshot_entries,
+        snapshot_bytes=settings.snapshot_bytes,
+        snapshot_keep_entries=settings.snapshot_keep_entries,
+        state_check_interval_s=settings.state_check_interval_s,
+        scrub_interval_s=settings.scrub_interval_s,
         progress_interval_s=_PROGRESS_INTERVAL_S,
+        token_ttl_s=settings.token_ttl_s,
+        stale_rights_s_max=settings.stale_rights_s_max,
+        user_requests_per_s_max=settings.user_requests_per_s_max,
+        user_watches_max=settings.user_watches_max,
         begins_with_users=settings.auth_setup_dir is not None,
         has_open_peers=has_open_peers,
         has_peer_tls=settings.peer_tls_mode != "off",
@@ -60,6 +78,8 @@ def node_options(settings: Settings, identity: Identity, *, has_open_peers: bool
         etcd_address=_advertised_address(settings),
         is_read_replica=settings.read_replica,
         slow_request_s=settings.slow_request_ms / 1000,
+        slow_request_bytes=settings.slow_request_bytes,
+        slow_request_keys=settings.slow_request_keys,
     )
 
 
@@ -94,11 +114,13 @@ def transport_options(
     identity: Identity,
     members: tuple[NodeId, ...],
     version: str,
+    *,
     descriptors: int,
 ) -> TransportOptions:
-    """Build the transport's options for the ``members`` at start-up and the release ``version``.
+    """Build the transport's options.
 
-    ``descriptors`` is the number of file descriptors that the peer port may use.
+    ``members`` is the membership at start-up, ``version`` is this release, and ``descriptors`` is
+    the number of file descriptors that the peer port may use.
     """
     return TransportOptions(
         self_address=settings.self_address,
@@ -186,5 +208,5 @@ def open_tracing(settings: Settings, version: str, metrics: SpanMetrics) -> "Tra
     for handler in logging.getLogger().handlers:
         if not any(isinstance(known, TraceIds) for known in handler.filters):
             handler.addFilter(TraceIds())
-    metrics.counts = tracing.counts
+    metrics.show(tracing.counts)
     return tracing

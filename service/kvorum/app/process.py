@@ -260,8 +260,12 @@ class _Process:
         self._identity = directory.identity
         self._sockets = sockets
         self._registry = EtcdAliasRegistry() if sockets.etcd else CollectorRegistry()
-        self._metrics = ServiceMetrics(self._registry, version=_RELEASE)
-        self._metrics.process.placement = machine_name(settings), settings.self_zone
+        self._metrics = ServiceMetrics(
+            self._registry,
+            version=_RELEASE,
+            machine=machine_name(settings),
+            zone=settings.self_zone,
+        )
         self._tls = NodeTls(settings, self._metrics.tls)
         self._oidc = _open_oidc(settings)
         self._terminal = Terminal()
@@ -278,21 +282,12 @@ class _Process:
         self._tracing = open_tracing(self._settings, _RELEASE, self._metrics.spans)
         self._audit = _open_audit(self._settings, self._metrics)
         log_worker, snapshot_worker = ThreadWorker("log"), ThreadWorker("snapshots")
-        open_in = partial(
-            open_storage,
-            OsFileSystem(),
-            load=load_state,
-            log_worker=log_worker,
-            snapshot_worker=snapshot_worker,
-            segment_bytes=self._settings.wal_segment_bytes,
-            observe=self._metrics.disk.synced,
-        )
         try:
             with _sighup_handler(self._on_sighup), ExitStack() as scratch:
                 auto_repair = self._settings.auto_repair
                 storage, self._damage = await open_or_stand_in(
                     self._directory,
-                    lambda directory: open_in(directory, reclaimer=SpaceReclaimer()),
+                    partial(self._open_storage, log_worker, snapshot_worker),
                     scratch_directory,
                     scratch,
                     auto_repair=auto_repair,
@@ -321,6 +316,20 @@ class _Process:
                 # gRPC keeps the closed loop, whose handlers would keep this run's store in memory.
                 for number in _STOP_SIGNALS:
                     asyncio.get_running_loop().remove_signal_handler(number)
+
+    async def _open_storage(
+        self, log_worker: ThreadWorker, snapshot_worker: ThreadWorker, directory: DataDirectory
+    ) -> Storage[StateMachine]:
+        return await open_storage(
+            OsFileSystem(),
+            directory,
+            load_state,
+            log_worker=log_worker,
+            snapshot_worker=snapshot_worker,
+            segment_bytes=self._settings.wal_segment_bytes,
+            observe=self._metrics.disk.synced,
+            reclaimer=SpaceReclaimer(),
+        )
 
     async def _run_node(self, storage: Storage[StateMachine], repairs: RepairStore) -> int:
         for warning in storage.warnings:
@@ -419,7 +428,7 @@ class _Process:
         if self._sockets.etcd:
             self._metrics.clients.sample_from("etcd", etcd.sample)
             node.member.limits.add(etcd.shares.limit)
-            self._metrics.grpc.etcd_calls = etcd.ended
+            self._metrics.grpc.add_call_source(etcd.ended)
         web.gate = self._tls.gate("rest", web.free)
         etcd.gate = self._tls.gate("etcd", etcd.free)
         pauses = self._metrics.gc_pauses

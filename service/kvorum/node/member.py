@@ -6,7 +6,7 @@ run the same class with different ``Ports``.
 
 import logging
 from asyncio import TaskGroup
-from collections.abc import Callable
+from collections.abc import Callable, Sequence
 from functools import partial
 
 from msgspec import Struct
@@ -40,6 +40,7 @@ from kvorum.node.restrictions import Restrictions
 from kvorum.node.service import KvService
 from kvorum.node.status.empty_node import explain_empty_node
 from kvorum.node.status.wiring import Status
+from kvorum.raft.messages import Message
 from kvorum.raft.types import RandomTicks
 from kvorum.telemetry.metrics.all_metrics import MemberMetrics
 
@@ -118,6 +119,10 @@ class Member:
         self.status.tick()
         self.kv.tick()
         self.users.tick()
+
+    def deliver(self, messages: Sequence[Message]) -> None:
+        """Pass messages from peers to the driver."""
+        self.driver.deliver(messages)
 
     def fail_pending_requests(self) -> None:
         """Fail all pending requests and watches, and reject new ones."""

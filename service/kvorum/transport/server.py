@@ -115,26 +115,41 @@ class _Caller(Struct, eq=False):
     since_s: float = field(default_factory=time.monotonic)
 
 
-@dataclass(eq=False, kw_only=True)
 class IncomingStreams:
     """The handler of ``RaftService.Stream``: it checks each caller and delivers its messages."""
 
-    handshake: Handshake
-    deliver: Deliver
-    observer: PeerMetrics
-    warnings: RepeatedWarnings
-    on_caller: Callable[[NodeId, str, str], None]
-    """Receives each accepted member, its verified IP address or "", and a fallback address."""
-    linked_to: Callable[[NodeId], int]
-    """Returns the incarnation that the outgoing link to a member has reached, or 0."""
-    member_hosts: Callable[[], dict[str, str]]
-    """Returns the IP addresses that are passed on to accepted callers."""
-    authenticator: PeerAuthenticator
-    traces: FrameTraces | None
+    def __init__(
+        self,
+        *,
+        handshake: Handshake,
+        deliver: Deliver,
+        observer: PeerMetrics,
+        warnings: RepeatedWarnings,
+        on_caller: Callable[[NodeId, str, str], None],
+        linked_to: Callable[[NodeId], int],
+        member_hosts: Callable[[], dict[str, str]],
+        authenticator: PeerAuthenticator,
+        traces: FrameTraces | None = None,
+    ) -> None:
+        """Create the handler of incoming peer streams, which passes Raft messages to ``deliver``.
 
-    def __post_init__(self) -> None:
-        self._options = self.handshake.options
-        self._known = self.handshake.known
+        ``on_caller`` receives each accepted member, its verified IP address or "", and the address
+        to dial if the one in the membership fails. ``linked_to`` returns the incarnation that the
+        outgoing link to a member has reached, or 0.
+        ``member_hosts`` returns the IP addresses that are passed on to accepted callers.
+        """
+        self._handshake = handshake
+        self._options = handshake.options
+        self._known = handshake.known
+        self._deliver = deliver
+        self._observer = observer
+        self._warnings = warnings
+        self._on_caller = on_caller
+        self._linked_to = linked_to
+        self._member_hosts = member_hosts
+        self._authenticator = authenticator
+        self._traces = traces
+        self._self = handshake.options.member_id
         self._callers: dict[str, _Caller] = {}  # the newest stream of each address
 
     @property
@@ -146,8 +161,8 @@ class IncomingStreams:
     def review(self) -> None:
         """Abort the streams of callers that would no longer pass the handshake."""
         for caller in self._callers.values():
-            linked_to = self.linked_to(caller.member)
-            rejection = None if caller.cut else self.handshake.recheck(caller.hello, linked_to)
+            linked_to = self._linked_to(caller.member)
+            rejection = None if caller.cut else self._handshake.recheck(caller.hello, linked_to)
             if rejection is not None:
                 caller.cut = True
                 caller.call.fail(Status.PERMISSION_DENIED, rejection.text)
@@ -157,9 +172,9 @@ class IncomingStreams:
         try:
             await self._receive(call)
         except MalformedMessage as error:
-            self.observer.rejected(MALFORMED)
+            self._observer.rejected(MALFORMED)
             text = f"aborted a malformed stream from {call.peer}: {error}"
-            self.warnings.warn(MALFORMED, text, repeat_if_changed=False)
+            self._warnings.warn(MALFORMED, text, repeat_if_changed=False)
             raise CallFailed(Status.INVALID_ARGUMENT, str(error)) from error
 
     async def _receive(self, call: PeerCall) -> None:
@@ -168,10 +183,10 @@ class IncomingStreams:
             return
         caller = _Caller(hello, call, hello.sender_address, hello.member)
         self._callers[caller.address] = caller
-        self.handshake.accept(hello)
+        self._handshake.accept(hello)
         source = host_of(call.peer)
         hint = hello.direct_host if hello.direct_host == source else ""  # no proxy or NAT
-        self.on_caller(caller.member, hint, fallback_address(hello, source))
+        self._on_caller(caller.member, hint, fallback_address(hello, source))
         try:
             await call.receive_all(partial(self._take, caller))
         finally:
@@ -191,31 +206,31 @@ class IncomingStreams:
         if raw is None:
             return None
         hello = decode_hello(raw)
-        rejection = self.authenticator.check(call.certificate, call.metadata, hello.sender_address)
+        rejection = self._authenticator.check(call.certificate, call.metadata, hello.sender_address)
         authenticated = hello if rejection is None else None
         rejection = rejection or self._check(hello, call.certificate)
-        reply = self.handshake.reply(rejection, authenticated)
+        reply = self._handshake.reply(rejection, authenticated)
         if rejection is None:
-            self.handshake.names.learn(hello.member, hello.node_id)
-            reply = replace(reply, member_hosts=self.member_hosts())
+            self._handshake.names.learn(hello.member, hello.node_id)
+            reply = replace(reply, member_hosts=self._member_hosts())
         else:
             self._log_rejection(hello, rejection)
         try:
             await call.send(encode_reply(reply))
         finally:  # the caller may have disconnected
             if rejection is not None:
-                self.handshake.take_id(hello, rejection)
+                self._handshake.take_id(hello, rejection)
         return hello if rejection is None else None
 
     def _check(self, hello: Hello, certificate: PeerCertificate | None) -> Rejection | None:
         there = self._callers.get(hello.sender_address)
         streaming_as = there.hello.node_id if there else None
-        is_proven = self.authenticator.verifies_node(certificate, self._options.self_address)
+        is_proven = self._authenticator.verifies_node(certificate, self._options.self_address)
         if not is_proven and not self._is_listed(hello.sender_address):
             self._refresh_member_lists()
-            return self.handshake.check_unverified_caller(hello, streaming_as=streaming_as)
-        rejection = self.handshake.check_caller(
-            hello, streaming_as=streaming_as, linked_to=self.linked_to(hello.member)
+            return self._handshake.check_unverified_caller(hello, streaming_as=streaming_as)
+        rejection = self._handshake.check_caller(
+            hello, streaming_as=streaming_as, linked_to=self._linked_to(hello.member)
         )
         if rejection is not None or self._known.knows(hello.member):
             return rejection
@@ -239,7 +254,7 @@ class IncomingStreams:
 
         The handshake brings a current member list, which may include the new leader.
         """
-        if self.handshake.own_node.leaderless_s() < MEMBER_LIST_AGE_S_MAX:
+        if self._handshake.own_node.leaderless_s() < MEMBER_LIST_AGE_S_MAX:
             return
         for caller in self._callers.values():
             if not caller.cut and time.monotonic() - caller.since_s > MEMBER_LIST_AGE_S_MAX:
@@ -256,19 +271,19 @@ class IncomingStreams:
             )
         if self._known.exclusion:
             raise CallFailed(Status.PERMISSION_DENIED, self._known.exclusion)
-        messages = decode_batch(raw, caller.member, self._options.member_id, self.traces)
-        self.deliver(messages)
-        self.observer.received(caller.member, len(messages), len(raw))
+        messages = decode_batch(raw, caller.member, self._self, self._traces)
+        self._deliver(messages)
+        self._observer.received(caller.member, len(messages), len(raw))
 
     def _log_rejection(self, hello: Hello, rejection: Rejection) -> None:
-        self.observer.rejected(rejection.kind)
+        self._observer.rejected(rejection.kind)
         if rejection.kind in _REPORTED_ELSEWHERE:
             return
-        if rejection.is_joining and not self.warnings.lasting.is_long(hello.sender_address):
+        if rejection.is_joining and not self._warnings.lasting.is_long(hello.sender_address):
             return
         known = self._known.at(hello.sender_address)
         text = f"refused a peer: {rejection.text}"
-        self.warnings.warn((rejection.kind, known), text, repeat_if_changed=False)
+        self._warnings.warn((rejection.kind, known), text, repeat_if_changed=False)
 
 
 # --- Unary calls ----------------------------------------------------------------------------------

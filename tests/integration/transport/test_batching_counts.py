@@ -85,7 +85,7 @@ class Machine:
         )
 
     def _deliver(self, messages: Sequence[Message]) -> None:
-        self.member.driver.deliver(messages)
+        self.member.deliver(messages)
 
     @asynccontextmanager
     async def running(self) -> AsyncIterator[None]:
@@ -126,7 +126,7 @@ async def three_machines(directory: Path) -> AsyncIterator[list[Machine]]:
 
 
 async def _elect(machine: Machine, sender: NodeId) -> None:
-    machine.member.driver.deliver([TimeoutNow(to=machine.id, sender=sender, term=Term(0))])
+    machine.member.deliver([TimeoutNow(to=machine.id, sender=sender, term=Term(0))])
     state = machine.member.core.state
     await soon(lambda: machine.member.leadership.is_leader and state.log.commit == 1)
     await soon(lambda: all(each.match == 1 for each in state.progress.values()))

@@ -319,7 +319,7 @@ def test_peers_of_a_leader(registry: CollectorRegistry) -> None:
 
 def test_peers_are_shown_by_their_names(registry: CollectorRegistry) -> None:
     metrics = PeerMetrics(registry)
-    metrics.labels_of = lambda members: {member: f"name of {member}" for member in members}
+    metrics.name_by(lambda members: {member: f"name of {member}" for member in members})
     metrics.sent("a:1", 1, 10)
     metrics.dropped("a:1", 2, DropReason.QUEUE_FULL)
     metrics.dropped("b:1", 3, DropReason.QUEUE_FULL)
@@ -353,7 +353,7 @@ def test_grpc_calls(registry: CollectorRegistry) -> None:
 def test_grpc_calls_of_two_servers(registry: CollectorRegistry) -> None:
     """Both servers have the health service, so their counts must be added."""
     metrics = GrpcMetrics(registry)
-    metrics.etcd_calls = lambda: Counter({("a.B/C", "OK"): 2, ("e.F/G", "INTERNAL"): 3})
+    metrics.add_call_source(lambda: Counter({("a.B/C", "OK"): 2, ("e.F/G", "INTERNAL"): 3}))
     metrics.completed("a.B/C", "OK", 0.003)
     requests = "kvorum_grpc_requests_total"
     assert value(registry, requests, method="a.B/C", code="OK") == 3

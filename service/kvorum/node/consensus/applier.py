@@ -45,7 +45,7 @@ class Applier:
         self._timeline = context.timeline
         self.paused: tuple[Entry, int | None, float] | None = None  # with its start, in ns and s
         if context.tracing is not None:
-            context.tracing.entries.applied_index = Index(context.machine.applied_index)
+            context.tracing.entries.reached(Index(context.machine.applied_index))
 
     @property
     def applied(self) -> Index:

@@ -205,6 +205,7 @@ _MESSAGES = {
     EventKind.TRANSFER: "transferring leadership",
     EventKind.TRANSFER_FAILED: "the leadership transfer failed: this node remains the leader",
 }
+_ROUTINE = {EventKind.REFUSE_APPEND}  # normal when a follower starts to catch up
 _ALARMING = {
     EventKind.STEP_DOWN,
     EventKind.LOST_ENTRIES,
@@ -227,17 +228,18 @@ class NodeObserver:
 
     def event(self, event: Event) -> None:
         self._metrics.event(event)
+        level = self._level(event)
         fields: dict[str, object] = {"term": event.term}
         if event.node is not None:
             fields["peer"] = self._name_of(event.node)
         if event.reason:
             fields["why"] = event.reason
-        _log.log(self._level(event), _MESSAGES[event.kind], extra=fields)
+        _log.log(level, _MESSAGES[event.kind], extra=fields)
 
     def _level(self, event: Event) -> int:
         kind = event.kind
-        if kind is EventKind.REFUSE_APPEND or event.is_pre_vote:
-            return logging.DEBUG  # A follower rejects entries whenever it starts to catch up.
+        if kind in _ROUTINE or event.is_pre_vote:
+            return logging.DEBUG
         if kind in _ALARMING:
             return logging.WARNING
         if kind is EventKind.PRE_CAMPAIGN:
@@ -286,7 +288,12 @@ def labels_of(members: Collection[str], name_of: Callable[[str], str]) -> Mappin
 
     During a replacement two members have the same SELF_ID, and the newer one gets it.
     """
-    owners = {name_of(member): member for member in sorted(members, key=_age)}
+    owners: dict[str, str] = {}
+    for member in members:
+        name = name_of(member)
+        owner = owners.get(name)
+        if owner is None or _age(member) > _age(owner):
+            owners[name] = member
     names = {member: name for name, member in owners.items()}
     return {member: names.get(member, member) for member in members}
 

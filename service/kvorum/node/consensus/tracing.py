@@ -190,7 +190,7 @@ class EntryTraces:
         self._uncommitted: deque[TracedEntry] = deque()  # as leader, by index
         self._unacknowledged: deque[TracedEntry] = deque()  # as follower
         self._led_term = Term(0)
-        self.applied_index = Index(0)  # of any entry, traced or not
+        self._applied = Index(0)  # of any entry, traced or not
         self.tables = (self._entries, self._unsaved, self._uncommitted, self._unacknowledged)
 
     def find(self, index: Index, term: Term) -> TracedEntry | None:
@@ -219,7 +219,7 @@ class EntryTraces:
 
     def follow(self, entry: EntryId, context: SpanContext, at_ns: int) -> None:
         """Start the span of an entry received from the leader, unless it is a duplicate."""
-        if entry.index <= self.applied_index or self.find(entry.index, entry.term) is not None:
+        if entry.index <= self._applied or self.find(entry.index, entry.term) is not None:
             return
         waiting = self._unacknowledged
         while waiting and waiting[-1].id.index >= entry.index:  # of an earlier term
@@ -302,9 +302,13 @@ class EntryTraces:
         parent = traced.span.context
         self._spans.start("kvorum.apply", parent, start_ns, attributes=attributes).end(at_ns)
 
+    def reached(self, index: Index) -> None:
+        """Record the last applied log index, without starting or ending a span."""
+        self._applied = index
+
     def restored(self, index: Index, at_ns: int) -> None:
         """Abandon the spans of the entries that a snapshot up to ``index`` replaced."""
-        self.applied_index = index
+        self._applied = index
         for each in [each for each in self._entries if each <= index]:
             self._entries.pop(each).fail(at_ns, ABANDONED)
         for each in [each for each in self._unsaved if each <= index]:
@@ -602,7 +606,7 @@ class NodeTracing:
         """Record the apply span of a traced entry. ``start_ns`` comes from :meth:`before_apply`."""
         if start_ns is not None:
             self.entries.applied(entry, start_ns, self.spans.now_ns())
-        self.entries.applied_index = entry.index
+        self.entries.reached(entry.index)
 
     def restored(self, index: Index) -> None:
         self.entries.restored(index, self.spans.now_ns())

@@ -296,7 +296,9 @@ class ReadService:
 
     def get(self, request_id: str, key: bytes, *, is_awaited: bool = False) -> "Future[ReadResult]":
         """Read a key linearizably (§6.4), which costs one quorum round trip and no disk write."""
-        return self._query(KeyQuery(request_id, key, is_awaited))
+        future = self._futures.new()
+        self.read(KeyQuery(request_id, key, is_awaited), future)
+        return future
 
     def get_stale(self, request_id: str, key: bytes) -> ReadResult:
         """Read a key from local state. The result's ``staleness`` says how old it may be."""

@@ -3,7 +3,7 @@
 import re
 from collections.abc import Iterator
 from contextlib import contextmanager
-from typing import Annotated, ClassVar, Literal, cast
+from typing import Annotated, ClassVar, Literal
 
 from litestar import Controller, delete, get, patch, post, put
 from litestar.params import JSONBody
@@ -74,6 +74,14 @@ TokenSecret = Annotated[
 ]
 EndsIn = Annotated[float, doc("Seconds until the token expires. Absent if it never does.")]
 
+_MODES: dict[ModeName, Mode] = {"off": Mode.OFF, "optional": Mode.OPTIONAL, "on": Mode.ON}
+_MODE_NAMES = {mode: name for name, mode in _MODES.items()}
+_ACCESSES: dict[AccessName, Access] = {
+    "read": Access.READ,
+    "write": Access.WRITE,
+    "both": Access.BOTH,
+}
+_ACCESS_NAMES = {access: name for name, access in _ACCESSES.items()}
 _LOCKOUTS = commands.DeleteUser(ROOT), commands.DeleteRole(ROOT), commands.RevokeRole(ROOT, ROOT)
 _READ = errors(USER_CHANGE_REJECTED, *READ_ERRORS)
 _CHANGE_ERRORS = errors(*BODY_ERRORS, USER_CHANGE_REJECTED, *WRITE_ERRORS)
@@ -263,7 +271,7 @@ class SessionController(Controller):
             permissions = [permission for role in roles for permission in role.permissions]
         return MeResponse(
             **schemas.leader_fields(kv),
-            mode=cast("ModeName", status.mode.name.lower()),
+            mode=_MODE_NAMES[status.mode],
             user=UNSET if own is None else own.name,
             roles=[] if own is None else list(own.roles),
             permissions=[_permission_item(permission) for permission in permissions],
@@ -297,7 +305,7 @@ class SessionController(Controller):
         ]
         return ModeResponse(
             **schemas.leader_fields(kv),
-            mode=cast("ModeName", status.mode.name.lower()),
+            mode=_MODE_NAMES[status.mode],
             users=count,
             has_open_peers=request.backend.auth.has_open_peers,
             visitors=visitors,
@@ -312,7 +320,7 @@ class SessionController(Controller):
         Enabling it requires the password of `root`, so that you cannot lock yourself out. Returns
         409 if that user does not exist.
         """
-        change, users = commands.SetMode(Mode[data.mode.upper()]), kv.users
+        change, users = commands.SetMode(_MODES[data.mode]), kv.users
         users.check(change)
         if data.mode == "on":
             if data.password is UNSET:
@@ -519,7 +527,7 @@ class RoleController(Controller):
         Replaces an existing permission on exactly the same keys.
         """
         keys = select_fields(data, "permission.", request.options.key_bytes_max).range
-        change = commands.GrantPermission(name, Permission(Access[data.access.upper()], keys))
+        change = commands.GrantPermission(name, Permission(_ACCESSES[data.access], keys))
         return await _change_role(kv, request_id, name, change)
 
     @delete("/{name:str}/permissions", operation_id="revokePermission", **_CHANGE)
@@ -781,7 +789,7 @@ def _role_response(kv: KvService, request_id: str, role: RoleView) -> RoleRespon
 
 def _permission_item(permission: Permission) -> PermissionItem:
     """Convert a permission to its JSON form: a key, a prefix or a range, whichever is shortest."""
-    access, keys = cast("AccessName", permission.access.name.lower()), permission.keys
+    access, keys = _ACCESS_NAMES[permission.access], permission.keys
     start = key_text(keys.start)
     if keys == single_key(keys.start):
         return PermissionItem(access, key=start)

@@ -41,11 +41,26 @@ class MemberMetrics:
         self.replication = ReplicationMetrics(registry)
         self.store = StoreMetrics(registry)
         self.watches = WatchMetrics(registry)
+        self.limits = LimitMetrics(registry)
         self.users = UserMetrics(registry)
         self.state = StateMetrics(registry)
         self.scrub = ScrubMetrics(registry)
         self.repairs = RepairMetrics(registry)
-        self.limits = LimitMetrics(registry)
+
+    @property
+    def topics(self) -> tuple[Topic, ...]:
+        return (
+            self.node,
+            self.raft,
+            self.replication,
+            self.store,
+            self.watches,
+            self.users,
+            self.state,
+            self.scrub,
+            self.repairs,
+            self.limits,
+        )
 
 
 class ServiceMetrics:
@@ -54,7 +69,9 @@ class ServiceMetrics:
     Sampled metrics have no series until they are given a source.
     """
 
-    def __init__(self, registry: CollectorRegistry, *, version: str) -> None:
+    def __init__(
+        self, registry: CollectorRegistry, *, version: str, machine: str = "", zone: str = ""
+    ) -> None:
         self.member = MemberMetrics(registry)
         self.disk = DiskMetrics(registry)
         self.peers = PeerMetrics(registry)
@@ -66,10 +83,22 @@ class ServiceMetrics:
         self.spans = SpanMetrics(registry)
         self.loop_lag = LoopLag(registry)
         self.gc_pauses = GcPauses(registry)
-        self.process = ProcessMetrics(registry, version=version)
+        self.process = ProcessMetrics(registry, version=version, machine=machine, zone=zone)
 
     @property
     def topics(self) -> tuple[Topic, ...]:
-        """All groups of metrics, in the order of their creation, in which they are documented."""
-        groups = (*vars(self.member).values(), *vars(self).values())
-        return tuple(group for group in groups if isinstance(group, Topic))
+        """All groups of metrics, in the order in which they are documented."""
+        return (
+            *self.member.topics,
+            self.disk,
+            self.peers,
+            self.rest,
+            self.grpc,
+            self.clients,
+            self.tls,
+            self.audit,
+            self.spans,
+            self.loop_lag,
+            self.gc_pauses,
+            self.process,
+        )

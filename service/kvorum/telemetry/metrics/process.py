@@ -25,9 +25,11 @@ class ProcessMetrics(Topic):
 
     title = "Version and logging"
 
-    def __init__(self, registry: CollectorRegistry, *, version: str) -> None:
+    def __init__(
+        self, registry: CollectorRegistry, *, version: str, machine: str = "", zone: str = ""
+    ) -> None:
         self._version = version
-        self.placement = ("", "")  # the machine and the zone
+        self._placement = (machine, zone)
         ProcessCollector(registry=registry)
         PlatformCollector(registry=registry)
         GCCollector(registry=registry)
@@ -47,7 +49,7 @@ class ProcessMetrics(Topic):
             "kvorum_placement_info",
             "Always 1, labelled with where this node runs. Voters with the same machine or zone "
             "can fail together.",
-            lambda: [(self.placement, 1)],
+            lambda: [(self._placement, 1)],
             Label("machine", "`SELF_MACHINE` or its default; empty if unknown"),
             Label("zone", "`SELF_ZONE`; empty if unknown"),
         )
@@ -150,16 +152,20 @@ class SpanMetrics(Topic):
     title = "Traces"
 
     def _declare(self) -> None:
-        self.counts: Mapping[str, int] = {}  # by result
+        self._counts: Mapping[str, int] = {}
         self.add(
             "counter",
             "kvorum_spans_total",
             "Spans that were sent to the collector (exported), could not be sent (failed), or did "
             "not fit in the queue (dropped). Present only if OTEL_EXPORTER_OTLP_ENDPOINT is set. "
             "Lost spans leave traces incomplete but do not affect requests; check the collector.",
-            lambda: [((result,), count) for result, count in self.counts.items()],
+            lambda: [((result,), count) for result, count in self._counts.items()],
             Label("result", "`exported`, `failed`, `dropped`"),
         )
+
+    def show(self, counts: Mapping[str, int]) -> None:
+        """Export ``counts``, the number of spans by result, by reading it at each scrape."""
+        self._counts = counts
 
 
 # --- Audit log -------------------------------------------------------------------------------

@@ -318,7 +318,7 @@ class PeerMetrics(Topic):
     def _declare(self) -> None:
         self._links = defaultdict[str, _Link](_Link)
         self._dropped = Counter[tuple[str, str]]()
-        self.labels_of: LabelsOf = lambda members: dict(zip(members, members, strict=True))
+        self._labels_of: LabelsOf = lambda members: dict(zip(members, members, strict=True))
         for name, text in _LINK_COUNTERS.items():
             read = partial(self._link_series, name)
             self.add("counter", f"kvorum_peer_{name}_total", text, read, PEER)
@@ -347,12 +347,16 @@ class PeerMetrics(Topic):
             Label("kind", _REJECTION_KINDS),
         )
 
+    def name_by(self, labels_of: LabelsOf) -> None:
+        """Set the function that converts member IDs to label values."""
+        self._labels_of = labels_of
+
     def _link_series(self, name: str) -> Series:
-        labels = self.labels_of(self._links)
+        labels = self._labels_of(self._links)
         return [((labels[peer],), getattr(link, name)) for peer, link in self._links.items()]
 
     def _drop_series(self) -> Series:
-        labels = self.labels_of({peer for peer, _ in self._dropped})
+        labels = self._labels_of({peer for peer, _ in self._dropped})
         return [((labels[peer], reason), count) for (peer, reason), count in self._dropped.items()]
 
     def sent(self, peer: str, messages: int, size_bytes: int) -> None:

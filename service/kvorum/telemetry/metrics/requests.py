@@ -90,7 +90,7 @@ class GrpcMetrics(Topic):
         self.durations = defaultdict[str, Distribution](partial(Distribution, LATENCY_BUCKETS_S))
         self._open = Counter[str]()
         self._requests = Counts(())
-        self.etcd_calls: Callable[[], Counter[tuple[str, ...]]] = Counter  # by method and code
+        self._other_server_counts: Callable[[], Counter[tuple[str, ...]]] = Counter
         self.add(
             "counter",
             "kvorum_grpc_requests_total",
@@ -117,8 +117,12 @@ class GrpcMetrics(Topic):
             _GRPC_METHOD,
         )
 
+    def add_call_source(self, ended: Callable[[], Counter[tuple[str, ...]]]) -> None:
+        """Also count the calls of a second server, which ``ended`` returns by method and code."""
+        self._other_server_counts = ended
+
     def _all_requests(self) -> Series:
-        return (Counter(self._requests.values) + self.etcd_calls()).items()
+        return (Counter(self._requests.values) + self._other_server_counts()).items()
 
     def completed(self, method: str, code: str, seconds: float) -> None:
         self._requests.inc(method, code)

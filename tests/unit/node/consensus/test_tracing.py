@@ -157,7 +157,7 @@ def test_an_ack_from_an_earlier_term_or_another_peer_does_not_end_a_span(bench: 
 def test_a_repeated_entry_is_followed_once(bench: EntryBench) -> None:
     bench.follow(1, 3)
     bench.follow(1, 3)
-    bench.entries.applied_index = Index(4)
+    bench.entries.reached(Index(4))
     bench.follow(1, 4)
     assert len(bench.spans.named("kvorum.follow")) == 1
 
