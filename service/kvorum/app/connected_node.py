@@ -67,19 +67,20 @@ class Node:
         connector: PeerConnector | None = None,
         authenticator: PeerAuthenticator | None = None,
         audit: Audit | None = None,
+        stack_since_tick: Callable[[], str] = lambda: "",
     ) -> None:
         """Assemble a Raft member and its peer transport, inside the event loop that will run them.
 
         ``assigned`` is called when the cluster gives this node another member id, with which it
         must restart. ``host`` samples the machine's resources. ``spans`` enables tracing, and
-        ``audit`` enables the audit log.
+        ``audit`` enables the audit log. ``stack_since_tick`` returns where the event loop stalled.
         """
-        own_facts = LocalNodeState(assigned)
+        own_node = LocalNodeState(assigned)
         tracing = None if spans is None else NodeTracing(spans, self._name_of)
         self.transport = Transport(
             transport_options,
             lambda messages: self.member.deliver(messages),  # noqa: PLW0108 - created below
-            own_facts,
+            own_node,
             self._open_watch,
             observer=metrics.peers,
             calls=metrics.grpc,
@@ -105,10 +106,11 @@ class Node:
                 memory=cgroup_memory if options.has_memory_guard else lambda: None,
                 restart=partial(assigned, Assignment(options.member, options.cluster_id)),
                 audit=audit,
+                stack_since_tick=stack_since_tick,
             ),
             metrics.member,
         )
-        own_facts.member = self.member
+        own_node.attach(self.member)
         self.service = self.member.service
         self.has_been_ready = asyncio.Event()  # set by report_readiness()
         metrics.peers.name_by(lambda members: labels_of(members, self._name_of))

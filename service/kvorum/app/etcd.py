@@ -11,7 +11,7 @@ from prometheus_client import CollectorRegistry
 
 from kvorum.app.connected_node import Node
 from kvorum.app.options import listener_rules
-from kvorum.app.web import WebServer
+from kvorum.app.web import MakeGate, WebServer
 from kvorum.etcd.api import METHODS, STREAMS
 from kvorum.etcd.gateway import BODY_BYTES_MAX, EtcdHttp
 from kvorum.etcd.leader import WaitLimits
@@ -24,7 +24,6 @@ from kvorum.net.asgi import ASGIApp
 from kvorum.net.http2.calls import Handlers, Limits
 from kvorum.net.http2.server import Handshakes, RejectingProtocol, Server
 from kvorum.net.listen import listen
-from kvorum.net.tls.connection import Gate
 from kvorum.node.status.readiness import Serving
 from kvorum.settings import Settings
 from kvorum.storage.layout import Identity
@@ -62,10 +61,12 @@ class EtcdServer:
         sockets: Sequence[socket.socket],
         connections_max: int,
         spans: RequestSpans | None = None,
+        make_gate: MakeGate = lambda _free: None,
     ) -> None:
         """Create the server of the etcd API port. It rejects clients above ``connections_max``.
 
-        ``durations`` holds the latency histogram of each method. ``spans`` enables tracing.
+        ``durations`` holds the latency histogram of each method. ``spans`` enables tracing, and
+        ``make_gate`` enables TLS.
         """
         self._sockets = sockets
         self._listeners: list[asyncio.Server] = []
@@ -123,7 +124,7 @@ class EtcdServer:
         )
         self._connections_max = connections_max
         self._refused = 0
-        self.gate: Gate | None = None  # set to enable TLS
+        self._gate = make_gate(self.free)
 
     def set_serving(self, state: Serving) -> None:
         """Accept, hold or reject new gRPC connections, according to whether the node can serve.
@@ -169,7 +170,7 @@ class EtcdServer:
         return Counter({(path[1:], status.name): count for path, status, count in ended})
 
     def _protocol(self) -> asyncio.Protocol:
-        return self._served() if self.gate is None else self.gate.before(self._served)
+        return self._served() if self._gate is None else self._gate.before(self._served)
 
     def _served(self) -> asyncio.Protocol:
         if self.free() > 0:
@@ -203,8 +204,8 @@ class EtcdServer:
         """Stop the server. Streams and lock waits end at once; other calls get ``grace_s``."""
         for listener in self._listeners:
             listener.close()
-        if self.gate is not None:
-            self.gate.close()
+        if self._gate is not None:
+            self._gate.close()
         self._web.shed_clients()
         await self._server.stop(_STOPPED, grace_s=grace_s, spared=_SHORT_CALLS)
         await self._web.cut_off()

@@ -70,10 +70,15 @@ class ConnectionLimiter:
     probes and metrics are served, so that the overload is visible from outside.
     """
 
-    def __init__(self, connections_max: int, port: str = "rest") -> None:
+    def __init__(
+        self,
+        connections_max: int,
+        port: str = "rest",
+        check_memory: Callable[[int], None] = lambda _size: None,
+    ) -> None:
         self.connections_max = connections_max
         self.refused = 0
-        self.unread = UnreadResponses()
+        self.unread = UnreadResponses(check_memory=check_memory)
         self.starts = Semaphore(STARTS_MAX)
         self._reserved_max = min(RESERVED_MAX, connections_max // 4)
         self.shares = ConnectionShares(port, connections_max - self._reserved_max)

@@ -269,6 +269,8 @@ class _Process:
         self._tls = NodeTls(settings, self._metrics.tls)
         self._oidc = _open_oidc(settings)
         self._terminal = Terminal()
+        interval_ms = max(settings.max_election_timeout_ms / 4, settings.broadcast_time_ms)
+        self._watchdog = StallWatchdog(interval_ms / 1000)
         self._tracing: Tracing | None = None
         self._audit: AuditLog | None = None
         ports = 3 if sockets.etcd else 2
@@ -351,8 +353,7 @@ class _Process:
         authenticator = self._tls.authenticator()
         audit = None
         if self._audit is not None:
-            trace_id = str if self._tracing is None else self._tracing.current_id
-            audit = Audit(self._audit.tell, trace_id, self._settings.audit_reads)
+            audit = Audit(self._audit.tell, self._trace_id, self._settings.audit_reads)
         node = Node(
             node_options(self._settings, self._identity, has_open_peers=authenticator.is_open),
             origin,
@@ -374,6 +375,7 @@ class _Process:
             connector=self._tls.connector(),
             authenticator=authenticator,
             audit=audit,
+            stack_since_tick=self._watchdog.tick,
         )
         await node.transport.start()
         extra = {
@@ -389,6 +391,10 @@ class _Process:
         _log.info("started", extra=extra)
         found.entries.clear()  # the core has its own list, which it compacts
         return await self._serve(node)
+
+    def _trace_id(self) -> str:
+        """Return the trace id of the current request, or "" if it has none."""
+        return "" if self._tracing is None else self._tracing.current_id()
 
     def _on_assigned(self, assignment: Assignment) -> None:
         self.assignment = assignment
@@ -420,24 +426,20 @@ class _Process:
             sockets=self._sockets.etcd,
             connections_max=self._connections_max,
             spans=self._tracing,
+            make_gate=partial(self._tls.gate, "etcd"),
         )
-        node.member.status.availability.on_change = etcd.set_serving
+        node.member.status.availability.when_changed(etcd.set_serving)
         etcd.set_serving(node.member.status.availability.state)
-        node.member.kv.isolation.shed_clients = partial(_shed_clients, web, etcd)
+        node.member.kv.isolation.when_isolated(partial(_shed_clients, web, etcd))
         self._metrics.clients.sample_from("rest", web.sample)
         if self._sockets.etcd:
             self._metrics.clients.sample_from("etcd", etcd.sample)
             node.member.limits.add(etcd.shares.limit)
             self._metrics.grpc.add_call_source(etcd.ended)
-        web.gate = self._tls.gate("rest", web.free)
-        etcd.gate = self._tls.gate("etcd", etcd.free)
         pauses = self._metrics.gc_pauses
         pauses.start()
         _tune_gc()
-        timeout_ms = self._settings.max_election_timeout_ms
-        watchdog = StallWatchdog(max(timeout_ms / 4, self._settings.broadcast_time_ms) / 1000)
-        node.member.driver.stall.stack_since_tick = watchdog.tick
-        watchdog.start()
+        self._watchdog.start()
         code = FAILED
         try:
             async with TaskGroup() as tasks:
@@ -455,7 +457,7 @@ class _Process:
         else:
             code = STOPPED
         finally:
-            watchdog.stop()
+            self._watchdog.stop()
             pauses.stop()
         _log.info("stopped")
         return code
@@ -471,12 +473,12 @@ class _Process:
             fast_path=fast_path,
             is_draining=node.service.drain.is_on,
             requires_certificate=self._settings.tls_client_cert_required,
+            make_gate=partial(self._tls.gate, "rest"),
+            check_memory=node.member.limits.memory.check_read,
         )
         node.member.limits.add(web.limiter.shares.limit, rest.body_limit)
-        web.limiter.unread.check_memory = node.member.limits.memory.check_read
-        restrictions = (
-            node.member.restrictions
-        )  # Idle clients of a node that stops reconnect to another one.
+        # Idle clients of a node that stops serving reconnect to another one.
+        restrictions = node.member.restrictions
         restrictions.when_changed(
             lambda: None if restrictions.cause is None else web.shed_clients()
         )

@@ -30,6 +30,9 @@ _IDLE_S = 620
 """Longer than load balancers keep idle connections (600 s on Google Cloud), so that the node never
 closes one while a request is on its way."""
 
+MakeGate = Callable[[Callable[[], int]], Gate | None]
+"""Builds a port's TLS acceptor, or None without TLS, given a function that counts free slots."""
+
 
 class _WebSocketProtocol(WSProtocol):
     """uvicorn's WebSocket protocol, for clients that may not read."""
@@ -46,11 +49,8 @@ class _WebSocketProtocol(WSProtocol):
 class WebServer(uvicorn.Server):
     """A uvicorn server that leaves signal handling to the node.
 
-    Run it with :meth:`serve`, and set ``should_exit`` to stop it gracefully. Setting ``gate``
-    enables TLS.
+    Run it with :meth:`serve`, and set ``should_exit`` to stop it gracefully.
     """
-
-    gate: Gate | None = None
 
     def __init__(
         self,
@@ -63,14 +63,18 @@ class WebServer(uvicorn.Server):
         protocol: type[HttpProtocol] = HttpProtocol,
         websocket_bytes_max: int = 0,
         port: str = "rest",
+        make_gate: MakeGate = lambda _free: None,
+        check_memory: Callable[[int], None] = lambda _size: None,
     ) -> None:
         """Create the HTTP server for ``app``. Clients above ``connections_max`` get 503.
 
         WebSockets are accepted if their message size limit ``websocket_bytes_max`` is set.
+        ``make_gate`` enables TLS, and ``check_memory`` is described in ``UnreadResponses``.
         The other arguments are passed to the :class:`HttpProtocol` of each connection.
         """
         self._exit = asyncio.Event()
-        self.limiter = ConnectionLimiter(connections_max, port)
+        self.limiter = ConnectionLimiter(connections_max, port, check_memory)
+        self._gate = make_gate(self.free)
         self._make = partial(
             protocol,
             fast_path=fast_path,
@@ -105,7 +109,7 @@ class WebServer(uvicorn.Server):
 
     def _accept(self) -> asyncio.Protocol:
         """Create the protocol for a new connection."""
-        return self.protocol() if self.gate is None else self.gate.before(self.protocol)
+        return self.protocol() if self._gate is None else self._gate.before(self.protocol)
 
     @property
     def should_exit(self) -> bool:
@@ -126,8 +130,8 @@ class WebServer(uvicorn.Server):
 
     async def shutdown(self, sockets: list[socket.socket] | None = None) -> None:
         """Stop accepting, and abort the connections that are still busy after a grace period."""
-        if self.gate is not None:
-            self.gate.close()
+        if self._gate is not None:
+            self._gate.close()
         timer = asyncio.get_running_loop().call_later(_GRACE_S, self._abort_all)
         try:
             await super().shutdown(sockets)

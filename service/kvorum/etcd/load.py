@@ -38,8 +38,16 @@ class CallLoad:
         """Record a unary call, whose ``result`` is its response or the status of its error."""
         response, error = (b"", result.name) if isinstance(result, Status) else (result, "")
         operation = operation_of(call.path, request, response)
-        served = Served("", "", operation, len(request), len(response), seconds, error)
-        served.unsent_bytes = lambda: call.memory.waiting_bytes
+        served = Served(
+            "",
+            "",
+            operation,
+            len(request),
+            len(response),
+            seconds,
+            error,
+            unsent_bytes=lambda: call.memory.waiting_bytes,
+        )
         self.record(call, served, weight)
 
     def record(self, call: Call, served: Served, weight: float) -> None:

@@ -266,14 +266,18 @@ class UnreadResponses:
     A connection is counted only while its transport is above the high-water mark (64 KiB), so
     responses that the socket accepts at once cost nothing here. Streams may use half of the limit
     and reads three quarters. The rest is for responses that can neither wait nor be rejected.
+
+    ``check_memory`` raises ``Overloaded`` if the process lacks the memory for a read response.
     """
 
     def __init__(
-        self, bytes_max: int = _UNREAD_BYTES_MAX, clock_s: Callable[[], float] = time.monotonic
+        self,
+        bytes_max: int = _UNREAD_BYTES_MAX,
+        clock_s: Callable[[], float] = time.monotonic,
+        check_memory: Callable[[int], None] = lambda _size: None,
     ) -> None:
         self.bytes = 0
-        self.check_memory: Callable[[int], None] = lambda _size: None
-        """Raises ``Overloaded`` if the process lacks the memory for a read response."""
+        self._check_memory = check_memory
         self._bytes_max = bytes_max
         self._clock_s = clock_s
         self._behind: dict[Transport, tuple[int, float]] = {}  # Size and time, oldest first.
@@ -298,7 +302,7 @@ class UnreadResponses:
 
     def ensure_capacity(self, size: int) -> None:
         """Raise ``Overloaded`` if a read response of ``size`` bytes exceeds the memory left."""
-        self.check_memory(size)
+        self._check_memory(size)
         if not self._has_room(size, self._bytes_max * 3 // 4):
             raise Overloaded(
                 "too many large responses are waiting for clients to read them; use another "

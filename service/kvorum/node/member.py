@@ -11,7 +11,7 @@ from functools import partial
 
 from msgspec import Struct
 
-from kvorum.errors import Conflict, Rejected, Stopped
+from kvorum.errors import Conflict, Rejected, StateDamaged, Stopped
 from kvorum.node.auth.wiring import Users
 from kvorum.node.authenticator import Authenticator
 from kvorum.node.bootstrap.wiring import Bootstrap
@@ -20,10 +20,13 @@ from kvorum.node.consensus.driver import Driver
 from kvorum.node.consensus.leader import KnownLeader
 from kvorum.node.consensus.scheduler import Scheduler
 from kvorum.node.consensus.tracing import NodeTracing
+from kvorum.node.integrity.scrub import on_memory_damaged
 from kvorum.node.integrity.wiring import Integrity
 from kvorum.node.kv.audit import Audit
 from kvorum.node.kv.wiring import Kv
+from kvorum.node.limits.admission import WriteAdmission
 from kvorum.node.limits.limit_monitor import LimitMonitor
+from kvorum.node.limits.memory import MemoryGuard
 from kvorum.node.options import NodeOptions
 from kvorum.node.ports import (
     Clock,
@@ -40,8 +43,8 @@ from kvorum.node.restrictions import Restrictions
 from kvorum.node.service import KvService
 from kvorum.node.status.empty_node import explain_empty_node
 from kvorum.node.status.wiring import Status
-from kvorum.raft.messages import Message
-from kvorum.raft.types import RandomTicks
+from kvorum.raft.messages import Message, StateHash, StatusNote
+from kvorum.raft.types import NodeId, RandomTicks
 from kvorum.telemetry.metrics.all_metrics import MemberMetrics
 
 _log = logging.getLogger("kvorum.node")
@@ -67,6 +70,7 @@ class Ports(Struct, frozen=True):
     files: DataFiles | None = None  # without it, only memory is scrubbed
     repairs: RepairStore | None = None  # without it, nothing is marked or repaired
     boot_clock: Clock | None = None  # also runs during system suspend; defaults to `clock`
+    stack_since_tick: Callable[[], str] = lambda: ""  # where the event loop stalled, if known
 
 
 class Member:
@@ -81,9 +85,11 @@ class Member:
         self.core = context.core  # for the simulator, which checks its private state
         self.leadership, self.restrictions = context.leadership, context.restrictions
 
-        self.driver = driver = Driver(context, scheduler)
+        memory = MemoryGuard(context.machine, context.clock, context.memory)
+        admission = WriteAdmission(context, memory)
+        self.driver = driver = Driver(context, scheduler, subscribers=self, admission=admission)
         self.bootstrap = bootstrap = Bootstrap(context, driver)
-        self.limits = LimitMonitor(context, driver)
+        self.limits = LimitMonitor(context, driver, memory, admission)
         self.kv = kv = Kv(context, driver, self.limits, ports.audit)
         self.integrity = Integrity(context, driver, ports.files, ports.repairs)
         self.users = users = Users(context, driver, kv)
@@ -97,9 +103,8 @@ class Member:
             context, bootstrap, kv, users, new_service, explain_empty=explain_empty
         )
         self.service = self.auth.anonymous
-        driver.subscribers.tick = self._tick
         # A revocation must end a watch before the watch delivers the events that follow it.
-        driver.applier.listeners += (users.revocations, kv.hub)
+        driver.applier.add_listeners(users.revocations, kv.hub)
         self.restrictions.when_changed(self._on_restrictions_changed)
         self.integrity.recall()
 
@@ -111,14 +116,6 @@ class Member:
         async with TaskGroup() as tasks:
             self.driver.start_tasks(tasks)
             tasks.create_task(self.integrity.scrubber.run(), name="scrubs")
-
-    def _tick(self) -> None:
-        self.integrity.tick()
-        self.limits.tick()
-        self.bootstrap.tick()
-        self.status.tick()
-        self.kv.tick()
-        self.users.tick()
 
     def deliver(self, messages: Sequence[Message]) -> None:
         """Pass messages from peers to the driver."""
@@ -149,6 +146,31 @@ class Member:
             self.driver.reopen()
             self.kv.hub.reopen()
 
+    # --- Events from the driver --------------------------------------------------------
+
+    def on_tick(self) -> None:
+        self.integrity.tick()
+        self.limits.tick()
+        self.bootstrap.tick()
+        self.status.tick()
+        self.kv.tick()
+        self.users.tick()
+
+    def on_role_changed(self) -> None:
+        self.status.on_role_changed()
+
+    def on_members_changed(self, members: Sequence[NodeId]) -> None:
+        self.integrity.progress.forget_removed(members)
+
+    def on_state_hash(self, message: StateHash) -> None:
+        self.integrity.state_check.on_state_hash(message)
+
+    def on_status_note(self, message: StatusNote) -> None:
+        self.status.reports.on_status_note(message)
+
+    def on_memory_damaged(self, damage: StateDamaged) -> None:
+        on_memory_damaged(self.context, damage)
+
 
 def _new_context(
     options: NodeOptions, origin: Origin, ports: Ports, metrics: MemberMetrics, scheduler: Scheduler
@@ -172,4 +194,5 @@ def _new_context(
         wake=scheduler.wake,
         memory=ports.memory if options.has_memory_guard else lambda: None,
         restart=ports.restart,
+        stack_since_tick=ports.stack_since_tick,
     )

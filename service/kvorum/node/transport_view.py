@@ -37,14 +37,21 @@ class LocalNodeState:
     The methods run on the event loop, and must not raise or block. The ``on_*`` callbacks may be
     repeated for as long as their condition holds.
 
-    The member depends on the transport, and the transport on this object. ``member`` must therefore
-    be set after construction, before the transport accepts connections.
+    The member depends on the transport, and the transport on this object. Call :meth:`attach` once
+    the member exists, before the transport accepts connections.
     """
-
-    member: Member
 
     def __init__(self, assigned: Callable[[Assignment], None]) -> None:
         self._assigned = assigned  # restarts the node under another member id
+        self._member: Member | None = None
+
+    def attach(self, member: Member) -> None:
+        self._member = member
+
+    @property
+    def member(self) -> Member:
+        assert self._member is not None, "the transport starts after the member is attached"
+        return self._member
 
     def has_empty_log(self) -> bool:
         """Return whether the log is empty, so that no commit can depend on this node's disk.

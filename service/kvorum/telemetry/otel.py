@@ -174,10 +174,12 @@ class SpanExporter(Protocol):
 class _RecordExporter(OTLPSpanExporter):
     """OpenTelemetry's exporter, with its retries and settings, for span records."""
 
-    encoder: SpanEncoder
+    def __init__(self, endpoint: str, encoder: SpanEncoder) -> None:
+        super().__init__(endpoint=endpoint)
+        self._span_encoder = encoder
 
     def _translate_data(self, data: Sequence[Any]) -> ExportTraceServiceRequest:
-        return self.encoder.encode(data)
+        return self._span_encoder.encode(data)
 
     def export(self, spans: Sequence[Any]) -> SpanExportResult:
         """Send span records. The base class passes them to ``_translate_data`` unread."""
@@ -196,8 +198,7 @@ class Exporter:
         if _reasons not in _exporter_log.filters:
             # This must precede the exporter's own filter, which drops repeated messages.
             _exporter_log.filters.insert(0, _reasons)
-        self._exporter = _RecordExporter(endpoint=options.endpoint)
-        self._exporter.encoder = encoder
+        self._exporter = _RecordExporter(options.endpoint, encoder)
 
     def export(self, spans: Sequence[SpanRecord]) -> SpanExportResult:
         """Export spans. Raise ``ExportFailed`` if that fails with a known reason."""

@@ -39,6 +39,8 @@ class StallWatchdog:
         self._stop = Event()
 
     def start(self) -> None:
+        """Start watching. The time before this call is not a stall."""
+        self._ticked_s = self._checked_s = self._clock_s()
         Thread(target=self._run, name="stalls", daemon=True).start()
 
     def stop(self) -> None:

@@ -91,7 +91,7 @@ class SimulatedTransport:
 
     def attach(self, member: Member) -> None:
         """Join the network and start delivering messages to ``member``."""
-        self.own_node.member = member
+        self.own_node.attach(member)
         self._deliver = member.deliver
         self._network.join(self.address, self)
         self._sweep()

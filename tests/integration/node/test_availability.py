@@ -27,7 +27,7 @@ async def all_serve(cluster: NodeCluster) -> None:
 def changes_of(cluster: NodeCluster, *nodes: NodeId) -> list[Serving]:
     changes: list[Serving] = []
     for node in nodes:
-        cluster[node].member.status.availability.on_change = changes.append
+        cluster[node].member.status.availability.when_changed(changes.append)
     return changes
 
 

@@ -171,7 +171,7 @@ async def test_an_isolated_node_cancels_its_watches() -> None:
         sent_away: list[str] = []
         for node in (cut, other):
             tell = partial(lambda node, _has_leader: sent_away.append(node), node)
-            cluster[node].member.kv.isolation.shed_clients = tell
+            cluster[node].member.kv.isolation.when_isolated(tell)
         cluster.isolate(cut)
         with pytest.raises(WatchEnded) as ended:
             await lone.next(60.0)

@@ -213,7 +213,7 @@ class Bench:
         self.leadership = self.context.leadership
         self.leadership.report(OTHER)
         self.wakes = 0
-        self.proposals = Proposals(self.context, self._wake, lambda _count: None)
+        self.proposals = Proposals(self.context, self._wake, lambda _count: None, admission=None)
         self.timers = FakeTimers()
         self.reads = LinearizableReads(self.context, ReadBatchDelay(self.timers.later, self._wake))
 

@@ -9,6 +9,7 @@ from kvorum.raft.core import Core
 from kvorum.raft.membership import Membership
 from kvorum.raft.types import HardState
 from kvorum.telemetry.metrics.store import StateMetrics
+from kvorum.telemetry.stalls import StallWatchdog
 from tests.support.node.fakes import OPTIONS, FakeClock
 
 TIMEOUT_S = OPTIONS.election_timeout_s_max
@@ -21,8 +22,15 @@ class StallBench:
         latency = Latency(OPTIONS, self.clock)
         monitor = LatencyMonitor(OPTIONS, core.state, self.clock, latency, lambda: NEWEST_LEVEL)
         metrics = StateMetrics(self.registry)
+        self.watchdog = StallWatchdog(0.1, self.clock.monotonic_s)
         self.watch = StallDetector(
-            OPTIONS, self.clock, metrics, self.able.append, core=core, monitor=monitor
+            OPTIONS,
+            self.clock,
+            metrics,
+            self.able.append,
+            core=core,
+            monitor=monitor,
+            stack_since_tick=self.watchdog.tick,
         )
 
     def stalls(self, cause: str) -> float:

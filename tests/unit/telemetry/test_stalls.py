@@ -8,9 +8,8 @@ from tests.support.node.stall_bench import TIMEOUT_S, StallBench
 
 
 def culprit(bench: StallBench) -> StallWatchdog:
-    """Stall for two seconds in this function, under a new watchdog."""
-    watchdog = StallWatchdog(0.1, bench.clock.monotonic_s)
-    bench.watch.stack_since_tick = watchdog.tick
+    """Stall for two seconds in this function, and return the watchdog that saw it."""
+    watchdog = bench.watchdog
     bench.clock.advance(2)
     watchdog.check()
     return watchdog

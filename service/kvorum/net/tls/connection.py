@@ -32,12 +32,18 @@ class TlsTransport(asyncio.Transport):
     It buffers nothing, so the flow control of ``raw`` applies unchanged.
     """
 
-    def __init__(self, raw: asyncio.Transport, tls: ssl.SSLObject, outgoing: ssl.MemoryBIO) -> None:
+    def __init__(
+        self,
+        raw: asyncio.Transport,
+        tls: ssl.SSLObject,
+        outgoing: ssl.MemoryBIO,
+        on_resume: Callable[[], None],
+    ) -> None:
         super().__init__()
         self.raw = raw
         self.inner = cast("asyncio.Protocol", None)  # set after the handshake
         self.is_paused = False
-        self.on_resume: Callable[[], None] = _do_nothing
+        self._on_resume = on_resume
         self._tls = tls
         self._outgoing = outgoing
         self._info = {"ssl_object": tls, "sslcontext": tls.context, EXTRA: verified(tls)}
@@ -50,6 +56,11 @@ class TlsTransport(asyncio.Transport):
 
     def get_protocol(self) -> asyncio.BaseProtocol:
         return self.inner
+
+    def detach(self) -> None:
+        """Drop the references to both protocols of a closed connection, which form cycles."""
+        self._on_resume = _do_nothing
+        self.set_protocol(_DETACHED)
 
     def write(self, data: Data) -> None:
         if not data or self.raw.is_closing():
@@ -79,7 +90,7 @@ class TlsTransport(asyncio.Transport):
         """Resume reading, delivering buffered data before anything new from the socket."""
         if self.is_paused:
             self.is_paused = False
-            asyncio.get_running_loop().call_soon(self.on_resume)
+            asyncio.get_running_loop().call_soon(self._on_resume)
 
     def is_reading(self) -> bool:
         return not self.is_paused and not self.raw.is_closing()
@@ -196,8 +207,9 @@ class TlsProtocol(asyncio.Protocol):
         self._start_inner()
 
     def _start_inner(self) -> None:
-        transport = self._transport = TlsTransport(self._raw, self._tls, self._outgoing)
-        transport.on_resume = self._resume
+        transport = self._transport = TlsTransport(
+            self._raw, self._tls, self._outgoing, self._resume
+        )
         self.handshake_done(transport)
         transport.set_protocol(self._make())
         transport.inner.connection_made(transport)
@@ -258,8 +270,7 @@ class TlsProtocol(asyncio.Protocol):
             self._failed(exc or ConnectionResetError("the connection closed during the handshake"))
             return
         inner = transport.inner
-        transport.on_resume = _do_nothing  # Break the reference cycles.
-        transport.set_protocol(_DETACHED)
+        transport.detach()
         inner.connection_lost(exc)
 
 

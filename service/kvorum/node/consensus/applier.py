@@ -36,7 +36,7 @@ class Applier:
         self._state_machine = context.machine
         self._proposals = proposals
         self._log_time = log_time
-        self.listeners: list[ApplyListener] = []
+        self._listeners: list[ApplyListener] = []
         self._log = context.core.state.log
         self._clock = context.clock
         self._long_slice_s = context.options.long_slice_s
@@ -51,6 +51,10 @@ class Applier:
     def applied(self) -> Index:
         """The index of the last applied entry."""
         return Index(self._state_machine.applied_index)
+
+    def add_listeners(self, *listeners: ApplyListener) -> None:
+        """Notify ``listeners`` of every applied entry, in order, after those added earlier."""
+        self._listeners += listeners
 
     def apply_committed(self) -> None:
         """Apply committed entries until none is left or the time slice is used up.
@@ -108,7 +112,7 @@ class Applier:
     def _notify(self, entry: Entry, outcomes: Sequence[Outcome], start_ns: int | None) -> None:
         self._proposals.on_applied(entry, outcomes)
         index, size_bytes = entry.index, len(entry.data)
-        for listener in self.listeners:
+        for listener in self._listeners:
             listener.applied(index, size_bytes)
         if self._tracing is not None:
             self._tracing.after_apply(entry, start_ns)
@@ -127,7 +131,7 @@ class Applier:
         self._state_machine.adopt(machine)
         self.paused = None
         self._log_time.observe(self._state_machine.time_ms)
-        for listener in self.listeners:
+        for listener in self._listeners:
             listener.restored()
         self._proposals.on_restored(self._state_machine.outcome, self.applied)
         if self._tracing is not None:

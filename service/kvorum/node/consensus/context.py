@@ -45,6 +45,7 @@ class NodeContext:
     """Schedule a step of the driver in the next iteration of the event loop."""
     memory: Callable[[], MemoryUse | None] = lambda: None
     restart: Callable[[], None] = lambda: None
+    stack_since_tick: Callable[[], str] = lambda: ""
     timeline: Timeline = field(default_factory=Timeline)
 
     @property

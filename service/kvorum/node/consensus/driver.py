@@ -21,9 +21,10 @@ exception stops the node, which recovers from its disk on restart.
 import asyncio
 import logging
 from asyncio import Future, TimerHandle
-from collections.abc import Callable, Sequence
+from collections.abc import Sequence
 from functools import partial
 from math import inf
+from typing import Protocol
 
 import msgspec
 
@@ -50,7 +51,7 @@ from kvorum.node.consensus.monitoring import (
     node_sample,
     replication_sample,
 )
-from kvorum.node.consensus.proposals import SMALL_BATCH_BYTES, Proposals
+from kvorum.node.consensus.proposals import SMALL_BATCH_BYTES, Admission, Proposals
 from kvorum.node.consensus.scheduler import BatchDelay, Scheduler, Ticker
 from kvorum.node.consensus.snapshots import (
     Backups,
@@ -94,15 +95,22 @@ A client that writes again at once thus causes no additional messages.
 _TIMER_RESOLUTION_S = 0.001
 
 
-class Subscribers:
-    """The calls from the driver to higher subpackages, which set them before it runs."""
+class Subscribers(Protocol):
+    """The events that the driver reports to higher subpackages, once it runs."""
 
-    tick: Callable[[], None]
-    role_changed: Callable[[], None]  # may also be called without a change
-    members_changed: Callable[[Sequence[NodeId]], None]
-    state_hash: Callable[[StateHash], None]
-    status_note: Callable[[StatusNote], None]
-    memory_damaged: Callable[[StateDamaged], None]
+    def on_tick(self) -> None: ...
+
+    def on_role_changed(self) -> None:
+        """Note this node's role. It may also be called without a change."""
+        ...
+
+    def on_members_changed(self, members: Sequence[NodeId]) -> None: ...
+
+    def on_state_hash(self, message: StateHash) -> None: ...
+
+    def on_status_note(self, message: StatusNote) -> None: ...
+
+    def on_memory_damaged(self, damage: StateDamaged) -> None: ...
 
 
 class Driver:
@@ -111,7 +119,13 @@ class Driver:
     It builds the components of this subpackage. Its public attributes are for the higher ones.
     """
 
-    def __init__(self, context: NodeContext, scheduler: Scheduler) -> None:
+    def __init__(
+        self,
+        context: NodeContext,
+        scheduler: Scheduler,
+        subscribers: Subscribers,
+        admission: Admission,
+    ) -> None:
         self._options = context.options
         self._core = context.core
         self._state = context.core.state
@@ -125,9 +139,9 @@ class Driver:
         self._metrics = context.metrics.raft
         self._tracing = context.tracing
         self._scheduler = scheduler
-        self.subscribers = Subscribers()
+        self._subscribers = subscribers
         self._build_health(context)
-        self._build_requests(context)
+        self._build_requests(context, admission)
         self._build_snapshots(context)
         self._ticker = Ticker(context.clock, self._options.tick_s, self._options.heartbeat_ticks)
         self._loop = asyncio.get_running_loop()
@@ -155,7 +169,13 @@ class Driver:
         )
         set_healthy = partial(self._restrictions.require, otherwise=Cause.DISK_STALLED)
         self.stall = StallDetector(
-            options, clock, metrics.state, set_healthy, core=self._core, monitor=self._monitor
+            options,
+            clock,
+            metrics.state,
+            set_healthy,
+            core=self._core,
+            monitor=self._monitor,
+            stack_since_tick=context.stack_since_tick,
         )
         self.links = Links(context, self.stall)
         self._observer = NodeObserver(metrics.raft, context.name_of)
@@ -167,10 +187,10 @@ class Driver:
             )
         )
 
-    def _build_requests(self, context: NodeContext) -> None:
+    def _build_requests(self, context: NodeContext, admission: Admission) -> None:
         scheduler = self._scheduler
         self._batch_delay = delay = BatchDelay(scheduler)
-        self.proposals = Proposals(context, delay.on_write, delay.on_responses)
+        self.proposals = Proposals(context, delay.on_write, delay.on_responses, admission)
         self.reads = LinearizableReads(
             context, ReadBatchDelay(scheduler.call_later, scheduler.wake)
         )
@@ -185,16 +205,14 @@ class Driver:
         self.applier = Applier(context, self.proposals, self.log_time)
 
     def _build_snapshots(self, context: NodeContext) -> None:
-        def damaged(damage: StateDamaged) -> None:
-            self.subscribers.memory_damaged(damage)
-
+        damaged = self._subscribers.on_memory_damaged
         self.state_lock = lock = StateLock()
         self.taker = SnapshotTaker(context, taken=self._on_taken, damaged=damaged, state_lock=lock)
         self.backups = Backups(context, damaged=damaged, state_lock=lock)
         self._receiver = SnapshotReceiver(context, install=self.install, state_lock=lock)
         self._sender = SnapshotSender(context, request_snapshot=self.taker.request_snapshot)
         self._log_memory = LogMemory(context)
-        self.applier.listeners += (self.taker, self._empty_batches)
+        self.applier.add_listeners(self.taker, self._empty_batches)
 
     def deliver(self, messages: Sequence[Message]) -> None:
         """Queue messages for the next step. Any beyond the limit are dropped; Raft resends them."""
@@ -356,11 +374,11 @@ class Driver:
                 case Propose(kind=EntryKind.COMMANDS):
                     self._step_proposal(message)
                 case StateHash():
-                    self.subscribers.state_hash(message)
+                    self._subscribers.on_state_hash(message)
                 case StatusNote() if message.report.startswith(LINKS_NOTE_START):
                     self.links.on_status_note(message)
                 case StatusNote():
-                    self.subscribers.status_note(message)
+                    self._subscribers.on_status_note(message)
                 case RequestVote() | VoteResponse():
                     self._monitor.received(message)
                     core.step(message)
@@ -400,7 +418,7 @@ class Driver:
         self.proposals.expire()
         self.reads.expire()
         self._tick_components()
-        self.subscribers.tick()
+        self._subscribers.on_tick()
         self._is_slow = self._monitor.is_slow()
 
     def _tick_components(self) -> None:
@@ -459,7 +477,7 @@ class Driver:
         for event in ready.events:
             self._observer.event(event)
             self._is_removed = self._is_removed or event.kind is EventKind.REMOVED
-            self.subscribers.role_changed()
+            self._subscribers.on_role_changed()
         for receipt in ready.receipts:
             self.proposals.on_receipt(receipt, self.applier.applied)
             self.membership_changes.on_receipt(receipt)
@@ -584,6 +602,6 @@ class Driver:
         if state.membership is not self._membership:
             self._membership = state.membership
             self._peers.set_members(state.membership_index, state.membership.members)
-            self.subscribers.members_changed(state.membership.members)
+            self._subscribers.on_members_changed(state.membership.members)
         if self._is_removed and not self._core.has_more():
             self._restrictions.add(Cause.REMOVED, "it was removed from the cluster")

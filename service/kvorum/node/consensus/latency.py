@@ -328,6 +328,8 @@ class StallDetector:
 
     The driver must report the start and end of each log write, and call :meth:`tick`.
     ``set_eligible(False)`` must prevent campaigns, and ``set_eligible(True)`` allow them.
+    ``stack_since_tick`` is called on each tick, and returns the stack in which the event loop
+    stalled, or "" if that is unknown.
     """
 
     def __init__(
@@ -339,6 +341,7 @@ class StallDetector:
         *,
         core: Core,
         monitor: LatencyMonitor,
+        stack_since_tick: Callable[[], str],
     ) -> None:
         self._timeout_s = options.election_timeout_s_max
         self._clock = clock
@@ -352,8 +355,7 @@ class StallDetector:
         self._is_logged = False  # the current stall
         self.is_disk_stalled = False  # the current write has stalled
         self._stack = ""  # sampled before the last tick, and not logged yet
-        self.stack_since_tick: Callable[[], str] = str
-        """Called on each tick. Returns the stack in which the event loop stalled, if known."""
+        self._stack_since_tick = stack_since_tick
 
     def writing_s(self) -> float:
         """Return the seconds that the log write in progress has taken, or 0 if there is none."""
@@ -384,7 +386,7 @@ class StallDetector:
     def tick(self, late_s: float) -> None:
         """Check for a stalled disk or event loop. ``late_s`` is how late this tick is."""
         # A stall inside the previous tick was sampled then, but makes only this tick late.
-        earlier, self._stack = self._stack, self.stack_since_tick()
+        earlier, self._stack = self._stack, self._stack_since_tick()
         if late_s > self._timeout_s:
             stack, self._stack = self._stack or earlier, ""
             self._metrics.stalls.inc("event_loop")

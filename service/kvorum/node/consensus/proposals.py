@@ -146,7 +146,7 @@ class Admission(Protocol):
 class PendingWrites:
     """The unresolved writes of this node, with their limits and timeouts."""
 
-    def __init__(self, context: NodeContext) -> None:
+    def __init__(self, context: NodeContext, admission: Admission | None) -> None:
         self._options = context.options
         self._clock = context.clock
         self._leadership = context.leadership
@@ -162,7 +162,7 @@ class PendingWrites:
         self.is_closed = False
         self.size_bytes = 0  # of the commands in by_id
         self.rejected_s = NEVER_S  # when the current leader last rejected a batch
-        self.admission: Admission | None = None
+        self._admission = admission
         self._writes_half = context.options.pending_writes_max // 2
         self._bytes_half = context.options.pending_bytes_max // 2
         self._shared_writes = SharedLimit(
@@ -224,7 +224,7 @@ class PendingWrites:
 
     def _check_client(self, write: Write) -> None:
         """Apply the reserves and the memory limit to a client's write, if they are in reach."""
-        size_bytes, admission = len(write.command), self.admission
+        size_bytes, admission = len(write.command), self._admission
         is_crowded = (
             len(self.by_id) >= self._writes_half or self.size_bytes + size_bytes > self._bytes_half
         )
@@ -445,6 +445,7 @@ class Proposals:
         context: NodeContext,
         on_queued: Callable[[], None],
         on_resolved: Callable[[int], None],
+        admission: Admission | None,
     ) -> None:
         self._on_resolved = on_resolved
         self._machine = context.machine
@@ -455,7 +456,7 @@ class Proposals:
         self._clock = context.clock
         self._metrics = context.metrics.raft
         self._on_queued = on_queued
-        self.writes = PendingWrites(context)
+        self.writes = PendingWrites(context, admission)
         self._weight_max = context.options.batch_weight_max
         self.queue: deque[Write] = deque()
         self._costly: CostlyWrites[Write] = CostlyWrites(self._weight_max)

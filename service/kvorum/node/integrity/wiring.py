@@ -1,12 +1,10 @@
 """Builds the components that check this node's data, and reports what they have found."""
 
-from functools import partial
-
 from kvorum.node.consensus.context import NodeContext
 from kvorum.node.consensus.driver import Driver
 from kvorum.node.integrity.progress import ProgressTracker
 from kvorum.node.integrity.quarantine import Quarantine
-from kvorum.node.integrity.scrub import Scrubber, on_memory_damaged
+from kvorum.node.integrity.scrub import Scrubber
 from kvorum.node.integrity.state_check import StateComparison
 from kvorum.node.ports import DataFiles, Repair, RepairStore
 from kvorum.telemetry.metrics.repairs import RepairSample
@@ -28,10 +26,7 @@ class Integrity:
         self.quarantine = Quarantine(context, self.progress, repairs)
         self.suspects = self.quarantine.suspects
         self.scrubber = Scrubber(context, files, driver.taker, driver.state_lock)
-        driver.applier.listeners.append(check)
-        driver.subscribers.state_hash = check.on_state_hash
-        driver.subscribers.memory_damaged = partial(on_memory_damaged, context)
-        driver.subscribers.members_changed = self.progress.forget_removed
+        driver.applier.add_listeners(check)
         context.metrics.repairs.sample_from(self._sample)
 
     def recall(self) -> None:

@@ -36,12 +36,14 @@ _EVENTS_PER_SAMPLE: Final = 16
 class LimitMonitor:
     """The shared limits of one node. Components register theirs with :meth:`add`."""
 
-    def __init__(self, context: NodeContext, driver: Driver) -> None:
+    def __init__(
+        self, context: NodeContext, driver: Driver, memory: MemoryGuard, writes: WriteAdmission
+    ) -> None:
         self._context = context
         self._stamps = driver.stamps
         self._full_store = FullStore(context)
-        self.memory = MemoryGuard(context.machine, context.clock, context.memory)
-        self.writes = driver.proposals.writes.admission = WriteAdmission(context, self.memory)
+        self.memory = memory
+        self.writes = writes
         self.lock_waiters = LockWaiters(context, QUEUE_LENGTH_MAX)
         self._limits = [self.writes.leases.limit, self.lock_waiters.ledger.limit]
         self.add(*driver.proposals.writes.limits, *driver.reads.limits)

@@ -37,8 +37,6 @@ class Availability:
     differs from readiness: without a leader no node is ready, but clients have nowhere better to
     go, so they stay connected. A node cannot distinguish a partition from a cluster without a
     leader, and treats both alike.
-
-    ``on_change`` is called with each new ``state``.
     """
 
     def __init__(self, context: NodeContext) -> None:
@@ -55,8 +53,12 @@ class Availability:
         self._leader_wait_s = 2 * context.options.leaderless_grace_s
         self._stale_since_s: float | None = None
         self.state = Serving.STARTING
-        self.on_change: Callable[[Serving], None] = lambda _: None
+        self._on_changed: list[Callable[[Serving], None]] = []
         context.restrictions.when_changed(self.tick)
+
+    def when_changed(self, action: Callable[[Serving], None]) -> None:
+        """Call ``action`` with each new ``state``."""
+        self._on_changed.append(action)
 
     def tick(self) -> None:
         """Re-evaluate whether this node should accept client connections. Call it on every tick."""
@@ -67,7 +69,8 @@ class Availability:
             _log.warning("clients should use other nodes: %s", self.state.value)
         elif self.state is Serving.YES and previous is not Serving.STARTING:
             _log.info("clients can use this node again")
-        self.on_change(self.state)
+        for action in self._on_changed:
+            action(self.state)
 
     def _next_state(self) -> Serving:
         leadership = self._leadership

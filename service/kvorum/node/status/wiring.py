@@ -36,8 +36,9 @@ class Status:
         self.reports = Reports(
             context, own_report, LoadExchange(context, self.accounts), driver.links
         )
-        driver.subscribers.status_note = self.reports.on_status_note
-        driver.subscribers.role_changed = self._roles.update
+
+    def on_role_changed(self) -> None:
+        self._roles.update()
 
     def tick(self) -> None:
         self.availability.tick()

@@ -335,8 +335,7 @@ New watches are still accepted, and are ended at the same interval.
 class IsolationMonitor:
     """Ends all watches while this node receives no updates, so that clients fail over.
 
-    Without a leader, only the watches that need one end. ``shed_clients`` is called too, with
-    whether a leader is known, to close connections that would outlive their watches.
+    Without a leader, only the watches that need one end.
     """
 
     def __init__(self, context: NodeContext, stall: StallDetector, hub: WatchHub) -> None:
@@ -348,7 +347,14 @@ class IsolationMonitor:
         self._rounds = 0  # times that watches were ended during this isolation
         self._has_warned = False
         self._lag_start_s: float | None = None  # the state's age when the lag was noticed
-        self.shed_clients: Callable[[bool], None] = lambda _: None
+        self._on_isolated: list[Callable[[bool], None]] = []
+
+    def when_isolated(self, action: Callable[[bool], None]) -> None:
+        """Call ``action``, with whether a leader is known, each time that the watches are ended.
+
+        The servers use this to close connections that would outlive their watches.
+        """
+        self._on_isolated.append(action)
 
     def tick(self) -> None:
         """End the watches once for every ``ISOLATION_S`` that this node is cut off."""
@@ -372,7 +378,8 @@ class IsolationMonitor:
             )
         for watch in watches:
             self._hub.leave(watch, "stopping")
-        self.shed_clients(has_leader)
+        for action in self._on_isolated:
+            action(has_leader)
 
     def _reasons(self) -> tuple[tuple[float, str], ...]:
         """Return (seconds, reason) for each way to be cut off; 0 seconds if it does not apply."""
