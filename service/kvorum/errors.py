@@ -15,6 +15,8 @@
         ConfigurationError  DataDirectoryError
 """
 
+from enum import StrEnum
+
 
 class KvorumError(Exception):
     """Base class of all exceptions that kvorum raises deliberately."""
@@ -64,7 +66,11 @@ class LeaseNotFound(InvalidRequest):
 
 
 class Full(InvalidRequest):
-    """The store has reached its quota. Deletes are still allowed, and free space."""
+    """The store has reached its quota or its limit on leases. Deletes are still allowed."""
+
+    def __init__(self, message: str, *, is_lease_limit: bool = False) -> None:
+        super().__init__(message)
+        self.is_lease_limit = is_lease_limit
 
 
 class AttemptTooOld(InvalidRequest):
@@ -98,7 +104,14 @@ class Conflict(InvalidRequest):
 
 
 class UserChangeRefused(Conflict):
-    """A change to users, roles or tokens is not allowed. The message is etcd's, if etcd has one."""
+    """A change to users, roles or tokens is not allowed.
+
+    ``reason`` is a :class:`kvorum.mvcc.auth.AuthReason`, whose text is the default message.
+    """
+
+    def __init__(self, reason: StrEnum, message: str = "") -> None:
+        super().__init__(message or reason.value)
+        self.reason = reason
 
 
 class Rejected(KvorumError):

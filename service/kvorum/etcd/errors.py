@@ -6,7 +6,7 @@ guarantees that a write was not applied; "request timed out" means that its outc
 
 import asyncio
 from collections.abc import Mapping
-from enum import Enum
+from enum import Enum, StrEnum
 from typing import Final, NoReturn
 
 from kvorum.errors import (
@@ -29,12 +29,8 @@ from kvorum.errors import (
     UserLimited,
     WatchEnded,
 )
-from kvorum.mvcc.types import (
-    LEASES_FULL_MESSAGE,
-    TOO_MANY_COMPARED_MESSAGE,
-    TOO_MANY_DELETED_MESSAGE,
-    Outcome,
-)
+from kvorum.mvcc.auth import AuthReason
+from kvorum.mvcc.types import Outcome
 from kvorum.mvcc.types import Status as WriteStatus
 from kvorum.net.http2.calls import CallFailed, Status
 
@@ -137,10 +133,6 @@ _BY_EXCEPTION: Mapping[type[KvorumError], EtcdError] = {
 
 _OWN_LIMITS: Final = (TooLarge, UserLimited)
 """Limits that etcd does not have. Their message is appended to etcd's closest error string."""
-_OWN_LIMIT_MESSAGES = frozenset(
-    (TOO_MANY_COMPARED_MESSAGE, TOO_MANY_DELETED_MESSAGE, LEASES_FULL_MESSAGE)
-)
-"""The messages of such limits that are enforced when a write is applied."""
 
 _BY_WRITE_STATUS: Mapping[WriteStatus, EtcdError] = {
     WriteStatus.COMPACTED: EtcdError.COMPACTED,
@@ -151,9 +143,11 @@ _BY_WRITE_STATUS: Mapping[WriteStatus, EtcdError] = {
     WriteStatus.LEASE_NOT_FOUND: EtcdError.LEASE_NOT_FOUND,
     WriteStatus.TOO_MANY: EtcdError.TOO_LARGE,
 }
-_USER_ERRORS: Mapping[str, EtcdError] = {
-    EtcdError[name].value[1]: EtcdError[name]
-    for name in ("USER_EMPTY", "ROLE_EMPTY", "AUTH_FAILED", "INVALID_AUTH")
+_BY_AUTH_REASON: Mapping[StrEnum, EtcdError] = {
+    AuthReason.USER_EMPTY: EtcdError.USER_EMPTY,
+    AuthReason.ROLE_EMPTY: EtcdError.ROLE_EMPTY,
+    AuthReason.AUTH_FAILED: EtcdError.AUTH_FAILED,
+    AuthReason.INVALID: EtcdError.INVALID_AUTH,
 }
 """The store already uses etcd's strings for user errors. Only these need a status of their own."""
 
@@ -166,8 +160,8 @@ def failure_of(error: KvorumError) -> CallFailed:
             if isinstance(error, _OWN_LIMITS):
                 return CallFailed(kind.status, f"{kind.text}: {error}")
             return kind.error()
-    if isinstance(error, UserChangeRefused) and str(error) in _USER_ERRORS:
-        return _USER_ERRORS[str(error)].error()
+    if isinstance(error, UserChangeRefused) and error.reason in _BY_AUTH_REASON:
+        return _BY_AUTH_REASON[error.reason].error()
     if isinstance(error, Rejected):
         return unavailable(error)
     if isinstance(error, Conflict):
@@ -214,6 +208,6 @@ def check(outcome: Outcome) -> Outcome:
     kind = _BY_WRITE_STATUS.get(outcome.status)
     if kind is None:
         return outcome
-    if outcome.message in _OWN_LIMIT_MESSAGES:
+    if outcome.status is WriteStatus.TOO_MANY or outcome.is_lease_limit:  # etcd has neither limit
         raise CallFailed(kind.status, f"{kind.text}: {outcome.message}")
     raise kind.error()

@@ -234,6 +234,15 @@ class Outcome(Struct, frozen=True, gc=False):
     def success(self) -> bool:
         return self.status is Status.SUCCESS
 
+    @property
+    def is_lease_limit(self) -> bool:
+        """Whether ``Status.FULL`` stands for the limit on leases, and not for the quota.
+
+        The stored format has one status for both. Only the message, which is replicated state and
+        never changes, distinguishes them.
+        """
+        return self.status is Status.FULL and self.message == LEASES_FULL_MESSAGE
+
 
 class Repeated(Outcome, frozen=True, gc=False):
     """The result of a duplicate command. It equals the original outcome and is never stored."""

@@ -15,7 +15,7 @@ from msgspec import Struct
 from kvorum import errors
 from kvorum.errors import InvalidRequest, KvorumError, OutcomeUnknown
 from kvorum.mvcc.apply import RELIEF_PERCENT
-from kvorum.mvcc.types import FULL_MESSAGE, Outcome, Repeated, Status
+from kvorum.mvcc.types import Outcome, Repeated, Status
 from kvorum.net.asgi import CLOSE, PROBLEM_TYPE, EncodedResponse, Headers, encode_json
 from kvorum.node.api import (
     ALARM_RAISED,
@@ -315,12 +315,19 @@ _KEY_OVERHEAD_BYTES_MAX = 128 << 10
 """An upper bound on what a key counts against the quota, apart from its value."""
 
 
-def quota_detail(message: str, store: StoreInfo, value_bytes: int | None = None) -> str:
-    """Return a detailed message for a storage quota error, or "" for any other ``message``.
+def quota_detail(outcome: Outcome, store: StoreInfo, value_bytes: int | None = None) -> str:
+    """Return :func:`describe_quota` if the quota rejected a write, or "" for any other outcome."""
+    if outcome.status is not Status.FULL or outcome.is_lease_limit:
+        return ""
+    return describe_quota(store, value_bytes)
+
+
+def describe_quota(store: StoreInfo, value_bytes: int | None = None) -> str:
+    """Return a detailed message for a storage quota error, or "" if this node has no quota.
 
     ``value_bytes`` is the size of the value, if the request wrote exactly one.
     """
-    if message != FULL_MESSAGE or not store.quota_bytes:  # Without a quota, it was the leader's.
+    if not store.quota_bytes:  # Without a quota, it was the leader's.
         return ""
     if store.alarms:
         return ALARM_RAISED

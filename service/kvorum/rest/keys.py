@@ -383,7 +383,7 @@ def _write_error(kv: KvService, write: KeyWrite, outcome: Outcome) -> RequestFai
         return _precondition_failed(outcome, None)
     if outcome.status is Status.FULL:
         size = len(write.new.value) if write.new else 0
-        return command_error(outcome, detail=quota_detail(outcome.message, kv.store_info(), size))
+        return command_error(outcome, detail=quota_detail(outcome, kv.store_info(), size))
     if outcome.status is not Status.OTHERWISE:
         return command_error(outcome)
     record = _record_before(kv, write.key, outcome)

@@ -272,7 +272,7 @@ def batch_response(kv: KvService, outcome: Outcome) -> EncodedResponse:
 
 
 def _failure(kv: KvService, outcome: Outcome) -> RequestFailed:
-    detail = quota_detail(outcome.message, kv.store_info())
+    detail = quota_detail(outcome, kv.store_info())
     return command_error(outcome, expected=_FAILURES, detail=detail)
 
 

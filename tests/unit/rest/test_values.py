@@ -356,7 +356,7 @@ async def test_the_numbers_are_in_the_quotas_unit(
 ) -> None:
     store = replace(service.store_info(), size_bytes=size_bytes, quota_bytes=quota_bytes)
     outcome = Outcome("id", Status.FULL, FULL_MESSAGE, 1, 1, 0)
-    detail = quota_detail(outcome.message, store)
+    detail = quota_detail(outcome, store)
     assert detail.startswith(f"the write does not fit: {expected} are used (QUOTA_BYTES)")
 
 
@@ -366,7 +366,7 @@ async def test_a_quota_error_mentions_the_smaller_quota_of_the_leader(
 ) -> None:
     store = replace(service.store_info(), size_bytes=1 << 20, quota_bytes=95 << 20, is_full=is_full)
     outcome = Outcome("id", Status.FULL, FULL_MESSAGE, 1, 1, 0)
-    assert quota_detail(outcome.message, store, value_bytes) == (
+    assert quota_detail(outcome, store, value_bytes) == (
         "1 of 95 MiB are used by this node's quota, but the leader's smaller QUOTA_BYTES "
         "applies; set the same value on all nodes"
     )
@@ -376,7 +376,7 @@ async def test_a_quota_error_mentions_a_manually_raised_alarm(service: FakeServi
     info = service.store_info()
     store = replace(info, size_bytes=1, quota_bytes=95 << 20, is_full=True, alarms=(1,))
     outcome = Outcome("id", Status.FULL, FULL_MESSAGE, 1, 1, 0)
-    assert "NOSPACE alarm" in quota_detail(outcome.message, store)
+    assert "NOSPACE alarm" in quota_detail(outcome, store)
 
 
 async def test_a_quota_error_has_no_numbers_without_a_local_quota(

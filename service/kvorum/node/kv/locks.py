@@ -434,7 +434,7 @@ async def _grant_lease(store: WriteService, request_id: str, lease: str, ttl_ms:
     """
     outcome = await store.grant_lease(request_id, lease, ttl_ms)
     if outcome.status is Status.FULL:
-        raise Full(outcome.message)
+        raise Full(outcome.message, is_lease_limit=outcome.is_lease_limit)
     if outcome.changed:  # a grant never changes keys
         raise Conflict(
             f"the Idempotency-Key {request_id} was already used by a different kind of request; "
@@ -520,7 +520,7 @@ async def _cancel_withdrawal(store: WriteService, key: bytes, lease: str) -> Non
         unchanged = _unchanged_since(key, record.create_revision)
         outcome = await store.write(store.new_request_id(), (unchanged,), (again,))
         if outcome.status is Status.FULL:
-            raise Full(outcome.message)
+            raise Full(outcome.message, is_lease_limit=outcome.is_lease_limit)
 
 
 def _unchanged_since(key: bytes, revision: int) -> Compare:
@@ -847,7 +847,7 @@ def _check_outcome(outcome: Outcome, lease: str) -> None:
             f"there is no lease {lease!r}: it expired, was revoked or never existed"
         )
     if outcome.status is Status.FULL:
-        raise Full(outcome.message)
+        raise Full(outcome.message, is_lease_limit=outcome.is_lease_limit)
 
 
 def _still_queued(request_id: str) -> OutcomeUnknown:

@@ -752,9 +752,9 @@ def _rephrased(stored: AuthReason, message: str) -> Iterator[None]:
     try:
         yield
     except UserChangeRefused as error:
-        if str(error) != stored.value:
+        if error.reason is not stored:
             raise
-        raise UserChangeRefused(message) from error
+        raise UserChangeRefused(stored, message) from error
 
 
 def _milliseconds(seconds: int, name: str) -> int:

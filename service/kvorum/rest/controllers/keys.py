@@ -436,7 +436,7 @@ class IncrementController(Controller):
         outcome = await kv.increment(request_id, _key_bytes(request, key), by, ttl_ms)
         value = incremented_value(outcome)
         if value is None:
-            detail = quota_detail(outcome.message, kv.store_info())
+            detail = quota_detail(outcome, kv.store_info())
             raise command_error(outcome, expected=(Status.CONFLICT, Status.FULL), detail=detail)
         body = IncrementResponse(
             **common_fields(kv, request_id), key=key, value=value, revision=outcome.revision

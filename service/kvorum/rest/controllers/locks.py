@@ -20,7 +20,7 @@ from kvorum.node.api import KvService, LeaderWatch, LockService, QueueEntry
 from kvorum.rest import schemas
 from kvorum.rest.controllers import watch
 from kvorum.rest.controllers.leases import LeaseId, TtlSeconds
-from kvorum.rest.errors import CONFLICT, FULL, LEASE_NOT_FOUND, TOO_LARGE, quota_detail
+from kvorum.rest.errors import CONFLICT, FULL, LEASE_NOT_FOUND, TOO_LARGE, describe_quota
 from kvorum.rest.framework import Kv, Limit, Request, RequestId, Stream, in_path, in_query
 from kvorum.rest.json_body import json_value
 from kvorum.rest.keys import NULL, as_json, lifetime, valid_lease
@@ -383,7 +383,9 @@ def _writing(kv: KvService, claims: LockService, name: str) -> Iterator[None]:
     try:
         yield
     except Full as error:
-        raise Full(quota_detail(str(error), kv.store_info()) or str(error)) from error
+        if error.is_lease_limit:
+            raise
+        raise Full(describe_quota(kv.store_info()) or str(error)) from error
 
 
 async def _release(
