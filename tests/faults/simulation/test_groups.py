@@ -1,5 +1,6 @@
 """Short simulations of complete stores with many Raft groups."""
 
+import importlib
 import os
 import re
 import subprocess
@@ -7,6 +8,7 @@ import sys
 
 import pytest
 
+from kvorum.testing import groups
 from kvorum.testing.groups import measure
 from kvorum.testing.groups.__main__ import main
 from kvorum.testing.groups.clients import Load
@@ -14,6 +16,11 @@ from kvorum.testing.groups.ranges import Range
 from kvorum.testing.groups.trial import run_trial
 from kvorum.testing.groups.witness import Violation
 from kvorum.testing.groups.world import World, WorldOptions
+
+
+def test_importing_the_package_warns_that_it_is_deprecated() -> None:
+    with pytest.warns(DeprecationWarning, match="kvorum.testing.groups"):
+        importlib.reload(groups)
 
 
 def test_the_table(capsys: pytest.CaptureFixture[str], monkeypatch: pytest.MonkeyPatch) -> None:

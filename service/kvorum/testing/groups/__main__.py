@@ -1,4 +1,4 @@
-"""Measure the cost of running many Raft groups, and check their invariants.
+"""Measure the cost of running many Raft groups, and check their invariants (deprecated).
 
 Simulates key ranges on many nodes in virtual time. Each range is replicated by its own Raft group,
 which runs kvorum's consensus core. Prints a table with these scenarios:
