@@ -3,12 +3,15 @@
 from collections import Counter
 from collections.abc import Sequence
 
+from kvorum.mvcc.snapshot import BLOCK_ITEMS
 from tests.faults.soak.cluster import DESCRIPTORS, RESIDENT, SERIES
-from tests.faults.soak.node import BLOCKS
+from tests.faults.soak.node import BLOCKS, SNAPSHOT_ROWS
 
 SAMPLES_MIN = 6
 OBJECTS_SLACK = 20
-SLACK = {RESIDENT: 8192, BLOCKS: 3000, DESCRIPTORS: 2, SERIES: 20}
+SNAPSHOT_ROWS_MAX = 2 * BLOCK_ITEMS
+"""A scrub and a snapshot can each hold one block of rows."""
+SLACK = {RESIDENT: 8192, BLOCKS: 3000, DESCRIPTORS: 2, SERIES: 20, SNAPSHOT_ROWS: SNAPSHOT_ROWS_MAX}
 """The growth that is tolerated, however long the run is."""
 _CONTAINERS = [f"objects of builtins.{name}" for name in ("dict", "list", "tuple")]
 UNSETTLED_SLACK = SLACK | {BLOCKS: 10_000} | dict.fromkeys(_CONTAINERS, 200)

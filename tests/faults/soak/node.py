@@ -24,6 +24,8 @@ from kvorum.node.status.load.sketch import TopK
 MUTANT_VARIABLE = "PLANTED_MUTANT"
 BLOCKS = "allocated blocks"
 """All small allocations. They include objects that the garbage collector does not track."""
+SNAPSHOT_ROWS = "snapshot rows"
+"""Counted apart from other tuples, because a paused scrub or snapshot holds a block of them."""
 _FROZEN_LEASES: list[Leases] = []
 _FROZEN_LOADS: list[LoadExchange] = []
 
@@ -45,9 +47,8 @@ def _bounded_caches() -> list[Any]:
     return found
 
 
-def _is_event_row(one: object) -> bool:
-    """Recognize the rows of a snapshot block, which a paused scrub or snapshot holds briefly."""
-    return type(one) is tuple and len(one) == 6 and type(one[3]) is Kind
+def _is_snapshot_row(value: object) -> bool:
+    return type(value) is tuple and len(value) == 6 and type(value[3]) is Kind
 
 
 def write_census(file: Path) -> None:
@@ -62,8 +63,10 @@ def write_census(file: Path) -> None:
         load._own, load._received = None, {}
     gc.collect()
     blocks = sys.getallocatedblocks()
-    types = Counter(type(each) for each in gc.get_objects() if not _is_event_row(each))
-    counts = Counter({BLOCKS: blocks})
+    types = Counter(map(type, gc.get_objects()))
+    rows = sum(map(_is_snapshot_row, gc.get_objects()))
+    types[tuple] -= rows
+    counts = Counter({BLOCKS: blocks, SNAPSHOT_ROWS: rows})
     for kind, count in types.items():
         counts[f"objects of {kind.__module__}.{kind.__qualname__}"] += count
     partial = file.with_suffix(".partial")

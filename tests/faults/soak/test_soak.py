@@ -8,6 +8,7 @@ import uvloop
 
 from tests.faults.soak.cluster import DESCRIPTORS
 from tests.faults.soak.growth import leaks
+from tests.faults.soak.node import SNAPSHOT_ROWS
 from tests.faults.soak.run import abandon_requests
 from tests.support.tracebacks import tracebacks
 
@@ -27,6 +28,11 @@ def test_a_type_that_appears_late_is_a_leak() -> None:
 def test_a_sawtooth_or_a_spike_is_not_a_leak() -> None:
     assert not leaks(samples("objects of Entry", (0, 500, 900) * 3))
     assert not leaks(samples("objects of Entry", (0, 0, 0, 0, 0, 900)))
+
+
+def test_snapshot_rows_are_a_leak_only_beyond_the_blocks_in_use() -> None:
+    assert not leaks(samples(SNAPSHOT_ROWS, (0, 0, 0, 0, 512, 512)))
+    assert leaks(samples(SNAPSHOT_ROWS, range(0, 6 * 512, 512)))
 
 
 def test_a_sawtooth_that_rises_is_a_leak() -> None:
