@@ -85,8 +85,13 @@ def _value(raw: bytes) -> object:
 
 
 def membership_fields(membership: Membership) -> Mapping[str, object]:
-    roles = ("voters", "outgoing", "learners", "heirs")
-    fields: Fields = {role: list(ids) for role in roles if (ids := getattr(membership, role))}
+    roles = {
+        "voters": membership.voters,
+        "outgoing": membership.outgoing,
+        "learners": membership.learners,
+        "heirs": membership.learners_to_promote,
+    }
+    fields: Fields = {role: list(ids) for role, ids in roles.items() if ids}
     return fields | ({"moved": membership.moves} if membership.moves else {})
 
 

@@ -61,7 +61,7 @@ def withdraw(state: State, snapshot: Snapshot) -> None:
     for progress in state.progress.values():
         if progress.snapshot == snapshot:
             progress.send_snapshot(None)
-    state.chunks_wanted[:] = [one for one in state.chunks_wanted if one.snapshot != snapshot]
+    state.chunks_wanted[:] = [chunk for chunk in state.chunks_wanted if chunk.snapshot != snapshot]
 
 
 def ensure_snapshot(state: State, peer: NodeId, progress: Progress) -> None:

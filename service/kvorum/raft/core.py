@@ -472,9 +472,8 @@ def quiet_ticks(state: State) -> int:
 
 def _leader_quiet_ticks(state: State) -> int:
     reads = state.reads
-    # None means that all were contacted.
-    awaits_witnesses = reads.checking and reads.witnesses is not None
-    if awaits_witnesses or state.transfer is not None or state.membership.heirs:
+    may_extend_round = reads.checking and reads.quorum_peers is not None
+    if may_extend_round or state.transfer is not None or state.membership.learners_to_promote:
         return 1
     commit = state.log.commit
     for progress in state.progress.values():

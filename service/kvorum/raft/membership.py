@@ -18,7 +18,7 @@ from typing import assert_never
 
 import msgspec
 from msgspec import UNSET, Struct, UnsetType
-from msgspec.structs import asdict, replace
+from msgspec.structs import replace
 
 from kvorum.raft.types import Entry, EntryKind, Index, NodeId
 
@@ -41,8 +41,8 @@ def added_at_index(node: NodeId) -> Index:
 class Membership(Struct, frozen=True, forbid_unknown_fields=True):
     """The members of the cluster by role, each in a stable order.
 
-    ``outgoing`` holds the previous voters during joint consensus, and is empty otherwise. ``heirs``
-    are the learners that were added as voters, or replace a voter whose disk was lost. The leader
+    ``outgoing`` holds the previous voters during joint consensus, and is empty otherwise.
+    ``learners_to_promote`` were added as voters, or replace a voter whose disk was lost. The leader
     promotes them once they have caught up. ``moved`` pairs the address in a member's id with the
     one to dial instead. It is not encoded while it is unset, because it needs format level 8.
     """
@@ -50,7 +50,7 @@ class Membership(Struct, frozen=True, forbid_unknown_fields=True):
     voters: tuple[NodeId, ...]
     outgoing: tuple[NodeId, ...] = ()
     learners: tuple[NodeId, ...] = ()
-    heirs: tuple[NodeId, ...] = ()
+    learners_to_promote: tuple[NodeId, ...] = msgspec.field(default=(), name="heirs")  # as stored
     moved: tuple[tuple[str, str], ...] | UnsetType = UNSET
 
     @property
@@ -95,7 +95,13 @@ class Membership(Struct, frozen=True, forbid_unknown_fields=True):
 
     def describe(self) -> str:
         """Return a one-line description for logs."""
-        roles = asdict(self) | {"moved": [f"{old} to {new}" for old, new in self.moves.items()]}
+        roles: dict[str, Sequence[str]] = {
+            "voters": self.voters,
+            "outgoing": self.outgoing,
+            "learners": self.learners,
+            "to promote": self.learners_to_promote,
+            "moved": [f"{old} to {new}" for old, new in self.moves.items()],
+        }
         return "; ".join(f"{role} {', '.join(ids)}" for role, ids in roles.items() if ids)
 
 
@@ -189,8 +195,14 @@ def _check_free(membership: Membership, address: str, wanted_by: NodeId | None =
 def _add(membership: Membership, address: str, index: Index, *, promote: bool) -> Membership:
     _check_free(membership, address)
     learner = new_member_id(address, index)
-    heirs = (*membership.heirs, learner) if promote else membership.heirs
-    return replace(membership, learners=(*membership.learners, learner), heirs=heirs)
+    return _with_learner(membership, learner, promote=promote)
+
+
+def _with_learner(membership: Membership, learner: NodeId, *, promote: bool) -> Membership:
+    added = replace(membership, learners=(*membership.learners, learner))
+    if not promote:
+        return added
+    return replace(added, learners_to_promote=(*membership.learners_to_promote, learner))
 
 
 def _move(membership: Membership, node: NodeId, address: str) -> Membership:
@@ -210,7 +222,7 @@ def _promote(membership: Membership, node: NodeId) -> Membership:
         voters=(*membership.voters, node),
         outgoing=membership.voters,
         learners=_without(membership.learners, node),
-        heirs=_without(membership.heirs, node),
+        learners_to_promote=_without(membership.learners_to_promote, node),
     )
 
 
@@ -219,7 +231,7 @@ def _remove(membership: Membership, node: NodeId) -> Membership:
         return replace(
             membership,
             learners=_without(membership.learners, node),
-            heirs=_without(membership.heirs, node),
+            learners_to_promote=_without(membership.learners_to_promote, node),
         )
     if node not in membership.voters:
         raise ChangeRejected(f"{node} is not a member")
@@ -230,12 +242,9 @@ def _remove(membership: Membership, node: NodeId) -> Membership:
 
 
 def _replace(membership: Membership, node: NodeId, index: Index) -> Membership:
-    left = _remove(membership, node)
-    new = new_member_id(address_of(node), index)
-    inherits = node in membership.voters or node in membership.heirs
-    return replace(
-        left, learners=(*left.learners, new), heirs=(*left.heirs, new) if inherits else left.heirs
-    )
+    replacement = new_member_id(address_of(node), index)
+    promote = node in membership.voters or node in membership.learners_to_promote
+    return _with_learner(_remove(membership, node), replacement, promote=promote)
 
 
 def _without(nodes: tuple[NodeId, ...], node: NodeId) -> tuple[NodeId, ...]:

@@ -7,10 +7,10 @@ instead (``State.visible_index``).
 
 Those heartbeats are most of the cost of a read, so there are two optimizations:
 
-* A round contacts only its *witnesses*, the voters that were the first to acknowledge an earlier
-  round. All voters are contacted with each periodic heartbeat, and whenever the witnesses are
-  slow, and the first to respond become the new witnesses. This selects the nearest voters, and a
-  failed witness delays reads only once, by a few ticks.
+* A round contacts only the read quorum peers: the voters that were the first to acknowledge an
+  earlier round. All voters are contacted with each periodic heartbeat, and whenever those peers
+  are slow, and the first to respond take their place. This selects the nearest voters, and the
+  failure of one of them delays reads only once, by a few ticks.
 * A follower's ReadIndex request counts as its acknowledgement, because it was sent in the leader's
   term after the reads arrived. With three voters, no round is needed at all.
 """
@@ -20,8 +20,8 @@ from kvorum.raft.messages import ReadIndex
 from kvorum.raft.state import State
 from kvorum.raft.types import ReadRequest
 
-WITNESS_TIMEOUT_TICKS = 2
-"""How long a round waits for its witnesses. Two ticks guarantee that one full tick has passed."""
+QUORUM_PEERS_TIMEOUT_TICKS = 2
+"""How long a round waits for the read quorum peers. Two ticks include at least one full tick."""
 
 
 def start_round(state: State) -> None:
@@ -36,13 +36,13 @@ def start_round(state: State) -> None:
 def tick(state: State) -> None:
     """Advance the ReadIndex round's timer, and on timeout extend the round to all voters.
 
-    A round first contacts only a subset of the voters, the witnesses.
+    A round first contacts only the read quorum peers.
     """
     reads = state.reads
     if reads.checking:
         reads.waited_ticks += 1
-        if reads.waited_ticks >= WITNESS_TIMEOUT_TICKS:
-            reads.witnesses = None
+        if reads.waited_ticks >= QUORUM_PEERS_TIMEOUT_TICKS:
+            reads.quorum_peers = None
 
 
 def confirm(state: State) -> None:
@@ -57,9 +57,9 @@ def confirm(state: State) -> None:
     progress = state.progress
     if not is_majority(state.quorums, lambda v: progress[v].round_acked >= reads.round):
         return
-    if reads.witnesses is None:
+    if reads.quorum_peers is None:
         first = (peer for peer in state.voting_peers if progress[peer].round_acked == reads.round)
-        reads.witnesses = frozenset(first)
+        reads.quorum_peers = frozenset(first)
     index, requests = reads.confirm()
     for request in requests:
         state.respond_to_read(request, index)

@@ -113,7 +113,8 @@ def _require_majorities(state: State, membership: Membership) -> None:
 
     quorums = quorums_of(membership, state.node)  # the incoming quorum, then the current one
     awaited = [
-        each.needed - each.includes_self - sum(map(is_ready, each.others)) for each in quorums
+        quorum.needed - quorum.includes_self - sum(map(is_ready, quorum.others))
+        for quorum in quorums
     ]
     if not is_majority(quorums, is_active) or awaited[0] > max(awaited[-1], 0):
         voters = dict.fromkeys(voter for voters in membership.majorities for voter in voters)
@@ -162,6 +163,6 @@ def promote_replacements(state: State) -> None:
     """Promote the learners that are to become voters, once they have registered and caught up."""
     if state.transfer is not None or state.is_resigning:
         return
-    for heir in state.membership.heirs:
-        if state.is_introduced(heir) and _is_caught_up(state, state.progress[heir]):
-            propose(state, encode_change(Promote(heir)))
+    for learner in state.membership.learners_to_promote:
+        if state.is_introduced(learner) and _is_caught_up(state, state.progress[learner]):
+            propose(state, encode_change(Promote(learner)))

@@ -86,7 +86,7 @@ def tick(state: State) -> None:
             progress.expect(state.log.last_index)
         if progress.snapshot is not None:
             compaction.tick(state, peer, progress)
-    if state.membership.heirs:
+    if state.membership.learners_to_promote:
         reconfiguration.promote_replacements(state)
     transfer.tick(state)
     if state.election_elapsed >= timeout:
@@ -193,7 +193,7 @@ def heartbeat(state: State) -> None:
     In the Probe state, a heartbeat acts as a probe without entries. It recovers from a lost probe
     without resending entries to a node that may be down.
     """
-    state.reads.witnesses = None
+    state.reads.quorum_peers = None
     for progress in state.progress.values():
         progress.due = True
 
@@ -268,8 +268,8 @@ def is_quorum_active(state: State) -> bool:
     """Return whether a majority of every quorum has responded since the last call (§6.2)."""
     progress = state.progress
     is_active = is_majority(state.quorums, lambda voter: progress[voter].recent_active)
-    for one in progress.values():
-        one.recent_active = False
+    for follower in progress.values():
+        follower.recent_active = False
     return is_active
 
 

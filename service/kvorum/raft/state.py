@@ -60,11 +60,11 @@ class ReadQueue:
         self.checking: list[ReadRequest] = []  # wait for a quorum to confirm the current round
         self._index = Index(0)
         self.waited_ticks = 0  # the age of the current round
-        self.witnesses: frozenset[NodeId] | None = None  # the peers to contact; None means all
+        self.quorum_peers: frozenset[NodeId] | None = None  # the peers to contact; None means all
 
     def asks(self, peer: NodeId) -> bool:
         """Return whether ``peer`` must be sent a heartbeat to confirm a new ReadIndex round."""
-        return self.witnesses is None or peer in self.witnesses
+        return self.quorum_peers is None or peer in self.quorum_peers
 
     def add(self, request: ReadRequest) -> None:
         self.forming.append(request)
@@ -268,7 +268,9 @@ class State:
     def refresh_progress(self) -> None:
         """Track the progress of every peer, including those whose removal is uncommitted."""
         known = self.memberships.since(self.log.commit)
-        members = dict.fromkeys(m for one in reversed(known) for m in one.peers_of(self.node))
+        members = dict.fromkeys(
+            peer for membership in reversed(known) for peer in membership.peers_of(self.node)
+        )
         before = self.progress
         self.progress = {peer: before.get(peer) or self._new_progress() for peer in members}
         for peer in before.keys() - members.keys():

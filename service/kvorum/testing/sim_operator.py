@@ -41,7 +41,7 @@ class Operator:
         present = [m.node.id for m in self._cluster.machines if m.node is not None]
         return (
             not decided.is_joint
-            and not decided.heirs
+            and not decided.learners_to_promote
             and sorted(present) == sorted(decided.members)
         )
 

@@ -123,9 +123,13 @@ def message_bytes(message: Message) -> int:
 
 
 def _membership_bytes(membership: Membership) -> int:
-    lists: tuple[tuple[str, ...], ...]
-    lists = (membership.voters, membership.outgoing, membership.learners, membership.heirs)
-    lists += tuple(membership.moves.items())
+    lists: list[tuple[str, ...]] = [
+        membership.voters,
+        membership.outgoing,
+        membership.learners,
+        membership.learners_to_promote,
+    ]
+    lists.extend(membership.moves.items())
     return sum(
         _NAME_OVERHEAD_BYTES + _CHARACTER_BYTES * len(name) for names in lists for name in names
     )
@@ -186,7 +190,7 @@ def _encode_install(message: InstallSnapshot) -> pb.InstallSnapshot:
             voters=membership.voters,
             outgoing=membership.outgoing,
             learners=membership.learners,
-            heirs=membership.heirs,
+            heirs=membership.learners_to_promote,
             moved=membership.moves,
         ),
         sizeBytes=snapshot.size_bytes,
@@ -468,11 +472,11 @@ def _snapshot(wire: pb.Snapshot) -> Snapshot:
     roles = wire.membership
     if not roles.voters:
         malformed("a membership without voters")
-    voters, outgoing, learners, heirs = [
+    voters, outgoing, learners, to_promote = [
         tuple(map(member_id, ids))
         for ids in (roles.voters, roles.outgoing, roles.learners, roles.heirs)
     ]
-    membership = Membership(voters, outgoing, learners, heirs).with_moves(roles.moved)
+    membership = Membership(voters, outgoing, learners, to_promote).with_moves(roles.moved)
     return Snapshot(last, membership, wire.sizeBytes, wire.checksum)
 
 

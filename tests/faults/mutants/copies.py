@@ -149,7 +149,7 @@ COPIES = (
     _mutant(
         "repairs-overlap",
         "a second member is replaced before the first has caught up",
-        Edit(MembershipChanges, "replace_lost_member", "if is_repair and", "if False and"),
+        Edit(MembershipChanges, "replace_lost_member", "= is_repair and", "= False and"),
     ),
     _mutant(
         "state-check-waits-for-writes",

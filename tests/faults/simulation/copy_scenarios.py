@@ -319,7 +319,9 @@ async def damage_while_a_replaced_voter_is_down(scene):
     former = second.member
     scene.damage_log(first)
     scene.cluster.start(first)
-    await scene.until(lambda: scene.cluster.membership.heirs, "the first voter is replaced")
+    await scene.until(
+        lambda: scene.cluster.membership.learners_to_promote, "the first voter is replaced"
+    )
     first.crash(power=False)
     scene.damage_log(second)
     scene.cluster.start(second)

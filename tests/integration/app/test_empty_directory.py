@@ -11,7 +11,7 @@ from kvorum.transport.hello import RejectionKind
 from tests.integration.app.connected_node import running_node
 from tests.support.transport.parties import FIRST, ONE, THREE, TWO, Party
 
-HEIR = NodeId(f"{THREE}#4")
+REPLACEMENT = NodeId(f"{THREE}#4")
 STAMP = Stamp(1, 100_000, 3600)
 WRITES = 3000  # Enough for several driver iterations.
 
@@ -29,12 +29,12 @@ def a_log() -> list[Entry]:
     add(EntryKind.NOOP, b"")
     apply(Introduce("i1", ONE, "uid-1", "Node-1"))
     apply(Introduce("i2", TWO, "uid-2", "Node-2"))
-    replaced = Membership((ONE, TWO), learners=(HEIR,), heirs=(HEIR,))
+    replaced = Membership((ONE, TWO), learners=(REPLACEMENT,), learners_to_promote=(REPLACEMENT,))
     add(EntryKind.MEMBERSHIP, encode_membership(replaced))
     for number in range(WRITES):
         apply(Put(f"p{number}", b"k", b"1", 0))
-    apply(Introduce("i3", HEIR, "uid-3", "Node-3"))
-    add(EntryKind.MEMBERSHIP, encode_membership(Membership((ONE, TWO, HEIR))))
+    apply(Introduce("i3", REPLACEMENT, "uid-3", "Node-3"))
+    add(EntryKind.MEMBERSHIP, encode_membership(Membership((ONE, TWO, REPLACEMENT))))
     return entries
 
 

@@ -52,16 +52,16 @@ async def test_a_replacement_is_no_voter_and_not_ready_before_its_introduction()
         await asyncio.sleep(1)
         cluster[leader].member.driver.membership_changes.replace_lost_member(lost)
         await cluster.until(lambda: lost not in cluster[leader].core.membership.members)
-        heir = cluster[leader].core.membership.at_address(lost)
-        assert heir is not None
-        cluster.network.hold(lambda m: isinstance(m, Propose) and m.sender == heir)
-        await cluster.start(heir)
+        replacement = cluster[leader].core.membership.at_address(lost)
+        assert replacement is not None
+        cluster.network.hold(lambda m: isinstance(m, Propose) and m.sender == replacement)
+        await cluster.start(replacement)
         await _is_caught_up(cluster)
-        assert heir in cluster[leader].core.membership.heirs
-        assert not cluster[heir].service.is_ready()[0]
+        assert replacement in cluster[leader].core.membership.learners_to_promote
+        assert not cluster[replacement].service.is_ready()[0]
         cluster.network.release()
-        await cluster.until(lambda: cluster[heir].service.is_ready()[0])
+        await cluster.until(lambda: cluster[replacement].service.is_ready()[0])
         membership = cluster[leader].core.membership
-        assert (heir in membership.voters, membership.is_joint) == (True, False)
+        assert (replacement in membership.voters, membership.is_joint) == (True, False)
         cluster.crash(other)
-        await write(cluster, heir, b"k", b"1", "w")
+        await write(cluster, replacement, b"k", b"1", "w")

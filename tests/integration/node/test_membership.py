@@ -199,7 +199,7 @@ async def test_an_older_format_promotes_new_voters_but_cannot_move_members() -> 
         await cluster.until(lambda: cluster[leader].core.membership.at_address("n9"))
         adding.cancel()  # The client disconnects.
         new = cluster[leader].core.membership.learners[-1]
-        assert not cluster[leader].core.membership.heirs
+        assert not cluster[leader].core.membership.learners_to_promote
         await cluster.until(lambda: cluster[leader].core.state.pending_change_index is None)
         await cluster.start(new)
         await cluster.until(lambda: new in cluster[leader].core.membership.voters)

@@ -419,7 +419,7 @@ class FakeService(KvService):
             member=member,
             name=name,
             address=self.membership.peer_address(member),
-            will_vote=member in self.membership.heirs,
+            will_vote=member in self.membership.learners_to_promote,
             role="voter" if self.membership.is_voter(member) else "learner",
             is_leader=bool(name) and name == self.leader_id,
             active=bool(name) if known else None,

@@ -139,7 +139,7 @@ async def test_a_member_added_as_a_voter_needs_no_promotion() -> None:
     node = FakeService()
     added = await add(node, "http://localhost:8004", learner=False)
     assert (added.member.isLearner, added.member.name) == (False, "")
-    assert node.membership.heirs == node.membership.learners != ()
+    assert node.membership.learners_to_promote == node.membership.learners != ()
 
 
 async def test_member_urls_show_which_ports_use_tls() -> None:

@@ -72,7 +72,7 @@ async def test_a_leader_that_is_still_replaying_its_log_is_not_ready() -> None:
 @pytest.mark.parametrize(
     ("membership", "ready"),
     [
-        (Membership((OTHER, THIRD), learners=(SELF,), heirs=(SELF,)), False),
+        (Membership((OTHER, THIRD), learners=(SELF,), learners_to_promote=(SELF,)), False),
         (Membership((OTHER, THIRD, SELF), outgoing=(OTHER, THIRD)), False),
         (Membership((OTHER, THIRD, SELF)), True),
         (Membership((OTHER, SELF), outgoing=(OTHER, SELF, THIRD)), True),

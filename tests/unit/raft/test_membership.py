@@ -1,5 +1,6 @@
 """The membership history as the log changes, and quorum arithmetic."""
 
+import msgspec
 import pytest
 
 from kvorum.raft.membership import (
@@ -100,9 +101,9 @@ def changed(*changes: Change) -> Membership:
 
 
 def test_a_move_outlasts_other_changes_and_the_replacement_of_the_member() -> None:
-    heir = NodeId("a:1#b")
-    membership = changed(Move(A, "x:2"), Replace(A), Promote(heir))
-    assert (membership.peer_address(heir), membership.peer_address(B)) == ("x:2", "b:1")
+    replacement = NodeId("a:1#b")
+    membership = changed(Move(A, "x:2"), Replace(A), Promote(replacement))
+    assert (membership.peer_address(replacement), membership.peer_address(B)) == ("x:2", "b:1")
     assert decode_membership(encode_membership(membership)) == membership
     assert "moved a:1 to x:2" in membership.describe()
 
@@ -119,3 +120,9 @@ def test_both_addresses_of_a_moved_member_are_taken(second: Change) -> None:
 def test_older_formats_are_written_while_no_member_has_moved(second: Change) -> None:
     assert b"moved" not in encode_membership(changed(Move(A, "x:2"), second))
     assert b"promote" not in encode_change(AddLearner("c:1"))
+
+
+def test_learners_to_promote_keep_their_stored_field_name() -> None:
+    stored = {"voters": [A], "outgoing": [], "learners": [B], "heirs": [B]}
+    membership = Membership((A,), learners=(B,), learners_to_promote=(B,))
+    assert msgspec.msgpack.decode(encode_membership(membership)) == stored

@@ -88,7 +88,7 @@ memberships = st.builds(
     voters=st.lists(members, min_size=1, max_size=4).map(tuple),
     outgoing=lists,
     learners=lists,
-    heirs=lists,
+    learners_to_promote=lists,
 ).flatmap(
     lambda membership: st.sampled_from(
         (membership, membership.with_moves({address_of(membership.voters[0]): "moved:1"}))

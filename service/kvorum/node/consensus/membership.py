@@ -238,9 +238,10 @@ class MembershipChanges:
             _log.warning("cannot replace %s yet", what, extra={"peer": member, "why": str(why)})
 
         membership, followers = self._core.membership, self._core.state.progress
-        for heir in membership.heirs if is_repair and member in membership.voters else ():
-            if followers[heir].silent_ticks * self._options.tick_s < _SILENCE_S_MAX:
-                failed(f"voters are repaired one at a time, and {heir} has not caught up")
+        repairs_voter = is_repair and member in membership.voters
+        for learner in membership.learners_to_promote if repairs_voter else ():
+            if followers[learner].silent_ticks * self._options.tick_s < _SILENCE_S_MAX:
+                failed(f"voters are repaired one at a time, and {learner} has not caught up")
                 return
         _log.warning("replacing %s", what, extra={"peer": member})
         self._propose_internally(Replace(member), member, f"replaced {what} with a learner", failed)

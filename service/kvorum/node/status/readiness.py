@@ -221,4 +221,4 @@ class Readiness:
         """
         node, members = self._raft.node, self._raft.membership
         is_incoming = members.is_joint and node not in members.outgoing and node in members.voters
-        return is_incoming or node in members.heirs
+        return is_incoming or node in members.learners_to_promote

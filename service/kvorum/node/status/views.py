@@ -159,7 +159,7 @@ def members_view(
             active=active,
             match_index=match,
             lag=lag,
-            will_vote=member in membership.heirs,
+            will_vote=member in membership.learners_to_promote,
         )
 
     views = tuple(map(view, membership.members))

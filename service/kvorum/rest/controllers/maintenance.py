@@ -7,7 +7,7 @@ from typing import Annotated, Any, ClassVar, assert_never
 from litestar import Controller, get, post
 from litestar.connection import ASGIConnection
 from litestar.params import JSONBody
-from msgspec import UNSET, Raw, UnsetType, convert
+from msgspec import UNSET, Raw, UnsetType
 
 from kvorum.errors import Compacted, InvalidRequest
 from kvorum.mvcc import commands
@@ -273,7 +273,12 @@ async def _chunks(backup: Backup) -> AsyncGenerator[bytes, None]:
 def _log_items(entry: LogEntry) -> list[LogItem]:
     membership: LogMembership | UnsetType = UNSET
     if entry.membership is not None:
-        membership = convert(entry.membership, LogMembership, from_attributes=True)
+        membership = LogMembership(
+            voters=list(entry.membership.voters),
+            outgoing=list(entry.membership.outgoing),
+            learners=list(entry.membership.learners),
+            heirs=list(entry.membership.learners_to_promote),
+        )
     logged: list[LogCommand | None] = [_log_command(command) for command in entry.commands]
     return [
         LogItem(entry.index, entry.term, entry.committed, command, membership)

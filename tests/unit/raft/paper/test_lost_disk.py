@@ -61,7 +61,7 @@ def test_a_replacement_is_promoted_only_once_its_data_directory_is_known() -> No
     introduced: set[NodeId] = set()
     voters = (node_id(1), node_id(2))
     leader = make_core(
-        membership=Membership(voters, learners=(LEARNER,), heirs=(LEARNER,)),
+        membership=Membership(voters, learners=(LEARNER,), learners_to_promote=(LEARNER,)),
         is_introduced=introduced.__contains__,
     )
     elect(leader)

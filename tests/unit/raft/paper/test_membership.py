@@ -460,11 +460,13 @@ def test_a_voter_that_lost_its_disk_is_replaced_by_a_learner_that_inherits_its_v
     cluster.settle()
     entry = cluster[1].receipts[late]
     assert entry is not None
-    heir = NodeId(f"3#{entry.index:x}")
-    assert cluster[1].running.membership == Membership(ids(1, 2), learners=(heir,), heirs=(heir,))
+    replacement = NodeId(f"3#{entry.index:x}")
+    assert cluster[1].running.membership == Membership(
+        ids(1, 2), learners=(replacement,), learners_to_promote=(replacement,)
+    )
     cluster.join(3)
     for _ in range(3 * HEARTBEAT_TICKS):
         cluster.tick()
         cluster.settle()
-    assert cluster[3].running.membership == Membership((*ids(1, 2), heir))
+    assert cluster[3].running.membership == Membership((*ids(1, 2), replacement))
     assert cluster[3].data == [b"x"]

@@ -134,11 +134,11 @@ def test_a_lost_read_round_is_repeated_with_the_next_heartbeat() -> None:
     assert {q.round for q in drain(leader).of(AppendEntries)} == {1}
 
 
-def confirmed_leader(*witnesses: int) -> Core:
-    """Return a leader whose first read round ``witnesses`` confirmed. No heartbeat is due."""
+def confirmed_leader(*peers: int) -> Core:
+    """Return a leader whose first read round ``peers`` confirmed. No heartbeat is due."""
     leader = reading_leader(voters=5, heartbeat_ticks=5)
     ask(leader, 1)
-    for sender in witnesses:
+    for sender in peers:
         feed(leader, ack(sender, term=1, match=1, read_round=1))
     return leader
 
@@ -164,7 +164,7 @@ def test_an_ack_from_any_follower_confirms_a_round() -> None:
 
 
 def test_a_delayed_round_is_sent_to_all_followers() -> None:
-    """A slow or dead witness delays reads for two ticks and is then replaced."""
+    """A slow or dead quorum peer delays reads for two ticks and is then replaced."""
     leader = confirmed_leader(5, 3)
     ask(leader, 2)
     leader.tick()
@@ -186,7 +186,7 @@ def test_each_round_has_its_own_timeout() -> None:
 
 
 def test_each_heartbeat_reselects_the_preferred_followers() -> None:
-    """Otherwise a witness that is just fast enough would be used indefinitely."""
+    """Otherwise a quorum peer that is just fast enough would be used indefinitely."""
     leader = confirmed_leader(5, 3)
     for _ in range(5):
         leader.tick()
@@ -232,7 +232,7 @@ def test_a_reading_follower_outside_the_round_also_gets_the_commit_index() -> No
 
 
 def test_a_notice_does_not_replace_the_heartbeat_of_a_round() -> None:
-    """A notice gets no response, so its recipient is still asked if the witnesses are silent."""
+    """A notice gets no response, so its recipient is still asked if the others are silent."""
     leader = confirmed_leader(5, 3)
     leader.propose(Ticket(9), b"x")
     drain(leader)
@@ -240,7 +240,7 @@ def test_a_notice_does_not_replace_the_heartbeat_of_a_round() -> None:
     leader.read_index(Ticket(8))
     leader.announce_commit()
     assert [each.to for each in drain(leader).of(AppendEntries) if each.is_notice] == ["2", "4"]
-    leader.state.reads.witnesses = None
+    leader.state.reads.quorum_peers = None
     asked = [(each.to, each.is_notice) for each in drain(leader).of(AppendEntries)]
     assert asked == [("2", False), ("4", False)]
 
