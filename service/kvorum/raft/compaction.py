@@ -77,6 +77,7 @@ def ensure_snapshot(state: State, peer: NodeId, progress: Progress) -> None:
     progress.send_snapshot(snapshot)
     if snapshot is None:
         return
+    assert snapshot.last.index >= progress.next, "the snapshot covers the follower's next entry"
     what = f"up to index {snapshot.last.index}, {snapshot.size_bytes} bytes"
     state.emit(EventKind.SEND_SNAPSHOT, peer, what)
     _request_chunk(state, peer, progress)

@@ -38,6 +38,7 @@ def on_timeout_now(state: State) -> None:
 
 def pre_campaign(state: State) -> None:
     """Become a pre-candidate, and ask the voters whether they would elect this node (§9.6)."""
+    assert state.role is not Role.LEADER, "a leader does not campaign (Figure 3.3)"
     if state.role is Role.CANDIDATE:
         state.earlier_votes = state.votes
     state.role = Role.PRE_CANDIDATE
@@ -60,6 +61,7 @@ def campaign(state: State, *, transfer: bool = False) -> None:
     The requests are sent, and the node's own vote is counted, only once that vote is durable.
     Otherwise a crash could erase a vote that had already helped to elect a leader (§3.8).
     """
+    assert state.role is not Role.LEADER, "a leader does not campaign (Figure 3.3)"
     state.role = Role.CANDIDATE
     state.term = Term(state.term + 1)
     state.vote = state.node
@@ -81,6 +83,7 @@ def on_durable(state: State, hard_state: HardState) -> None:
 
     After a slow sync, the election timer restarts, because the election only starts now.
     """
+    assert state.durable.term <= hard_state.term <= state.term, "terms are saved in order"
     was_slow = state.delays.election_ticks or state.election_elapsed >= state.election_timeout
     if was_slow and state.is_persisting_vote:
         state.restart_election_timer(is_contested=True)

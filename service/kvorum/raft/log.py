@@ -87,6 +87,7 @@ class RaftLog:
         """
         start = first - 1 - self._offset
         assert start >= 0, "the entries have been compacted"
+        assert first <= self.last_index + 1, "the entries are beyond the end of the log"
         if first >= self.last_index:
             return tuple(self._entries[start:])
         end, size = start, 0
@@ -124,6 +125,7 @@ class RaftLog:
         message added. Returns the index of the first removed entry, or None if none was removed.
         """
         assert prev >= self._offset, "compacted entries cannot be replaced"
+        assert prev <= self.last_index, "the consistency check has found the previous entry"
         removed = None
         for entry in entries:
             if entry.index <= self.last_index:
@@ -219,6 +221,7 @@ class RaftLog:
         At most ``limit`` entries and ``bytes_max`` bytes are returned, but the first entry may
         exceed ``bytes_max``.
         """
+        assert self._offset <= self.applied <= self.commit, "only committed entries are applied"
         start = end = self.applied - self._offset
         commit, size = self.commit - self._offset, 0
         while end < commit and end - start < limit:

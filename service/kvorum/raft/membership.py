@@ -335,6 +335,7 @@ class MembershipHistory:
 
     def truncate(self, first: Index) -> None:
         """Drop the memberships at or after index ``first``."""
+        assert first > self._known[0][0], "the membership at the log's base is committed"
         while self.latest_index >= first:
             self._known.pop()
 

@@ -134,6 +134,7 @@ class Progress:
 
     def sent(self, last: Index, size_bytes: int) -> None:
         """Record that entries up to index ``last`` were sent to this follower."""
+        assert self.may_send_entries(), "flow control must allow the message"
         if self.state is ProgressState.PROBE:
             self.waiting = True
             return

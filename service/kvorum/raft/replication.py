@@ -28,6 +28,8 @@ SMALL_ENTRY_FRACTION = 512
 
 def become_leader(state: State) -> None:
     """Become the leader, and append a no-op so that entries of earlier terms commit (§3.6.2)."""
+    assert state.role in (Role.CANDIDATE, Role.PRE_CANDIDATE), "only a campaign elects (Figure 3.3)"
+    assert state.vote == state.node, "a leader has voted for itself in its term (§3.4)"
     state.role = Role.LEADER
     state.leader = state.node
     state.votes, state.earlier_votes = {}, {}
@@ -241,6 +243,7 @@ def advance_commit(state: State) -> None:
 
     Entries of earlier terms must not be committed by counting replicas (§3.6.2, Figure 3.7).
     """
+    assert state.role is Role.LEADER, "only a leader counts replicas"
     log = state.log
     index = _quorum_match(state, state.quorums[0])
     for quorum in state.quorums[1:]:

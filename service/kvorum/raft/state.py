@@ -85,6 +85,7 @@ class ReadQueue:
 
     def confirm(self) -> tuple[Index, Sequence[ReadRequest]]:
         """End the ReadIndex round that a quorum confirmed. Return its read index and requests."""
+        assert self.checking, "a round must be in progress"
         confirmed, self.checking = self.checking, []
         return self._index, confirmed
 
@@ -178,6 +179,7 @@ class State:
 
     def append_entry(self, kind: EntryKind, data: bytes) -> EntryId:
         """Append a new entry to the leader's log. ``replication.flush`` sends it later."""
+        assert self.role is Role.LEADER, "only a leader creates entries (§3.5)"
         entry = Entry(self.term, Index(self.log.last_index + 1), kind, data)
         self.log.append(entry)
         if kind is EntryKind.MEMBERSHIP and self.memberships.add(entry):
@@ -190,6 +192,7 @@ class State:
         If a membership entry is truncated, the previous membership applies again (§4.1). Raises
         ``ValueError`` if this release cannot read a new membership.
         """
+        assert self.role is Role.FOLLOWER, "a leader never overwrites its log (Figure 3.2)"
         removed = self.log.splice(prev, entries)
         if removed is not None and self.memberships.latest_index >= removed:
             self.memberships.truncate(removed)
@@ -208,6 +211,8 @@ class State:
 
     def commit_to(self, index: Index) -> None:
         """Set the commit index, and handle any membership change that it commits."""
+        assert index >= self.log.commit, "the commit index never decreases (Figure 3.1)"
+        assert index <= self.log.last_index, "only entries in the log can be committed"
         self.log.commit = index
         if self.pending_change_index is not None and self.pending_change_index <= index:
             self.on_membership_committed()
@@ -288,10 +293,12 @@ class State:
 
     def send(self, message: Message) -> None:
         """Queue a message that does not depend on unsaved state, and can be sent immediately."""
+        assert message.to != self.node, "a node sends no messages to itself"
         self.messages.append(message)
 
     def send_after_sync(self, message: Message) -> None:
         """Queue a message that must wait until the term, vote and log are durable (§3.8)."""
+        assert message.to != self.node, "a node sends no messages to itself"
         if self.messages_after_sync and isinstance(message, AppendResponse) and message.success:
             self._supersede_acknowledgement(message)
         self.messages_after_sync.append(message)
@@ -383,6 +390,7 @@ class State:
     def become_follower(self, term: Term, leader: NodeId | None, reason: str) -> None:
         """Become a follower in ``term``, stepping down if necessary. ``leader`` may be unknown."""
         assert term >= self.term, "terms never go back"
+        assert leader != self.node, "a node does not follow itself"
         if self.role is Role.LEADER:
             self._clear_leadership(reason)
         if term > self.term:

@@ -297,6 +297,8 @@ REQUESTS = (
                 "commit, size = self.commit -",
                 "commit, size = self.last_index -",
             ),
+            # Disable the core's own assertion, so that the kits' checks must find the bug.
+            Edit(RaftLog, "take_committed", "assert self._offset", "assert True or self._offset"),
         ),
     ),
     Mutant(
