@@ -10,26 +10,26 @@ from kvorum.restore import load as restore_backup
 from tests.faults.mutants.mutant import Edit, Mutant
 
 
-def _mutant(name: str, story: str, edit: Edit) -> Mutant:
-    return Mutant(name, story, ("backups",), (edit,))
+def _mutant(name: str, description: str, edit: Edit) -> Mutant:
+    return Mutant(name, description, ("backups",), (edit,))
 
 
 BACKUPS = (
     _mutant(
-        "newest-by-clock",
-        "of several histories, the one with the latest file is the newest state",
+        "latest-timeline-by-clock",
+        "of several timelines, a restore chooses the one with the latest timestamp",
         Edit(
             choice, "choose", "tips_of(timelines)", "[max(timelines, key=lambda t: t.end.time_ms)]"
         ),
     ),
     _mutant(
-        "superseded-though-it-went-on",
-        "a restore hides a cluster that kept running after it",
+        "continued-timeline-superseded",
+        "a restore supersedes a timeline whose cluster kept running after it",
         Edit(Timeline, "supersedes", ">= other.end.index", ">= 0"),
     ),
     _mutant(
-        "retention-of-any-history",
-        "a restored cluster deletes the chains of the one that it came from",
+        "retention-crosses-timelines",
+        "a restored cluster deletes the backup chains of its source cluster",
         Edit(
             Follower,
             "_expired",
@@ -44,36 +44,36 @@ BACKUPS = (
     ),
     _mutant(
         "recreated-cluster-continued",
-        "a cluster with the same ID and enough revisions continues the old one's changes",
+        "a recreated cluster with the same ID and enough revisions continues the old backup chain",
         Edit(Feed, "_fetch_after", "is_uninterrupted or is_proven", "True"),
     ),
     _mutant(
-        "restore-unrelated",
-        "a restored cluster's users are not looked at by --latest-users",
+        "latest-users-ignores-descendants",
+        "--latest-users ignores the users of related timelines, such as a restored cluster's",
         Edit(Archive, "_latest_users", "one.ancestry & ancestry", "one is restored"),
     ),
     _mutant(
-        "clock-steps-unnoticed",
-        "a step of the clock does not start a new series",
+        "clock-step-not-detected",
+        "a clock step does not start a new series",
         Edit(Feed, "poll", "<= TOLERANCE_MS", "<= 10**9"),
     ),
     _mutant(
         "outage-time-guessed",
-        "a write from before an outage counts as made after it",
+        "a write from before an outage is treated as made after it",
         Edit(Archive, "restore", "earliest_ms < request.time_ms - TOLERANCE_MS", "False"),
     ),
     _mutant(
-        "newest-before-a-hole",
-        "the end of the last chain is the newest state, although later changes exist",
+        "latest-state-before-gap",
+        "the end of the last chain is restored as the latest state, although later changes exist",
         Edit(choice, "_to_end", "if following and", "if False and"),
     ),
     _mutant(
-        "status-ignores-the-newest",
-        "status does not check that the newest state can be restored",
+        "status-skips-latest-state",
+        "the backup status does not check that the latest state can be restored",
         Edit(Archive, "problems", "sorted({one.end.prefix for one in timelines})", "()"),
     ),
     _mutant(
-        "revisions-from-the-point",
+        "restore-reuses-revisions",
         "a restored cluster ignores the highest revision that clients have seen",
         Edit(restore_backup, "first_revision", "highest_revision + bump_revision", "bump_revision"),
     ),
@@ -83,8 +83,8 @@ BACKUPS = (
         Edit(Writer, "merge", "encode_merged(members)", "encode_merged(members[1:])"),
     ),
     _mutant(
-        "gap-starts-a-history",
-        "a cluster's own mark is ignored after a gap",
+        "gap-starts-timeline",
+        "after a gap, a cluster is not matched to its own timeline",
         Edit(timelines, "identify", "for one in reversed(own):", "for one in ():"),
     ),
 )

@@ -26,7 +26,7 @@ CONNECTIONS = (
     ),
     Mutant(
         "abandoned-fast-write-applied",
-        "the fast path keeps a write whose client has disconnected",
+        "the fast path applies a write whose client has disconnected",
         ("abandoned",),
         (Edit(FastRequest, "done", " or self._is_cancelled", ""),),
     ),
@@ -38,7 +38,7 @@ CONNECTIONS = (
     ),
     Mutant(
         "abandoned-grpc-write-applied",
-        "the etcd port keeps a write whose call was cancelled",
+        "the etcd API applies a write whose call was cancelled",
         ("abandoned",),
         (Edit(KeyRequests, "_write", "call.on_end(waiter.cancel)", "pass"),),
     ),
@@ -55,13 +55,13 @@ CONNECTIONS = (
         (Edit(ConnectionProtocol, "flush", "except RuntimeError:", "except KeyError:"),),
     ),
     Mutant(
-        "probe-outlasts-stop",
-        "a readiness probe keeps waiting while the node stops",
+        "probe-delays-shutdown",
+        "a readiness probe keeps waiting while the node shuts down",
         ("abandoned",),
         (Edit(Probes, "readyz", " or is_stopping", ""),),
     ),
     Mutant(
-        "request-cancelled-at-stop",
+        "request-cancelled-at-shutdown",
         "uvicorn cancels the requests that outlast the grace period, and logs a traceback for each",
         ("abandoned",),
         (Edit(WebServer, "_abort_all", "connection.transport.abort()", "pass"),),

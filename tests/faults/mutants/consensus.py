@@ -6,19 +6,19 @@ from tests.faults.mutants.mutant import Edit, Mutant
 CONSENSUS = (
     Mutant(
         "vote-not-synced",
-        "a vote leaves before the disk knows of it, and is forgotten in a crash",
+        "a vote is sent before it is durable, and is lost in a crash",
         ("explorer", "model", "simulator"),
         (Edit(election, "respond_to_vote", "if granted and request.pre:", "if granted:"),),
     ),
     Mutant(
         "own-vote-not-synced",
-        "a candidate asks for votes before its own is durable",
+        "a candidate requests votes before its own vote is durable",
         ("explorer", "model"),
         (Edit(election, "campaign", "state.send_after_sync(", "state.send("),),
     ),
     Mutant(
-        "vote-alone-not-saved",
-        "a save is thought to be needed for a new term, but not for a vote in the present one",
+        "vote-in-same-term-not-saved",
+        "the hard state is saved when the term changes, but not when only the vote does",
         ("model", "simulator", "explorer"),
         (
             Edit(
@@ -31,13 +31,13 @@ CONSENSUS = (
     ),
     Mutant(
         "two-votes-in-a-term",
-        "every candidate gets a vote, even if another already has it",
+        "a node grants its vote although it has voted for another candidate in the term",
         ("model", "simulator", "explorer"),
         (Edit(election, "check_vote", "state.vote in (None, request.sender)", "True"),),
     ),
     Mutant(
-        "votes-of-earlier-terms",
-        "a vote from an earlier campaign is counted in the present one",
+        "stale-vote-counted",
+        "a vote from an earlier term is counted in the current election",
         ("model", "explorer", "simulator"),
         (
             Edit(
@@ -50,7 +50,7 @@ CONSENSUS = (
     ),
     Mutant(
         "longer-log-wins",
-        "logs are compared by their length alone when a vote is given",
+        "a voter compares logs by their last index and ignores their last term",
         ("model", "simulator"),
         (
             Edit(
@@ -63,7 +63,7 @@ CONSENSUS = (
     ),
     Mutant(
         "ack-before-sync",
-        "a follower acknowledges entries that its disk does not hold yet",
+        "a follower acknowledges entries before they are durable",
         ("explorer", "model", "simulator"),
         (
             Edit(
@@ -76,7 +76,7 @@ CONSENSUS = (
     ),
     Mutant(
         "heartbeat-acknowledges-all",
-        "a heartbeat response acknowledges the whole log, compared with the leader's or not",
+        "a heartbeat response acknowledges entries that may not match the leader's log",
         ("model", "simulator"),
         (
             Edit(
@@ -89,7 +89,7 @@ CONSENSUS = (
     ),
     Mutant(
         "own-entries-counted-unsynced",
-        "a leader counts its own log to its end, not to what its disk holds",
+        "a leader counts its own entries toward the quorum before they are durable",
         ("model", "explorer", "simulator"),
         (
             Edit(
@@ -102,19 +102,19 @@ CONSENSUS = (
     ),
     Mutant(
         "old-term-by-counting",
-        "entries of earlier terms are committed by counting (Figure 3.7)",
+        "entries of earlier terms are committed by counting replicas (Figure 3.7)",
         ("simulator", "model", "figure"),
         (Edit(replication, "advance_commit", " and log.term_at(index) == state.term", ""),),
     ),
     Mutant(
-        "no-no-op",
-        "a leader opens its term without an entry",
+        "no-op-not-appended",
+        "a new leader does not append a no-op entry",
         ("simulator", "model"),
         (Edit(replication, "become_leader", 'state.append_entry(EntryKind.NOOP, b"")', "pass"),),
     ),
     Mutant(
         "truncates-on-delayed-append",
-        "what stands behind the entries of a message is removed, although a later one brought it",
+        "a delayed AppendEntries truncates the entries that a later one added",
         ("model", "simulator", "explorer"),
         (
             Edit(
@@ -131,7 +131,7 @@ CONSENSUS = (
     ),
     Mutant(
         "stable-survives-truncation",
-        "entries that replace others count as durable because those were",
+        "truncation does not lower the stable index, so the new entries count as durable",
         ("model", "explorer", "simulator"),
         (
             Edit(
@@ -141,7 +141,7 @@ CONSENSUS = (
     ),
     Mutant(
         "stale-save-makes-stable",
-        "a save that was overtaken by a truncation makes the new entries durable",
+        "a save that started before a truncation marks the new entries as durable",
         ("explorer", "model", "simulator"),
         (
             Edit(
@@ -154,7 +154,7 @@ CONSENSUS = (
     ),
     Mutant(
         "no-consistency-check",
-        "entries are taken without looking whether the log before them agrees",
+        "a follower appends entries without checking the term of the previous entry",
         ("model", "explorer", "simulator"),
         (
             Edit(
@@ -166,8 +166,8 @@ CONSENSUS = (
         ),
     ),
     Mutant(
-        "commits-the-unchecked",
-        "the leader's commit index is believed for entries that it was not compared for",
+        "unmatched-entries-committed",
+        "a follower commits entries that may not match the leader's log",
         ("model", "simulator", "explorer"),
         (
             Edit(
@@ -180,7 +180,7 @@ CONSENSUS = (
     ),
     Mutant(
         "match-from-sent",
-        "what was sent to a follower counts as stored there",
+        "the match index advances when entries are sent, not when they are acknowledged",
         ("explorer", "model", "simulator"),
         (
             Edit(
@@ -192,14 +192,14 @@ CONSENSUS = (
         ),
     ),
     Mutant(
-        "next-beyond-the-end",
-        "after an acknowledgement the next entry is skipped",
+        "next-index-skips-entry",
+        "an acknowledgement advances the next index by one entry too many",
         ("explorer", "model"),
         (Edit(progress.Progress, "accepted", "Index(match + 1)", "Index(match + 2)"),),
     ),
     Mutant(
-        "refusal-not-retried",
-        "a refused append is sent again from the same place",
+        "next-index-not-lowered",
+        "a rejected AppendEntries is retried at the same index",
         ("model", "simulator"),
         (
             Edit(
@@ -211,8 +211,8 @@ CONSENSUS = (
         ),
     ),
     Mutant(
-        "hint-ahead-of-the-disk",
-        "the commit hint covers entries that the disk may never hold",
+        "commit-hint-not-durable",
+        "the saved commit index covers entries that are not durable yet",
         ("model", "simulator", "explorer"),
         (
             Edit(
@@ -224,8 +224,8 @@ CONSENSUS = (
         ),
     ),
     Mutant(
-        "stale-leader-not-refused",
-        "an append of an earlier term is followed",
+        "stale-leader-accepted",
+        "a follower accepts AppendEntries from an earlier term",
         ("model", "explorer", "simulator"),
         (
             Edit(
@@ -238,19 +238,19 @@ CONSENSUS = (
     ),
     Mutant(
         "pre-vote-off",
-        "an isolated node raises its term at once",
+        "a partitioned node increments its term without a pre-vote",
         ("rules",),
         (Edit(election, "on_election_timeout", "pre_campaign(state)", "campaign(state)"),),
     ),
     Mutant(
         "check-quorum-off",
-        "an isolated leader does not step down",
+        "a partitioned leader does not step down",
         ("rules",),
         (Edit(replication, "tick", "if not is_quorum_active(state):", "if False:"),),
     ),
     Mutant(
         "membership-survives-truncation",
-        "a membership stays in force although its entry was replaced",
+        "a membership stays in effect after its entry is truncated",
         ("rules",),
         (
             Edit(

@@ -16,18 +16,18 @@ from kvorum.transport import processes
 from tests.faults.mutants.mutant import Edit, Mutant
 
 
-def _mutant(name: str, story: str, *edits: Edit) -> Mutant:
-    return Mutant(name, story, ("copies",), edits)
+def _mutant(name: str, description: str, *edits: Edit) -> Mutant:
+    return Mutant(name, description, ("copies",), edits)
 
 
-def _accident(name: str, story: str, *edits: Edit) -> Mutant:
-    return Mutant(name, story, ("accidents",), edits)
+def _accident(name: str, description: str, *edits: Edit) -> Mutant:
+    return Mutant(name, description, ("accidents",), edits)
 
 
 COPIES = (
     _accident(
         "lost-directory-repaired",
-        "a node whose directory is away asks for a repair, and loses its vote",
+        "a node whose data directory is unavailable requests a repair, and loses its vote",
         Edit(decisions, "_operator_advice", "if Cause.DIRECTORY_LOST in causes:", "if False:"),
         Edit(decisions, "_operator_advice", "if REPAIRABLE.isdisjoint(causes):", "if False:"),
         Edit(decisions, "plan_repair", "is_confirmed or", "True or"),
@@ -56,12 +56,12 @@ COPIES = (
     ),
     _accident(
         "cluster-formed-again-not-seen",
-        "a cluster that was formed again is taken for its predecessor",
+        "a cluster that was bootstrapped again is mistaken for its predecessor",
         Edit(history, "_has_conflict", "if _was_formed_again(own, peer):", "if False:"),
     ),
     _accident(
         "sole-voter-does-not-wait",
-        "an image from before a scale-up leads before its peers can call it",
+        "a disk image from before a scale-up becomes leader before its peers can connect",
         Edit(Quarantine, "recall", "if context.is_sole_voter() and", "if False and"),
     ),
     _accident(
@@ -71,7 +71,7 @@ COPIES = (
     ),
     Mutant(
         "spare-snapshot-needed",
-        "a node stops serving for the loss of a snapshot that no restart needs",
+        "a node stops serving because it lost a snapshot that a restart does not need",
         ("correlated",),
         (Edit(DiskScrub, "_replace_snapshot", " or files.has_all_entries()", ""),),
     ),
@@ -92,18 +92,18 @@ COPIES = (
         Edit(processes, "_is_second", "return bool(", "return False and bool("),
     ),
     _mutant(
-        "clone-not-outrun",
-        "a rejected clone causes no entry, so it stays as good as its idle original",
+        "clone-not-outdated",
+        "rejecting a clone appends no entry, so it stays as up to date as its idle original",
         Edit(LocalNodeState, "on_second_process", "if not is_quarantined:", "if False:"),
     ),
     _mutant(
         "outdated-mark-not-kept",
-        "a clone forgets its quarantine when it restarts",
+        "a clone's quarantine is not persisted, so a restart clears it",
         Edit(Quarantine, "_store_mark", "if self._store is not None:", "if False:"),
     ),
     _mutant(
         "progress-not-checked",
-        "a node accepts records of progress that it cannot account for",
+        "a node ignores records which show that it has lost progress",
         Edit(member_progress, "find_lost_progress", "return record", "return None"),
     ),
     _mutant(
@@ -112,8 +112,8 @@ COPIES = (
         Edit(ProgressTracker, "tick", "if self._may_write():", "if False:"),
     ),
     _mutant(
-        "progress-of-lost-member-waits",
-        "the progress of a member that is gone is only recorded after the interval",
+        "lost-member-progress-delayed",
+        "the progress of a disconnected member is only recorded after the interval",
         Edit(ProgressTracker, "_write_if_due", "is_gone or is_interval_over", "is_interval_over"),
     ),
     _mutant(
@@ -132,7 +132,7 @@ COPIES = (
         Edit(ProgressTracker, "_observe", "(term, progress.match) > process.inherited", "True"),
     ),
     _mutant(
-        "records-cause-records",
+        "progress-records-loop",
         "acknowledging a record of progress counts as progress",
         Edit(ProgressTracker, "_write_if_due", "0 if is_gone else 1", "0"),
     ),
@@ -143,7 +143,7 @@ COPIES = (
     ),
     _mutant(
         "forbidden-repair-made",
-        "a node asks for a repair that its limits forbid",
+        "a node requests a repair that its limits forbid",
         Edit(decisions, "plan_repair", "if blocked_by:", "if False:"),
     ),
     _mutant(

@@ -26,8 +26,8 @@ def corrupt(seed: int) -> None:
     run_seed(seed, seconds=2, focus=focus)
 
 
-def _mutant(name: str, story: str, *edits: Edit) -> Mutant:
-    return Mutant(name, story, ("corruption",), edits)
+def _mutant(name: str, description: str, *edits: Edit) -> Mutant:
+    return Mutant(name, description, ("corruption",), edits)
 
 
 def _unverified(part: str, function: str) -> Mutant:

@@ -11,19 +11,19 @@ from tests.faults.mutants.mutant import Edit, Mutant
 DISKS = (
     Mutant(
         "log-not-synced",
-        "a batch is written, but not synced",
+        "a batch is written but not synced",
         ("disk", "simulator"),
         (Edit(LogWriter, "write", "self._file.write_durably(", "self._file.write("),),
     ),
     Mutant(
-        "answered-before-written",
-        "the log says that a batch is durable when it has only been handed to the worker",
+        "append-completes-before-write",
+        "the WAL reports a batch as durable once it is queued for the writer thread",
         ("simulator",),
         (Edit(Wal, "append", "self._write, frame))", "self._write, frame)) and _done()"),),
     ),
     Mutant(
         "page-cache-trusted",
-        "a start reads from the page cache what a failed sync did not write",
+        "recovery reads data from the page cache that a failed sync did not persist",
         ("disk", "simulator"),
         (
             Edit(MemoryFileSystem, "read", ".durable", ".data"),
@@ -32,13 +32,13 @@ DISKS = (
     ),
     Mutant(
         "torn-tail-accepted",
-        "a record whose payload was written in part is taken for whole",
+        "a record with a partly written payload is accepted as complete",
         ("disk", "simulator"),
         (Edit(SegmentScan, "_payload", " and crc32c(payload) == header.payload_crc", ""),),
     ),
     Mutant(
         "header-crc-unchecked",
-        "the checksum of a record's header is not compared",
+        "the checksum of a record's header is not verified",
         ("disk", "simulator"),
         (
             Edit(
@@ -50,8 +50,8 @@ DISKS = (
         ),
     ),
     Mutant(
-        "damage-cut-like-a-torn-tail",
-        "whatever cannot be read ends the log, acknowledged or not",
+        "corruption-treated-as-torn-tail",
+        "recovery truncates the log at any unreadable record, even an acknowledged one",
         ("disk", "simulator"),
         (
             Edit(
@@ -65,13 +65,13 @@ DISKS = (
     ),
     Mutant(
         "segment-name-not-synced",
-        "the directory is not synced after a new segment",
+        "the directory is not synced after a segment is created",
         ("disk", "simulator"),
         (Edit(segment, "create_segment", "fs.rename_durably(", "fs.rename("),),
     ),
     Mutant(
-        "vote-not-read-back",
-        "a start forgets for whom the node had voted",
+        "vote-not-recovered",
+        "recovery does not restore the node's vote",
         ("disk", "simulator"),
         (
             Edit(
@@ -83,32 +83,32 @@ DISKS = (
         ),
     ),
     Mutant(
-        "replaced-entries-return",
-        "a start does not notice that a later batch replaced entries",
+        "truncation-not-replayed",
+        "recovery keeps entries that a later batch replaced",
         ("disk", "simulator"),
         (Edit(Replay, "_truncate", "if first > self._end:", "if True:"),),
     ),
     Mutant(
-        "void-log-kept",
-        "entries that an installed snapshot made void are taken for its continuation",
+        "superseded-log-kept",
+        "recovery keeps the entries that an installed snapshot superseded",
         ("disk",),
         (Edit(Replay, "settle", "if void:", "if False:"),),
     ),
     Mutant(
-        "base-not-read-back",
-        "a start ignores the base recorded in the log",
+        "base-not-recovered",
+        "recovery ignores the base recorded in the log",
         ("disk",),
         (Edit(Replay, "apply", "if batch.base is not None:", "if False:"),),
     ),
     Mutant(
         "older-snapshot-despite-a-gap",
-        "the older snapshot is used although the log does not reach back to it",
+        "recovery uses the older snapshot although there is a gap between it and the log",
         ("disk",),
         (Edit(Replay, "settle", "reason = self._gap()", "reason = None"),),
     ),
     Mutant(
         "segments-released-too-early",
-        "segments go as soon as the newest snapshot covers them",
+        "segments are deleted once the newest snapshot covers them, although the older needs them",
         ("disk",),
         (
             Edit(
@@ -121,7 +121,7 @@ DISKS = (
     ),
     Mutant(
         "snapshot-crc-unchecked",
-        "what is read from a snapshot is not compared with its checksums",
+        "a snapshot's checksums are not verified when it is read",
         ("disk",),
         (
             Edit(
@@ -140,19 +140,19 @@ DISKS = (
     ),
     Mutant(
         "snapshot-renamed-before-sync",
-        "a snapshot gets its name before its content is durable",
+        "a snapshot is renamed into place before its content is durable",
         ("disk", "simulator"),
         (Edit(SnapshotEncoder, "finish", "self._file.sync()", "pass"),),
     ),
     Mutant(
         "snapshot-name-not-synced",
-        "the directory is not synced after a new snapshot, but segments go",
+        "segments are deleted although a new snapshot's directory entry is not synced",
         ("disk", "simulator"),
         (Edit(SnapshotFiles, "adopt", "self.fs.sync_directory(self.directory)", "pass"),),
     ),
     Mutant(
         "received-snapshot-not-synced",
-        "a snapshot from the leader gets its name before its content is durable",
+        "a snapshot from the leader is renamed into place before its content is durable",
         ("disk", "simulator"),
         (
             Edit(snapshot_store._Inbound, "complete", "file.sync()", "pass"),

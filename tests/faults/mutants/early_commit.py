@@ -32,7 +32,7 @@ EARLY_COMMIT = (
     ),
     Mutant(
         "early-commit-without-quorum",
-        "a follower commits early although it is no majority with the leader",
+        "a follower commits early although it and the leader do not form a quorum",
         _EXPLORER,
         (Edit(early_commit, "advance", "_is_quorum_with(state, state.leader)", "True"),),
     ),
@@ -110,19 +110,19 @@ EARLY_COMMIT = (
     ),
     Mutant(
         "early-commit-with-old-members",
-        "a follower asks for reports below format level 9",
+        "a follower requests reports below format level 9",
         _RULES,
         (Edit(LatencyMonitor, "tick", "self._level() >= EARLY_COMMIT_LEVEL and ", ""),),
     ),
     Mutant(
         "early-commit-on-slow-disk",
-        "a follower with a slow disk asks for reports, so reads wait for that disk",
+        "a follower with a slow disk requests reports, so reads wait for that disk",
         _RULES,
         (Edit(LatencyMonitor, "_is_prompt", "is_disk_fast and ", ""),),
     ),
     Mutant(
         "early-commit-after-stall",
-        "a follower asks for reports again after one fast sync between stalls",
+        "a follower requests reports again after one fast sync between stalls",
         _RULES,
         (Edit(LatencyMonitor, "_is_prompt", "self.commit_s <= ", "0 <= "),),
     ),

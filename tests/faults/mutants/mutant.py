@@ -33,7 +33,7 @@ class Mutant(Struct, frozen=True):
     """A named bug. ``kits`` lists the kits that should detect it, in the order they are tried."""
 
     name: str
-    story: str
+    description: str
     kits: tuple[str, ...]
     edits: tuple[Edit, ...]
 

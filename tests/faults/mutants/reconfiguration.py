@@ -17,8 +17,8 @@ from tests.faults.mutants.mutant import Edit, Mutant
 
 RECONFIGURATION = (
     Mutant(
-        "joint-counted-once",
-        "while a membership is joint, the incoming voters decide alone",
+        "joint-ignores-outgoing-voters",
+        "during joint consensus, the incoming voters alone commit and elect",
         ("explorer", "model", "simulator"),
         (
             Edit(membership, "quorums_of", "membership.majorities", "membership.majorities[:1]"),
@@ -28,8 +28,8 @@ RECONFIGURATION = (
         ),
     ),
     Mutant(
-        "joint-votes-counted-once",
-        "while a membership is joint, the outgoing voters elect alone",
+        "joint-ignores-incoming-votes",
+        "during joint consensus, the outgoing voters alone elect a leader",
         ("model", "simulator"),
         (
             Edit(
@@ -39,7 +39,7 @@ RECONFIGURATION = (
     ),
     Mutant(
         "learner-counted",
-        "an entry that a learner holds counts like one that a voter holds",
+        "a learner's acknowledgement counts toward the quorum",
         ("model", "simulator"),
         (
             Edit(
@@ -58,7 +58,7 @@ RECONFIGURATION = (
     ),
     Mutant(
         "removed-node-campaigns",
-        "a node that is no voter asks for votes all the same",
+        "a node that is not a voter starts an election",
         ("model", "simulator"),
         (
             Edit(
@@ -71,7 +71,7 @@ RECONFIGURATION = (
     ),
     Mutant(
         "removed-node-votes",
-        "the vote of a node that left counts in an election",
+        "the vote of a removed node counts in an election",
         ("model", "simulator"),
         (
             Edit(
@@ -85,8 +85,8 @@ RECONFIGURATION = (
         ),
     ),
     Mutant(
-        "leader-counts-itself-though-removed",
-        "a leader that is leaving counts its own log among the incoming voters",
+        "removed-leader-counts-itself",
+        "a leader that is being removed counts itself toward the incoming quorum",
         ("model", "explorer"),
         (
             Edit(
@@ -99,7 +99,7 @@ RECONFIGURATION = (
     ),
     Mutant(
         "two-changes-at-a-time",
-        "a change starts before the previous one is committed",
+        "a membership change starts before the previous one is committed",
         ("model", "explorer"),
         (
             Edit(
@@ -112,13 +112,13 @@ RECONFIGURATION = (
     ),
     Mutant(
         "joint-never-left",
-        "the leader forgets to leave the joint membership",
+        "the leader never leaves joint consensus",
         ("model", "explorer"),
         (Edit(changes, "proceed", "if state.membership.is_joint:", "if False:"),),
     ),
     Mutant(
         "joint-left-early",
-        "the final membership is appended before the joint one is decided",
+        "the final membership is appended before the joint one is committed",
         ("model", "explorer"),
         (
             Edit(
@@ -137,7 +137,7 @@ RECONFIGURATION = (
     ),
     Mutant(
         "transfer-without-catching-up",
-        "the target gets TimeoutNow although it lacks a part of the log",
+        "the target of a leadership transfer gets TimeoutNow before it has caught up",
         ("rules",),
         (
             Edit(
@@ -150,7 +150,7 @@ RECONFIGURATION = (
     ),
     Mutant(
         "transfer-to-a-learner",
-        "a learner may be chosen to lead, and campaigns",
+        "leadership can be transferred to a learner, which then campaigns",
         ("model", "simulator"),
         (
             Edit(transfer, "_check_target", "if target in state.membership.learners:", "if False:"),
@@ -165,7 +165,7 @@ RECONFIGURATION = (
     ),
     Mutant(
         "proposals-during-transfer",
-        "a leader that hands over takes proposals, so that its successor never has all",
+        "a leader accepts proposals during a transfer, so the target never catches up",
         ("rules",),
         (
             Edit(
@@ -184,19 +184,19 @@ RECONFIGURATION = (
     ),
     Mutant(
         "install-acknowledged-early",
-        "an installed snapshot is acknowledged before the log that it replaces is void on disk",
+        "an installed snapshot is acknowledged before the log's new base is durable",
         ("simulator", "model"),
         (Edit(replication, "_acknowledge", " and state.rebase is None", ""),),
     ),
     Mutant(
         "old-snapshot-installed",
-        "a snapshot that was overtaken by the log takes its place all the same",
+        "a snapshot replaces a log that has already advanced past it",
         ("rules",),
         (Edit(replication, "install", "if _is_covered(state, snapshot):", "if False:"),),
     ),
     Mutant(
-        "snapshot-never-asked-again",
-        "a lost chunk is not sent again",
+        "snapshot-chunk-not-resent",
+        "a lost snapshot chunk is not resent",
         ("model", "simulator"),
         (
             Edit(
@@ -209,7 +209,7 @@ RECONFIGURATION = (
     ),
     Mutant(
         "chunk-offset-ignored",
-        "a chunk is appended wherever it belongs",
+        "a snapshot chunk is appended regardless of its offset",
         ("disk", "simulator"),
         (
             Edit(
@@ -228,7 +228,7 @@ RECONFIGURATION = (
     ),
     Mutant(
         "compacted-without-a-snapshot",
-        "the log forgets entries that no snapshot covers",
+        "compaction drops entries that no snapshot covers",
         ("rules",),
         (
             Edit(
@@ -241,7 +241,7 @@ RECONFIGURATION = (
     ),
     Mutant(
         "installed-membership-ignored",
-        "the membership in a snapshot is not taken over",
+        "the membership in an installed snapshot is ignored",
         ("rules",),
         (
             Edit(

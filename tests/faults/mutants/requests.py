@@ -18,7 +18,7 @@ from tests.faults.mutants.mutant import Edit, Mutant
 REQUESTS = (
     Mutant(
         "read-round-reused",
-        "all rounds of leadership checks have the same number, so an old ack confirms a new one",
+        "all ReadIndex rounds have the same number, so an old acknowledgement confirms a new round",
         ("model", "simulator"),
         (Edit(ReadQueue, "start_round", "self.round += 1", "self.round = 1"),),
     ),
@@ -69,14 +69,14 @@ REQUESTS = (
         (Edit(read_only, "confirm", "if not is_majority(", "if False and not is_majority("),),
     ),
     Mutant(
-        "any-term-vouches",
-        "a follower that left this leader's term vouches for its reads there",
+        "read-confirmed-by-other-term",
+        "a follower's ReadIndex request from another term counts as confirming the leadership",
         ("rules",),
         (Edit(read_only, "_sender_completes_quorum", "read.term == state.term and ", ""),),
     ),
     Mutant(
-        "follower-vouches-for-all",
-        "a follower's question confirms the round that is open",
+        "follower-read-confirms-round",
+        "a follower's ReadIndex request also confirms all other pending reads",
         ("rules",),
         (
             Edit(
@@ -91,7 +91,7 @@ REQUESTS = (
     ),
     Mutant(
         "read-without-own-entry",
-        "a new leader gives out its commit index before an entry of its own term is committed",
+        "a new leader returns a read index before an entry of its own term is committed",
         ("model", "simulator"),
         (
             Edit(read_only, "start_round", "state.has_committed_in_term and ", ""),
@@ -99,8 +99,8 @@ REQUESTS = (
         ),
     ),
     Mutant(
-        "answered-at-append",
-        "a write is acknowledged when it stands in the leader's log",
+        "write-acknowledged-at-append",
+        "a write is acknowledged once it is in the leader's log, before it is committed",
         ("simulator",),
         (
             Edit(
@@ -120,7 +120,7 @@ REQUESTS = (
     ),
     Mutant(
         "retried-under-a-new-id",
-        "a batch that is proposed again gets new request ids, so that it is executed twice",
+        "a batch that is proposed again gets new request ids, so it is executed twice",
         ("simulator",),
         (
             Edit(
@@ -138,8 +138,8 @@ REQUESTS = (
         ),
     ),
     Mutant(
-        "unknown-called-refused",
-        "a write that may have been appended is called certainly not applied",
+        "unknown-outcome-called-rejected",
+        "a write that may have been appended is reported as not applied",
         ("simulator",),
         (
             Edit(
@@ -151,8 +151,8 @@ REQUESTS = (
         ),
     ),
     Mutant(
-        "superseded-not-noticed",
-        "whatever is applied at a batch's place, its writes count as done",
+        "superseded-write-succeeds",
+        "a batch's writes succeed although another entry was applied at its index",
         ("simulator",),
         (
             Edit(
@@ -168,7 +168,7 @@ REQUESTS = (
         ),
     ),
     Mutant(
-        "not-deduplicated",
+        "request-not-deduplicated",
         "a request id that was executed before is executed again",
         ("simulator",),
         (
@@ -183,7 +183,7 @@ REQUESTS = (
     ),
     Mutant(
         "time-from-the-local-clock",
-        "outcomes are dated and forgotten by each node's own clock instead of the log's time",
+        "outcomes are timestamped and evicted by each node's clock instead of log time",
         ("simulator",),
         (
             Edit(
@@ -206,8 +206,8 @@ REQUESTS = (
         ),
     ),
     Mutant(
-        "outcomes-forgotten-locally",
-        "a node that takes a snapshot forgets outcomes that the others still have",
+        "outcomes-evicted-locally",
+        "a node that takes a snapshot evicts outcomes that the other nodes retain",
         ("simulator",),
         (
             Edit(
@@ -221,8 +221,8 @@ REQUESTS = (
         ),
     ),
     Mutant(
-        "outcomes-forgotten-early",
-        "all nodes forget outcomes while clients still retry, and do not notice",
+        "outcomes-evicted-early",
+        "all nodes evict outcomes while clients still retry, and do not record the eviction",
         ("simulator",),
         (
             Edit(
@@ -242,7 +242,7 @@ REQUESTS = (
     ),
     Mutant(
         "snapshot-without-outcomes",
-        "a snapshot leaves out which requests were executed",
+        "a snapshot omits the outcomes of executed requests",
         ("simulator",),
         (
             Edit(
@@ -260,8 +260,8 @@ REQUESTS = (
         ),
     ),
     Mutant(
-        "snapshot-index-split",
-        "a snapshot names a later entry than the one whose state it holds",
+        "snapshot-index-ahead-of-data",
+        "a snapshot records a later index than that of the state it contains",
         ("simulator",),
         (
             Edit(
@@ -276,19 +276,19 @@ REQUESTS = (
     ),
     Mutant(
         "snapshot-not-frozen",
-        "what changes while a snapshot is written gets into it",
+        "a snapshot includes changes that are applied while it is written",
         ("rules",),
         (Edit(Store, "_set", "if self._view is not None:", "if False:"),),
     ),
     Mutant(
-        "index-split-from-data",
-        "an installed snapshot moves the applied index, but not the data",
+        "install-keeps-old-data",
+        "installing a snapshot advances the applied index but does not replace the data",
         ("simulator",),
         (Edit(StateMachine, "adopt", "for name in _CONTENTS:", "for name in _CONTENTS[:1]:"),),
     ),
     Mutant(
         "applied-before-committed",
-        "entries reach the state machine when they reach the log",
+        "entries are applied as soon as they are appended",
         ("model", "simulator"),
         (
             Edit(
@@ -309,13 +309,13 @@ REQUESTS = (
     ),
     Mutant(
         "failed-write-ignored",
-        "a save that the disk refused counts as durable",
+        "a failed log write counts as durable",
         ("simulator",),
         (Edit(Driver, "_finish_save", "written.result()", "written.exception()"),),
     ),
     Mutant(
         "state-hash-not-compared",
-        "replicas exchange their hashes and do not look at them",
+        "replicas exchange their state hashes but do not compare them",
         ("rules",),
         (Edit(StateComparison, "_compare", "if right is None:", "if True:"),),
     ),

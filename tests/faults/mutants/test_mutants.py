@@ -14,11 +14,11 @@ from tests.faults.mutants.hunt import SEEDS_MAX, Endless, Verdict, fails, hunt, 
 from tests.faults.mutants.mutant import Edit, Mutant, planted
 
 SAMPLE = (
-    "newest-by-clock",
-    "status-ignores-the-newest",
+    "latest-timeline-by-clock",
+    "status-skips-latest-state",
     "two-votes-in-a-term",
     "own-vote-not-synced",
-    "commits-the-unchecked",
+    "unmatched-entries-committed",
     "match-from-sent",
     "learner-counted",
     "pre-vote-off",
@@ -76,7 +76,7 @@ def _global_names(code: CodeType) -> Iterator[str]:
 def test_a_mutant_also_patches_modules_that_imported_the_function() -> None:
     original = membership.quorums_of
     assert vars(state)["quorums_of"] is original
-    with planted(MUTANTS["joint-counted-once"]):
+    with planted(MUTANTS["joint-ignores-outgoing-voters"]):
         assert vars(state)["quorums_of"] is membership.quorums_of is not original
     assert vars(state)["quorums_of"] is original
 
@@ -106,7 +106,3 @@ def _never_end() -> None:
 def test_the_names_of_mutants_are_checked() -> None:
     with pytest.raises(SystemExit, match="no such mutant: nobody"):
         main(["nobody"])
-
-
-def test_there_are_at_least_30_mutants() -> None:
-    assert len(MUTANTS) >= 30

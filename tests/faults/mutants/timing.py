@@ -82,7 +82,7 @@ TIMING = (
     ),
     Mutant(
         "heartbeats-trusted-for-ever",
-        "a follower counts as fresh for as long as it hears from a leader, even a replaced one",
+        "a follower counts as fresh as long as it receives heartbeats, even from a deposed leader",
         ("deposed leader",),
         (Edit(Freshness, "on_read_state", "asked_s + self._trusted_s", "inf"),),
     ),

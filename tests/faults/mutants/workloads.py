@@ -20,7 +20,7 @@ VERDICTS = (
     (
         Mutant(
             "etcd-nested-branch-swapped",
-            "a nested transaction is logged with its branches exchanged",
+            "a nested transaction is logged with its branches swapped",
             ("etcd",),
             (Edit(txn, "_ops", "nested.then, nested.orelse", "nested.orelse, nested.then"),),
         ),
@@ -46,8 +46,8 @@ VERDICTS = (
     ),
     (
         Mutant(
-            "etcd-timeout-repeated",
-            "the node repeats a write whose outcome is unknown, or reports it as rejected",
+            "etcd-timeout-retried",
+            "the node retries a write whose outcome is unknown, or reports it as rejected",
             ("etcd with stalls",),
             (Edit(_RetryingCall, "fail", "text == _NO_LEADER", "status is Status.UNAVAILABLE"),),
         ),
@@ -107,8 +107,8 @@ VERDICTS = (
     ),
     (
         Mutant(
-            "increment-returns-another-value",
-            "an increment returns another number than it stored",
+            "increment-returns-wrong-value",
+            "an increment returns a different number than it stored",
             ("values",),
             (Edit(results, "incremented_value", "result.value if", "result.value + 1 if"),),
         ),
@@ -117,7 +117,7 @@ VERDICTS = (
     (
         Mutant(
             "json-compared-as-bytes",
-            "two spellings of one JSON value are not equal",
+            "two encodings of the same JSON value compare as unequal",
             ("values",),
             (Edit(json_compare, "json_equal", "if differ_trivially(a, b):", "if True:"),),
         ),
@@ -125,7 +125,7 @@ VERDICTS = (
     ),
     (
         Mutant(
-            "permission-granted-beside",
+            "permission-not-replaced",
             "a new permission for a range does not replace the old one",
             ("administration",),
             (Edit(auth, "_grant_permission", "permissions[place] = permission", "pass"),),
