@@ -168,7 +168,7 @@ class MemoryFile:
         return self._content.data.startswith(content[:])
 
     def is_at(self, path: Path) -> bool:
-        return self._content.path == path and self._fs.exists(path)
+        return self._fs.leads_to(path, self._content)
 
     def close(self) -> None:
         if self._locks:
@@ -246,6 +246,10 @@ class MemoryFileSystem:
         self._name_changes: list[_NameChange] = []
         self._directories: set[Path] = {Path("/")}
         self._new_directories: list[Path] = []  # Not durable yet.
+
+    def leads_to(self, path: Path, content: _Content) -> bool:
+        """Return whether the file at ``path`` is this one, and not another of the same name."""
+        return self._files.get(path) is content
 
     def after_crash(self, keep: Keep) -> "MemoryFileSystem":
         """Return the file system as it is after a power loss. Do not use this one afterwards."""
