@@ -75,7 +75,13 @@ def survivor_warnings(fs: FileSystem, data_dir: Path) -> Iterator[str]:
             f"WRONG DATA: the state of {identity.node_id} differed from the majority's at "
             f"entry {wrong_at}. Use another node's data if you can.\n"
         )
-    if mark := read_outdated(fs, data_dir, identity.member_id):
+    mark = read_outdated(fs, data_dir, identity.member_id)
+    if mark is not None and mark.has_lost_writes:
+        yield (
+            f"FORKED DATA: {identity.node_id} was quarantined, because {mark.reason}. It lacks "
+            "the cluster's later writes. Recover a copy of it to read the lost ones.\n"
+        )
+    elif mark is not None:
         yield (
             f"OUTDATED DATA: {identity.node_id} was quarantined, because {mark.reason}. It may "
             "lack acknowledged writes. Use it only if no other node has a newer log.\n"

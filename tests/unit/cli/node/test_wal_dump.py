@@ -166,6 +166,14 @@ def test_an_outdated_directory_is_named_by_the_verdict_and_by_a_recovery() -> No
     assert warning.startswith("OUTDATED DATA")
 
 
+def test_a_recovery_does_not_call_a_directory_with_lost_writes_outdated() -> None:
+    fs = asyncio.run(with_entries(until=9))
+    mark = b'{"member_id": "localhost:8001", "reason": "a fork", "has_lost_writes": true}'
+    write_file(fs, DATA / "outdated.json", mark)
+    [warning] = survivor_warnings(fs, DATA)
+    assert warning.startswith("FORKED DATA")
+
+
 def test_a_truncated_log_shows_what_recover_would_keep() -> None:
     fs = asyncio.run(with_entries(until=9))
     path = DATA / "wal" / segments(fs)[-1]
