@@ -307,14 +307,15 @@ class ProcessRules:
         """Have a member replaced whose data is useless.
 
         As for a lost disk, only a reply counts: a copy at another address must not get the member
-        replaced.
+        replaced. Without a majority, the node may be the last one with data, and must not be
+        reported as one to empty.
         """
         node = self._own_node
         if not (asks_for_repair(reply) and self._known.knows(peer)):
             return
         if is_own_directory(peer, reply, node.uid_of(peer), node.cluster_uid()):
             node.on_repair_wanted(peer)
-        else:
+        elif node.condition().has_quorum:
             reason = (
                 "its data is damaged or outdated, and is not known to belong to this cluster, so "
                 "it is not repaired. Keep a copy of its data directory, and then start it with an "

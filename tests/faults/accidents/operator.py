@@ -19,6 +19,7 @@ from kvorum.mvcc.types import prefix_range
 from kvorum.restore.load import load_backup, load_survivor
 from kvorum.schemas.health_issues import Kind
 from kvorum.storage.recover_cluster import force_new_cluster
+from kvorum.storage.recovery import UnreadableLog
 from kvorum.testing.memory_fs import MemoryFileSystem
 from kvorum.testing.sim_boot import DATA
 from tests.faults.accidents.site import AWAY, name_of
@@ -89,7 +90,14 @@ class Operator:
 
     async def act(self, overview):
         """Follow the most urgent advice. Return False if there is none that can be followed."""
-        for rule in (self._stop_clones, self._start_nodes, self._recover, self._help_a_node):
+        rules = (
+            self._stop_clones,
+            self._start_nodes,
+            self._stop_second_cluster,
+            self._recover,
+            self._help_a_node,
+        )
+        for rule in rules:
             if await rule(overview):
                 return True
         return False
@@ -121,6 +129,17 @@ class Operator:
             return False
         self._note("start", down)
         self._site.start(down)
+        return True
+
+    async def _stop_second_cluster(self, overview):
+        """Stop the cluster that an image has founded, and give its machine to the original."""
+        if not any("serves a second cluster" in issue.text for issue in overview.issues):
+            return False
+        image, added = self._site.victims[0], self._site.spare
+        await self._rescue([image])
+        added.crash(power=False)
+        added.is_vacant = True
+        self._restart([image], empty=True)
         return True
 
     async def _put_back(self, machines):
@@ -159,26 +178,46 @@ class Operator:
         elif machines := self._named("`kvorum snapshot save FILE` against NAMES", text):
             await self._rescue_lost_writes(overview)
             if (keys := await self._save(machines[0])) is not None:
+                await self._rescue_forks(text, keys)
                 self._restore(keys)
         elif machines := self._named("`kvorum recover --data-dir DIR` on NAMES", text):
             await self._rescue_lost_writes(overview)
+            await self._rescue_forks(text, keys_on_disk(machines[0]))
             self._force_new_cluster(machines[0])
         elif (machines := self._named("has called NAMES", text)) and overview.view.leader_id:
             self._restart(machines, empty=True)
-        elif re.search("[Rr]estore the newest snapshot file or backup", text):
+        elif "No node has a readable log. Restore" in text or (
+            "If no node has a readable log, restore" in text and self._has_no_data_left()
+        ):
             self._restore(set())
         else:
             return False
         return True
 
+    def _has_no_data_left(self):
+        """Check as ``kvorum wal-dump`` and the nodes' own status would show it."""
+        return not any(
+            keys_on_disk(machine) or (machine.node and keys_of(machine.node.machine))
+            for machine in self._site.machines
+        )
+
     def _force_new_cluster(self, survivor):
         """Recover from one node. Adding the others to its cluster is tested elsewhere."""
         self._note("recover", [survivor])
         cluster = self._site.cluster
-        for machine in (*self._site.machines, *self._site.clones):
+        machines = [*self._site.machines, *self._site.clones]
+        for machine in machines:
             machine.crash(power=False)
+        try:
+            force_new_cluster(
+                survivor.fs, DATA, cluster_id=cluster.new_uid(), uid=cluster.new_uid()
+            )
+        except UnreadableLog:  # The advice was seconds old. The command has changed nothing.
+            self._note("start", self._site.machines)
+            self._site.start(self._site.machines)
+            return
+        for machine in machines:
             machine.is_vacant = machine is not survivor
-        force_new_cluster(survivor.fs, DATA, cluster_id=cluster.new_uid(), uid=cluster.new_uid())
         survivor.tenant = replace(survivor.tenant, assigned=None)
         self._site.start([survivor])
 
@@ -205,13 +244,22 @@ class Operator:
             if issue.kind == Kind.LOST_WRITES:
                 await self._rescue(self._named("NAMES (?:each )?holds? ", issue.text))
 
+    async def _rescue_forks(self, text, surviving):
+        """Keep the other nodes' data. It excuses no survivor that is merely behind one of them."""
+        for machine in self._named("keep the data of NAMES", text):
+            keys = await self._read(machine)
+            if not surviving < keys:
+                self.rescued |= keys
+
     async def _rescue(self, machines):
-        """Read the nodes' data as the runbook says: from a copy of the directory, or a backup."""
         for machine in machines:
-            self._note("rescue", [machine])
-            self.rescued |= keys_on_disk(machine)
-            if machine.node is not None:
-                self.rescued |= await self._save(machine) or set()
+            self.rescued |= await self._read(machine)
+
+    async def _read(self, machine):
+        """Read a node's data as the runbook says: from a copy of the directory, or a backup."""
+        self._note("rescue", [machine])
+        saved = None if machine.node is None else await self._save(machine)
+        return keys_on_disk(machine) | (saved or set())
 
     # --- The other voters serve ---
 
@@ -221,6 +269,10 @@ class Operator:
             machines = self._named("^NAMES is empty: .*`kvorum member add", issue.text)
             if machines and await self._site.add_member(machines[0]):
                 self._note("add", machines)
+                return True
+            machines = self._named("^NAMES is empty: .*restart the node", issue.text)
+            if machines and others_serve:
+                self._restart(machines, empty=True)
                 return True
             machines = self._named("^NAMES stopped serving", issue.text)
             if machines and await self._follow_advice(machines, issue.text, others_serve):

@@ -240,6 +240,8 @@ class Site:
         self.spare = self.cluster.machines[3]
         self.clones = []
         self.acknowledged = set()
+        self.rehearsed = set()  # the writes of the rehearsal, which nobody wants back
+        self.rehearsal_index = 0  # where its history begins to differ
         self._numbers = count()
         self._tasks = set()
 
@@ -382,6 +384,7 @@ class Site:
     async def _rehearse(self):
         """Run copies of all disks elsewhere, until they are ahead of what the originals reach."""
         acknowledged = set(self.acknowledged)
+        self.rehearsal_index = self.cluster.leader.node.core.state.log.last_index + 1
         for machine in self.victims:
             machine.crash(power=False)
         originals = [machine.fs.after_exit() for machine in self.victims]
@@ -394,7 +397,7 @@ class Site:
         for machine, original in zip(self.victims, originals, strict=True):
             machine.rehearsal = machine.fs.after_exit()
             machine.use_disk(original)
-        self.acknowledged = acknowledged
+        self.acknowledged, self.rehearsed = acknowledged, self.acknowledged - acknowledged
 
     def close(self):
         self.cluster.close()

@@ -94,7 +94,11 @@ class Trial:
 
     async def _take(self, step):
         site = self.site
+        alone = [(machine, machine.process) for machine in site.serving() if _leads_alone(machine)]
         await step.happen(site)
+        for machine, process in alone:
+            if machine.process is not process:
+                self._on_restart_of_sole_voter(machine)
         if step.kind == "compact":
             for machine in site.serving():
                 self._compacted_away |= site.acknowledged - keys_of(machine.node.machine)
@@ -102,6 +106,12 @@ class Trial:
         await self._settle(WRITES_PER_STEP)
         self._check_copies(KEEPS_THE_LAST_COPY)
         await self._check_serves()
+
+    def _on_restart_of_sole_voter(self, machine):
+        """Only its process knew that an image had served alone. The others have compacted."""
+        machine.is_suspect = True
+        others = [self._held_by(other) for other in self.site.machines if other is not machine]
+        self._compacted_away |= self._held_by(machine).difference(*others)
 
     async def _settle(self, writes=0):
         """Write whenever a node leads, and wait until the cluster is healthy or has gone quiet."""
@@ -137,6 +147,8 @@ class Trial:
         if machine.has_damaged_memory():
             return acknowledged & keys_on_disk(machine) if machine.is_in_place() else set()
         log, applied = node.core.state.log, keys_of(node.machine)
+        if not (machine.is_in_place() or machine.fs.exists(AWAY)):
+            return acknowledged & applied  # A backup from memory has no unapplied entries.
         unapplied = b"".join(each.data for each in log.page(log.applied + 1, log.last_index))
         return {key for key in acknowledged if key in applied or key in unapplied}
 
@@ -155,13 +167,24 @@ class Trial:
     async def _check_serves(self):
         site = self.site
         running = [each for each in site.machines if each.is_intact()]
-        held = [self._held_by(machine) for machine in running]
+        if any(map(self._hides_fork, site.machines)):
+            return  # To every node, the others look like old copies.
+        held = [self._held_by(machine) | self._rehearsed_by(machine) for machine in running]
         # Nodes whose histories have forked are no majority, however intact each of them is.
         intact = max((sum(other <= keys for other in held) for keys in held), default=0)
         if intact >= majority(len(site.machines)):
             needed = majority(len(site.machines))
             serves = await site.wait_for(lambda: len(site.serving()) >= needed, WAIT_S_MAX)
             require(serves, SERVES_AGAIN, *(machine.name for machine in running))
+
+    def _rehearsed_by(self, machine):
+        return self.site.rehearsed & keys_of(machine.node.machine)
+
+    def _hides_fork(self, machine):
+        """Return whether a node runs on a rehearsal's disk, and has compacted its first entries."""
+        if machine.node is None or not self._rehearsed_by(machine):
+            return False
+        return machine.node.core.state.log.first_index > self.site.rehearsal_index
 
     async def _finish(self):
         operator = Operator(self.site)
@@ -208,6 +231,10 @@ class Trial:
             is_compacted = lost & self._compacted_away
             return Outcome.EVIDENCE_COMPACTED if is_compacted else Outcome.NO_COPY_LEFT
         return Outcome.OPERATOR if operator.actions else Outcome.RECOVERED
+
+
+def _leads_alone(machine):
+    return machine.node.is_leader and len(machine.node.member.raft.membership.voters) == 1
 
 
 def _describe(machine):

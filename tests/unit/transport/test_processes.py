@@ -198,12 +198,14 @@ def test_only_useless_data_is_repaired_whatever_an_older_release_asks_for(cause)
 
 
 @pytest.mark.parametrize("registered", [{}, {TWO: "uid-of-another-directory"}])
-def test_a_directory_that_the_cluster_does_not_know_is_not_repaired(registered):
+@pytest.mark.parametrize("has_quorum", [False, True])
+def test_a_directory_that_the_cluster_does_not_know_is_not_repaired(registered, has_quorum):
     one, two = member_one(uids=registered), member_two(has_empty_log=True)
+    one.own_node.has_leader = has_quorum
     two.own_node.quarantined, two.own_node.cause = "why", Cause.LOG_DAMAGED
     dial(one, two)
     assert (one.own_node.repairs, one.own_node.lost) == ([], [])
-    assert one.own_node.conditions[TWO].is_unknown
+    assert one.own_node.conditions[TWO].is_unknown is has_quorum
 
 
 @pytest.mark.parametrize("reason", ["another cluster", "lost directory"])

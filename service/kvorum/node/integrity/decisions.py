@@ -138,8 +138,10 @@ def _is_supported(facts: HistoryFacts) -> bool:
 
 def _reported_forks(facts: HistoryFacts) -> list[Report]:
     """Return the reports of a fork that matter: from a majority, to a node that is not in one."""
-    if _is_supported(facts):
-        return []
+    return [] if _is_supported(facts) else _forks_of_a_majority(facts)
+
+
+def _forks_of_a_majority(facts: HistoryFacts) -> list[Report]:
     return [report for report in facts.reports if report.comparison.is_forked and report.has_quorum]
 
 
@@ -160,8 +162,16 @@ def _reported_lost_progress(facts: HistoryFacts) -> list[Report]:
 
 
 def _is_history_accepted(facts: HistoryFacts) -> bool:
-    """Return whether a majority, this node included, has provably not forked from it."""
-    sharing = [report.peer for report in facts.reports if report.comparison.is_shared]
+    """Return whether a majority, this node included, has provably not forked from it.
+
+    A peer that has since reported a fork from within a majority has changed its disk.
+    """
+    forked = {address_of(report.peer) for report in _forks_of_a_majority(facts)}
+    sharing = [
+        report.peer
+        for report in facts.reports
+        if report.comparison.is_shared and address_of(report.peer) not in forked
+    ]
     return bool(sharing) and includes_majority([facts.member, *sharing], facts.voters)
 
 

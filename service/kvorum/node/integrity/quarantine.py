@@ -72,7 +72,8 @@ class Reports:
         key, first_round = (peer.member, peer.is_dialled), peer.started_round
         earlier = self._heard.pop(key, None)
         if earlier and earlier.incarnation == peer.incarnation and _objects(earlier.report):
-            first_round = earlier.started_round
+            # The rounds of a virtual machine that was reverted with its memory go back.
+            first_round = min(first_round, earlier.started_round)
         # The quorum of a cluster that has since grown says nothing about the present one.
         voters = self._raft.membership.voters
         has_quorum = peer.has_quorum and (not voters or includes_majority(peer.members, voters))
@@ -183,11 +184,24 @@ class Quarantine:
             holders.insert(0, name)
         if holders:
             return f"{holders[0]} holds acknowledged writes that the cluster has lost"
-        rivals = [] if self.has_quorum() else self.reports.current()
-        for rival in rivals:
+        if self.has_quorum():
+            return self._second_cluster()
+        for rival in self.reports.current():
             if rival.comparison.is_forked and not rival.has_quorum:
                 first, second = sorted((name, rival.name))
                 return f"{first} and {second} each hold acknowledged writes that the other lacks"
+        return ""
+
+    def _second_cluster(self) -> str:
+        """Name a member that has a majority too, because its old copy was given other members."""
+        conditions = self.suspects.conditions()
+        for address in sorted(self.forked_addresses().intersection(conditions)):
+            if conditions[address].has_quorum:
+                return (
+                    f"{conditions[address].name} serves a second cluster, with writes that this "
+                    "one lacks. Stop the nodes of the cluster that began from an old copy, and "
+                    "keep their data directories"
+                )
         return ""
 
     def forked_addresses(self) -> set[str]:
@@ -242,7 +256,10 @@ class Quarantine:
         holder = "" if context.raft.log.last_index else self.suspects.data_holder()
         self._restrictions.require(not holder, otherwise=Cause.PEER_HAS_DATA)
         if holder and not context.leadership.rejection:
-            text = f"this node is empty, and forms no new cluster because {holder} has data"
+            text = (
+                f"this node is empty, and forms no new cluster because {holder} has data. If the "
+                "others serve and it does not join them within seconds, restart the node"
+            )
             context.leadership.on_rejected(text)
 
     def _review(self) -> None:

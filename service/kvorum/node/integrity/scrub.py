@@ -25,6 +25,7 @@ from typing import Final
 from kvorum.errors import CorruptLog, SnapshotDamaged, StateDamaged
 from kvorum.node.consensus.context import NodeContext
 from kvorum.node.consensus.snapshots import SnapshotTaker, StateLock, between_entries
+from kvorum.node.integrity.decisions import WRONG_MEMORY
 from kvorum.node.ports import DataFiles
 from kvorum.node.restrictions import Cause
 from kvorum.raft.types import Entry
@@ -81,7 +82,9 @@ class _Scrub:
         await self._wait_until_due(interval_s)
         while True:
             self._start_step()
-            is_complete = not self._restrictions.is_quarantined and await one_pass()
+            # A node that is quarantined for its history may have the last copy, so it goes on.
+            is_pointless = self._restrictions.has(Cause.DIRECTORY_LOST, *WRONG_MEMORY)
+            is_complete = not is_pointless and await one_pass()
             if is_complete:
                 self._metrics.completed(self.target)
             await self._wait_until_due(interval_s * (intervals if is_complete else 1))

@@ -229,6 +229,11 @@ class Reports:
         """The member id of this node."""
         return self._raft.node
 
+    @property
+    def outgoing(self) -> tuple[NodeId, ...]:
+        """The previous voters during joint consensus."""
+        return self._raft.membership.outgoing
+
     def latest(self) -> dict[str, tuple[MemberReport, int]]:
         """Return each peer's latest status report and its age in milliseconds."""
         now_s = self._clock.monotonic_s()
@@ -384,7 +389,7 @@ class Overviews:
         }
         conditions = heard | connected | {address_of(self._reports.node): own}
         forked = self._reports.own.integrity.quarantine.forked_addresses()
-        yield from check_recovery(known_nodes(members, conditions, forked))
+        yield from check_recovery(known_nodes(members, conditions, forked, self._reports.outgoing))
 
     def _status(
         self,

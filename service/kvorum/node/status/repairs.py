@@ -9,6 +9,7 @@ from enum import Enum, auto
 from typing import Final
 
 from msgspec import Struct
+from msgspec.structs import replace
 
 from kvorum.node.integrity.decisions import WRONG_MEMORY
 from kvorum.node.integrity.peers import Condition
@@ -33,13 +34,15 @@ def check_repair(name: str, age_s: float, reason: str) -> Iterator[HealthIssue]:
 class KnownNode(Struct, frozen=True):
     """A node as this one sees it. ``condition`` is None if it has not been heard from.
 
-    ``is_forked`` means that its history and this node's have forked.
+    ``is_forked`` means that its history and this node's have forked, and ``is_outgoing`` that it is
+    one of the previous voters during joint consensus.
     """
 
     name: str
     condition: Condition | None
     is_voter: bool = True
     is_forked: bool = False
+    is_outgoing: bool = False
 
     def has(self, *causes: Cause) -> bool:
         return self.condition is not None and any(c in self.condition.causes for c in causes)
@@ -71,15 +74,19 @@ def known_nodes(
     members: Sequence[MemberStatusItem],
     conditions: Mapping[str, Condition],
     forked: Collection[str],
+    outgoing: Collection[NodeId],
 ) -> list[KnownNode]:
     """Combine the membership with the conditions and forks of nodes, which are by address."""
     by_address = {address_of(NodeId(member.id)): member for member in members}
     voters = {address_of(NodeId(member.id)) for member in members if member.role == "voter"}
+    previous = {address_of(voter) for voter in outgoing}
     nodes = []
     for address in {**by_address, **conditions}:
         condition, member = conditions.get(address), by_address.get(address)
         name = (condition and condition.name) or (member and member.name) or address
-        nodes.append(KnownNode(name, condition, address in voters, address in forked))
+        nodes.append(
+            KnownNode(name, condition, address in voters, address in forked, address in previous)
+        )
     return nodes
 
 
@@ -143,21 +150,23 @@ def check_recovery(nodes: Sequence[KnownNode]) -> Iterator[HealthIssue]:
         if node.condition is not None and node.condition.is_unknown:
             text = f"{node.name} needs an operator: {node.condition.quarantine}; see {RUNBOOK}"
             yield HealthIssue(Kind.NEEDS_RECOVERY, text)
-    recovery = plan_recovery(nodes)
-    if recovery is not None:
-        text = f"{_situation(nodes)}. {_advice(recovery, nodes)}; see {RUNBOOK}"
-        yield HealthIssue(Kind.NEEDS_RECOVERY, text)
+    # Joint consensus needs a majority of the previous voters too (§4.3).
+    previous = [replace(node, is_voter=node.is_outgoing) for node in nodes]
+    for configuration in (nodes, previous):
+        if (recovery := plan_recovery(configuration)) is not None:
+            text = f"{_situation(configuration)}. {_advice(recovery, configuration)}; see {RUNBOOK}"
+            yield HealthIssue(Kind.NEEDS_RECOVERY, text)
+            return
 
 
 def check_without_log(own: Condition, heard: Collection[Condition]) -> Iterator[HealthIssue]:
-    """Advise on a node whose log is unreadable, and that no node with a readable one calls."""
-    is_called = any(not (each.is_empty or Cause.LOG_DAMAGED in each.causes) for each in heard)
-    if Cause.LOG_DAMAGED in own.causes and not is_called:
+    """Advise on a node whose log is unreadable, and that no member of a majority calls."""
+    if Cause.LOG_DAMAGED in own.causes and not any(caller.has_quorum for caller in heard):
         text = (
-            f"no voter with a readable log has called {own.name}, so it cannot be repaired. Start "
-            "the other voters. If they serve without it, keep a copy of its data directory, and "
-            "start it with an empty data directory. If no node has a readable log, restore the "
-            f"newest snapshot file or backup; see {RUNBOOK}"
+            f"no working majority has called {own.name}, so it cannot be repaired. Start the other "
+            "voters. If they serve without it, keep a copy of its data directory, and start it "
+            "with an empty data directory. If no node has a readable log, restore the newest "
+            f"snapshot file or backup; see {RUNBOOK}"
         )
         yield HealthIssue(Kind.NEEDS_RECOVERY, text, own.name)
 
@@ -193,12 +202,27 @@ def _advice(recovery: Recovery, nodes: Sequence[KnownNode]) -> str:
     last = newest.last_entry
     assert last is not None, "only a node with data is chosen"
     text = f"{start}{newest.name} has the newest data (entry {last.index} of term {last.term})"
+    keep = _advice_on_other_data(newest, nodes)
     if recovery.action is Action.SAVE_MEMORY:
         return (
-            f"{text}, but only in memory, so do not stop it. Run `kvorum snapshot save FILE` "
+            f"{text}, but only in memory, so do not stop it. {keep}Run `kvorum snapshot save FILE` "
             f"against {newest.name}, and restore that file"
         )
     return (
-        f"{text}. Stop all nodes, and run `kvorum recover --data-dir DIR` on {newest.name}. With "
-        f"the Helm chart, upgrade with restore.fromPod={newest.name} instead"
+        f"{text}. {keep}Stop all nodes, and run `kvorum recover --data-dir DIR` on {newest.name}. "
+        f"With the Helm chart, upgrade with restore.fromPod={newest.name} instead"
+    )
+
+
+def _advice_on_other_data(survivor: KnownNode, nodes: Sequence[KnownNode]) -> str:
+    """Warn that the newest log has all writes only within one history.
+
+    A rehearsal's disk has the highest term, and after a compaction no node can see the fork.
+    """
+    others = [node for node in nodes if node is not survivor and node.last_entry is not None]
+    if not others:
+        return ""
+    return (
+        f"If {survivor.name} runs on a copy of a disk, it may still lack writes, so first keep the "
+        f"data of {_names(others)}: a copy of the directory, or else `kvorum snapshot save FILE`. "
     )

@@ -81,6 +81,12 @@ def test_a_mark_of_lost_writes_ends_only_when_a_majority_provably_has_them():
     assert assessed(*unproven, mark=LOST_MARK) == (Cause.LOST_WRITES, True)
 
 
+def test_an_earlier_acceptance_does_not_outweigh_a_fork_that_the_same_node_confirms():
+    reports = report(SHARED, "b#7"), report(FORKED, "b", is_confirmed=True)
+    assert assessed(*reports) == (Cause.LOST_WRITES, True)
+    assert assessed(report(SHARED), report(FORKED), mark=LOST_MARK) == (None, False)
+
+
 def test_a_mark_of_an_old_copy_ends_only_when_a_majority_without_it_has_no_record():
     assert assessed(report(SHARED), mark=OLD_MARK) == (Cause.OUTDATED, True)
     assert assessed(report(SHARED), report(UNKNOWN, "c"), mark=OLD_MARK) == (None, False)

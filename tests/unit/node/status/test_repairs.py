@@ -106,10 +106,17 @@ def test_without_a_readable_log_a_backup_is_restored():
     assert plan(*nothing) == (Action.RESTORE_BACKUP, "")
 
 
-def test_a_node_without_a_log_advises_only_while_no_node_with_one_calls():
+def test_a_node_without_a_log_advises_until_a_majority_calls():
     own = node("a", Cause.LOG_DAMAGED).condition
-    assert [issue.member for issue in check_without_log(own, [empty("b").condition])] == ["a"]
-    assert not list(check_without_log(own, [node("b").condition]))
+    callers = [empty("b").condition, node("c").condition]
+    assert [issue.member for issue in check_without_log(own, callers)] == ["a"]
+    assert not list(check_without_log(own, [node("b", has_quorum=True).condition]))
+
+
+def test_the_data_of_the_other_nodes_is_kept_before_a_recovery():
+    text = advice(node("a", OLD), node("b", GONE), node("c", last=(6, 53)), empty("d"))
+    assert "first keep the data of a, b:" in text
+    assert "keep the data" not in advice(empty("a"), empty("b"), node("c"))
 
 
 def test_a_restart_is_advised_if_it_restores_the_majority():
