@@ -13,6 +13,7 @@ from functools import partial
 from pathlib import Path
 from typing import Any, Self
 
+import kvorum
 from tests.faults.chaos.commands import DIRECTORY_PREFIX, unmount_below
 from tests.faults.chaos.places import MACHINES, Places
 from tests.faults.chaos.rest_client import Broken, NotSent, RestClient
@@ -21,7 +22,8 @@ from tests.faults.chaos.waiting import eventually
 from tests.support.nodes import NodeProcess, kill_together
 from tests.support.tracebacks import tracebacks
 
-SERVICE = Path(__file__).resolve().parents[3] / "service"
+SERVICE = Path(kvorum.__file__).resolve().parents[1]
+"""The build that the tests import, which is the compiled one under `make chaos COMPILED=1`."""
 SETTINGS = {
     "EXECUTED_COMMANDS_KEY": "_executed",
     "BROADCAST_TIME_MS": "100",
@@ -42,7 +44,8 @@ def _is_expected(traceback: str) -> bool:
     """Return whether a disk failed, or an old release cancelled a slow request as it stopped."""
     if _DISK_FAILURE.search(traceback):
         return True
-    files = re.findall(r'File \\"([^"]*/kvorum/rest/[^"]*)\\"', traceback)
+    # A frame of a compiled module has a relative path, which does not identify its build.
+    files = re.findall(r'File \\"(/[^"]*/kvorum/rest/[^"]*)\\"', traceback)
     is_released = bool(files) and not Path(files[0]).is_relative_to(SERVICE)
     return is_released and _CANCELLED_AT_STOP in traceback
 

@@ -8,11 +8,13 @@ from pathlib import Path
 
 import pytest
 
+import kvorum
 from tests.faults.chaos.commands import DIRECTORY_PREFIX, CommandFailed, remove_directories, run
 from tests.faults.chaos.places import PEER_PORT, Namespaces, why_no_namespaces
 from tests.faults.chaos.slow_disk import LAUNCH, SlowDisk, why_no_slow_disk
 from tests.support.wait import eventually
 
+ROOT = Path(__file__).resolve().parents[3]
 SEND = """
 import socket, sys
 host, port, text, times = sys.argv[1:]
@@ -120,3 +122,12 @@ def test_only_directories_of_exited_harnesses_are_removed(tmp_path: Path) -> Non
         (directory / "Node-1").mkdir(parents=True)
     assert list(remove_directories(tmp_path)) == [dead.name]
     assert sorted(path.name for path in tmp_path.iterdir()) == sorted([alive.name, kept.name])
+
+
+def test_nodes_run_the_build_that_the_harness_imports(tmp_path: Path) -> None:
+    (tmp_path / "kvorum").mkdir()
+    (tmp_path / "kvorum/__init__.py").write_text(f"__path__ = {kvorum.__path__!r}")
+    script = "from tests.faults.chaos.processes import SERVICE; print(SERVICE)"
+    environ = {**os.environ, "PYTHONPATH": f"{tmp_path}{os.pathsep}{ROOT}"}
+    printed = subprocess.check_output([sys.executable, "-c", script], env=environ, text=True)
+    assert Path(printed.strip()) == tmp_path

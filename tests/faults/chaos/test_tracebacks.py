@@ -34,8 +34,9 @@ CANCELLED = "CancelledError: Task cancelled, timeout graceful shutdown exceeded"
         (Path("/released"), CANCELLED, 0),
         (Path("/released"), "KeyError", 1),
         (SERVICE, CANCELLED, 1),
+        (Path("service"), CANCELLED, 1),
     ],
-    ids=["released", "released with another error", "current"],
+    ids=["released", "released with another error", "current", "current, compiled"],
 )
 def test_only_a_released_program_may_cancel_requests_at_its_stop(
     program: Path, error: str, reported: int
