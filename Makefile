@@ -7,12 +7,26 @@ export PYTHON
 # Tests start hundreds of processes, and without cached bytecode each would recompile everything.
 unexport PYTHONDONTWRITEBYTECODE
 
+# COMPILED=1 or 0 selects the compiled or the pure Python build, in every target that offers both.
+ifneq ($(filter-out 0 1,$(COMPILED)),)
+$(error COMPILED must be 0 or 1, not "$(COMPILED)")
+endif
+# Tests use the compiled package from here. Next to the source, it would shadow the .py files.
+COMPILED_DIR := build/compiled
+COMPILED_ENV = PYTHONPATH=$(abspath $(COMPILED_DIR))
+# The prerequisite and the environment of a target whose nodes run the source by default.
+SELECTED_PACKAGE = $(if $(filter 1,$(COMPILED)),compiled-package)
+SELECTED_ENV = $(if $(SELECTED_PACKAGE),$(COMPILED_ENV))
+# The last value of a build argument counts, so COMPILED overrides BUILD.
+IMAGE_ARGS = $(strip $(BUILD) $(if $(COMPILED),--build-arg COMPILED=$(COMPILED)))
+UNCOMPILED_BY_DEFAULT = $(if $(COMPILED),,--build-arg COMPILED=0)
+
 .DEFAULT_GOAL := help
 # Internal targets, which `make help` does not list.
-.PHONY: compiled-package long-processes long-accidents long-searches long-soak programs runtime run-tiers types rules
+.PHONY: compiled-package programs runtime run-tiers types rules
 
 .PHONY: image image-test kind kind-down kind-test compose-test systemd-test dist installs wheels test-compiled soak
-.PHONY: ci check-workflows release release-image site publish github-release
+.PHONY: gate ci check-workflows release release-image site publish github-release
 .PHONY: console console-scale help setup cluster test test-system test-deploy test-long etcd sim sim-coverage chaos upgrade coverage check fix generate lock clean accidents explore mutants pods bench
 
 help: ## show this help
@@ -38,24 +52,8 @@ TIERS := $(patsubst test-%,%,$(patsubst test,unit,$(filter test test-system test
 run-tiers: setup $(if $(filter deploy,$(TIERS)),programs)
 	@$(BIN)/python tools/run_tests.py $(addprefix --tier=,$(TIERS)) $(ARGS)
 
-test-long: setup programs ## before a release: long tests, upgrade, chaos, installs, soak, mutants, explorer, accidents
-	$(if $(ARGS),@$(BIN)/pytest --tier=long $(ARGS))
-	$(if $(ARGS),,@$(MAKE) --no-print-directory --jobs=4 long-processes long-soak long-searches long-accidents)
-
-# These four run side by side. Tests of real processes have deadlines, but mostly wait. The soak
-# takes an hour at any speed, so it gets a share of a core, and the searches get the idle time.
-long-processes:
-	@$(BIN)/pytest --tier=long
-	@$(MAKE) --no-print-directory upgrade
-	@$(MAKE) --no-print-directory chaos
-	@$(MAKE) --no-print-directory installs
-long-soak:
-	@$(MAKE) --no-print-directory soak ARGS="--cpu 0.3"
-long-searches:
-	@nice -n 15 $(MAKE) --no-print-directory mutants
-	@nice -n 15 $(MAKE) --no-print-directory explore SECONDS=3600
-long-accidents:
-	@nice -n 15 $(MAKE) --no-print-directory accidents
+test-long: setup programs ## the tests that are too slow for CI; needs root
+	@$(BIN)/pytest --tier=long $(ARGS)
 
 programs: setup
 	@$(PYTHON) -m tools.ensure_programs
@@ -64,9 +62,9 @@ coverage: setup programs ## run all tests and report line coverage
 	@rm -f .coverage .coverage.*
 	@$(BIN)/pytest --cov --cov-report=term --cov-report=html $(ARGS)
 
-etcd: setup ## compare etcd and kvorum, then test programs written for etcd (ARGS="watches" selects cases)
-	@$(BIN)/python -m tests.compat.etcd $(ARGS)
-	$(if $(ARGS),,@$(BIN)/pytest tests/compat/etcd/programs/try_*.py tests/compat/etcd/programs/test_*.py)
+etcd: setup $(SELECTED_PACKAGE) ## compare etcd and kvorum, then test programs written for etcd (ARGS="watches" selects cases)
+	@$(SELECTED_ENV) $(BIN)/python -m tests.compat.etcd $(ARGS)
+	$(if $(ARGS),,@$(SELECTED_ENV) $(BIN)/pytest tests/compat/etcd/programs/try_*.py tests/compat/etcd/programs/test_*.py)
 
 BOUNDS := TERMS TICKS ENTRIES MESSAGES CRASHES DUPLICATES CHANGES TRANSFERS LEARNERS LED FORWARDS READS SECONDS
 explore: setup ## model-check three Raft cores within bounds (TERMS=2 MESSAGES=3 …)
@@ -76,15 +74,15 @@ accidents: setup ## run every short sequence of accidents for SECONDS=3600 of CP
 	@$(BIN)/python -m tests.faults.accidents --seconds $(or $(SECONDS),3600) $(ARGS)
 
 soak: compiled-package ## repeat all requests on a compiled kvorum for TIME=3600 seconds, and check for leaks
-	@PYTHONPATH=$(abspath $(COMPILED)) $(BIN)/python -m tests.faults.soak --time $(or $(TIME),3600) $(ARGS)
+	@$(COMPILED_ENV) $(BIN)/python -m tests.faults.soak --time $(or $(TIME),3600) $(ARGS)
 
-chaos: setup ## inject faults into five real nodes for TIME=300 seconds (partitions need root)
-	@$(BIN)/python -m tests.faults.chaos --time $(or $(TIME),300) $(CHAOS)
-	$(if $(CHAOS),,@$(BIN)/python -m tests.faults.chaos.etcd_scenario)
-	$(if $(CHAOS),,@$(BIN)/python -m tests.faults.chaos.client_scenario --time 60)
+chaos: setup $(SELECTED_PACKAGE) ## inject faults into five real nodes for TIME=300 seconds (partitions need root)
+	@$(SELECTED_ENV) $(BIN)/python -m tests.faults.chaos --time $(or $(TIME),300) $(CHAOS)
+	$(if $(CHAOS),,@$(SELECTED_ENV) $(BIN)/python -m tests.faults.chaos.etcd_scenario)
+	$(if $(CHAOS),,@$(SELECTED_ENV) $(BIN)/python -m tests.faults.chaos.client_scenario --time 60)
 
-upgrade: setup ## upgrade a released cluster to this version under load, for TIME=300 seconds
-	@$(BIN)/python -m tests.compat.released --time $(or $(TIME),300) $(UPGRADE)
+upgrade: setup $(SELECTED_PACKAGE) ## upgrade a released cluster to this version under load, for TIME=300 seconds
+	@$(SELECTED_ENV) $(BIN)/python -m tests.compat.released --time $(or $(TIME),300) $(UPGRADE)
 
 pods: setup programs ## test the chart's lifecycle with pods as local processes, as root (7 minutes)
 	@$(BIN)/python -m tests.deploy.pods
@@ -100,17 +98,17 @@ bench: setup ## benchmark kvorum against etcd, 90 minutes (QUICK=1: two minutes;
 	  $(if $(SECONDS),--seconds $(SECONDS)) $(if $(TRIALS),--trials $(TRIALS)) $(if $(ONLY),--only $(ONLY))
 
 image: ## build the container image with docker, podman or buildah (IMAGE=name:tag)
-	@deploy/image/build.sh $(BUILD)
+	@deploy/image/build.sh $(IMAGE_ARGS)
 
 image-test: setup ## build the image on a fresh Debian and test it with three nodes (as root; minutes)
-	@$(BIN)/python -m tests.deploy.image.real $(BUILD)
+	@$(BIN)/python -m tests.deploy.image.real $(IMAGE_ARGS)
 
 compose-test: setup ## test deploy/compose with docker-compose on podman (minutes)
-	@ENGINE=podman IMAGE=localhost/kvorum:compose deploy/image/build.sh --build-arg COMPILED=0 $(BUILD)
+	@ENGINE=podman IMAGE=localhost/kvorum:compose deploy/image/build.sh $(UNCOMPILED_BY_DEFAULT) $(IMAGE_ARGS)
 	@$(BIN)/pytest --timeout=900 tests/deploy/hosts/try_compose.py $(ARGS)
 
 systemd-test: setup ## test deploy/systemd on three podman containers with systemd (as root; minutes)
-	@ENGINE=podman IMAGE=localhost/kvorum:compose deploy/image/build.sh --build-arg COMPILED=0 $(BUILD)
+	@ENGINE=podman IMAGE=localhost/kvorum:compose deploy/image/build.sh $(UNCOMPILED_BY_DEFAULT) $(IMAGE_ARGS)
 	@podman build --tag localhost/kvorum:systemd tests/deploy/hosts
 	@$(BIN)/pytest --timeout=900 tests/deploy/hosts/try_systemd.py $(ARGS)
 
@@ -118,7 +116,7 @@ dist: ## build kvorum and kvorum-client into dist/, as wheels and sdists
 	@$(PYTHON) -m tools.build_packages dist
 
 RELEASE = $(PYTHON) -m tools.release --registry='$(REGISTRY)' --tag='$(RELEASE_TAG)' \
-  --engine='$(ENGINE)' --build='$(BUILD)' --images='$(IMAGES)'
+  --engine='$(ENGINE)' --build='$(IMAGE_ARGS)' --images='$(IMAGES)'
 
 release: setup ## build a release in dist/: packages, chart, image, SBOM, notes and manual (REGISTRY=host/path)
 	@$(RELEASE) build
@@ -138,11 +136,12 @@ github-release: ## create the GitHub release of the version's tag from dist/ (ne
 check-workflows: ## check the GitHub workflows with actionlint and zizmor
 	@$(RELEASE) workflows
 
+gate: ## run every release check that has not passed on this commit, as root (hours; STEPS="etcd pods" selects some)
+	@$(PYTHON) -m tools.gate $(STEPS)
+
 ci: ## run everything that CI runs, on Debian as root (30 minutes)
 	@.ci/run
 
-# Tests use the compiled package from here. Next to the source, it would shadow the .py files.
-COMPILED := build/compiled
 # Most other tests pass fakes, which compiled code rejects because it checks types at run time.
 COMPILED_TESTS := tests/unit/raft tests/unit/mvcc tests/unit/net/http2 tests/unit/transport tests/properties \
   tests/faults/simulation tests/integration/node tests/integration/etcd tests/integration/app tests/integration/e2e
@@ -151,28 +150,30 @@ wheels: setup ## build a faster, compiled wheel for PYTHON in dist/ (5 minutes; 
 	@rm -rf build
 	@KVORUM_COMPILE=1 $(BIN)/uv build --quiet --wheel --no-build-isolation --python $(BIN)/python --out-dir dist .
 
+# The C compiler's optimization level. The image has 3, which takes longer to build.
+COMPILE_LEVEL := 0
 # This builds in a copy of the source, so that other tests can run meanwhile.
 compiled-package: setup
-	@rm -rf $(COMPILED) && mkdir -p $(COMPILED)/source
-	@cp -R pyproject.toml setup.py README.md LICENSE service $(COMPILED)/source
-	@KVORUM_COMPILE=1 KVORUM_COMPILE_LEVEL=0 $(BIN)/uv build --quiet --wheel --no-build-isolation \
-	  --python $(BIN)/python --out-dir $(COMPILED) $(COMPILED)/source
-	@$(BIN)/python -m zipfile -e $(COMPILED)/*.whl $(COMPILED) && rm -rf $(COMPILED)/source
+	@rm -rf $(COMPILED_DIR) && mkdir -p $(COMPILED_DIR)/source
+	@cp -R pyproject.toml setup.py README.md LICENSE service $(COMPILED_DIR)/source
+	@KVORUM_COMPILE=1 KVORUM_COMPILE_LEVEL=$(COMPILE_LEVEL) $(BIN)/uv build --quiet --wheel --no-build-isolation \
+	  --python $(BIN)/python --out-dir $(COMPILED_DIR) $(COMPILED_DIR)/source
+	@$(BIN)/python -m zipfile -e $(COMPILED_DIR)/*.whl $(COMPILED_DIR) && rm -rf $(COMPILED_DIR)/source
 
 test-compiled: compiled-package programs ## run the tests on a compiled kvorum (minutes; ARGS="tests/integration/e2e" selects tests)
-	@PYTHONPATH=$(abspath $(COMPILED)) $(BIN)/pytest $(or $(ARGS),$(COMPILED_TESTS))
+	@$(COMPILED_ENV) $(BIN)/pytest $(or $(ARGS),$(COMPILED_TESTS))
 
 installs: setup ## test every installation method (minutes; PYTHONS="python3.12 python3.13")
 	@PYTHONS="$(PYTHONS)" $(BIN)/pytest --timeout=1800 tests/compat/installs/every_way.py $(ARGS)
 
-kind: ## start three nodes with Prometheus and Grafana on kind (BUILD="--build-arg COMPILED=0" is quicker)
-	@PATH="$$PATH:$(CURDIR)/$(BIN)" deploy/kind/up.sh $(BUILD)
+kind: ## start three nodes with Prometheus and Grafana on kind (COMPILED=0 is quicker)
+	@PATH="$$PATH:$(CURDIR)/$(BIN)" deploy/kind/up.sh $(IMAGE_ARGS)
 
 kind-down: ## delete the cluster that `make kind` created
 	@deploy/kind/down.sh
 
 kind-test: setup ## test install, login, restore and a lost machine on kind (ARGS="helm dns" selects checks)
-	@PATH="$$PATH:$(CURDIR)/$(BIN)" $(BIN)/python -m tests.deploy.kind.real $(ARGS) -- $(BUILD)
+	@PATH="$$PATH:$(CURDIR)/$(BIN)" $(BIN)/python -m tests.deploy.kind.real $(ARGS) -- $(IMAGE_ARGS)
 
 mutants: setup ## inject known bugs and check that the tests catch each (MUTANTS="name name" selects some)
 	@$(BIN)/python -m tests.faults.mutants $(MUTANTS)
@@ -195,8 +196,8 @@ rules:
 console: setup programs ## build the console's files, which nodes serve under /console/
 	@$(BIN)/python -m tools.build_console
 
-console-scale: setup programs ## test the console with 100,000 keys and nine browser tabs (minutes)
-	@$(BIN)/pytest -s tests/integration/console/try_scale.py
+console-scale: setup programs $(SELECTED_PACKAGE) ## test the console with 100,000 keys and nine browser tabs (minutes)
+	@$(SELECTED_ENV) $(BIN)/pytest -s tests/integration/console/try_scale.py
 
 fix: setup generate ## apply lint fixes, format the code and update generated files
 	$(BIN)/ruff check --fix .

@@ -1,0 +1,174 @@
+"""The gate runs, records and reports the steps of a small Makefile in a temporary repository."""
+
+import os
+import subprocess
+from pathlib import Path
+
+import pytest
+
+from tools.gate import runner
+from tools.gate.__main__ import exclusive, run_gate
+from tools.gate.checkout import Checkout, GateError
+from tools.gate.requirements import programs
+from tools.gate.steps import COMPILE, Build, Lane, Step
+
+MAKEFILE = """\
+RECORD = echo $@ $(ARGS) >>ignored/ran
+first second compiled-package:
+	@$(RECORD); ! test -e ignored/break-$@ || { echo it broke; exit 1; }
+on-compiled: compiled-package
+	@$(RECORD)
+edit-and-undo:
+	@cp Makefile ignored/copy; touch -t 200001010000 ignored/copy; mv ignored/copy Makefile
+add-file:
+	@touch new
+commit:
+	@git commit --quiet --allow-empty --message again
+interrupt:
+	@trap 'echo cleaned up >>ignored/ran; exit 0' INT; kill -INT $(GATE); \\
+	while :; do sleep 0.05; done
+"""
+FIRST, SECOND = Step("first", Lane.PROCESSES), Step("second", Lane.PROCESSES)
+ON_COMPILED = Step("on-compiled", Lane.PROCESSES, Build.COMPILED_PACKAGE)
+
+
+class Repository:
+    def __init__(self, root: Path, capsys: pytest.CaptureFixture[str]) -> None:
+        self.root = root
+        self.ran: list[str] = []
+        self.rows: dict[str, tuple[str, str]] = {}
+        """The result and the detail of each step in the last run's table."""
+        self._capsys = capsys
+
+    def git(self, *arguments: str) -> None:
+        subprocess.run(["git", *arguments], cwd=self.root, check=True, capture_output=True)
+
+    def gate(self, *steps: Step, selected: tuple[str, ...] = ()) -> bool:
+        record = self.root / "ignored/ran"
+        record.write_text("")
+        has_passed = run_gate(self.root, steps, selected)
+        self.ran = record.read_text().splitlines()
+        lines = [line for line in self._capsys.readouterr().out.splitlines() if line[:1] == "|"]
+        cells = [[cell.strip() for cell in line.split("|")[1:-1]] for line in lines[2:]]
+        self.rows = {name: (result, detail) for name, _build, result, _time, detail in cells}
+        return has_passed
+
+
+@pytest.fixture
+def repository(tmp_path, capsys, monkeypatch) -> Repository:
+    monkeypatch.setattr(runner, "POLL_INTERVAL_S", 0.005)
+    monkeypatch.setenv("GIT_CONFIG_GLOBAL", os.devnull)
+    (tmp_path / "ignored").mkdir()
+    (tmp_path / ".gitignore").write_text("ignored\n.cache\n")
+    (tmp_path / "Makefile").write_text(MAKEFILE)
+    repository = Repository(tmp_path, capsys)
+    repository.git("init")
+    repository.git("config", "user.name", "test")
+    repository.git("config", "user.email", "test@localhost")
+    repository.git("add", "--all")
+    repository.git("commit", "--message", "first")
+    return repository
+
+
+@pytest.fixture
+def compile_step(tmp_path_factory, monkeypatch) -> Step:
+    """Return the real step, with a stand-in for the C compiler that it requires."""
+    directory = tmp_path_factory.mktemp("bin")
+    (directory / "cc").touch(mode=0o755)
+    monkeypatch.setenv("PATH", str(directory), prepend=os.pathsep)
+    return COMPILE
+
+
+def test_a_failure_does_not_stop_other_steps_and_only_it_is_repeated(repository):
+    (repository.root / "ignored/break-first").touch()
+    assert not repository.gate(FIRST, SECOND)
+    assert repository.rows == {"first": ("FAILED", "see first.log"), "second": ("passed", "")}
+    assert "it broke" in Checkout(repository.root).log("first").read_text()
+
+    (repository.root / "ignored/break-first").unlink()
+    assert repository.gate(FIRST, SECOND)
+    assert repository.ran == ["first"]
+    assert repository.rows["second"][1].startswith("recorded")
+
+
+def test_a_pass_counts_only_for_its_commit(repository):
+    assert repository.gate(FIRST)
+    repository.git("commit", "--allow-empty", "--message", "second")
+    assert repository.gate(FIRST)
+    assert repository.ran == ["first"]
+
+
+def test_a_step_that_cannot_run_here_keeps_the_gate_from_passing(repository):
+    impossible = FIRST._replace(requires=(programs("no-such-program"),))
+    assert not repository.gate(impossible, SECOND)
+    assert repository.rows["first"] == ("not run", "not on the PATH: no-such-program")
+    assert repository.ran == ["second"]
+
+
+def test_selected_steps_pass_the_gate_only_when_all_others_have_passed(repository):
+    assert not repository.gate(FIRST, SECOND, selected=("second",))
+    assert repository.rows["first"] == ("not run", "not selected")
+    assert repository.gate(FIRST, SECOND, selected=("first",))
+
+
+def test_each_run_that_needs_the_compiled_package_builds_it_once(repository, compile_step):
+    (repository.root / "ignored/break-first").touch()
+    steps = (compile_step, FIRST._replace(build=Build.COMPILED_PACKAGE), ON_COMPILED)
+    assert not repository.gate(*steps)
+    assert repository.ran == ["compiled-package", "first", "on-compiled"]
+
+    (repository.root / "ignored/break-first").unlink()
+    assert repository.gate(*steps)
+    assert repository.ran == ["compiled-package", "first"]
+
+    assert repository.gate(*steps)
+    assert repository.ran == []
+
+
+def test_no_step_tests_a_package_that_failed_to_build(repository, compile_step):
+    (repository.root / "ignored/break-compiled-package").touch()
+    assert not repository.gate(compile_step, ON_COMPILED, FIRST)
+    assert repository.rows["on-compiled"] == ("not run", "needs compiled-package")
+    assert repository.ran == ["compiled-package", "first"]
+
+
+def test_the_callers_variables_cannot_shorten_a_step(repository, monkeypatch):
+    monkeypatch.setenv("ARGS", "-k nothing")
+    monkeypatch.setenv("MAKEFLAGS", "--dry-run")
+    assert repository.gate(FIRST)
+    assert repository.ran == ["first"]
+
+
+@pytest.mark.parametrize(
+    ("target", "changed"), [("edit-and-undo", "Makefile"), ("add-file", "new"), ("commit", "HEAD")]
+)
+def test_a_change_during_the_run_stops_it_and_records_nothing(repository, target, changed):
+    assert not repository.gate(Step(target, Lane.PROCESSES), FIRST)
+    assert set(repository.rows.values()) == {("not run", f"{changed} changed during the run")}
+    assert repository.ran == []
+    assert list(repository.root.glob(".cache/gate/*/*.passed")) == []
+
+
+def test_an_interrupted_step_cleans_up_and_is_not_recorded(repository):
+    interrupt = Step("interrupt", Lane.PROCESSES, variables=(f"GATE={os.getpid()}",))
+    assert not repository.gate(FIRST, interrupt, SECOND)
+    assert repository.ran == ["first", "cleaned up"]
+    assert repository.rows["interrupt"] == repository.rows["second"] == ("not run", "interrupted")
+    assert list(Checkout(repository.root).recorded_passes()) == ["first"]
+
+
+@pytest.mark.parametrize("name", ["Makefile", "untracked"])
+def test_uncommitted_changes_are_rejected(repository, name):
+    (repository.root / name).write_text("")
+    with pytest.raises(GateError, match=f"changes to {name}$"):
+        repository.gate(FIRST)
+
+
+def test_an_unknown_step_is_rejected(repository):
+    with pytest.raises(GateError, match="'third'"):
+        repository.gate(FIRST, selected=("third",))
+
+
+def test_a_second_gate_in_the_checkout_is_rejected(repository):
+    with exclusive(Checkout(repository.root)), pytest.raises(GateError, match="another gate"):
+        repository.gate(FIRST)

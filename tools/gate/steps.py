@@ -1,0 +1,108 @@
+"""The release checks, in the order in which they start."""
+
+from enum import Enum, auto
+from typing import NamedTuple
+
+from tools.gate.requirements import (
+    Requirement,
+    kind_engine,
+    podman,
+    programs,
+    release_engine,
+    root_user,
+)
+
+PACKAGE_DIRECTORY = ".cache/gate/compiled"
+"""The gate's own compiled package, which a `make test-compiled` in the checkout cannot replace."""
+
+
+class Lane(Enum):
+    """Steps of different lanes run side by side, and those of one lane run in order."""
+
+    ALONE = auto()
+    """Nothing runs beside these steps, which use all cores or limit how long a recovery takes."""
+    PROCESSES = auto()
+    """These steps have deadlines and use fixed ports, but spend much of their time waiting."""
+    SOAK = auto()
+    """The soak takes an hour at any speed, so it is limited to a share of a core."""
+    SEARCHES = auto()
+    ACCIDENTS = auto()
+
+    @property
+    def niceness(self) -> int:
+        """Return 15 for the lanes that only compute, so that they get the others' idle time."""
+        return 15 if self in (Lane.SEARCHES, Lane.ACCIDENTS) else 0
+
+
+class Build(Enum):
+    """The build of kvorum that a step tests."""
+
+    SOURCE = "source"
+    COMPILED_PACKAGE = "compiled"
+    COMPILED_IMAGE = "compiled image"
+
+
+class Step(NamedTuple):
+    """A make target, with the variables that the gate sets for it."""
+
+    name: str
+    lane: Lane
+    build: Build = Build.SOURCE
+    requires: tuple[Requirement, ...] = ()
+    variables: tuple[str, ...] = ()
+
+    @property
+    def make_arguments(self) -> list[str]:
+        arguments = [self.name, *self.variables]
+        if self.build is not Build.SOURCE:
+            arguments.append("COMPILED=1")
+        if self.build is Build.COMPILED_PACKAGE:
+            # Do not rebuild the package, because other steps are using it.
+            arguments += [f"COMPILED_DIR={PACKAGE_DIRECTORY}", f"--old-file={COMPILE.name}"]
+        return arguments
+
+
+COMPILE = Step(
+    "compiled-package",
+    Lane.ALONE,
+    requires=(programs("cc"),),
+    variables=(f"COMPILED_DIR={PACKAGE_DIRECTORY}", "COMPILE_LEVEL=3"),
+)
+"""Builds the package that other steps test, optimized as in the image.
+
+It is never recorded, so that no run can test a package of another commit.
+"""
+
+# Steps need root to install Debian packages, and would omit partitions and full disks without it.
+STEPS = (
+    Step("check-workflows", Lane.PROCESSES),
+    Step("ci", Lane.ALONE, requires=(root_user, programs("apt-get"))),
+    COMPILE,
+    Step("soak", Lane.SOAK, Build.COMPILED_PACKAGE, variables=("ARGS=--cpu 0.3",)),
+    Step("mutants", Lane.SEARCHES),
+    Step("explore", Lane.SEARCHES, variables=("SECONDS=3600",)),
+    Step("accidents", Lane.ACCIDENTS),
+    Step("test-compiled", Lane.PROCESSES, Build.COMPILED_PACKAGE, (root_user,)),
+    Step("test-long", Lane.PROCESSES, requires=(root_user,)),
+    Step("chaos", Lane.PROCESSES, Build.COMPILED_PACKAGE, (root_user,)),
+    Step("upgrade", Lane.PROCESSES, Build.COMPILED_PACKAGE),
+    Step("etcd", Lane.PROCESSES, Build.COMPILED_PACKAGE, (root_user, programs("node", "npm"))),
+    Step("installs", Lane.PROCESSES),
+    Step("pods", Lane.PROCESSES, requires=(root_user,)),
+    Step("release", Lane.PROCESSES, Build.COMPILED_IMAGE, (release_engine,)),
+    Step(
+        "image-test",
+        Lane.PROCESSES,
+        Build.COMPILED_IMAGE,
+        (root_user, programs("buildah", "debootstrap", "podman")),
+    ),
+    Step("console-scale", Lane.ALONE, Build.COMPILED_PACKAGE, (root_user,)),
+    Step("compose-test", Lane.ALONE, Build.COMPILED_IMAGE, (programs("docker-compose"), podman)),
+    Step("systemd-test", Lane.ALONE, Build.COMPILED_IMAGE, (root_user, podman)),
+    Step(
+        "kind-test",
+        Lane.ALONE,
+        Build.COMPILED_IMAGE,
+        (programs("kind", "kubectl", "helm"), kind_engine),
+    ),
+)
