@@ -320,7 +320,8 @@ class Settings(BaseSettings):
     files on disk is six times as long. 0: only verify snapshots and backups as they are taken."""
     auto_repair: bool = True
     """Whether a node with an unreadable log or an old copy of its data sets that aside and rejoins
-    empty, once a majority confirms it. If false, it waits for an operator."""
+    empty, once a majority confirms it. If false, an old copy waits for an operator, and a node with
+    an unreadable log exits."""
     restore_request_file: OptionalPath = Field(None, examples=["/etc/kvorum/desired/restore"])
     """File with which the Helm chart requests a restore. While it is not empty, the node accepts
     `kvorum rollout restore` from its peers, and forms no new cluster."""
