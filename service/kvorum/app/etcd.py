@@ -34,7 +34,7 @@ from kvorum.telemetry.spans import RequestSpans
 _STOPPED = "etcdserver: server stopped"
 """etcd clients retry on another endpoint when they see this error."""
 _LONG_CALLS = STREAMS - {"RangeStream"} | {"Lock", "Campaign"}
-_SHORT_CALLS = frozenset(each.path for name, each in METHODS.items() if name not in _LONG_CALLS)
+_SHORT_CALLS = frozenset(method.path for name, method in METHODS.items() if name not in _LONG_CALLS)
 """The calls that finish quickly. The server implements some of them as streams."""
 _STREAMS_MAX = 1 << 16
 """The calls per connection. Some clients open a stream for each watch or lease."""
@@ -145,9 +145,9 @@ class EtcdServer:
 
     def _go_away(self, spared: Collection[str]) -> None:
         """Send GOAWAY on all gRPC connections, and end the streams of methods not in ``spared``."""
-        for each in tuple(self._server.connections):
-            if each.connection is not None:  # otherwise its first call may be in flight
-                each.stop(_STOPPED, spared)
+        for protocol in tuple(self._server.connections):
+            if protocol.connection is not None:  # otherwise its first call may be in flight
+                protocol.stop(_STOPPED, spared)
 
     async def start(self) -> None:
         for bound in self._sockets:

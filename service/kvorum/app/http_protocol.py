@@ -115,7 +115,7 @@ class HttpProtocol(DetailedErrorProtocol):
         self,
         *arguments: Any,
         fast_path: FastPath | None = None,
-        is_draining: Callable[[], bool] = bool,
+        is_draining: Callable[[], bool] = lambda: False,
         is_admin_socket: bool = False,
         requires_certificate: bool = False,
         limiter: ConnectionLimiter,

@@ -15,7 +15,6 @@ import ssl
 import time
 from collections.abc import Awaitable, Callable, Sequence
 from contextlib import aclosing, suppress
-from dataclasses import dataclass
 from functools import partial
 from itertools import zip_longest
 from pathlib import Path
@@ -339,15 +338,17 @@ CLOCK_SKEW_S: Final = 60
 """How far the clocks of the issuer and this node may differ."""
 
 
-@dataclass(frozen=True)
 class VerifiedToken:
     """A token that was valid when it was verified."""
 
-    subject: str
-    _expires_at_s: int
-    _key_id: str
-    _key: _Key
-    _keys: IssuerKeys
+    def __init__(
+        self, subject: str, expires_at_s: int, key_id: str, key: _Key, keys: IssuerKeys
+    ) -> None:
+        self.subject = subject
+        self._expires_at_s = expires_at_s
+        self._key_id = key_id
+        self._key = key
+        self._keys = keys
 
     @property
     def left_s(self) -> float:

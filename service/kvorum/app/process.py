@@ -192,7 +192,10 @@ def run(settings: Settings) -> int:
 def _run_once(settings: Settings, agent: RestoreAgent) -> int | None:
     """Run the node, and return its exit code, or None if it must start again."""
     with ExitStack() as stack:
-        rest = [stack.enter_context(one) for one in bind(*split_address(settings.rest_address))]
+        rest = [
+            stack.enter_context(listening)
+            for listening in bind(*split_address(settings.rest_address))
+        ]
         etcd: list[socket.socket] = []
         if settings.etcd_address:
             bound = bind(*split_address(settings.etcd_address), variable="ETCD_ADDRESS")

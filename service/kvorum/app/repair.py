@@ -110,7 +110,7 @@ def why_disk_blocks_repair(directory: DataDirectory) -> str:
         free_bytes = shutil.disk_usage(directory.path).free
     except OSError:
         return ""
-    if not all(os.access(each, os.W_OK) for each in (directory.path, *parts)):
+    if not all(os.access(path, os.W_OK) for path in (directory.path, *parts)):
         return "it cannot write to its data directory"
     if free_bytes >= used_bytes:
         return ""

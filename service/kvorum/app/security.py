@@ -218,7 +218,7 @@ async def set_up_users(auth: Authenticator, read: Callable[[], Sequence[NewUser]
 
 
 def _log_set_up(auth: Authenticator, users: Sequence[NewUser]) -> None:
-    extra = {"users": [one.name for one in users]}
+    extra = {"users": [user.name for user in users]}
     if auth.allows_anonymous:
         _log.warning(
             "authentication is optional, because the store was already in use: any client can "
@@ -228,7 +228,7 @@ def _log_set_up(auth: Authenticator, users: Sequence[NewUser]) -> None:
         )
     else:
         _log.info("authentication is enabled", extra=extra)
-    short = [one.name for one in users if 0 < len(one.password) < PASSWORD_CHARACTERS_MIN]
+    short = [user.name for user in users if 0 < len(user.password) < PASSWORD_CHARACTERS_MIN]
     if short:
         _log.warning(
             "some passwords in AUTH_SETUP_DIR have fewer than %d characters; change them with "

@@ -58,7 +58,7 @@ class WebServer(uvicorn.Server):
         *,
         connections_max: int,
         fast_path: FastPath | None = None,
-        is_draining: Callable[[], bool] = bool,
+        is_draining: Callable[[], bool] = lambda: False,
         requires_certificate: bool = False,
         protocol: type[HttpProtocol] = HttpProtocol,
         websocket_bytes_max: int = 0,

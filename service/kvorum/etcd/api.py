@@ -305,7 +305,7 @@ def find_member(node: KvService, number: int) -> MemberView:
 def member_id_from_number(node: KvService, number: int) -> str:
     """Convert etcd's numeric member ID to kvorum's, or to hexadecimal if no member has it."""
     members = (view.member for view in node.members().members)
-    return next((one for one in members if member_number(one) == number), f"{number:x}")
+    return next((member for member in members if member_number(member) == number), f"{number:x}")
 
 
 class Headers:

@@ -7,7 +7,6 @@ import re
 from base64 import b64decode
 from collections.abc import Callable, Coroutine
 from contextlib import suppress
-from dataclasses import dataclass
 from functools import partial
 from typing import Any, Final
 
@@ -53,7 +52,6 @@ _ALL: Final = pb.Permission(permType=pb.Permission.READWRITE, range_end=b"\0")
 """The permission that is shown for the ``root`` role, which has none stored."""
 
 
-@dataclass
 class Auth:
     """The ``Auth`` service for one caller, except for ``Authenticate``.
 
@@ -61,8 +59,9 @@ class Auth:
     listed.
     """
 
-    _node: KvService
-    _headers: Headers
+    def __init__(self, node: KvService, headers: Headers) -> None:
+        self._node = node
+        self._headers = headers
 
     def handlers(self) -> Handlers:
         methods: dict[str, Callable[[Any], Coroutine[Any, Any, Message]]] = {
@@ -171,12 +170,12 @@ class Auth:
         )
 
 
-@dataclass
 class Logins:
     """The ``Authenticate`` method, which issues tokens to unauthenticated clients."""
 
-    _auth: Authenticator
-    _headers: Headers
+    def __init__(self, auth: Authenticator, headers: Headers) -> None:
+        self._auth = auth
+        self._headers = headers
 
     def handlers(self) -> Handlers:
         handler = stream(pb.AuthenticateRequest, self._authenticate)

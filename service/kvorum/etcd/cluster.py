@@ -1,7 +1,6 @@
 """The ``etcdserverpb.Cluster`` service: list, add, promote, move and remove members."""
 
 from collections.abc import Awaitable, Callable, Iterable
-from dataclasses import dataclass
 from functools import partial
 from typing import Any
 from urllib.parse import urlsplit
@@ -30,14 +29,18 @@ from kvorum.raft.types import NodeId
 from kvorum.util.addresses import peer_address
 
 
-@dataclass
 class Cluster:
-    """The ``Cluster`` service for one caller. As in etcd, its response headers have revision 0."""
+    """The ``Cluster`` service for one caller. As in etcd, its response headers have revision 0.
 
-    _node: KvService
-    _headers: Headers
-    _etcd_address_of: Callable[[str], str]
-    """Returns the address at which a member serves etcd's API, or ""."""
+    ``etcd_address_of`` returns the address at which a member serves etcd's API, or "".
+    """
+
+    def __init__(
+        self, node: KvService, headers: Headers, etcd_address_of: Callable[[str], str]
+    ) -> None:
+        self._node = node
+        self._headers = headers
+        self._etcd_address_of = etcd_address_of
 
     def handlers(self) -> Handlers:
         return service(

@@ -160,7 +160,9 @@ class Candidates:
     async def _was_shared(self, candidate: Candidate) -> bool:
         """Return whether another request has written a waiter's key, which is now gone."""
         read = await self._node.history("", candidate.key, limit=_HISTORY_MAX, stale=True)
-        return any(one.record and one.revision > candidate.revision for one in read.changes)
+        return any(
+            change.record and change.revision > candidate.revision for change in read.changes
+        )
 
     async def put_if(self, key: bytes, create_revision: int, lease: int, value: bytes) -> Outcome:
         """Put the key if it has this create revision, with a new lease if ``lease`` is 0.
@@ -245,7 +247,7 @@ def with_unknown_status(handlers: Handlers) -> Handlers:
 
     UNAVAILABLE is kept, so that clients fail over.
     """
-    wrapped = {path: _with_unknown_status(one) for path, one in handlers.stream.items()}
+    wrapped = {path: _with_unknown_status(handler) for path, handler in handlers.stream.items()}
     return handlers._replace(stream=wrapped)
 
 

@@ -289,9 +289,9 @@ def _normalize_bytes(fields: dict[str, Any], kind: Any) -> None:
                 shown = json.dumps(value[:_SHOWN_MAX])
                 raise json_format.ParseError(f"invalid value for bytes field {name}: {shown}")
             fields[name] = value.replace("+", "-").replace("/", "_")
-        for one in value if isinstance(value, list) else (value,):
-            if field.message_type is not None and isinstance(one, dict):
-                _normalize_bytes(one, field.message_type)
+        for item in value if isinstance(value, list) else (value,):
+            if field.message_type is not None and isinstance(item, dict):
+                _normalize_bytes(item, field.message_type)
 
 
 def _is_base64(text: str) -> bool:
@@ -571,7 +571,7 @@ _ROUTES = {
 ROUTES: Mapping[str, str] = {"/v3/watch": "Watch"} | {
     f"/v3/{folder}/{path}": name
     for folder, names in (*_ROUTES.items(), ("kv/lease", _ROUTES["lease"]))  # also its older path
-    for path, name in (each.split("=") for each in names.split())
+    for path, name in (pair.split("=") for pair in names.split())
 }
 
 

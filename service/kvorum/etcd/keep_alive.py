@@ -174,7 +174,7 @@ class KeepAlives:
 async def _renew(node: KvService, leases: Mapping[int, str], renewed: _Renewed) -> None:
     """Renew leases, given as IDs by number, and add each result to ``renewed``."""
     if len(leases) > 1 and node.format_level < KEEP_ALIVES_LEVEL:
-        await asyncio.gather(*[_renew(node, {one: leases[one]}, renewed) for one in leases])
+        await asyncio.gather(*[_renew(node, {lease: leases[lease]}, renewed) for lease in leases])
         return
     try:
         ttls_ms = await _renew_together(node, list(leases.values()))

@@ -100,8 +100,10 @@ class LeaderGate:
     def wrap(self, handlers: Handlers, prepare: Prepare | None = None) -> Handlers:
         """Apply the rules to ``handlers``. At revision 0, ``prepare`` runs before each call."""
         return Handlers(
-            unary={path: self._unary(each, prepare) for path, each in handlers.unary.items()},
-            stream={path: self._stream(each, prepare) for path, each in handlers.stream.items()},
+            unary={path: self._unary(handler, prepare) for path, handler in handlers.unary.items()},
+            stream={
+                path: self._stream(handler, prepare) for path, handler in handlers.stream.items()
+            },
         )
 
     def _should_wait(self, call: Call) -> bool:
@@ -112,7 +114,10 @@ class LeaderGate:
         return not (self._node.has_leader or _requires_leader(call))
 
     async def retry(
-        self, call: Call, attempt: Callable[[], Awaitable[_Result]], size: Callable[[], int] = int
+        self,
+        call: Call,
+        attempt: Callable[[], Awaitable[_Result]],
+        size: Callable[[], int] = lambda: 0,
     ) -> _Result:
         """Run ``attempt``, again after each election if it fails for lack of a leader.
 

@@ -137,7 +137,7 @@ def _delete(name: str, request: pb.DeleteRangeRequest, response: bytes) -> Opera
 def _txn(name: str, request: pb.TxnRequest, _response: bytes) -> Operation:
     """Describe a transaction by its first write, or else by its first read or comparison."""
     operations = list(_operations(request))
-    writes = [one for one in operations if not isinstance(one, pb.RangeRequest)]
+    writes = [operation for operation in operations if not isinstance(operation, pb.RangeRequest)]
     first = next(iter(writes or operations or request.compare), None)
     keys = None if first is None else key_range(first.key, getattr(first, "range_end", b""))
     return Operation(name, Path.WRITE if writes else Path.READ, keys, len(operations))

@@ -4,7 +4,6 @@ import asyncio
 import re
 from collections.abc import Collection, Mapping, Sequence
 from contextlib import closing
-from dataclasses import dataclass
 from functools import partial
 from hashlib import sha256
 from typing import Final, NamedTuple
@@ -90,7 +89,6 @@ _PREVIOUS_VERSION: Final = "3.5"
 _VERSION: Final = re.compile(r"(\d+\.\d+)(?:\.\d+)?")
 
 
-@dataclass
 class Maintenance:
     """The ``Maintenance`` service for one caller.
 
@@ -98,9 +96,10 @@ class Maintenance:
     CORRUPT.
     """
 
-    _node: KvService
-    _own: KvService  # the node's unrestricted service
-    _headers: Headers
+    def __init__(self, node: KvService, own: KvService, headers: Headers) -> None:
+        self._node = node
+        self._own = own  # the node's unrestricted service
+        self._headers = headers
 
     def handlers(self) -> Handlers:
         return service(

@@ -63,17 +63,17 @@ class CallCounts(Collector):
 
     @property
     def received_bytes(self) -> int:
-        return sum(each.received_bytes for each in self._by_path.values())
+        return sum(counts.received_bytes for counts in self._by_path.values())
 
     @property
     def sent_bytes(self) -> int:
-        return sum(each.sent_bytes for each in self._by_path.values())
+        return sum(counts.sent_bytes for counts in self._by_path.values())
 
     def counted(self, handlers: Handlers) -> Handlers:
         """Wrap ``handlers`` so that their calls are counted."""
         return Handlers(
-            unary={path: self._unary(path, each) for path, each in handlers.unary.items()},
-            stream={path: self._stream(path, each) for path, each in handlers.stream.items()},
+            unary={path: self._unary(path, handler) for path, handler in handlers.unary.items()},
+            stream={path: self._stream(path, handler) for path, handler in handlers.stream.items()},
         )
 
     def _stats_for(self, path: str) -> _MethodStats:

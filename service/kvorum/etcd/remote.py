@@ -7,7 +7,6 @@ import asyncio
 import ssl
 from collections.abc import AsyncGenerator, Callable, Sequence
 from contextlib import AsyncExitStack, aclosing
-from dataclasses import dataclass
 from functools import partial
 from itertools import groupby
 from typing import Final, NamedTuple, Protocol, TypeVar
@@ -144,16 +143,20 @@ _STALE_TOKEN: Final = ("invalid auth token", "revision of auth store is old", "u
 M = TypeVar("M", bound=Message)
 
 
-@dataclass(eq=False, repr=False)
 class FailoverClient:
     """A gRPC client that connects on demand to one endpoint, and moves to the next on failure."""
 
-    _endpoints: Sequence[tuple[str, int]]
-    _timeout_s: float
-    _tls: ssl.SSLContext | None = None
-    _credentials: tuple[str, str] | None = None  # the user name and password to log in with
-
-    def __post_init__(self) -> None:
+    def __init__(
+        self,
+        endpoints: Sequence[tuple[str, int]],
+        timeout_s: float,
+        tls: ssl.SSLContext | None = None,
+        credentials: tuple[str, str] | None = None,
+    ) -> None:
+        self._endpoints = endpoints
+        self._timeout_s = timeout_s
+        self._tls = tls
+        self._credentials = credentials  # the user name and password to log in with
         self._token: Metadata | None = None  # None until the next call has logged in
         self._logging_in = asyncio.Lock()
         self._number = 0

@@ -46,7 +46,10 @@ class EtcdAuth:
         request = pb.AuthRoleGetRequest(role=role)
         found = await self._call("RoleGet", request, pb.AuthRoleGetResponse)
         accesses = {kind: access for access, kind in _TYPES.items()}
-        return {Grant(accesses[one.permType], one.key or ALL, one.range_end) for one in found.perm}
+        return {
+            Grant(accesses[permission.permType], permission.key or ALL, permission.range_end)
+            for permission in found.perm
+        }
 
     async def roles_of(self, user: str) -> set[str]:
         request = pb.AuthUserGetRequest(name=user)

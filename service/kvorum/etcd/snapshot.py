@@ -354,9 +354,13 @@ def _permissions(role: pb.StoredRole) -> tuple[Permission, ...]:
     there, but would mean "from the first key" here.
     """
     found: dict[KeyRange, Access] = {}
-    for one in role.permissions:
-        keys = key_range(one.key, one.range_end)
-        if one.key and one.key in keys and one.permType in pb.Permission.Type.values():
-            access = Access(one.permType)
+    for permission in role.permissions:
+        keys = key_range(permission.key, permission.range_end)
+        if (
+            permission.key
+            and permission.key in keys
+            and permission.permType in pb.Permission.Type.values()
+        ):
+            access = Access(permission.permType)
             found[keys] = access if found.get(keys, access) is access else Access.BOTH
     return tuple(Permission(found[keys], keys) for keys in sorted(found, key=lambda k: k.start))

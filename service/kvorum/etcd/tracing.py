@@ -44,8 +44,12 @@ def traced(handlers: Handlers, spans: RequestSpans) -> Handlers:
     """Wrap ``handlers`` so that their sampled calls get a span."""
     unary, stream = handlers.unary.items(), handlers.stream.items()
     return Handlers(
-        unary={path: _unary(each, spans) if path in _PATHS else each for path, each in unary},
-        stream={path: _stream(each, spans) if path in _PATHS else each for path, each in stream},
+        unary={
+            path: _unary(handler, spans) if path in _PATHS else handler for path, handler in unary
+        },
+        stream={
+            path: _stream(handler, spans) if path in _PATHS else handler for path, handler in stream
+        },
     )
 
 

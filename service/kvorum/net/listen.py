@@ -41,9 +41,9 @@ def bind(host: str, port: int, variable: str = "REST_ADDRESS") -> list[socket.so
     try:
         targets = dict.fromkeys(
             (family, target)
-            for each in _BOTH_FAMILIES.get(host, (host,))
+            for name in _BOTH_FAMILIES.get(host, (host,))
             for family, *_, target in socket.getaddrinfo(
-                each, port, type=socket.SOCK_STREAM, flags=socket.AI_PASSIVE
+                name, port, type=socket.SOCK_STREAM, flags=socket.AI_PASSIVE
             )
         )
     except (OSError, UnicodeError) as error:
@@ -55,14 +55,17 @@ def bind(host: str, port: int, variable: str = "REST_ADDRESS") -> list[socket.so
             sockets.append(_bind_one(family, target))
         except OSError as error:
             failures.append(error)
-    conflict = next((each for each in failures if each.errno == errno.EADDRINUSE), None)
+    conflict = next((failure for failure in failures if failure.errno == errno.EADDRINUSE), None)
     if sockets and conflict is None:
         hosts = [bound.getsockname()[0] for bound in sockets]
         if all(map(is_loopback, hosts)) and not is_loopback(host):
             _log.warning(
                 "%s resolves to the loopback address %s here, so other machines cannot connect. "
                 "Set %s=0.0.0.0:%d, or correct /etc/hosts",
-                *(address, hosts[0], setting, port),
+                address,
+                hosts[0],
+                setting,
+                port,
             )
         return sockets
     for bound in sockets:

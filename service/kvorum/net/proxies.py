@@ -25,7 +25,7 @@ def proxy_for(url: str) -> str | None:
 def _covers(entry: str, host: str, port: int) -> bool:
     """Match an entry of NO_PROXY: ``*``, a domain, an address or a network, and maybe a port."""
     names = {entry, entry.removesuffix(f":{port}")}  # An IPv6 address may end like a port.
-    for name in (each.split("://")[-1].strip("[]") for each in names):
+    for name in (url.split("://")[-1].strip("[]") for url in names):
         with suppress(ValueError):  # One of the two is a host name.
             if ip_address(host) in ip_network(name, strict=False):
                 return True

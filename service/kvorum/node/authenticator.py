@@ -202,7 +202,7 @@ class LoginLimitWarning:
         if not self._warnings.is_due():
             return
         tokens = self._machine.users.tokens.of_user(user.number)
-        used_ms = [one.used_ms for one in tokens if one.is_login]
+        used_ms = [token.used_ms for token in tokens if token.is_login]
         if len(used_ms) >= LOGINS_MAX and self._now_ms() - min(used_ms) < _IN_USE_MS:
             self._warnings.restart()
             _log.warning(
@@ -470,9 +470,10 @@ class Authenticator:
             if expired := set(filter(_has_expired, callers)):
                 sessions = self._sessions.items()
                 self._sessions = {
-                    key: one for key, one in sessions if one.permissions not in expired
+                    key: session for key, session in sessions if session.permissions not in expired
                 }
-                for watch in [one for one in self._hub.watches if one.permissions in expired]:
+                ended = [watch for watch in self._hub.watches if watch.permissions in expired]
+                for watch in ended:
                     self._hub.leave(watch, "forbidden")
 
     async def service_for_password(self, user: str, password: str, address: str) -> KvService:

@@ -141,10 +141,11 @@ class Restrictions:
     def _update(self) -> None:
         before = self.cause
         active = [cause for cause in Cause if cause in self._causes]
+        allowed = [ALLOWED[cause] for cause in active]
         self.causes = tuple(cause for cause in active if not ALLOWED[cause].serve)
         self.cause = cause = self.causes[0] if self.causes else None
-        self.is_quarantined = not all(ALLOWED[each].vote for each in active)
-        self.may_lead = all(ALLOWED[each].lead for each in active)
+        self.is_quarantined = not all(row.vote for row in allowed)
+        self.may_lead = all(row.lead for row in allowed)
         self.text = "" if cause is None else self._causes[cause]
         self.reason = None if cause is None else self.text
         if self.is_quarantined:

@@ -96,7 +96,11 @@ class LocalNodeState:
     def unapplied_uids(self, member: NodeId) -> Collection[str]:
         """Return the data directory ids that entries not yet applied register for ``member``."""
         commands = self.integrity.progress.unapplied_about(member)
-        return {one.uid for one in commands if isinstance(one, Introduce) and one.member == member}
+        return {
+            command.uid
+            for command in commands
+            if isinstance(command, Introduce) and command.member == member
+        }
 
     def is_learner(self, member: NodeId) -> bool:
         """Return whether ``member`` is a learner in the latest membership, committed or not."""

@@ -114,7 +114,7 @@ def route_finder(app: Litestar) -> Callable[[str], str]:
     templates = {route.path_format for route in app.routes if route.path_parameters}
     patterns = [
         (re.compile(re.sub(r"\{\w+\}", ".+", template), re.DOTALL), template)
-        for template in sorted(templates, key=lambda each: (-len(each), each))
+        for template in sorted(templates, key=lambda template: (-len(template), template))
     ]
 
     def find(path: str) -> str:
@@ -122,7 +122,9 @@ def route_finder(app: Litestar) -> Callable[[str], str]:
         try:
             return app.asgi_router.handle_routing(normalized, "OPTIONS")[-1]
         except NotFoundException:
-            return next((name for each, name in patterns if each.fullmatch(normalized)), OTHER)
+            return next(
+                (name for pattern, name in patterns if pattern.fullmatch(normalized)), OTHER
+            )
 
     return find
 

@@ -175,7 +175,10 @@ class RequestParser:
     """A parser for the subset of HTTP/1.1 that the fast path serves."""
 
     def __init__(
-        self, serves_host: Callable[[bytes], bool] = bool, *, is_tracing: bool = True
+        self,
+        serves_host: Callable[[bytes], bool] = lambda host: host != b"",
+        *,
+        is_tracing: bool = True,
     ) -> None:
         """Create a parser for the simple HTTP/1.1 requests that can bypass the web framework.
 

@@ -93,7 +93,7 @@ def declarations(handler: HTTPRouteHandler) -> Declarations:
 def _alternatives(annotation: Any) -> list[Any]:
     if get_origin(annotation) not in (Union, UnionType):
         return [annotation]
-    return [each for each in get_args(annotation) if each is not NoneType]
+    return [argument for argument in get_args(annotation) if argument is not NoneType]
 
 
 class Request(litestar.Request[Any, Any, Any]):

@@ -381,7 +381,7 @@ class _Exchange:
                 seconds=seconds,
                 error=load.error_of(status),
                 requests=int(is_first),
-                unsent_bytes=self._scope["state"].get(UNSENT, int),
+                unsent_bytes=self._scope["state"].get(UNSENT, lambda: 0),
             )
             accounts.record(served, weight)
 

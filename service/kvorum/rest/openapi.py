@@ -99,7 +99,9 @@ def errors(*types: ProblemType, public: bool = False) -> dict[int, ResponseSpec]
     400 and 500 are always included, as are 401 and 403 unless the route is ``public``.
     """
     guarded = () if public else (UNAUTHENTICATED, PERMISSION_DENIED)
-    return {each.status: _shared(_name(each)) for each in (INVALID, *guarded, *types, INTERNAL)}
+    return {
+        problem.status: _shared(_name(problem)) for problem in (INVALID, *guarded, *types, INTERNAL)
+    }
 
 
 def write_route(*types: ProblemType, may_defer: bool = False) -> Json:
@@ -182,8 +184,10 @@ class _NoPages(Router):
 
 
 def openapi_config() -> OpenAPIConfig:
-    types = sorted(PROBLEM_TYPES, key=lambda each: each.status)
-    rows = [f"| {each.status} | `{each.uri}` | {each.description} |\n" for each in types]
+    types = sorted(PROBLEM_TYPES, key=lambda problem: problem.status)
+    rows = [
+        f"| {problem.status} | `{problem.uri}` | {problem.description} |\n" for problem in types
+    ]
     tags = _TAGS | {"errors": _unwrap(_ERRORS) + "".join(rows)}  # Shown below the operations.
     return OpenAPIConfig(
         title="kvorum",
@@ -210,7 +214,7 @@ def build_document(app: Litestar) -> Json:
         if isinstance(route, HTTPRoute)
         for handler in route.route_handlers
     }
-    events = {each for handler in handlers.values() for each in handler.opt.get("events", ())}
+    events = {event for handler in handlers.values() for event in handler.opt.get("events", ())}
     schemas = _schemas(app.plugins.get(MsgspecSchemaPlugin).structs | events)
     for item in document["paths"].values():
         for operation in item.values():
@@ -268,7 +272,9 @@ def _finish_operation(operation: Json, schemas: Json) -> None:
     if "parameters" in operation:
         parameters = map(_parameter, operation["parameters"])
         order = ("path", "query", "header")
-        operation["parameters"] = sorted(parameters, key=lambda each: order.index(each["in"]))
+        operation["parameters"] = sorted(
+            parameters, key=lambda parameter: order.index(parameter["in"])
+        )
     if "requestBody" in operation:
         _split_media_types(operation["requestBody"]["content"], "application/octet-stream")
     for status, response in responses.items():
@@ -283,8 +289,8 @@ def _finish_operation(operation: Json, schemas: Json) -> None:
             response["description"] = schemas[struct.removeprefix(_SCHEMAS)]["description"]
         if headers := response.pop("headers", None):
             response["headers"] = {
-                name: _header(each["description"], each["example"])
-                for name, each in sorted(headers.items())
+                name: _header(header["description"], header["example"])
+                for name, header in sorted(headers.items())
             }
 
 
@@ -319,10 +325,10 @@ def _split_media_types(content: Json, bytes_type: str) -> None:
     media = next(iter(content.values()))
     if "oneOf" not in media["schema"]:
         return
-    structs = [each for each in media["schema"]["oneOf"] if "$ref" in each]
-    for each in media["schema"]["oneOf"]:
-        if "$ref" not in each:
-            content[bytes_type] = {"schema": {} if bytes_type == "*/*" else each}
+    structs = [schema for schema in media["schema"]["oneOf"] if "$ref" in schema]
+    for schema in media["schema"]["oneOf"]:
+        if "$ref" not in schema:
+            content[bytes_type] = {"schema": {} if bytes_type == "*/*" else schema}
     media["schema"] = structs[0] if len(structs) == 1 else {"anyOf": structs}
 
 
@@ -369,7 +375,7 @@ def _shared_responses(schemas: Json) -> Json:
     }
     for problem_type in PROBLEM_TYPES:
         status, detail, headers = problem_type.status, problem_type.description, {}
-        if status in {each.status for each in BY_STATUS.values()}:
+        if status in {problem.status for problem in BY_STATUS.values()}:
             headers[REPLAYED.name] = _header(REPLAYED.description, REPLAYED.example)
         if status in (429, 503):
             headers["Retry-After"] = _header("Seconds to wait before retrying.", 1)

@@ -142,7 +142,7 @@ def health_of(member: MemberStatusItem) -> Health:
 
 def worst_first(found: Iterable[HealthIssue]) -> list[HealthIssue]:
     """Sort critical issues first, and otherwise keep their order."""
-    return sorted(found, key=lambda each: each.severity != "critical")
+    return sorted(found, key=lambda issue: issue.severity != "critical")
 
 
 def check_cluster(
@@ -155,8 +155,8 @@ def check_cluster(
     if not has_leader:
         text = "no leader is known: writes fail until a majority of the voters is healthy"
         yield HealthIssue(Kind.NO_LEADER, text)
-    voters = [each for each in members if each.role == "voter"]
-    yield from check_stores([each.store for each in members if each.store is not None])
+    voters = [member for member in members if member.role == "voter"]
+    yield from check_stores([member.store for member in members if member.store is not None])
     yield from check_members(members)
     yield from check_links(members)
     yield from check_margin(voters, margin)
@@ -207,7 +207,7 @@ def check_stores(stores: Collection[MemberStoreItem]) -> Iterator[HealthIssue]:
     """Yield a health issue if the fullest member's store has reached or is near its quota."""
     if not stores:
         return
-    store = max(stores, key=lambda each: (each.is_full, _fill(each)))
+    store = max(stores, key=lambda candidate: (candidate.is_full, _fill(candidate)))
     used = f"{size_text(store.size_bytes)} of {size_text(store.quota_bytes)}"
     if store.is_full and _fill(store) <= _FULL_MIN:
         text = (
@@ -227,11 +227,11 @@ def stopped_serving(member: str, why: str) -> HealthIssue:
 
 
 def check_members(members: Iterable[MemberStatusItem]) -> Iterator[HealthIssue]:
-    for each in members:
-        name = each.name or each.id
-        match health_of(each):
+    for member in members:
+        name = member.name or member.id
+        match health_of(member):
             case Health.NOT_SERVING:
-                yield stopped_serving(name, each.refusal or "")
+                yield stopped_serving(name, member.refusal or "")
             case Health.SILENT:
                 yield HealthIssue(Kind.SILENT, f"{name} is not responding to its peers", name)
             case Health.CUT_OFF:
@@ -240,16 +240,16 @@ def check_members(members: Iterable[MemberStatusItem]) -> Iterator[HealthIssue]:
             case Health.DISK_STALLED:
                 yield HealthIssue(Kind.DISK_STALLED, f"the disk of {name} is stalled", name)
             case Health.LAGGING:
-                yield HealthIssue(Kind.LAGGING, f"{name} is {each.lag} entries behind", name)
-        if each.mismatches:
+                yield HealthIssue(Kind.LAGGING, f"{name} is {member.lag} entries behind", name)
+        if member.mismatches:
             yield HealthIssue(Kind.MISMATCH, f"{name} found that nodes hold different data", name)
 
 
 def check_links(members: Sequence[MemberStatusItem]) -> Iterator[HealthIssue]:
     """Name each pair of running voters that cannot connect in one direction or in both."""
-    for one, other in combinations(members, 2):
-        first, second = one.name or one.id, other.name or other.id
-        is_out, is_back = other.id in one.unreachable, one.id in other.unreachable
+    for member, other in combinations(members, 2):
+        first, second = member.name or member.id, other.name or other.id
+        is_out, is_back = other.id in member.unreachable, member.id in other.unreachable
         if is_out and is_back:
             yield HealthIssue(
                 Kind.BROKEN_LINK, f"{first} and {second} cannot connect to each other"
@@ -266,14 +266,14 @@ def check_margin(
     """Report if one more failure would lose the quorum, or if stalled disks already have."""
     if len(voters) < 2:
         return
-    states = [health_of(each) for each in voters]
+    states = [health_of(voter) for voter in voters]
     healthy, needed = sum(state in HEALTHY for state in states), len(voters) // 2 + 1
     text = f"{healthy} of {len(voters)} voters are healthy"
-    running = [each for each in voters if each.answers or each.is_cut_off]
-    if sum(not each.is_disk_stalled for each in running) >= needed:
+    running = [voter for voter in voters if voter.answers or voter.is_cut_off]
+    if sum(not voter.is_disk_stalled for voter in running) >= needed:
         if margin is not None and margin > 0:
             return
-        if any(each.unreachable for each in voters):
+        if any(voter.unreachable for voter in voters):
             text += ", and not all links work: one more failure could stop the cluster"
             yield HealthIssue(Kind.NO_MARGIN, text)
         elif margin is not None or healthy <= needed:
@@ -290,17 +290,17 @@ def check_placement(
     A lone voter is left to :func:`check_margin`, and a zone is left out if all its voters are on
     one machine.
     """
-    healthy = [each for each in voters if health_of(each) in HEALTHY]
+    healthy = [voter for voter in voters if health_of(voter) in HEALTHY]
     spare = len(healthy) - (len(voters) // 2 + 1) if margin is None else margin
     if spare < 0:
         return
-    verb = "could" if any(each.unreachable for each in voters) else "would"
+    verb = "could" if any(voter.unreachable for voter in voters) else "would"
     reported = []
     for domain in ("machine", "zone"):
         groups = defaultdict[str, list[str]](list)
-        for each in healthy:
-            if place := getattr(each, domain):
-                groups[place].append(each.name or each.id)
+        for voter in healthy:
+            if place := getattr(voter, domain):
+                groups[place].append(voter.name or voter.id)
         for place, names in groups.items():
             if len(names) > max(spare, 1) and names not in reported:
                 reported.append(names)

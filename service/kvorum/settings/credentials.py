@@ -74,8 +74,8 @@ def read_users(directory: Path) -> tuple[NewUser, ...]:
     Raises ``StartError`` if a file is invalid or ``root`` is missing.
     """
     try:
-        files = [one for one in sorted(directory.iterdir()) if not one.name.startswith(".")]
-        passwords = {one.name: _password_in(one) for one in files}
+        files = [file for file in sorted(directory.iterdir()) if not file.name.startswith(".")]
+        passwords = {file.name: _password_in(file) for file in files}
     except OSError as error:
         raise StartError(f"AUTH_SETUP_DIR {directory} cannot be read: {error}") from error
     if not passwords.get(ROOT):

@@ -46,11 +46,11 @@ def problems_in(values: Mapping[str, str]) -> Iterator[Problem]:
     try:
         Settings.model_validate(values)
     except ValidationError as error:
-        for each in error.errors():
-            if each["type"] != _DERIVED_ERROR:
-                name, wording = str(each["loc"][0]), _WORDING.get(each["type"])
-                found = {"input": each["input"], **each.get("ctx", {})}
-                what = wording.format(**found) if wording else each["msg"]
+        for detail in error.errors():
+            if detail["type"] != _DERIVED_ERROR:
+                name, wording = str(detail["loc"][0]), _WORDING.get(detail["type"])
+                found = {"input": detail["input"], **detail.get("ctx", {})}
+                what = wording.format(**found) if wording else detail["msg"]
                 yield Problem(name, what, hint_for(name))
 
 
@@ -207,8 +207,15 @@ def _text(path: Path) -> str:
 
 _KEPT_IF_EMPTY = frozenset(
     {
-        *("ALLOWED_HOSTS", "ALLOWED_ORIGINS", "OTEL_RESOURCE_ATTRIBUTES", "OTHER_NODES", ENDPOINT),
-        *("DATA_DIR", "EXECUTED_COMMANDS_KEY", "SELF_ADDRESS", "SELF_ID"),
+        "ALLOWED_HOSTS",
+        "ALLOWED_ORIGINS",
+        "OTEL_RESOURCE_ATTRIBUTES",
+        "OTHER_NODES",
+        ENDPOINT,
+        "DATA_DIR",
+        "EXECUTED_COMMANDS_KEY",
+        "SELF_ADDRESS",
+        "SELF_ID",
     }
 )
 """Variables for which an empty value in the environment does not count as unset.

@@ -75,7 +75,7 @@ def configure_logs(
 def dropped_lines() -> int:
     """Return the number of log lines that this process could not write."""
     handlers = logging.getLogger().handlers
-    return sum(one.dropped for one in handlers if isinstance(one, NonBlockingHandler))
+    return sum(handler.dropped for handler in handlers if isinstance(handler, NonBlockingHandler))
 
 
 class NonBlockingHandler(logging.Handler):

@@ -256,7 +256,7 @@ class PeerAuthenticator:
 
     def _accepts(self, secret: str) -> bool:
         """Compare ``secret`` with every accepted secret in constant time."""
-        matches = [compare_digest(secret.encode(), each.encode()) for each in self._secrets]
+        matches = [compare_digest(secret.encode(), accepted.encode()) for accepted in self._secrets]
         return any(matches)
 
 

@@ -524,7 +524,7 @@ class LinkSet:
 
     def keep(self, members: Collection[NodeId]) -> None:
         """Start links to the ``members`` that have none, and close the links to all others."""
-        for member in [each for each in self.by_member if each not in members]:
+        for member in [linked for linked in self.by_member if linked not in members]:
             self._end(member)
         for member in members:
             if member not in self.by_member:

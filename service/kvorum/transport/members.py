@@ -12,7 +12,6 @@ the log:
 
 from collections.abc import Collection, Sequence
 from contextlib import suppress
-from dataclasses import dataclass
 from typing import Final
 
 from kvorum.node.transport_view import LocalNodeState
@@ -96,9 +95,11 @@ class KnownMembers:
         gone = [member for member in self.members if member not in members and self.is_loaded]
         self.is_loaded = True
         self.index, self.members = index, tuple(members)
-        self._reported = {each: at for each, at in self._reported.items() if at[0] > index}
+        self._reported = {member: at for member, at in self._reported.items() if at[0] > index}
         leaving = {**dict.fromkeys(gone), **self._leaving}
-        self._leaving = {each: end for each, end in leaving.items() if each not in self.members}
+        self._leaving = {
+            member: end for member, end in leaving.items() if member not in self.members
+        }
 
     def note_address(self, hello: Hello) -> None:
         """Remember an accepted caller's address, if its membership is newer than this node's.
@@ -123,8 +124,8 @@ class KnownMembers:
         if not self._leaving or not self._is_committed:
             return
         last_s = now_s + self._options.leave_grace_ms / 1000
-        ends = {each: last_s if end is None else end for each, end in self._leaving.items()}
-        self._leaving = {each: end for each, end in ends.items() if end > now_s}
+        ends = {member: last_s if end is None else end for member, end in self._leaving.items()}
+        self._leaving = {member: end for member, end in ends.items() if end > now_s}
 
     @property
     def peers(self) -> tuple[NodeId, ...]:
@@ -133,7 +134,9 @@ class KnownMembers:
         This node's own address is excluded, and with it a member that this node replaces.
         """
         own = self._options.self_address
-        return tuple(each for each in (*self.members, *self._leaving) if address_of(each) != own)
+        return tuple(
+            member for member in (*self.members, *self._leaving) if address_of(member) != own
+        )
 
     @property
     def _is_committed(self) -> bool:
@@ -205,7 +208,6 @@ class KnownNames:
                 del self._members[node_id]
 
 
-@dataclass
 class KnownDisks:
     """What the log records about the data directories of other members.
 
@@ -213,8 +215,9 @@ class KnownDisks:
     all committed entries cannot decide yet.
     """
 
-    _known: KnownMembers
-    _own_node: LocalNodeState
+    def __init__(self, known: KnownMembers, own_node: LocalNodeState) -> None:
+        self._known = known
+        self._own_node = own_node
 
     def can_check(self, member: NodeId, uid: str) -> bool:
         """Return whether this node knows enough to verify a peer's data directory id ``uid``.
@@ -229,7 +232,7 @@ class KnownDisks:
             return True
         if not (self._known.is_loaded and own_node.is_caught_up()):
             return False
-        return all(each == uid for each in own_node.unapplied_uids(member))
+        return all(unapplied == uid for unapplied in own_node.unapplied_uids(member))
 
     def is_other(self, member: NodeId, uid: str) -> bool:
         """Return whether ``member`` is registered with a data directory other than ``uid``."""
@@ -257,7 +260,6 @@ _FORMING_S: Final = 60.0
 """How long the initial members of a cluster may take to start."""
 
 
-@dataclass
 class MemberRules:
     """The handshake rules about membership and data directories.
 
@@ -265,10 +267,17 @@ class MemberRules:
     again periodically.
     """
 
-    _options: TransportOptions
-    _known: KnownMembers
-    _own_node: LocalNodeState
-    _disks: KnownDisks
+    def __init__(
+        self,
+        options: TransportOptions,
+        known: KnownMembers,
+        own_node: LocalNodeState,
+        disks: KnownDisks,
+    ) -> None:
+        self._options = options
+        self._known = known
+        self._own_node = own_node
+        self._disks = disks
 
     # --- Checks of callers ------------------------------------------------------------------------
 

@@ -10,7 +10,6 @@ the node is ready. All are NOT_SERVING during shutdown.
 import asyncio
 import time
 from collections.abc import Callable, Coroutine, Mapping, Sequence
-from dataclasses import dataclass
 from functools import partial
 from typing import Any, Final, NoReturn, Protocol
 
@@ -339,16 +338,25 @@ class UnaryCalls:
         return False
 
 
-@dataclass
 class UnaryService:
     """The handlers of ``RequestForVote`` and ``AppendEntries``, which take and return raw bytes."""
 
-    _handshake: Handshake
-    _calls: UnaryCalls
-    _deliver: Deliver
-    _observer: PeerMetrics
-    _authenticator: PeerAuthenticator
-    _certificate_of: Callable[[str], PeerCertificate | None]  # by grpcio's peer name
+    def __init__(
+        self,
+        handshake: Handshake,
+        calls: UnaryCalls,
+        deliver: Deliver,
+        *,
+        observer: PeerMetrics,
+        authenticator: PeerAuthenticator,
+        certificate_of: Callable[[str], PeerCertificate | None],
+    ) -> None:
+        self._handshake = handshake
+        self._calls = calls
+        self._deliver = deliver
+        self._observer = observer
+        self._authenticator = authenticator
+        self._certificate_of = certificate_of  # by grpcio's peer name
 
     async def request_for_vote(self, raw: bytes, context: Context) -> bytes:
         response = await self._respond(decode_vote_request, raw, context)

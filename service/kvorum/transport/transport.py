@@ -85,7 +85,12 @@ class Transport:
         )
         relays = Relays(options.connections_max, self._warn_connection_limit)
         unary = UnaryService(
-            handshake, self._calls, deliver, observer, self._authenticator, relays.certificate_of
+            handshake,
+            self._calls,
+            deliver,
+            observer=observer,
+            authenticator=self._authenticator,
+            certificate_of=relays.certificate_of,
         )
         watches = WatchService(open_watch, relays.address_of, streams_max=options.watch_streams_max)
         self._server = PeerServer(

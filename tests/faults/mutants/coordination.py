@@ -244,7 +244,7 @@ RULES = (
             Edit(
                 KnownDisks,
                 "can_check",
-                "all(each == uid for each in own_node.unapplied_uids(member))",
+                "all(unapplied == uid for unapplied in own_node.unapplied_uids(member))",
                 "True",
             ),
         ),

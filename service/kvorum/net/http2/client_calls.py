@@ -222,7 +222,7 @@ class ClientConnection(Connection):
     def going_away(self, last_stream_id: int) -> None:
         """Fail the calls after ``last_stream_id``, which were not processed (RFC 9113 §6.8)."""
         self.accepts_calls = False
-        for stream_id in [each for each in self.streams if each > last_stream_id]:
+        for stream_id in [open_id for open_id in self.streams if open_id > last_stream_id]:
             call = self.streams.pop(stream_id)
             call.release()
             call.ended(ErrorCode.REFUSED_STREAM)

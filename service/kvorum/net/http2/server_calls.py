@@ -165,7 +165,7 @@ def join_fields(fields: list[Field]) -> dict[str, str]:
     values: dict[str, list[str]] = {}
     for name, value in fields:
         values.setdefault(name, []).append(value)
-    return {name: ",".join(each) for name, each in values.items()}
+    return {name: ",".join(parts) for name, parts in values.items()}
 
 
 # --- Calls ----------------------------------------------------------------------------------------

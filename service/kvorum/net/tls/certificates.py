@@ -202,7 +202,9 @@ def _first_expiry(
     known = context.get_ca_certs(binary_form=True)
     ends = [_expiry(certificate) for certificate in certificates]
     for certificate in certificates:
-        signers = [_expiry(signer) for each in known if (signer := _as_signer(each, certificate))]
+        signers = [
+            _expiry(signer) for encoded in known if (signer := _as_signer(encoded, certificate))
+        ]
         ends += [max(signers)] if signers else []  # A renewed CA may be listed twice.
     return min(ends)
 

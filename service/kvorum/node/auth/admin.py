@@ -9,7 +9,6 @@ import asyncio
 import secrets
 from collections.abc import Awaitable, Callable, Mapping, Sequence
 from contextlib import suppress
-from dataclasses import dataclass
 from typing import Final, TypeVar
 
 from msgspec import Struct
@@ -142,7 +141,8 @@ def user_view(user: User) -> UserView:
 def role_view(role: Role) -> RoleView:
     """Convert a stored role to its API form, showing both encodings of "all keys" as one."""
     normalized = (
-        replace(one, keys=EVERYTHING) if one.keys in _ALL_KEYS else one for one in role.permissions
+        replace(permission, keys=EVERYTHING) if permission.keys in _ALL_KEYS else permission
+        for permission in role.permissions
     )
     return RoleView(role.name, tuple(dict.fromkeys(normalized)), role.name == ROOT)
 
@@ -217,7 +217,6 @@ class NewUser(Struct, frozen=True):
     roles: tuple[str, ...] = ()
 
 
-@dataclass(eq=False)
 class AuthAdmin:
     """Manages users, roles and tokens with the permissions of one caller.
 
@@ -227,9 +226,12 @@ class AuthAdmin:
     the errors of a write. Passing a ``request_id`` makes a change safe to retry.
     """
 
-    _context: AdminContext
-    _permissions: Permissions
-    _service: WriteService
+    def __init__(
+        self, context: AdminContext, permissions: Permissions, service: WriteService
+    ) -> None:
+        self._context = context
+        self._permissions = permissions
+        self._service = service
 
     # --- Changes --------------------------------------------------------------------------
 
@@ -310,8 +312,10 @@ class AuthAdmin:
         """
         await self._check_format_version()
         added = [
-            AddUser(one.name, await self._hash(one.password, 1) if one.password else "", one.roles)
-            for one in users
+            AddUser(
+                user.name, await self._hash(user.password, 1) if user.password else "", user.roles
+            )
+            for user in users
         ]
         if not is_new(self._context.machine):
             await self._mark_in_use()
@@ -476,7 +480,7 @@ def _new_token(
     another one (the token ``exists``), or the token has been revoked.
     """
     token = context.machine.users.tokens.by_id.get(token_id)
-    if token is None or digest_of(secret) not in [one.digest for one in token.secrets]:
+    if token is None or digest_of(secret) not in [stored.digest for stored in token.secrets]:
         raise Conflict(repeated_message if exists else _TOKEN_REVOKED)
     text, end_ms = token_text(token_id, context.machine.applied_index, secret), token.lasts_until_ms
     return NewToken(token_id, text, end_ms - context.now_ms() if end_ms else None)
@@ -517,7 +521,8 @@ def _expand_all_keys(
 ) -> tuple[Change, ...]:
     """Repeat a change for each encoding of "all keys" that the role holds, or the standard one."""
     role = roles.get(change.role)
-    held = [one.keys for one in role.permissions if one.keys in _ALL_KEYS] if role else []
+    granted = role.permissions if role else ()
+    held = [grant.keys for grant in granted if grant.keys in _ALL_KEYS]
     ranges = held or [EVERYTHING]
     if isinstance(change, RevokePermission):
         return tuple(replace(change, keys=keys) for keys in ranges)

@@ -23,7 +23,6 @@ import secrets
 import threading
 from collections.abc import Awaitable, Callable
 from concurrent.futures import ThreadPoolExecutor
-from dataclasses import dataclass
 from functools import partial
 from ipaddress import IPv6Address, ip_network
 from math import inf
@@ -267,7 +266,6 @@ class _Attempt(Struct, frozen=True, gc=False):
     is_trusted: bool
 
 
-@dataclass(eq=False)
 class CredentialVerifier:
     """Verifies credentials against the users table.
 
@@ -276,13 +274,19 @@ class CredentialVerifier:
     every acknowledged write. ``propose`` must submit a change without waiting for it.
     """
 
-    _machine: StateMachine
-    _passwords: Passwords
-    _clock: Clock
-    _catch_up: Callable[[], Awaitable[None]]
-    _propose: Callable[[RehashPassword], None]
-
-    def __post_init__(self) -> None:
+    def __init__(
+        self,
+        machine: StateMachine,
+        passwords: Passwords,
+        clock: Clock,
+        catch_up: Callable[[], Awaitable[None]],
+        propose: Callable[[RehashPassword], None],
+    ) -> None:
+        self._machine = machine
+        self._passwords = passwords
+        self._clock = clock
+        self._catch_up = catch_up
+        self._propose = propose
         self._hmac_key = secrets.token_bytes(32)
         self._valid: dict[bytes, _Verified] = {}
         self._invalid: dict[bytes, int] = {}  # the user's password generation at the time
@@ -431,7 +435,7 @@ class CredentialVerifier:
 
     def _find_token(self, token: PresentedToken) -> Identity | None:
         row = self._machine.users.tokens.by_id.get(token.id)
-        if row and any(hmac.compare_digest(one.digest, token.digest) for one in row.secrets):
+        if row and any(hmac.compare_digest(stored.digest, token.digest) for stored in row.secrets):
             return Identity(row.user, token=token.id, digest=token.digest)
         return None
 

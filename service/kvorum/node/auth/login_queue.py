@@ -99,7 +99,7 @@ class LoginQueue(Generic[_T]):
                 self._reject_newest(self._failing, network, why)
         if self.waiting > LOGINS_WAITING_MAX:
             lanes = self._failing or self._clean or self._trusted
-            longest = max(reversed(lanes), key=lambda each: len(lanes[each]))
+            longest = max(reversed(lanes), key=lambda candidate: len(lanes[candidate]))
             why = f"{LOGINS_WAITING_MAX} passwords are waiting to be checked; retry"
             self._reject_newest(lanes, longest, why)
         if self.waiting >= _WARNING_WAITING and self._warnings.is_due():

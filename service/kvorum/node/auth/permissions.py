@@ -69,8 +69,16 @@ class UserPermissions(Permissions):
     """The permissions of one set of credentials, reloaded whenever the users table changes."""
 
     __slots__ = (
-        *("_counters", "_grants", "_is_unrestricted", "_machine", "_merged", "_on_denied"),
-        *("_on_tolerated", "_roles", "_stale_ms_max", "identity"),
+        "_counters",
+        "_grants",
+        "_is_unrestricted",
+        "_machine",
+        "_merged",
+        "_on_denied",
+        "_on_tolerated",
+        "_roles",
+        "_stale_ms_max",
+        "identity",
     )
 
     def __init__(
@@ -201,7 +209,7 @@ class UserPermissions(Permissions):
         token = self._machine.users.tokens.by_id.get(self.identity.token)
         if token is None:
             return 0
-        ends = [one.end_ms for one in token.secrets if one.digest == self.identity.digest]
+        ends = [secret.end_ms for secret in token.secrets if secret.digest == self.identity.digest]
         return min(filter(None, (token.lasts_until_ms, *ends)), default=0)
 
     @property
@@ -284,7 +292,9 @@ class UserPermissions(Permissions):
             raise Unauthenticated("the OIDC token's subject no longer belongs to the user")
         if identity.token:
             token = table.tokens.by_id.get(identity.token)
-            if token is None or not any(one.digest == identity.digest for one in token.secrets):
+            if token is None or not any(
+                secret.digest == identity.digest for secret in token.secrets
+            ):
                 raise Unauthenticated("the token expired or was revoked; log in again")
         return user
 
@@ -301,7 +311,7 @@ class UserPermissions(Permissions):
         name, kind, _ = keys.start.partition(b":semaphore/")  # Each waiter's key is random.
         needed = prefix_range(name + kind) if kind and name.startswith(b"_locks/") else keys
         grant = f"role grant {role} {'both' if is_both else verb} {_selector(needed)}"
-        if any(is_applied_role(each, self.user) for each in roles):  # An apply would undo a grant.
+        if any(is_applied_role(held, self.user) for held in roles):  # An apply would undo a grant.
             grant = "auth apply FILE, after adding these keys or locks to the application"
         self._deny(message, Action(verb, keys=keys), grant=grant)
 

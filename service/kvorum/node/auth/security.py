@@ -141,8 +141,12 @@ class MergedRoles:
         if known is None:
             given = tuple(chain.from_iterable(roles))
             known = self._known[cache_key] = Grants(
-                MergedRanges(one.keys for one in given if one.access is not Access.WRITE),
-                MergedRanges(one.keys for one in given if one.access is not Access.READ),
+                MergedRanges(
+                    permission.keys for permission in given if permission.access is not Access.WRITE
+                ),
+                MergedRanges(
+                    permission.keys for permission in given if permission.access is not Access.READ
+                ),
                 roles,
             )
         return known

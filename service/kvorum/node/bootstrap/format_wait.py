@@ -64,6 +64,8 @@ class FormatWait:
         context = self._context
         levels = context.levels_of_peers()
         levels[context.options.member] = context.options.level_max
-        older = sorted(context.name_of(one) for one, known in levels.items() if 0 < known < level)
-        absent = sorted(context.name_of(one) for one, known in levels.items() if not known)
+        older = sorted(
+            context.name_of(member) for member, known in levels.items() if 0 < known < level
+        )
+        absent = sorted(context.name_of(member) for member, known in levels.items() if not known)
         return ", ".join(older), ", ".join(absent)

@@ -75,7 +75,7 @@ class Connectivity(Struct, frozen=True):
         return self.graph.margin(self.membership.majorities)
 
     def margin_without(self, voter: NodeId) -> int:
-        return self.graph.margin([[each for each in self.membership.voters if each != voter]])
+        return self.graph.margin([[other for other in self.membership.voters if other != voter]])
 
     def margin_with(self, learner: NodeId) -> int:
         return self.graph.margin([[*self.membership.voters, learner]])
@@ -205,7 +205,9 @@ class Links:
             if self._is_newer(member, issued, is_direct=member == note.sender):
                 self._received[member] = issued, now_s
         peers = self._raft.membership.peers_of(self._raft.node)
-        self._received = {peer: one for peer, one in self._received.items() if peer in peers}
+        self._received = {
+            peer: received for peer, received in self._received.items() if peer in peers
+        }
 
     def _is_newer(self, member: NodeId, issued: _Issued, *, is_direct: bool) -> bool:
         if member not in self._received:

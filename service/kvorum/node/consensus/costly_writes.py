@@ -49,7 +49,9 @@ class CostlyWrites(Generic[_Write]):
 
         A write that has timed out in the log still counts, because it is still to be applied.
         """
-        self.in_flight = [one for one in self.in_flight if not (one.queued and one.is_done())]
+        self.in_flight = [
+            write for write in self.in_flight if not (write.queued and write.is_done())
+        ]
         weight = sum(write.weight for write in self.in_flight)
         released: list[_Write] = []
         while self.held and (weight < self._weight_max or self.held[0].is_done()):

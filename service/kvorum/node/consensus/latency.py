@@ -297,7 +297,7 @@ class LatencyMonitor:
             and state.progress[voter].is_active(state.options.election_ticks_max)
             and FASTER_FACTOR * max(ack.peak.seconds(), ack.age_s) < writing_s
         ]
-        if any(sum(v in faster for v in each.others) < each.needed for each in state.quorums):
+        if any(sum(v in faster for v in quorum.others) < quorum.needed for quorum in state.quorums):
             return None
         return min(
             faster, key=lambda v: (v in state.failed_successors, self._acks[v].peak.seconds())

@@ -35,8 +35,17 @@ class Freshness:
     """
 
     __slots__ = (
-        *("_asked_s", "_clock", "_complete_s", "_first_ticket", "_contact_s", "_last_asked_s"),
-        *("_silence_s_max", "_target", "_ticket", "_trusted_s", "_trusted_until_s"),
+        "_asked_s",
+        "_clock",
+        "_complete_s",
+        "_contact_s",
+        "_first_ticket",
+        "_last_asked_s",
+        "_silence_s_max",
+        "_target",
+        "_ticket",
+        "_trusted_s",
+        "_trusted_until_s",
         "confirmed_round",
         "needs_confirmation",
     )

@@ -46,7 +46,7 @@ _log = logging.getLogger("kvorum.node")
 class LogTime:
     """This node's log time. It runs on the leader, and follows applied batches on other nodes."""
 
-    def __init__(self, clock: Clock, is_ours: Callable[[], bool] = bool) -> None:
+    def __init__(self, clock: Clock, is_ours: Callable[[], bool] = lambda: False) -> None:
         """``is_ours`` returns whether this node leads and has applied all earlier terms."""
         self._clock = clock
         self._is_ours = is_ours

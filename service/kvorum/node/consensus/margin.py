@@ -88,7 +88,9 @@ class Graph(Struct, frozen=True):
 
     def _electorate(self, group: Group, majorities: Majorities) -> Group:
         """Return the largest part of ``group`` in which each voter is linked to a majority."""
-        while weak := {one for one in group if _spare(self._reach(one, group), majorities) < 0}:
+        while weak := {
+            member for member in group if _spare(self._reach(member, group), majorities) < 0
+        }:
             group -= weak
         return group
 

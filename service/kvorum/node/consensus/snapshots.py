@@ -307,7 +307,9 @@ class SnapshotSender(_Component):
         """
         for snapshot in self._unusable:
             self._core.withdraw(snapshot)
-            self._wanted = {to: one for to, one in self._wanted.items() if one.snapshot != snapshot}
+            self._wanted = {
+                to: wanted for to, wanted in self._wanted.items() if wanted.snapshot != snapshot
+            }
         self._unusable.clear()
         if self._core.lacks_snapshot:
             self._request_snapshot(self._core.state.log.base.index)
@@ -317,7 +319,9 @@ class SnapshotSender(_Component):
         for snapshot in [snapshot for snapshot in self._reading if snapshot not in sending]:
             self._reading.remove(snapshot)
             self._store.release_snapshot(snapshot)
-        self._fully_sent = {peer: one for peer, one in self._fully_sent.items() if one in sending}
+        self._fully_sent = {
+            peer: sent for peer, sent in self._fully_sent.items() if sent in sending
+        }
 
     async def run(self) -> None:
         """Read queued snapshot chunks from disk and send them to followers, until cancelled."""
@@ -375,7 +379,9 @@ class SnapshotSender(_Component):
         self._unusable.append(snapshot)
         if snapshot in self._reading:
             self._reading.remove(snapshot)
-        self._fully_sent = {peer: one for peer, one in self._fully_sent.items() if one != snapshot}
+        self._fully_sent = {
+            peer: sent for peer, sent in self._fully_sent.items() if sent != snapshot
+        }
         await self._store.mark_corrupt(snapshot)
 
 
@@ -683,7 +689,7 @@ class Backups(_Component):
                 async with self._state_lock:
                     await between_entries(self._machine)
                     waiters, self._waiters = self._waiters, []  # later requests get the next backup
-                    if not all(one.done() for one in waiters):
+                    if not all(waiter.done() for waiter in waiters):
                         await self._make(waiters)
         finally:
             self._is_stopped = True
@@ -701,10 +707,10 @@ class Backups(_Component):
             return
         self._state_lock.verified += 1
         file = _SharedFile(self._store, snapshot)
-        for one in waiters:
-            if not one.done():
+        for waiter in waiters:
+            if not waiter.done():
                 file.readers += 1
-                one.set_result(file)
+                waiter.set_result(file)
         file.release()
 
     async def _write(self) -> Snapshot:
@@ -731,6 +737,6 @@ class Backups(_Component):
 
 
 def _fail(waiters: "Sequence[Future[_SharedFile]]", error: Exception) -> None:
-    for one in waiters:
-        if not one.done():
-            one.set_exception(error)
+    for waiter in waiters:
+        if not waiter.done():
+            waiter.set_exception(error)

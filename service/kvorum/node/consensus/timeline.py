@@ -52,9 +52,9 @@ class Timeline:
         if path is Path.READ:
             if len(self._reads) == BATCHES_KEPT and self._reads[0][0] > arrived_s:
                 return None
-            found = next((one for one in self._reads if one[0] >= arrived_s), None)
+            found = next((read for read in self._reads if read[0] >= arrived_s), None)
         else:  # Later writes may overtake a costly one, but their batches are younger.
-            batch = min((one for one in self._writes if one[1] >= arrived_s), default=None)
+            batch = min((write for write in self._writes if write[1] >= arrived_s), default=None)
             found = None if batch is None else (batch[2], batch[3])
         if found is None:
             return None

@@ -309,10 +309,10 @@ class EntryTraces:
     def restored(self, index: Index, at_ns: int) -> None:
         """Abandon the spans of the entries that a snapshot up to ``index`` replaced."""
         self._applied = index
-        for each in [each for each in self._entries if each <= index]:
-            self._entries.pop(each).fail(at_ns, ABANDONED)
-        for each in [each for each in self._unsaved if each <= index]:
-            del self._unsaved[each]
+        for replaced in [traced for traced in self._entries if traced <= index]:
+            self._entries.pop(replaced).fail(at_ns, ABANDONED)
+        for replaced in [unsaved for unsaved in self._unsaved if unsaved <= index]:
+            del self._unsaved[replaced]
 
     def expire(self, at_ns: int) -> None:
         for traced in pop_overdue(self._entries, at_ns):
@@ -471,7 +471,7 @@ class WriteTraces:
         """Group the spans of the sampled writes that are proposed as one batch under ``ticket``."""
         if len(self._taken) >= OPEN_MAX:
             return
-        spans = [span for each in request_ids for span in self._open.get(each, ())]
+        spans = [span for request_id in request_ids for span in self._open.get(request_id, ())]
         if spans:
             sizes = {"kvorum.batch.commands": len(request_ids), "kvorum.batch.bytes": size_bytes}
             self._taken[ticket] = TakenBatch(self._spans.now_ns(), spans, sizes)
@@ -519,7 +519,7 @@ class NodeTracing:
         self._responding: _Proposals = {}  # appended, receipt not yet sent; oldest first
         self._expired_ns = 0
         parts = (self.entries, self._replication, self.writes, self._confirms)
-        self._tables = [self._proposed, self._responding, *chain(*(each.tables for each in parts))]
+        self._tables = [self._proposed, self._responding, *chain(*(part.tables for part in parts))]
 
     @property
     def is_idle(self) -> bool:
@@ -631,7 +631,9 @@ class NodeTracing:
                     notes += self._entry_notes(peer, message.entries)
             elif type(message) is Propose and (batch := self.writes.find(message.ticket)):
                 contexts = batch.contexts
-                notes += (TraceNote(Subject.PROPOSAL, message.ticket, 0, each) for each in contexts)
+                notes += (
+                    TraceNote(Subject.PROPOSAL, message.ticket, 0, context) for context in contexts
+                )
             elif type(message) is ProposeResponse:
                 if found := self._responding.pop((peer, message.ticket), None):
                     notes.append(TraceNote(Subject.RECEIPT, message.ticket, 0, found.contexts[0]))

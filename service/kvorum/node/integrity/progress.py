@@ -93,7 +93,9 @@ class ProgressTracker:
 
     def committed(self) -> Position:
         """Return the newest position that the records about this node show to be committed."""
-        own = [one for one in self.evidence(self._state.node) if one.uid == self._options.uid]
+        own = [
+            record for record in self.evidence(self._state.node) if record.uid == self._options.uid
+        ]
         return own[0].position if own else Position(0, 0)
 
     def known_progress(self, member: NodeId) -> Records:
@@ -154,7 +156,12 @@ class ProgressTracker:
         if state.role is not Role.LEADER or not state.progress:
             return
         term, commit = state.term, state.log.commit
-        sampled = (term, commit, state.log.stable, *[one.match for one in state.progress.values()])
+        sampled = (
+            term,
+            commit,
+            state.log.stable,
+            *[peer.match for peer in state.progress.values()],
+        )
         if sampled == self._sampled:
             return
         self._sampled = sampled
@@ -175,11 +182,13 @@ class ProgressTracker:
         """Forget the processes and observations of all members except these."""
         kept = set(members)
         self._processes = {
-            each: one
-            for each, one in self._processes.items()
-            if each in kept or self._peers.level_max_of(each)  # It may be about to be added.
+            member: process
+            for member, process in self._processes.items()
+            if member in kept or self._peers.level_max_of(member)  # It may be about to be added.
         }
-        self._observed = {each: one for each, one in self._observed.items() if each in kept}
+        self._observed = {
+            member: records for member, records in self._observed.items() if member in kept
+        }
 
     # --- Recording ---------------------------------------------------------------------
 

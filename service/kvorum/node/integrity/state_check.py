@@ -126,7 +126,7 @@ class StateComparison:
             self._metrics.checks.inc()
             if own == right:
                 self._on_match(index)
-        differed_at = max((each[0] for each in self._reported), default=0)
+        differed_at = max((mismatch[0] for mismatch in self._reported), default=0)
         if values.count(right) == len(voters) and index > differed_at:
             self.mismatches = 0
         is_complete = len(values) == len(voters) or not awaits_others
@@ -137,7 +137,7 @@ class StateComparison:
                 self._on_mismatch(index, node, has_majority=has_majority)
 
     def _on_mismatch(self, index: Index, node: NodeId, *, has_majority: bool) -> None:
-        kept = {each for each in self._reported if each[0] in self._hashes}
+        kept = {mismatch for mismatch in self._reported if mismatch[0] in self._hashes}
         self._reported = kept | {(index, node, has_majority)}
         self._metrics.mismatches.inc()
         self.mismatches += 1

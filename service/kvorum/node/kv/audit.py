@@ -54,7 +54,7 @@ class Audit(Struct, frozen=True):
     """The destination and the settings of the audit log."""
 
     record: Callable[[Event], None]
-    trace_id: Callable[[], str] = str  # Returns the current request's trace id, or "".
+    trace_id: Callable[[], str] = lambda: ""  # of the current request, if it has one
     has_reads: bool = False  # Also log reads, watches and lease renewals.
 
 

@@ -740,8 +740,10 @@ class LockService:
         """Return the first ``limit`` waiters of a lock or election, starting with the holder."""
         found = await self._queues.read_linearizable(self._store, self._range(name))
         return tuple(
-            QueueEntry(name, one.lease, one.create_revision, position, one.value, found.revision)
-            for position, (_, one) in enumerate(found.items(limit))
+            QueueEntry(
+                name, record.lease, record.create_revision, position, record.value, found.revision
+            )
+            for position, (_, record) in enumerate(found.items(limit))
         )
 
     async def names(self, after: str = "", *, limit: int) -> tuple[str, ...]:

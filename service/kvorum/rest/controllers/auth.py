@@ -780,7 +780,9 @@ def _user_item(user: UserView) -> UserItem:
 
 
 def _role_item(role: RoleView) -> RoleItem:
-    return RoleItem(role.name, [_permission_item(each) for each in role.permissions], role.is_fixed)
+    return RoleItem(
+        role.name, [_permission_item(permission) for permission in role.permissions], role.is_fixed
+    )
 
 
 def _role_response(kv: KvService, request_id: str, role: RoleView) -> RoleResponse:

@@ -386,7 +386,7 @@ def find_member(view: MembersView, name: str) -> MemberView:
 
 def _listed(members: Sequence[MemberView]) -> str:
     return ", ".join(
-        f"{each.member} ({each.name})" if each.name else each.member for each in members
+        f"{member.member} ({member.name})" if member.name else member.member for member in members
     )
 
 

@@ -309,7 +309,9 @@ def _log_command(command: commands.Command) -> LogCommand:  # noqa: C901, PLR091
         case commands.Advertise():
             kind, key, new = "advertise", command.member, {"etcdAddress": command.etcd_address}
         case commands.RecordProgress():
-            reached = ((member, each[0].position) for member, each in command.progress.items())
+            reached = (
+                (member, records[0].position) for member, records in command.progress.items()
+            )
             kind = "progress"
             new = {member: {"term": at.term, "index": at.last_index} for member, at in reached}
         case commands.Txn() | commands.EtcdTxn():

@@ -283,7 +283,7 @@ class EventFormat(Struct, frozen=True):
             make = partial(FrameCache, self.encode)
             frames = make(bytes_max=_PREVIEW_CACHE_BYTES) if self.preview else make()
         caches[key] = frames
-        for unused in [each for each in caches if each[1]][:-_PREVIEW_CACHES_MAX]:
+        for unused in [cached for cached in caches if cached[1]][:-_PREVIEW_CACHES_MAX]:
             del caches[unused]
         return frames
 
@@ -398,7 +398,7 @@ class WatchStream:
         if estimate(changes) <= LARGE_BYTES:
             yield changes, False
             return
-        for is_large, group in groupby(changes, lambda each: estimate((each,)) > LARGE_BYTES):
+        for is_large, group in groupby(changes, lambda change: estimate((change,)) > LARGE_BYTES):
             if is_large:
                 yield from (((change,), True) for change in group)
             else:

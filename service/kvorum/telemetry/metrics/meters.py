@@ -111,7 +111,9 @@ class Topic(Collector):
     def counters_by(self, name: str, text: str, label: str, values: Sequence[str]) -> Counts:
         """Declare a counter with one label, which has a fixed set of ``values``."""
         shown = ", ".join(f"`{value}`" for value in values)
-        return self.counters(name, text, Label(label, shown), expected=[(one,) for one in values])
+        return self.counters(
+            name, text, Label(label, shown), expected=[(value,) for value in values]
+        )
 
     def histogram(self, name: str, text: str, bounds: Sequence[float]) -> Distribution:
         distribution = Distribution(bounds)

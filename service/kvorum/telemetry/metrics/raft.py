@@ -143,14 +143,18 @@ class ReplicationMetrics(SampledTopic[ReplicationSample]):
             "Log entries that the peer has not acknowledged; leader only. A few are normal under "
             "load. Steady growth means that the peer is down or too slow.",
             PEER,
-            lambda sample: [((one.peer,), one.lag_entries) for one in sample.followers],
+            lambda sample: [
+                ((follower.peer,), follower.lag_entries) for follower in sample.followers
+            ],
         )
         self.gauges(
             "kvorum_peer_in_flight_messages",
             "Append messages with entries that the peer has not acknowledged; leader only. A "
             "constantly high value indicates a slow network or a slow disk on the peer.",
             PEER,
-            lambda sample: [((one.peer,), one.in_flight_messages) for one in sample.followers],
+            lambda sample: [
+                ((follower.peer,), follower.in_flight_messages) for follower in sample.followers
+            ],
         )
         self.add(
             "histogram",

@@ -90,7 +90,7 @@ class GrpcMetrics(Topic):
         self.durations = defaultdict[str, Distribution](partial(Distribution, LATENCY_BUCKETS_S))
         self._open = Counter[str]()
         self._requests = Counts(())
-        self._other_server_counts: Callable[[], Counter[tuple[str, ...]]] = Counter
+        self._call_sources: list[Callable[[], Counter[tuple[str, ...]]]] = []
         self.add(
             "counter",
             "kvorum_grpc_requests_total",
@@ -113,16 +113,19 @@ class GrpcMetrics(Topic):
             "kvorum_grpc_request_duration_seconds",
             "Duration of unary gRPC calls. For the etcd API, only frequent methods such as Range, "
             "Put and Txn are timed.",
-            lambda: [((method,), each) for method, each in self.durations.items() if each.sum],
+            lambda: [((method,), times) for method, times in self.durations.items() if times.sum],
             _GRPC_METHOD,
         )
 
     def add_call_source(self, ended: Callable[[], Counter[tuple[str, ...]]]) -> None:
         """Also count the calls of a second server, which ``ended`` returns by method and code."""
-        self._other_server_counts = ended
+        self._call_sources.append(ended)
 
     def _all_requests(self) -> Series:
-        return (Counter(self._requests.values) + self._other_server_counts()).items()
+        counts = Counter(self._requests.values)
+        for ended in self._call_sources:
+            counts += ended()
+        return counts.items()
 
     def completed(self, method: str, code: str, seconds: float) -> None:
         self._requests.inc(method, code)
@@ -211,20 +214,20 @@ class UserMetrics(Topic):
             "limit",
             ("requests", "watches"),
         )
-        self._source: Callable[[], list[UserSample]] = list
+        self._source: Callable[[], list[UserSample]] | None = None
         self.add(
             "counter",
             "kvorum_user_requests_total",
             "Requests of the heaviest users, on REST and the etcd port. Above about 100 requests "
             "per second, this and the next two are estimated from a sample.",
-            lambda: [((user,), one.requests) for user, one in self._samples()],
+            lambda: [((user,), sample.requests) for user, sample in self._samples()],
             _USER,
         )
         self.add(
             "counter",
             "kvorum_user_request_seconds_total",
             "Time from request to response for the heaviest users, without waits for locks.",
-            lambda: [((user,), one.seconds) for user, one in self._samples()],
+            lambda: [((user,), sample.seconds) for user, sample in self._samples()],
             _USER,
         )
         self.add(
@@ -233,8 +236,11 @@ class UserMetrics(Topic):
             "Size of the requests, responses and watch events of the heaviest users.",
             lambda: [
                 ((user, direction), size)
-                for user, one in self._samples()
-                for direction, size in (("received", one.received_bytes), ("sent", one.sent_bytes))
+                for user, sample in self._samples()
+                for direction, size in (
+                    ("received", sample.received_bytes),
+                    ("sent", sample.sent_bytes),
+                )
             ],
             _USER,
             Label("direction", "`received`, `sent`"),
@@ -244,4 +250,5 @@ class UserMetrics(Topic):
         self._source = source
 
     def _samples(self) -> list[tuple[str, UserSample]]:
-        return [(one.user or "(anonymous)", one) for one in self._source()]
+        samples = [] if self._source is None else self._source()
+        return [(sample.user or "(anonymous)", sample) for sample in samples]

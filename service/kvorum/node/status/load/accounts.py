@@ -96,7 +96,7 @@ class Accounts:
         window_s = max(1.0, self._clock.monotonic_s() - self._previous_since_s)
         windows = self._previous, self._current
         recent = [row for window in windows for row in window.usages.items()]
-        total = total_of((*(one.evicted for one in windows), *(usage for _, usage in recent)))
+        total = total_of((*(window.evicted for window in windows), *(usage for _, usage in recent)))
 
         def rate(usage: Usage) -> Usage:
             # Once any request was skipped or evicted, every row may lack some.

@@ -74,10 +74,12 @@ class LoadExchange:
             await asyncio.wait([self._round])
         found = {node: self._own_ranking()} | {peer: self._received.get(peer) for peer in peers}
         members = [
-            LoadMemberItem(context.name_of(member), round(one.window_s, 1) if one else 0, bool(one))
-            for member, one in found.items()
+            LoadMemberItem(
+                context.name_of(member), round(ranking.window_s, 1) if ranking else 0, bool(ranking)
+            )
+            for member, ranking in found.items()
         ]
-        merged = merge([one for one in found.values() if one is not None])
+        merged = merge([ranking for ranking in found.values() if ranking is not None])
         shares = Shares(merged.total)
 
         def shown(name: bytes, *, is_prefix: bool) -> str | None:

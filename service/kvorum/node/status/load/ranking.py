@@ -67,7 +67,7 @@ def rank(window_s: float, rows: Sequence[Row], total: Usage) -> Ranking:
     return Ranking(
         window_s,
         total,
-        _top([(Source(*who[:2], prefix_of[who[:2]]), one) for who, one in clients], shares),
+        _top([(Source(*who[:2], prefix_of[who[:2]]), usage) for who, usage in clients], shares),
         _top(_grouped(with_parents, _prefix, shares), shares),
         _top(_grouped((row for row in rows if row[0].key), _key, shares), shares),
     )
@@ -75,11 +75,11 @@ def rank(window_s: float, rows: Sequence[Row], total: Usage) -> Ranking:
 
 def merge(rankings: Sequence[Ranking]) -> Ranking:
     """Combine the rankings of members. A row lacks the members on which it did not rank."""
-    total = total_of(one.total for one in rankings)
+    total = total_of(ranking.total for ranking in rankings)
     shares = Shares(total)
-    clients = _grouped((row for one in rankings for row in one.clients), _client, shares)
-    prefixes = _grouped((row for one in rankings for row in one.prefixes), _prefix, shares)
-    keys = _grouped((row for one in rankings for row in one.keys), _key, shares)
+    clients = _grouped((row for ranking in rankings for row in ranking.clients), _client, shares)
+    prefixes = _grouped((row for ranking in rankings for row in ranking.prefixes), _prefix, shares)
+    keys = _grouped((row for ranking in rankings for row in ranking.keys), _key, shares)
     largest_child: dict[bytes, float] = defaultdict(float)
     for source, usage in _parents(prefixes):
         largest_child[source.prefix] = max(largest_child[source.prefix], shares.of(usage))
@@ -88,7 +88,7 @@ def merge(rankings: Sequence[Ranking]) -> Ranking:
         for source, usage in prefixes
         if largest_child[source.prefix] < _DOMINANT * shares.of(usage)
     ]
-    window_s = max(one.window_s for one in rankings)
+    window_s = max(ranking.window_s for ranking in rankings)
     return Ranking(window_s, total, *(_top(rows, shares) for rows in (clients, prefixes, keys)))
 
 
@@ -109,7 +109,10 @@ def _summed(rows: Iterable[Row]) -> list[Row]:
     usages: dict[Source, list[Usage]] = defaultdict(list)
     for source, usage in rows:
         usages[source].append(usage)
-    return [(one, total_of(parts) if len(parts) > 1 else parts[0]) for one, parts in usages.items()]
+    return [
+        (source, total_of(parts) if len(parts) > 1 else parts[0])
+        for source, parts in usages.items()
+    ]
 
 
 def _grouped(rows: Iterable[Row], name: Callable[[Source], Hashable], shares: Shares) -> list[Row]:

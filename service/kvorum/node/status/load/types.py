@@ -32,7 +32,7 @@ class Served(Struct, gc=False):
     seconds: float = 0.0  # until the response was ready
     error: str = ""
     requests: int = 1
-    unsent_bytes: Callable[[], int] = int  # returns what its connection has yet to send
+    unsent_bytes: Callable[[], int] = lambda: 0  # returns what its connection has yet to send
 
 
 class Usage(NamedTuple):
