@@ -22,41 +22,67 @@ IMAGE_ARGS = $(strip $(BUILD) $(if $(COMPILED),--build-arg COMPILED=$(COMPILED))
 UNCOMPILED_BY_DEFAULT = $(if $(COMPILED),,--build-arg COMPILED=0)
 
 .DEFAULT_GOAL := help
-# Internal targets, which `make help` does not list.
 .PHONY: compiled-package programs runtime run-tiers types rules
-
 .PHONY: image image-test kind kind-down kind-test compose-test systemd-test dist installs wheels test-compiled soak
 .PHONY: gate ci check-workflows release release-image site publish github-release
 .PHONY: console console-scale help setup cluster test test-system test-deploy test-long etcd sim sim-coverage chaos upgrade coverage check fix generate lock clean accidents explore mutants pods bench
 
-help: ## show this help
-	@awk -F ':.*## ' '/^[a-z-]+:.*## / {printf "  make %-15s %s\n", $$1, $$2}' $(MAKEFILE_LIST)
+##@ Everyday targets
+
+test: run-tiers ## unit tests and a smoke test; needs only Python (ARGS="tests/unit -k name" selects tests)
+test-system: run-tiers ## integration, etcd, end-to-end, compatibility and simulation tests; needs only Python
+
+check: setup ## check lint, types, import layers and generated files
+	@$(MAKE) --no-print-directory --jobs=2 --output-sync=target types rules
+
+fix: setup generate ## apply lint fixes, format the code and update generated files
+	$(BIN)/ruff check --fix .
+	$(BIN)/ruff format .
+
+console: setup programs ## build the console's files, which nodes serve under /console/
+	@$(BIN)/python -m tools.build_console
+
+##@ Environment and generated files
 
 setup: ## create or update .venv from requirements.lock (other targets do this automatically)
 	@$(PYTHON) tools/bootstrap.py all
 
-runtime:
-	@$(PYTHON) tools/bootstrap.py
-
 cluster: runtime ## start five nodes on this machine; Ctrl-C stops them
 	@$(BIN)/kvorum dev
 
-test: run-tiers ## unit tests and a smoke test; needs only Python (ARGS="tests/unit -k name" selects tests)
-test-system: run-tiers ## integration, etcd, end-to-end, compatibility and simulation tests; needs only Python
+generate: setup ## update the generated files, such as protobuf code, the sync client, reference pages and dashboards
+	@set -e; for name in $(GENERATORS); do (set -x; $(BIN)/python -m tools.generate_$$name); done
+
+lock: setup ## regenerate requirements*.lock from pyproject.toml
+	$(BIN)/python tools/lock.py
+	@$(PYTHON) tools/bootstrap.py all
+
+clean: ## remove the environment, caches and the data of the local cluster
+	rm -rf .venv .venv.lock data kvorum-data kvorum-dev build dist htmlcov .coverage .coverage.* service/*.egg-info
+	rm -rf client/build client/*.egg-info console/node_modules
+	rm -rf .hypothesis .import_linter_cache .mypy_cache .pytest_cache .ruff_cache .cache
+	find service tests tools bench -name __pycache__ -type d -prune -exec rm -rf {} +
+
+help: ## show this help
+	@awk -F ':.*## ' '/^##@ / {printf "%s%s:\n", gap, substr($$0, 5); gap = "\n"} \
+	  /^[a-z-]+:.*## / {printf "  make %-15s %s\n", $$1, $$2}' $(MAKEFILE_LIST)
+
+##@ More tests
+
 test-deploy: run-tiers ## chart, alerts, console, pods and chaos tests; needs root, installs Debian packages
-test test-system test-deploy:
-	@:
 
-# Tiers that are named together share one run, which overlaps waiting tests with computing ones.
-TIERS := $(patsubst test-%,%,$(patsubst test,unit,$(filter test test-system test-deploy,$(MAKECMDGOALS))))
-run-tiers: setup $(if $(filter deploy,$(TIERS)),programs)
-	@$(BIN)/python tools/run_tests.py $(addprefix --tier=,$(TIERS)) $(ARGS)
-
-test-long: setup programs ## the tests that are too slow for CI; needs root
+test-long: setup programs ## tests that are too slow for CI; needs root
 	@$(BIN)/pytest --tier=long $(ARGS)
 
-programs: setup
-	@$(PYTHON) -m tools.ensure_programs
+# Most other tests pass fakes, which compiled code rejects because it checks types at run time.
+COMPILED_TESTS := tests/unit/raft tests/unit/mvcc tests/unit/net/http2 tests/unit/transport tests/properties \
+  tests/faults/simulation tests/integration/node tests/integration/etcd tests/integration/app tests/integration/e2e
+
+test-compiled: compiled-package programs ## run the tests on a compiled kvorum (minutes; ARGS="tests/integration/e2e" selects tests)
+	@$(COMPILED_ENV) $(BIN)/pytest $(or $(ARGS),$(COMPILED_TESTS))
+
+ci: ## run everything that CI runs, on Debian as root (30 minutes)
+	@.ci/run
 
 coverage: setup programs ## run all tests and report line coverage
 	@rm -f .coverage .coverage.*
@@ -66,26 +92,20 @@ etcd: setup $(SELECTED_PACKAGE) ## compare etcd and kvorum, then test programs w
 	@$(SELECTED_ENV) $(BIN)/python -m tests.compat.etcd $(ARGS)
 	$(if $(ARGS),,@$(SELECTED_ENV) $(BIN)/pytest tests/compat/etcd/programs/try_*.py tests/compat/etcd/programs/test_*.py)
 
-BOUNDS := TERMS TICKS ENTRIES MESSAGES CRASHES DUPLICATES CHANGES TRANSFERS LEARNERS LED FORWARDS READS SECONDS
-explore: setup ## model-check three Raft cores within bounds (TERMS=2 MESSAGES=3 …)
-	@$(BIN)/python -m tests.faults.exploration $(foreach bound,$(BOUNDS),$(if $($(bound)),$(bound)=$($(bound))))
-
-accidents: setup ## run every short sequence of accidents for SECONDS=3600 of CPU time (ARGS="crash:a revert:bc" replays one)
-	@$(BIN)/python -m tests.faults.accidents --seconds $(or $(SECONDS),3600) $(ARGS)
-
-soak: compiled-package ## repeat all requests on a compiled kvorum for TIME=3600 seconds, and check for leaks
-	@$(COMPILED_ENV) $(BIN)/python -m tests.faults.soak --time $(or $(TIME),3600) $(ARGS)
-
-chaos: setup $(SELECTED_PACKAGE) ## inject faults into five real nodes for TIME=300 seconds (partitions need root)
-	@$(SELECTED_ENV) $(BIN)/python -m tests.faults.chaos --time $(or $(TIME),300) $(CHAOS)
-	$(if $(CHAOS),,@$(SELECTED_ENV) $(BIN)/python -m tests.faults.chaos.etcd_scenario)
-	$(if $(CHAOS),,@$(SELECTED_ENV) $(BIN)/python -m tests.faults.chaos.client_scenario --time 60)
-
 upgrade: setup $(SELECTED_PACKAGE) ## upgrade a released cluster to this version under load, for TIME=300 seconds
 	@$(SELECTED_ENV) $(BIN)/python -m tests.compat.released --time $(or $(TIME),300) $(UPGRADE)
 
-pods: setup programs ## test the chart's lifecycle with pods as local processes, as root (7 minutes)
-	@$(BIN)/python -m tests.deploy.pods
+installs: setup ## test every installation method (minutes; PYTHONS="python3.12 python3.13")
+	@PYTHONS="$(PYTHONS)" $(BIN)/pytest --timeout=1800 tests/compat/installs/every_way.py $(ARGS)
+
+console-scale: setup programs $(SELECTED_PACKAGE) ## test the console with 100,000 keys and nine browser tabs (minutes)
+	@$(SELECTED_ENV) $(BIN)/pytest -s tests/integration/console/try_scale.py
+
+bench: setup ## benchmark kvorum against etcd, 90 minutes (QUICK=1: two minutes; ONLY="put get", ROUNDS, SECONDS, TRIALS)
+	@$(BIN)/python -m bench run $(if $(QUICK),--quick) $(if $(ROUNDS),--rounds $(ROUNDS)) \
+	  $(if $(SECONDS),--seconds $(SECONDS)) $(if $(TRIALS),--trials $(TRIALS)) $(if $(ONLY),--only $(ONLY))
+
+##@ Fault injection
 
 sim: setup ## run random simulation seeds until one fails (SEED=7 replays one with a trace)
 	@$(BIN)/python -m kvorum.testing.simulate $(if $(SEED),--seed=$(SEED)) $(ARGS)
@@ -93,9 +113,25 @@ sim: setup ## run random simulation seeds until one fails (SEED=7 replays one wi
 sim-coverage: setup ## report what the fixed simulation seeds do not reach (ARGS="etcd node" adds packages)
 	@$(BIN)/python -m tests.faults.simulation.reach $(ARGS)
 
-bench: setup ## benchmark kvorum against etcd, 90 minutes (QUICK=1: two minutes; ONLY="put get", ROUNDS, SECONDS, TRIALS)
-	@$(BIN)/python -m bench run $(if $(QUICK),--quick) $(if $(ROUNDS),--rounds $(ROUNDS)) \
-	  $(if $(SECONDS),--seconds $(SECONDS)) $(if $(TRIALS),--trials $(TRIALS)) $(if $(ONLY),--only $(ONLY))
+accidents: setup ## run every short sequence of accidents for SECONDS=3600 of CPU time (ARGS="crash:a revert:bc" replays one)
+	@$(BIN)/python -m tests.faults.accidents --seconds $(or $(SECONDS),3600) $(ARGS)
+
+BOUNDS := TERMS TICKS ENTRIES MESSAGES CRASHES DUPLICATES CHANGES TRANSFERS LEARNERS LED FORWARDS READS SECONDS
+explore: setup ## model-check three Raft cores within bounds (TERMS=2 MESSAGES=3 …)
+	@$(BIN)/python -m tests.faults.exploration $(foreach bound,$(BOUNDS),$(if $($(bound)),$(bound)=$($(bound))))
+
+mutants: setup ## inject known bugs and check that the tests catch each (MUTANTS="name name" selects some)
+	@$(BIN)/python -m tests.faults.mutants $(MUTANTS)
+
+chaos: setup $(SELECTED_PACKAGE) ## inject faults into five real nodes for TIME=300 seconds (partitions need root)
+	@$(SELECTED_ENV) $(BIN)/python -m tests.faults.chaos --time $(or $(TIME),300) $(CHAOS)
+	$(if $(CHAOS),,@$(SELECTED_ENV) $(BIN)/python -m tests.faults.chaos.etcd_scenario)
+	$(if $(CHAOS),,@$(SELECTED_ENV) $(BIN)/python -m tests.faults.chaos.client_scenario --time 60)
+
+soak: compiled-package ## repeat all requests on a compiled kvorum for TIME=3600 seconds, and check for leaks
+	@$(COMPILED_ENV) $(BIN)/python -m tests.faults.soak --time $(or $(TIME),3600) $(ARGS)
+
+##@ Deployments
 
 image: ## build the container image with docker, podman or buildah (IMAGE=name:tag)
 	@deploy/image/build.sh $(IMAGE_ARGS)
@@ -112,8 +148,29 @@ systemd-test: setup ## test deploy/systemd on three podman containers with syste
 	@podman build --tag localhost/kvorum:systemd tests/deploy/hosts
 	@$(BIN)/pytest --timeout=900 tests/deploy/hosts/try_systemd.py $(ARGS)
 
+pods: setup programs ## test the chart's lifecycle with pods as local processes, as root (7 minutes)
+	@$(BIN)/python -m tests.deploy.pods
+
+kind: ## start three nodes with Prometheus and Grafana on kind (COMPILED=0 is quicker)
+	@PATH="$$PATH:$(CURDIR)/$(BIN)" deploy/kind/up.sh $(IMAGE_ARGS)
+
+kind-down: ## delete the cluster that `make kind` created
+	@deploy/kind/down.sh
+
+kind-test: setup ## test install, login, restore and a lost machine on kind (ARGS="helm dns" selects checks)
+	@PATH="$$PATH:$(CURDIR)/$(BIN)" $(BIN)/python -m tests.deploy.kind.real $(ARGS) -- $(IMAGE_ARGS)
+
+##@ Releases
+
+gate: ## run every release check that has not passed on this commit, as root (hours; STEPS="etcd pods" selects some)
+	@$(PYTHON) -m tools.gate $(STEPS)
+
 dist: ## build kvorum and kvorum-client into dist/, as wheels and sdists
 	@$(PYTHON) -m tools.build_packages dist
+
+wheels: setup ## build a faster, compiled wheel for PYTHON in dist/ (5 minutes; needs a C compiler)
+	@rm -rf build
+	@KVORUM_COMPILE=1 $(BIN)/uv build --quiet --wheel --no-build-isolation --python $(BIN)/python --out-dir dist .
 
 RELEASE = $(PYTHON) -m tools.release --registry='$(REGISTRY)' --tag='$(RELEASE_TAG)' \
   --engine='$(ENGINE)' --build='$(IMAGE_ARGS)' --images='$(IMAGES)'
@@ -136,19 +193,21 @@ github-release: ## create the GitHub release of the version's tag from dist/ (ne
 check-workflows: ## check the GitHub workflows with actionlint and zizmor
 	@$(RELEASE) workflows
 
-gate: ## run every release check that has not passed on this commit, as root (hours; STEPS="etcd pods" selects some)
-	@$(PYTHON) -m tools.gate $(STEPS)
+# Internal targets, which `make help` does not list.
 
-ci: ## run everything that CI runs, on Debian as root (30 minutes)
-	@.ci/run
+runtime:
+	@$(PYTHON) tools/bootstrap.py
 
-# Most other tests pass fakes, which compiled code rejects because it checks types at run time.
-COMPILED_TESTS := tests/unit/raft tests/unit/mvcc tests/unit/net/http2 tests/unit/transport tests/properties \
-  tests/faults/simulation tests/integration/node tests/integration/etcd tests/integration/app tests/integration/e2e
+programs: setup
+	@$(PYTHON) -m tools.ensure_programs
 
-wheels: setup ## build a faster, compiled wheel for PYTHON in dist/ (5 minutes; needs a C compiler)
-	@rm -rf build
-	@KVORUM_COMPILE=1 $(BIN)/uv build --quiet --wheel --no-build-isolation --python $(BIN)/python --out-dir dist .
+# Tiers that are named together share one run, which overlaps waiting tests with computing ones.
+TIERS := $(patsubst test-%,%,$(patsubst test,unit,$(filter test test-system test-deploy,$(MAKECMDGOALS))))
+run-tiers: setup $(if $(filter deploy,$(TIERS)),programs)
+	@$(BIN)/python tools/run_tests.py $(addprefix --tier=,$(TIERS)) $(ARGS)
+
+test test-system test-deploy:
+	@:
 
 # The C compiler's optimization level. The image has 3, which takes longer to build.
 COMPILE_LEVEL := 0
@@ -159,27 +218,6 @@ compiled-package: setup
 	@KVORUM_COMPILE=1 KVORUM_COMPILE_LEVEL=$(COMPILE_LEVEL) $(BIN)/uv build --quiet --wheel --no-build-isolation \
 	  --python $(BIN)/python --out-dir $(COMPILED_DIR) $(COMPILED_DIR)/source
 	@$(BIN)/python -m zipfile -e $(COMPILED_DIR)/*.whl $(COMPILED_DIR) && rm -rf $(COMPILED_DIR)/source
-
-test-compiled: compiled-package programs ## run the tests on a compiled kvorum (minutes; ARGS="tests/integration/e2e" selects tests)
-	@$(COMPILED_ENV) $(BIN)/pytest $(or $(ARGS),$(COMPILED_TESTS))
-
-installs: setup ## test every installation method (minutes; PYTHONS="python3.12 python3.13")
-	@PYTHONS="$(PYTHONS)" $(BIN)/pytest --timeout=1800 tests/compat/installs/every_way.py $(ARGS)
-
-kind: ## start three nodes with Prometheus and Grafana on kind (COMPILED=0 is quicker)
-	@PATH="$$PATH:$(CURDIR)/$(BIN)" deploy/kind/up.sh $(IMAGE_ARGS)
-
-kind-down: ## delete the cluster that `make kind` created
-	@deploy/kind/down.sh
-
-kind-test: setup ## test install, login, restore and a lost machine on kind (ARGS="helm dns" selects checks)
-	@PATH="$$PATH:$(CURDIR)/$(BIN)" $(BIN)/python -m tests.deploy.kind.real $(ARGS) -- $(IMAGE_ARGS)
-
-mutants: setup ## inject known bugs and check that the tests catch each (MUTANTS="name name" selects some)
-	@$(BIN)/python -m tests.faults.mutants $(MUTANTS)
-
-check: setup ## check lint, types, import layers and generated files
-	@$(MAKE) --no-print-directory --jobs=2 --output-sync=target types rules
 
 types:
 	$(BIN)/mypy service tools bench examples/shop.py
@@ -192,26 +230,3 @@ rules:
 	$(BIN)/ruff format --check .
 	$(BIN)/lint-imports --no-logo
 	@set -e; for name in $(GENERATORS); do (set -x; $(BIN)/python -m tools.generate_$$name --check); done
-
-console: setup programs ## build the console's files, which nodes serve under /console/
-	@$(BIN)/python -m tools.build_console
-
-console-scale: setup programs $(SELECTED_PACKAGE) ## test the console with 100,000 keys and nine browser tabs (minutes)
-	@$(SELECTED_ENV) $(BIN)/pytest -s tests/integration/console/try_scale.py
-
-fix: setup generate ## apply lint fixes, format the code and update generated files
-	$(BIN)/ruff check --fix .
-	$(BIN)/ruff format .
-
-generate: setup ## regenerate the chart's version, protobuf code, OpenAPI documents, sync client, reference docs, dashboards and the console's runbooks
-	@set -e; for name in $(GENERATORS); do (set -x; $(BIN)/python -m tools.generate_$$name); done
-
-lock: setup ## regenerate requirements*.lock from pyproject.toml
-	$(BIN)/python tools/lock.py
-	@$(PYTHON) tools/bootstrap.py all
-
-clean: ## remove the environment, caches and the data of the local cluster
-	rm -rf .venv .venv.lock data kvorum-data kvorum-dev build dist htmlcov .coverage .coverage.* service/*.egg-info
-	rm -rf client/build client/*.egg-info console/node_modules
-	rm -rf .hypothesis .import_linter_cache .mypy_cache .pytest_cache .ruff_cache .cache
-	find service tests tools bench -name __pycache__ -type d -prune -exec rm -rf {} +
