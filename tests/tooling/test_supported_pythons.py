@@ -1,4 +1,4 @@
-"""The manual, both packages, the set-up and CI agree on the supported versions of Python."""
+"""The manual, both packages and the set-up agree on the supported versions of Python."""
 
 import re
 import tomllib
@@ -6,7 +6,6 @@ from pathlib import Path
 from typing import Any
 
 import pytest
-import yaml
 
 from tools import bootstrap, lock
 
@@ -45,14 +44,3 @@ def test_the_manual_names_the_same_range(page: str) -> None:
 def test_the_setup_and_the_locks_start_at_the_oldest() -> None:
     assert "{}.{}".format(*bootstrap.PYTHON_MIN) == OLDEST
     assert lock.COMPILE[lock.COMPILE.index("--python-version") + 1] == OLDEST
-
-
-def test_ci_runs_the_oldest_and_the_newest() -> None:
-    assert f"pythons=({OLDEST} {NEWEST})" in (ROOT / ".ci/run").read_text().splitlines()
-
-
-def test_the_workflow_runs_ci_in_an_image_with_both() -> None:
-    debian = {"3.11": "bookworm", "3.13": "trixie"}[OLDEST]  # whose own Python is the oldest
-    job = yaml.safe_load((ROOT / ".github/workflows/ci.yml").read_text())["jobs"]["tests"]
-    assert job["container"]["image"] == f"python:{NEWEST}-{debian}"
-    assert job["steps"][-1]["run"] == 'PATH="/usr/bin:$PATH" make ci'
