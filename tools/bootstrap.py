@@ -145,8 +145,8 @@ def disk_error_message(number: int | None, path: str | None) -> str:
     """Return a message for a full or unwritable disk, or "" for any other error."""
     if number in (errno.ENOSPC, errno.EDQUOT):
         room = " and ".join(
-            f"{shutil.disk_usage(place).free >> 20} MB in {place}"
-            for place in sorted({str(ROOT), tempfile.gettempdir()})
+            f"{shutil.disk_usage(directory).free >> 20} MB in {directory}"
+            for directory in sorted({str(ROOT), tempfile.gettempdir()})
         )
         return f"the disk is full. Free: {room}. Required: {NEEDED}"
     if number in (errno.EROFS, errno.EACCES, errno.EPERM):
@@ -159,7 +159,7 @@ def is_transient(printed: str) -> bool:
     return WRONG_HASH not in printed and UNREACHED.search(printed) is not None
 
 
-def what_to_do(printed: str) -> str:
+def advice_for(printed: str) -> str:
     if NO_VERSION not in printed:
         return "the packages could not be installed; see the error above"
     return (
@@ -168,7 +168,7 @@ def what_to_do(printed: str) -> str:
     ).format(*sys.version_info)
 
 
-def persist(*command: str, progress: Progress | None = None) -> None:
+def run_with_retries(*command: str, progress: Progress | None = None) -> None:
     """Run a command, retrying network failures. Raises SetupError if it cannot succeed."""
     for attempt in range(1, ATTEMPTS + 1):
         try:
@@ -176,12 +176,12 @@ def persist(*command: str, progress: Progress | None = None) -> None:
         except CommandError as error:
             printed = str(error)
         errors = ERRNO.findall(printed)
-        refused = disk_error_message(int(errors[-1][0]), errors[-1][1]) if errors else ""
-        if refused:
-            raise SetupError(refused)
+        disk_error = disk_error_message(int(errors[-1][0]), errors[-1][1]) if errors else ""
+        if disk_error:
+            raise SetupError(disk_error)
         print(*printed.splitlines()[-SHOWN_LINES:], sep="\n", file=sys.stderr)
         if not is_transient(printed):
-            raise SetupError(what_to_do(printed))
+            raise SetupError(advice_for(printed))
         say(f"attempt {attempt} of {ATTEMPTS}: the package index could not be reached")
     raise SetupError("the packages could not be fetched: check the network and try again")
 
@@ -213,7 +213,7 @@ def create_venv(venv: Path) -> None:
     python = os.path.realpath(sys.executable)
     shutil.rmtree(venv, ignore_errors=True)
     bare = () if has_module("ensurepip") else ("--without-pip",)
-    persist(python, "-m", "venv", *bare, str(venv))
+    run_with_retries(python, "-m", "venv", *bare, str(venv))
 
 
 def pip_install(venv: Path, *options: str, progress: Progress | None = None) -> None:
@@ -223,7 +223,7 @@ def pip_install(venv: Path, *options: str, progress: Progress | None = None) -> 
     if not any(venv.glob("lib/python3*/site-packages/pip")):
         pip = [sys.executable, "-m", "pip", "--python", python]
     plain = ("--disable-pip-version-check", "--no-input", "--no-color", "--progress-bar", "off")
-    persist(*pip, "install", *plain, "--no-deps", *options, progress=progress)
+    run_with_retries(*pip, "install", *plain, "--no-deps", *options, progress=progress)
 
 
 def install_lock(lock: str) -> None:
@@ -267,7 +267,7 @@ def make_runtime() -> None:
     RUNTIME_STAMP.write_text(fingerprint(RUNTIME))
 
 
-def add_the_rest() -> None:
+def add_dev_packages() -> None:
     say("installing the test and lint dependencies (once, another minute or two)")
     install_lock(ALL)
     made_by = RUNTIME_STAMP.read_text().partition("\n")[2]
@@ -291,7 +291,7 @@ def ensure(*, everything: bool) -> None:
         if not has_runtime():
             make_runtime()
         if everything:
-            add_the_rest()
+            add_dev_packages()
         say("done")
 
 

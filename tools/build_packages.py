@@ -11,7 +11,14 @@ import sys
 import tempfile
 from pathlib import Path
 
-from tools.bootstrap import ROOT, SetupError, create_venv, install_backend, persist, require_python
+from tools.bootstrap import (
+    ROOT,
+    SetupError,
+    create_venv,
+    install_backend,
+    require_python,
+    run_with_retries,
+)
 
 PROJECTS = (ROOT, ROOT / "client")
 CALL_BACKEND = """
@@ -27,7 +34,7 @@ def build(python: Path, project: Path, scratch: Path) -> list[Path]:
     """Build a project in the new directory ``scratch``, and return its sdist and its wheel."""
 
     def run(*arguments: str | Path) -> None:
-        persist(str(python), *map(str, arguments))
+        run_with_retries(str(python), *map(str, arguments))
 
     run("-c", CALL_BACKEND, "build_sdist", project, scratch)
     [sdist] = scratch.glob("*.tar.gz")

@@ -59,7 +59,7 @@ def say(text: str) -> None:
     print(f"programs: {text}", file=sys.stderr, flush=True)
 
 
-def is_there(program: str) -> bool:
+def is_installed(program: str) -> bool:
     """Return whether a program is on the PATH, or whether an absolute path exists."""
     if Path(program).is_absolute():
         return Path(program).exists()
@@ -68,7 +68,7 @@ def is_there(program: str) -> bool:
 
 
 def missing_packages(wanted: Mapping[str, str]) -> list[str]:
-    return sorted({package for program, package in wanted.items() if not is_there(program)})
+    return sorted({package for program, package in wanted.items() if not is_installed(program)})
 
 
 def ensure_packages(wanted: Mapping[str, str]) -> None:
@@ -101,23 +101,23 @@ def ensure_helm() -> None:
     try:
         fetch(HELM, helm.parent)
     except UnavailableError as error:
-        link_helm_of_the_path(helm, str(error))
+        link_system_helm(helm, str(error))
         return
     stamp.write_text(f"{HELM.sha256}\n")
 
 
-def link_helm_of_the_path(helm: Path, why: str) -> None:
+def link_system_helm(helm: Path, reason: str) -> None:
     """Fall back to the helm on the PATH when the pinned one cannot be downloaded."""
     if os.access(helm, os.X_OK):
         return
-    found = shutil.which("helm")
-    if found is None:
+    system_helm = shutil.which("helm")
+    if system_helm is None:
         raise MissingError(
-            f"{why}. Install helm 3.14 or newer so that it is on the PATH "
+            f"{reason}. Install helm 3.14 or newer so that it is on the PATH "
             "(https://helm.sh/docs/intro/install)"
         )
     helm.unlink(missing_ok=True)  # It may be a dangling symlink.
-    helm.symlink_to(found)
+    helm.symlink_to(system_helm)
 
 
 def ensure_oldest_pip() -> Path:
@@ -125,11 +125,11 @@ def ensure_oldest_pip() -> Path:
     [library] = (VENV / "lib").glob("python3.*")
     minor = int(library.name.removeprefix("python3."))
     pinned, sha256 = OLDEST_PIPS[max(first for first in OLDEST_PIPS if first <= minor)]
-    kept = VENV / f"{pinned.replace('==', '-')}-py3-none-any.whl"
-    if not kept.exists():
+    wheel = VENV / f"{pinned.replace('==', '-')}-py3-none-any.whl"
+    if not wheel.exists():
         with tempfile.TemporaryDirectory(dir=VENV, prefix="pip-") as scratch:
-            downloaded_wheel(Path(scratch), pinned, sha256).replace(kept)
-    return kept
+            downloaded_wheel(Path(scratch), pinned, sha256).replace(wheel)
+    return wheel
 
 
 def ensure_console_packages() -> None:
@@ -150,8 +150,8 @@ def pip() -> list[str]:
     for python in (VENV / "bin" / "python", Path(sys.executable)):
         if not python.exists():
             continue
-        asked = subprocess.run([python, "-c", "import pip"], capture_output=True, check=False)
-        if asked.returncode == 0:
+        probe = subprocess.run([python, "-c", "import pip"], capture_output=True, check=False)
+        if probe.returncode == 0:
             return [str(python), "-m", "pip"]
     raise MissingError("pip is not installed. On Debian or Ubuntu: apt-get install python3-pip")
 
@@ -161,11 +161,11 @@ def downloaded_wheel(scratch: Path, wheel: str, sha256: str) -> Path:
 
     pip rejects a wheel that has a different checksum or is for another platform.
     """
-    wanted = scratch / "requirements.txt"
-    wanted.write_text(f"{wheel} --hash=sha256:{sha256}\n")
+    requirements = scratch / "requirements.txt"
+    requirements.write_text(f"{wheel} --hash=sha256:{sha256}\n")
     options = ["--quiet", "--disable-pip-version-check", "--no-input", "--no-deps"]
     options += ["--only-binary=:all:", "--require-hashes"]
-    options += ["--dest", str(scratch), "--requirement", str(wanted)]
+    options += ["--dest", str(scratch), "--requirement", str(requirements)]
     try:
         subprocess.run([*pip(), "download", *options], check=True)
     except subprocess.CalledProcessError as error:

@@ -20,7 +20,7 @@ from tools.generated_files import ROOT, bring_up_to_date
 
 CHART = ROOT / "deploy" / "helm" / "kvorum"
 BEGIN, END = "<!-- values: begin -->", "<!-- values: end -->"
-OWNED = (
+SET_BY_CHART = (
     "SELF_ID",
     "RESTORE_REQUEST_FILE",
     "RESTORE_PORT",
@@ -39,13 +39,13 @@ The schema accepts them so that the chart can explain the error.
 _KEY = re.compile(r"(?P<indent> *)(?P<key>[A-Za-z0-9_]+):(?: |$)")
 _COMMENT = re.compile(r" *# (?P<first>-- )?(?P<text>.*)")
 
-Path_ = tuple[str, ...]
+KeyPath = tuple[str, ...]
 
 
 class Value(NamedTuple):
     """The path and description of a documented chart value."""
 
-    path: Path_
+    path: KeyPath
     meaning: str
 
 
@@ -55,7 +55,10 @@ def documented(text: str) -> Iterator[Value]:
     words: list[str] = []
     for line in text.splitlines():
         if comment := _COMMENT.fullmatch(line):
-            words = [comment["text"]] if comment["first"] else words and [*words, comment["text"]]
+            if comment["first"]:
+                words = [comment["text"]]
+            elif words:
+                words.append(comment["text"])
             continue
         if key := _KEY.match(line):
             depth = len(key["indent"])
@@ -65,13 +68,13 @@ def documented(text: str) -> Iterator[Value]:
         words = []
 
 
-def default(values: Mapping[str, object], path: Path_) -> object:
+def default(values: Mapping[str, object], path: KeyPath) -> object:
     """Return the default of the value at ``path``."""
-    found: object = values
+    value: object = values
     for key in path:
-        assert isinstance(found, Mapping), f"{'.'.join(path)} is not in the values"
-        found = found[key]
-    return found
+        assert isinstance(value, Mapping), f"{'.'.join(path)} is not in the values"
+        value = value[key]
+    return value
 
 
 def table(text: str) -> str:
@@ -79,23 +82,27 @@ def table(text: str) -> str:
     values = yaml.safe_load(text)
     rows = ["| value | default | meaning |", "|---|---|---|"]
     for path, meaning in documented(text):
-        usual = json.dumps(default(values, path), ensure_ascii=False).replace("|", "\\|")
-        rows.append(f"| `{'.'.join(path)}` | `{usual}` | {meaning.replace('|', chr(92) + '|')} |")
+        default_json = json.dumps(default(values, path), ensure_ascii=False)
+        rows.append(f"| `{'.'.join(path)}` | `{_escape(default_json)}` | {_escape(meaning)} |")
     return "\n".join(rows)
 
 
-def readme(former: str, values: str) -> str:
+def _escape(cell: str) -> str:
+    return cell.replace("|", "\\|")
+
+
+def readme(current: str, values: str) -> str:
     """Return the README with the table between its two markers replaced."""
-    before, begin, rest = former.partition(BEGIN)
+    before, begin, rest = current.partition(BEGIN)
     _, end, after = rest.partition(END)
     assert begin, f"{BEGIN} is not in the README"
     assert end, f"{END} is not in the README"
     return f"{before}{BEGIN}\n\n{table(values)}\n\n{END}{after}"
 
 
-def schema(former: str) -> str:
+def schema(current: str) -> str:
     """Return the values schema with ``config`` updated from the service's settings."""
-    document = json.loads(former)
+    document = json.loads(current)
     document["properties"]["config"]["properties"] = settings_schema()
     return json.dumps(document, indent=2, ensure_ascii=False) + "\n"
 
@@ -108,16 +115,16 @@ _DURATION = f"^({_NUMBER}(ms|s|min|m|h|d) *)+$"
 def settings_schema() -> dict[str, object]:
     """Return the JSON Schema of each variable. Numbers may also be written as strings."""
     return {
-        name: {"description": FIELDS[name].description} | _kind(name, field)
+        name: {"description": FIELDS[name].description} | _constraints(name, field)
         for name, field in Settings.model_json_schema()["properties"].items()
     }
 
 
-def _kind(variable: str, field: Mapping[str, object]) -> dict[str, object]:
-    if variable in OWNED:
+def _constraints(variable: str, field: Mapping[str, object]) -> dict[str, object]:
+    if variable in SET_BY_CHART:
         return {}
-    kept = ("minimum", "maximum", "minLength", "maxLength", "pattern")
-    bounds = {name: field[name] for name in kept if name in field}
+    keywords = ("minimum", "maximum", "minLength", "maxLength", "pattern")
+    bounds = {name: field[name] for name in keywords if name in field}
     match field:
         case {"enum": [*choices]}:
             return {"enum": [*choices, None]}
@@ -137,11 +144,12 @@ def _kind(variable: str, field: Mapping[str, object]) -> dict[str, object]:
 
 def render() -> dict[Path, str]:
     """Return the contents of each generated file. The output is deterministic."""
-    table, kinds = CHART / "README.md", CHART / "values.schema.json"
+    readme_file = CHART / "README.md"
+    schema_file = CHART / "values.schema.json"
     values = (CHART / "values.yaml").read_text(encoding="utf-8")
     return {
-        table: readme(table.read_text(encoding="utf-8"), values),
-        kinds: schema(kinds.read_text(encoding="utf-8")),
+        readme_file: readme(readme_file.read_text(encoding="utf-8"), values),
+        schema_file: schema(schema_file.read_text(encoding="utf-8")),
     }
 
 

@@ -18,7 +18,9 @@ DASHBOARDS = (OVERVIEW, RAFT, STORAGE, API)
 
 
 def rendered() -> dict[Path, str]:
-    return {DIRECTORY / f"kvorum-{one.name}.json": render(one) for one in DASHBOARDS}
+    return {
+        DIRECTORY / f"kvorum-{dashboard.name}.json": render(dashboard) for dashboard in DASHBOARDS
+    }
 
 
 if __name__ == "__main__":

@@ -108,7 +108,7 @@ def _is_public(name: str) -> bool:
 
 def _methods(kind: type) -> list[ast.FunctionDef]:
     """Return the constructor and the public methods and properties, including inherited ones."""
-    found: dict[str, ast.FunctionDef] = {}
+    methods: dict[str, ast.FunctionDef] = {}
     for base in kind.__mro__:
         if not base.__module__.startswith("kvorum."):
             continue
@@ -118,8 +118,8 @@ def _methods(kind: type) -> list[ast.FunctionDef]:
             if "overload" in map(_source, node.decorator_list):
                 continue
             if node.name == "__init__" or not node.name.startswith("_"):
-                found.setdefault(node.name, node)
-    return list(found.values())
+                methods.setdefault(node.name, node)
+    return list(methods.values())
 
 
 def _summary(node: ast.ClassDef | ast.FunctionDef) -> str:
@@ -138,7 +138,7 @@ def _stub(node: ast.FunctionDef) -> Iterator[str]:
     result = _source(node.returns) if node.returns else "None"
     line = f"def {node.name}({', '.join(arguments)}) -> {result}:"
     if len(line) > _WIDTH:
-        indented = "".join(f"    {one},\n" for one in arguments)
+        indented = "".join(f"    {argument},\n" for argument in arguments)
         line = f"def {node.name}(\n{indented}) -> {result}:"
     yield from (f"@{_source(decorator)}\n" for decorator in node.decorator_list)
     yield f'{line}\n    """{_summary(node)}"""\n' if _summary(node) else f"{line} ...\n"
@@ -149,7 +149,7 @@ def _arguments(node: ast.arguments) -> list[str]:
     positional = list(map(_argument, node.args, defaults))
     keywords = list(map(_argument, node.kwonlyargs, node.kw_defaults))
     rest = [f"**{_argument(node.kwarg, None)}"] if node.kwarg else []
-    positional = [one for one in positional if one not in ("self", "cls")]
+    positional = [argument for argument in positional if argument not in ("self", "cls")]
     return [*positional, *(["*", *keywords] if keywords else []), *rest]
 
 
@@ -171,7 +171,7 @@ def _table(module: ModuleType) -> str:
     for name, node in classes.items():
         bases = ", ".join(base for base in map(_source, node.bases) if base in classes)
         title = f"{name}({bases})" if bases else name
-        attributes = ", ".join(f"`{one}`".replace("|", "\\|") for one in _attributes(node))
+        attributes = ", ".join(f"`{text}`".replace("|", "\\|") for text in _attributes(node))
         rows.append(f"| `{title}` | {_summary(node)} | {attributes} |")
     return "\n".join(rows) + "\n"
 

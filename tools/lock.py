@@ -12,10 +12,17 @@ from pathlib import Path
 
 ROOT = Path(__file__).resolve().parent.parent
 PINNED = re.compile(r"^[\w.-]+==", re.MULTILINE)
-COMPILE = (
-    *("-m", "uv", "pip", "compile", "--quiet"),
-    *("--universal", "--python-version", "3.11", "--generate-hashes"),
-    *("--no-config", "--no-header", "--no-annotate", "--no-emit-index-url"),
+COMPILE = ("-m", "uv", "pip", "compile")
+COMMON_OPTIONS = (
+    "--quiet",
+    "--universal",
+    "--python-version",
+    "3.11",
+    "--generate-hashes",
+    "--no-config",
+    "--no-header",
+    "--no-annotate",
+    "--no-emit-index-url",
     "--no-emit-find-links",
 )
 LOCKS = {
@@ -28,9 +35,9 @@ LOCKS = {
 }
 
 
-def resolve(name: str, what: str, options: tuple[str, ...]) -> bool:
+def resolve(name: str, title: str, options: tuple[str, ...]) -> bool:
     """Write one lock file. Return False without writing if it would contain a URL."""
-    command = [sys.executable, *COMPILE, *options]
+    command = [sys.executable, *COMPILE, *COMMON_OPTIONS, *options]
     done = subprocess.run(command, cwd=ROOT, check=True, stdout=subprocess.PIPE, text=True)
     urls = [line for line in done.stdout.splitlines() if "://" in line]
     if urls:
@@ -41,14 +48,17 @@ def resolve(name: str, what: str, options: tuple[str, ...]) -> bool:
             file=sys.stderr,
         )
         return False
-    header = f"# {what}, pinned with hashes, for every platform: regenerate with `make lock`.\n"
+    header = f"# {title}, pinned with hashes, for every platform: regenerate with `make lock`.\n"
     (ROOT / name).write_text(header + done.stdout)
     print(f"{name}: {len(PINNED.findall(done.stdout))} packages")
     return True
 
 
 def main() -> int:
-    return 0 if all(resolve(name, *how) for name, how in LOCKS.items()) else 1
+    for name, (title, options) in LOCKS.items():
+        if not resolve(name, title, options):
+            return 1
+    return 0
 
 
 if __name__ == "__main__":

@@ -67,17 +67,17 @@ ACTIONLINT = Package(
 )
 
 
-def _of_debian(name: str, program: str, sha256: str) -> Package:
+def _debian_package(name: str, program: str, sha256: str) -> Package:
     """Describe one of Debian's etcd packages."""
     file = f"pool/main/e/etcd/{name}_3.5.16-4_amd64.deb"
     urls = (f"{DEBIAN}/{file}", f"{DEBIAN_ARCHIVE}/{file}")
     return Package(program, "3.5.16", (f"./usr/bin/{program}",), urls, sha256)
 
 
-ETCD = _of_debian(
+ETCD = _debian_package(
     "etcd-server", "etcd", "0875921bb0d023f2af9b8e15cdfbe417a03e65731345fb832c40f9c2dd72967b"
 )
-ETCDCTL = _of_debian(
+ETCDCTL = _debian_package(
     "etcd-client", "etcdctl", "7eb67e305ba2ce523a5a0b29bf88750ded3f724769c7111a83382b7909f9977b"
 )
 
@@ -111,31 +111,31 @@ def fetch(package: Package, directory: Path) -> None:
 
 
 def _download(package: Package, file: Path) -> None:
-    for left in reversed(range(ATTEMPTS)):
+    for retries_left in reversed(range(ATTEMPTS)):
         failures = []
         for url in package.urls:
-            failure = _try(url, package.sha256, file)
-            if not failure:
+            failure = _download_url(url, package.sha256, file)
+            if failure is None:
                 return
             failures.append(failure)
-        if not left:
+        if not retries_left:
             raise UnavailableError("; ".join(failures))
         print(f"{failures[0]}; retrying in {PAUSE_S:.0f} s", file=sys.stderr, flush=True)
         Event().wait(PAUSE_S)
 
 
-def _try(url: str, sha256: str, file: Path) -> str:
-    """Download and verify one URL. Return an error message, or "" on success."""
+def _download_url(url: str, sha256: str, file: Path) -> str | None:
+    """Download and verify one URL. Return an error message, or None on success."""
     try:
         with (
             urllib.request.urlopen(url, timeout=TIMEOUT_S) as response,  # noqa: S310 - pinned URLs
-            file.open("wb") as to,
+            file.open("wb") as target,
         ):
-            shutil.copyfileobj(response, to)
+            shutil.copyfileobj(response, target)
     except OSError as error:
         return f"{url}: {error}"
-    found = hashlib.sha256(file.read_bytes()).hexdigest()
-    return "" if found == sha256 else f"{url}: its SHA-256 is {found} instead of {sha256}"
+    actual = hashlib.sha256(file.read_bytes()).hexdigest()
+    return None if actual == sha256 else f"{url}: its SHA-256 is {actual} instead of {sha256}"
 
 
 @contextmanager

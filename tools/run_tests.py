@@ -144,7 +144,7 @@ class Timing(NamedTuple):
 
 
 class Worker(threading.Thread):
-    """Run jobs one after the other, prefix their output and count their results."""
+    """Run jobs sequentially, prefix their output and count their results."""
 
     def __init__(self, name: str, options: Sequence[str], *queues: deque[Job]) -> None:
         super().__init__(name=name)
@@ -212,7 +212,7 @@ def print_timings(timings: Iterable[Timing], started_s: float) -> None:
     print(f"\n{'start':>7} {'wall':>7} {'CPU':>7}  job, and its slowest tests")
     for job in sorted(timings, reverse=True):
         times_s = (job.started_s - started_s, job.wall_s, job.cpu_s)
-        print(*(f"{each:5.0f} s" for each in times_s), "", job.name)
+        print(*(f"{seconds:5.0f} s" for seconds in times_s), "", job.name)
         for test in job.slowest:
             print(f"{'':27}{test}")
 
@@ -235,7 +235,7 @@ def run_jobs(jobs: Sequence[Job], options: Sequence[str]) -> int:
         worker.join()
     counts = sum((worker.counts for worker in workers), Counter[str]())
     failures = [line for worker in workers for line in worker.failures]
-    failures += [f"ERROR worker {each.name} crashed" for each in workers if not each.finished]
+    failures += [f"ERROR worker {worker.name} crashed" for worker in workers if not worker.finished]
     used = os.times()
     cpu_s = used.children_user + used.children_system
     print_timings((timing for worker in workers for timing in worker.timings), started_s)

@@ -145,7 +145,7 @@ def test_the_venv_can_be_recreated_by_its_own_python(
     link.symlink_to(sys.executable)
     made: list[str] = []
     monkeypatch.setattr(bootstrap.sys, "executable", str(link))
-    monkeypatch.setattr(bootstrap, "persist", lambda *command: made.extend(command))
+    monkeypatch.setattr(bootstrap, "run_with_retries", lambda *command: made.extend(command))
     bootstrap.create_venv(bootstrap.VENV)
     assert not link.exists()
     assert Path(made[0]).is_file()
@@ -268,7 +268,7 @@ def test_only_network_errors_are_retried(
     tries = tmp_path / "tries"
     script = f"echo x >>{tries}; printf '%s\\n' \"$1\"; exit 1"
     with pytest.raises(bootstrap.SetupError, match=expected):
-        bootstrap.persist("sh", "-c", script, "sh", printed)
+        bootstrap.run_with_retries("sh", "-c", script, "sh", printed)
     assert len(tries.read_text().splitlines()) == attempts
 
 

@@ -43,4 +43,4 @@ def test_the_manual_names_the_same_range(page: str) -> None:
 
 def test_the_setup_and_the_locks_start_at_the_oldest() -> None:
     assert "{}.{}".format(*bootstrap.PYTHON_MIN) == OLDEST
-    assert lock.COMPILE[lock.COMPILE.index("--python-version") + 1] == OLDEST
+    assert lock.COMMON_OPTIONS[lock.COMMON_OPTIONS.index("--python-version") + 1] == OLDEST

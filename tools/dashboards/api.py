@@ -77,7 +77,7 @@ _GRPC = (
         "Time from request to response, for non-streaming gRPC calls.",
         by("method", quantile(0.99, "kvorum_grpc_request_duration_seconds", "method")),
         unit="s",
-        nothing="no calls",
+        no_data_text="no calls",
     ),
 )
 
@@ -125,7 +125,7 @@ _WATCHES = (
         by("reason", increase("kvorum_watches_ended_total", "reason")),
         Kind.BARS,
         width=6,
-        nothing="none",
+        no_data_text="none",
     ),
     Panel(
         "Rejected by per-user limits",
@@ -134,7 +134,7 @@ _WATCHES = (
         by("limit", increase("kvorum_user_limited_total", "limit")),
         Kind.BARS,
         width=6,
-        nothing="none",
+        no_data_text="none",
     ),
     Panel(
         "Shared limits",
@@ -218,7 +218,7 @@ _PROCESS = (
         by("result", rate("kvorum_spans_total", "result")),
         unit="ops",
         width=12,
-        nothing="tracing is disabled",
+        no_data_text="tracing is disabled",
     ),
     Panel(
         "Connected clients",
@@ -251,7 +251,7 @@ _SECURITY = (
         unit="s",
         width=6,
         steps=above((7 * 86400, YELLOW), (21 * 86400, GREEN), base=RED),
-        nothing="TLS is disabled",
+        no_data_text="TLS is disabled",
     ),
     Panel(
         "Connections with and without TLS",
@@ -260,7 +260,7 @@ _SECURITY = (
         by("port, tls", rate("kvorum_client_connections_total", "port, tls")),
         unit="ops",
         width=6,
-        nothing="TLS is disabled",
+        no_data_text="TLS is disabled",
     ),
     Panel(
         "Audit log",
@@ -268,7 +268,7 @@ _SECURITY = (
         by("kind", rate("kvorum_audit_lines_total", "kind")),
         unit="ops",
         width=6,
-        nothing="AUDIT_LOG is not set",
+        no_data_text="AUDIT_LOG is not set",
     ),
     Panel(
         "Dropped audit log lines",
@@ -277,7 +277,7 @@ _SECURITY = (
         by("instance", increase("kvorum_audit_lost_total", "instance")),
         Kind.BARS,
         width=6,
-        nothing="AUDIT_LOG is not set",
+        no_data_text="AUDIT_LOG is not set",
     ),
 )
 

@@ -17,7 +17,7 @@ from grafana_foundation_sdk.models import dashboard as models
 from grafana_foundation_sdk.models import heatmap as heatmap_models
 from grafana_foundation_sdk.models.prometheus import PromQueryFormat
 
-from tools.dashboards.promql import chosen
+from tools.dashboards.promql import expand_selectors
 from tools.dashboards.spec import NEUTRAL, Kind, Panel, Query, Step
 
 SOURCE = models.DataSourceRef(type_val="prometheus", uid="${datasource}")
@@ -30,7 +30,7 @@ _GRID = common.GraphTresholdsStyleMode
 def draw(panel: Panel) -> models.Panel:
     """Convert a panel to Grafana's model, without a grid position."""
     graphic = _graphic(panel)
-    graphic.title(panel.title).description(panel.about).datasource(SOURCE)
+    graphic.title(panel.title).description(panel.description).datasource(SOURCE)
     graphic.targets(
         [_query(panel.kind, query, chr(ord("A") + n)) for n, query in enumerate(panel.queries)]
     )
@@ -38,8 +38,8 @@ def draw(panel: Panel) -> models.Panel:
     graphic.thresholds(_thresholds(panel.steps))
     if mappings := list(_mappings(panel)):
         graphic.mappings([*mappings])
-    if panel.nothing:
-        graphic.no_value(panel.nothing)
+    if panel.no_data_text:
+        graphic.no_value(panel.no_data_text)
     if panel.decimals is not None:
         graphic.decimals(panel.decimals)
     if panel.maximum is not None:
@@ -63,7 +63,9 @@ def _graphic(panel: Panel) -> _Graphic:
 
 
 def _query(kind: Kind, query: Query, name: str) -> prometheus.Dataquery:
-    target = prometheus.Dataquery().expr(chosen(query.expr)).ref_id(name).datasource(SOURCE)
+    target = (
+        prometheus.Dataquery().expr(expand_selectors(query.expr)).ref_id(name).datasource(SOURCE)
+    )
     target = target.legend_format(query.legend or "__auto")
     if kind in (Kind.FIGURE, Kind.NAME):
         return target.instant()
@@ -178,7 +180,9 @@ def _mappings(panel: Panel) -> Iterator[models.ValueMap | models.SpecialValueMap
     if panel.kind is Kind.FIGURE:
         # Without this mapping, an empty result has the base colour, which is usually green.
         empty = models.ValueMappingResult(
-            text=panel.nothing or "no data", color=panel.nothing_colour, index=len(panel.states)
+            text=panel.no_data_text or "no data",
+            color=panel.no_data_colour,
+            index=len(panel.states),
         )
         match = models.SpecialValueMatch.NULL_AND_NAN
         yield models.SpecialValueMap(models.DashboardSpecialValueMapOptions(match, empty))

@@ -10,7 +10,7 @@ from tools.dashboards.promql import (
     or_while_scraped,
     quantiles,
     rates,
-    share,
+    ratio,
 )
 from tools.dashboards.spec import (
     BLUE,
@@ -43,7 +43,8 @@ _READS = 'method="GET", route=~"/key/{key}|/keys"'
 _ETCD_WRITES = 'method=~"etcdserverpb.KV/(Put|DeleteRange|Txn)"'
 _ETCD_READS = 'method="etcdserverpb.KV/Range"'
 
-_REST, _ETCD = "kvorum_http_requests_total", "kvorum_grpc_requests_total"
+_REST = "kvorum_http_requests_total"
+_ETCD = "kvorum_grpc_requests_total"
 """The request counters of the REST and etcd APIs. Either may have no series."""
 
 _figure = partial(Panel, kind=Kind.FIGURE, width=4, height=4)
@@ -64,7 +65,7 @@ _HEALTH = (
         "voters or links.",
         [Query("max(kvorum_quorum_margin{@})")],
         steps=above((1, GREEN), base=RED),
-        nothing="no leader",
+        no_data_text="no leader",
     ),
     _figure(
         "Unresponsive voters",
@@ -77,7 +78,7 @@ _HEALTH = (
             )
         ],
         steps=above((1, RED)),
-        nothing="no leader",
+        no_data_text="no leader",
     ),
     _figure(
         "Alerts",
@@ -96,7 +97,7 @@ _HEALTH = (
         "dashboard has details.",
         [
             Query(
-                share(
+                ratio(
                     rates("", {_REST: f'status=~"5..", {CLIENTS}', _ETCD: ETCD_FAILED})
                     + " or vector(0)",
                     rates("", {_REST: CLIENTS, _ETCD: ETCD}),
@@ -105,8 +106,8 @@ _HEALTH = (
         ],
         unit="percentunit",
         steps=above((0.01, YELLOW), (0.05, RED)),
-        nothing="no requests",
-        nothing_colour=NEUTRAL,
+        no_data_text="no requests",
+        no_data_colour=NEUTRAL,
         decimals=2,
     ),
     _figure(
@@ -231,7 +232,7 @@ _CLIENTS = (
         ],
         Kind.STACK,
         "reqps",
-        nothing="none",
+        no_data_text="none",
     ),
 )
 
@@ -268,7 +269,7 @@ _NODES = (
         Kind.TABLE,
         width=24,
         height=7,
-        nothing="none",
+        no_data_text="none",
     ),
 )
 

@@ -19,7 +19,7 @@ ETCD = 'method=~"etcdserverpb.KV/.+"'
 ETCD_FAILED = f'code=~"UNAVAILABLE|INTERNAL|UNKNOWN|DATA_LOSS|RESOURCE_EXHAUSTED", {ETCD}'
 
 
-def chosen(expr: str) -> str:
+def expand_selectors(expr: str) -> str:
     """Expand the ``{@}`` and ``{@node}`` placeholders in ``expr``."""
     return expr.replace("{@node", "{" + NODE).replace("{@", "{" + CLUSTER)
 
@@ -39,8 +39,8 @@ def rate(counter: str, by: str = "", where: str = "", *, scope: str = "node") ->
 
 def rates(by: str, counters: Mapping[str, str], *, scope: str = "") -> str:
     """Build the combined rate of several counters, some of which may have no series."""
-    each = (f"rate({name}{_selector(at, scope)}[{WINDOW}])" for name, at in counters.items())
-    return f"sum{_by(by)} ({' or '.join(each)})"
+    terms = (f"rate({name}{_selector(where, scope)}[{WINDOW}])" for name, where in counters.items())
+    return f"sum{_by(by)} ({' or '.join(terms)})"
 
 
 def increase(counter: str, by: str = "", where: str = "") -> str:
@@ -61,7 +61,7 @@ def quantiles(q: float, by: str, histograms: Mapping[str, str], *, scope: str = 
     return f"histogram_quantile({q}, {rates(labels, buckets, scope=scope)})"
 
 
-def share(part: str, whole: str) -> str:
+def ratio(part: str, whole: str) -> str:
     """Build the ratio of ``part`` to ``whole``. It has no value while ``whole`` is 0."""
     return f"({part}) / ({whole} > 0)"
 

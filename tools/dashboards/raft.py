@@ -188,7 +188,7 @@ _FOLLOWERS = (
         "members or members that lost their data. Normally none. The node's log names the caller.",
         by("instance, kind", rate("kvorum_peer_refused_calls_total", "instance, kind")),
         unit="ops",
-        nothing="none",
+        no_data_text="none",
     ),
 )
 

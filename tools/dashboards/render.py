@@ -8,7 +8,7 @@ from grafana_foundation_sdk.cog.encoder import JSONEncoder
 from grafana_foundation_sdk.models import dashboard as models
 
 from tools.dashboards.draw import SOURCE, draw
-from tools.dashboards.promql import chosen
+from tools.dashboards.promql import expand_selectors
 from tools.dashboards.spec import Dashboard, Row
 
 WIDTH = 24
@@ -20,7 +20,7 @@ def render(dashboard: Dashboard) -> str:
     builder = (
         builders.Dashboard(f"kvorum / {dashboard.title}")
         .uid(f"kvorum-{dashboard.name}")
-        .description(dashboard.about)
+        .description(dashboard.description)
         .tags([TAG])
         .timezone("browser")
         .tooltip(models.DashboardCursorSync.CROSSHAIR)
@@ -34,7 +34,7 @@ def render(dashboard: Dashboard) -> str:
     for annotation in _annotations():
         builder = builder.annotation(annotation)
     model = builder.build()
-    model.panels = list(_placed(dashboard.rows))
+    model.panels = list(_layout(dashboard.rows))
     return json.dumps(model, cls=JSONEncoder, indent=2, ensure_ascii=False) + "\n"
 
 
@@ -68,7 +68,10 @@ def _variables() -> Iterator[builders.DatasourceVariable | builders.QueryVariabl
         many=False,
     )
     yield _variable(
-        "node", "Node", f"label_values({chosen('kvorum_build_info{@}')}, instance)", many=True
+        "node",
+        "Node",
+        f"label_values({expand_selectors('kvorum_build_info{@}')}, instance)",
+        many=True,
     )
 
 
@@ -106,20 +109,20 @@ def _mark(name: str, colour: str, expr: str) -> builders.AnnotationQuery:
         .datasource(SOURCE)
         .enable(True)
         .icon_color(colour)
-        .expr(chosen(expr))
+        .expr(expand_selectors(expr))
     )
 
 
 # --- layout ----------------------------------------------------------------------------------
 
 
-def _placed(rows: Sequence[Row]) -> Iterator[models.Panel | models.RowPanel]:
+def _layout(rows: Sequence[Row]) -> Iterator[models.Panel | models.RowPanel]:
     """Lay out rows top to bottom and panels left to right. Each line must fill the width."""
     number = y = 0
     for row in rows:
         number += 1
-        place = models.GridPos(x=0, y=y, w=WIDTH, h=1)
-        yield models.RowPanel(title=row.title, id_val=number, grid_pos=place, panels=[])
+        position = models.GridPos(x=0, y=y, w=WIDTH, h=1)
+        yield models.RowPanel(title=row.title, id_val=number, grid_pos=position, panels=[])
         x, y = 0, y + 1
         for panel in row.panels:
             number += 1

@@ -4,7 +4,11 @@ from collections.abc import Sequence
 from dataclasses import dataclass, field
 from enum import Enum
 
-GREEN, YELLOW, ORANGE, RED, BLUE = "green", "yellow", "orange", "red", "blue"
+GREEN = "green"
+YELLOW = "yellow"
+ORANGE = "orange"
+RED = "red"
+BLUE = "blue"
 NEUTRAL = "text"
 
 
@@ -44,13 +48,13 @@ class Step:
 
 @dataclass(frozen=True)
 class Panel:
-    """A panel. ``about`` says what is normal and what to do otherwise.
+    """A panel. ``description`` says what is normal and what to do otherwise.
 
     ``width`` is in 24ths of the dashboard, and ``height`` in units of 30 pixels.
     """
 
     title: str
-    about: str
+    description: str
     queries: Sequence[Query]
     kind: Kind = Kind.GRAPH
     unit: str = "short"
@@ -58,8 +62,8 @@ class Panel:
     height: int = 8
     steps: Sequence[Step] = ()
     states: dict[str, tuple[str, str]] = field(default_factory=dict)  # value → text, colour
-    nothing: str = ""  # shown when there is no data
-    nothing_colour: str = RED  # of that text in a FIGURE
+    no_data_text: str = ""
+    no_data_colour: str = RED  # Only a FIGURE uses it.
     decimals: int | None = None
     maximum: float | None = None
 
@@ -76,7 +80,7 @@ class Dashboard:
 
     name: str
     title: str
-    about: str
+    description: str
     rows: Sequence[Row]
 
 

@@ -144,13 +144,13 @@ _SNAPSHOTS = (
         [Query("time() - max(kvorum_backup_last_success_timestamp_seconds{@})", "age")],
         unit="s",
         steps=above((93600, RED)),
-        nothing="no backup yet",
+        no_data_text="no backup yet",
     ),
     Panel(
         "Writes since the last backup",
         "Revisions that would be lost if the last backup were restored.",
         [Query("max(kvorum_revision{@}) - max(kvorum_backup_last_revision{@})", "revisions")],
-        nothing="no backup yet",
+        no_data_text="no backup yet",
     ),
     Panel(
         "Size of the last backup",
@@ -158,7 +158,7 @@ _SNAPSHOTS = (
         "snapshot status`.",
         [Query("max(kvorum_backup_last_size_bytes{@})", "size")],
         unit="bytes",
-        nothing="no backup yet",
+        no_data_text="no backup yet",
     ),
     Panel(
         "Age of the newest restorable point",
@@ -167,7 +167,7 @@ _SNAPSHOTS = (
         [Query("time() - max(kvorum_backup_restorable_timestamp_seconds{@})", "age")],
         unit="s",
         steps=above((300, RED)),
-        nothing="no continuous backup",
+        no_data_text="no continuous backup",
         width=24,
     ),
 )
