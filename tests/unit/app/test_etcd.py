@@ -21,12 +21,11 @@ from kvorum.node.status.readiness import Serving
 from kvorum.settings.load import load_settings
 from kvorum.telemetry.metrics.requests import GrpcMetrics
 from tests.support.net.http2_wire import data, headers
+from tests.support.net.memory_network import on_memory_network
 from tests.support.rest.fake_auth import auth_disabled
 from tests.support.rest.fake_service import FakeService
 from tests.support.wait import soon
 from tests.unit.app.identity import IDENTITY
-
-pytestmark = pytest.mark.system  # Real sockets and timeouts.
 
 REQUEST = b"GET /version HTTP/1.1\r\nhost: localhost\r\n\r\n"
 
@@ -54,6 +53,7 @@ def server(
     )
 
 
+@on_memory_network
 async def test_clients_beyond_the_limit_are_sent_away() -> None:
     listening = socket.create_server(("127.0.0.1", 0))
     host, port = listening.getsockname()
@@ -67,6 +67,7 @@ async def test_clients_beyond_the_limit_are_sent_away() -> None:
     await etcd.stop(grace_s=5)
 
 
+@on_memory_network
 async def test_an_idle_client_is_disconnected_on_stop() -> None:
     listening = socket.create_server(("127.0.0.1", 0))
     host, port = listening.getsockname()
@@ -80,6 +81,7 @@ async def test_an_idle_client_is_disconnected_on_stop() -> None:
     writer.close()
 
 
+@on_memory_network
 async def test_stop_completes_writes_and_fails_lock_waits() -> None:
     """Writes are completed. A lock wait has no end, so it must resume on another node."""
     listening = socket.create_server(("127.0.0.1", 0))
@@ -109,6 +111,7 @@ def test_a_lease_outlasts_a_change_of_the_leader(timeout_ms: int, least: int) ->
     assert ttl_s_min(timeout_ms) == least
 
 
+@on_memory_network
 async def test_a_drain_completes_calls_and_closes_their_connections() -> None:
     listening = socket.create_server(("127.0.0.1", 0))
     service = FakeService()
@@ -139,6 +142,7 @@ async def call_until_led_away(listening: socket.socket, service: FakeService) ->
         assert event.kv.mod_revision == revision
 
 
+@on_memory_network
 async def test_a_drain_closes_gateway_connections_after_each_response() -> None:
     listening = socket.create_server(("127.0.0.1", 0))
     service = FakeService()
@@ -163,6 +167,7 @@ async def status_over_http(listening: socket.socket) -> bytes:
     return line
 
 
+@on_memory_network
 async def test_grpc_handshakes_wait_until_the_node_has_caught_up() -> None:
     listening = socket.create_server(("127.0.0.1", 0))
     etcd = server(listening, 10)
@@ -182,6 +187,7 @@ async def test_grpc_handshakes_wait_until_the_node_has_caught_up() -> None:
 
 
 @pytest.mark.parametrize("state", [Serving.RESTRICTED, Serving.STARTING])
+@on_memory_network
 async def test_a_node_that_does_not_serve_never_completes_a_grpc_handshake(
     state: Serving, monkeypatch: pytest.MonkeyPatch
 ) -> None:
@@ -199,6 +205,7 @@ async def test_a_node_that_does_not_serve_never_completes_a_grpc_handshake(
 
 
 @pytest.mark.parametrize("state", [Serving.YES, Serving.RESTRICTED, Serving.STARTING])
+@on_memory_network
 async def test_probes_are_served_over_http2_in_every_state(state: Serving) -> None:
     listening = socket.create_server(("127.0.0.1", 0))
     etcd = server(listening, 10)
@@ -214,6 +221,7 @@ async def test_probes_are_served_over_http2_in_every_state(state: Serving) -> No
     await etcd.stop(grace_s=5)
 
 
+@on_memory_network
 async def test_more_than_4096_streams_do_not_block_a_connection() -> None:
     listening = socket.create_server(("127.0.0.1", 0))
     etcd = server(listening, 10)
@@ -240,6 +248,7 @@ async def test_more_than_4096_streams_do_not_block_a_connection() -> None:
         ("Txn", pb.TxnRequest(success=[{"request_delete_range": {"key": b"k", "prev_kv": True}}])),
     ],
 )
+@on_memory_network
 async def test_large_responses_count_against_the_budget_of_their_connection(
     method: str, message: Message, monkeypatch: pytest.MonkeyPatch
 ) -> None:

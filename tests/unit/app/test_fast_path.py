@@ -1,4 +1,4 @@
-"""The fast path sends the same bytes in the same order as the regular path, over real sockets."""
+"""The fast path sends the same bytes in the same order as the regular path."""
 
 import asyncio
 import re
@@ -14,6 +14,7 @@ from kvorum.errors import Rejected
 from kvorum.mvcc.commands import Compact, Put
 from kvorum.net.listen import bind
 from tests.support.net.http1_wire import connected
+from tests.support.net.memory_network import on_memory_network
 from tests.support.rest.connections import GET, Counting, Requests, fast_path, framework_app, put
 from tests.support.rest.fake_service import FakeService
 from tests.support.virtual_time import in_virtual_time
@@ -142,7 +143,7 @@ async def test_a_transaction_whose_reads_were_compacted_responds_without_results
     protocol.connection_lost(None)
 
 
-@pytest.mark.system
+@on_memory_network
 async def test_fast_path_requests_are_recorded_in_metrics() -> None:
     observer, key = Requests(), "/key/{key}"
     async with served(observer=observer) as node, node.client() as (reader, writer):
@@ -181,7 +182,7 @@ SWAP = b'{"oldValue":1,"newValue":2}'
         (b"POST /batch", b'{"operations":[{"delete":{"prefix":"c"}}]}', 200),
     ],
 )
-@pytest.mark.system
+@on_memory_network
 async def test_each_kind_of_simple_request_uses_the_fast_path(
     request_line: bytes, body: bytes, status: int
 ) -> None:
@@ -260,7 +261,7 @@ async def test_a_stopping_server_serves_a_request_whose_head_has_arrived() -> No
     protocol.connection_lost(None)
 
 
-@pytest.mark.system
+@on_memory_network
 async def test_a_request_in_several_reads_is_reassembled() -> None:
     async with served() as node, node.client() as (reader, writer):
         for piece in (put(b"12")[:9], put(b"12")[9:-3], put(b"12")[-3:]):
@@ -274,7 +275,7 @@ async def test_a_request_in_several_reads_is_reassembled() -> None:
         assert node.direct.taken >= 1
 
 
-@pytest.mark.system
+@on_memory_network
 async def test_pipelined_requests_get_responses_in_order() -> None:
     async with served() as node, node.client() as (reader, writer):
         writer.write(put(b"1") + GET + put(b"2") + GET)
@@ -283,7 +284,7 @@ async def test_pipelined_requests_get_responses_in_order() -> None:
         assert b'"value":2,' in responses[3]
 
 
-@pytest.mark.system
+@on_memory_network
 async def test_a_pipelined_request_waits_for_the_previous_one() -> None:
     async with served() as node, node.client() as (reader, writer):
         node.service.held = []
@@ -297,7 +298,7 @@ async def test_a_pipelined_request_waits_for_the_previous_one() -> None:
         assert b'"value":1' in await read_response(reader)
 
 
-@pytest.mark.system
+@on_memory_network
 async def test_a_stopping_server_responds_with_connection_close() -> None:
     async with served() as node, node.client() as (reader, writer):
         node.service.held = []
@@ -315,7 +316,7 @@ def _keeps_alive(connection: object) -> bool:
     return connection.keep_alive
 
 
-@pytest.mark.system
+@on_memory_network
 async def test_a_503_rejection_closes_the_connection() -> None:
     async with served() as node, node.client() as (reader, writer):
         node.service.failure = Rejected("ask another one")
@@ -327,7 +328,7 @@ async def test_a_503_rejection_closes_the_connection() -> None:
 
 
 @pytest.mark.parametrize("path", [b"/watch?key=k", b"/elections/e/observe"])
-@pytest.mark.system
+@on_memory_network
 async def test_a_watch_that_ends_sends_its_client_elsewhere(path: bytes) -> None:
     async with served() as node, node.client() as (reader, writer):
         writer.write(b"GET %b HTTP/1.1\r\nhost: k\r\n\r\n" % path)
@@ -336,7 +337,7 @@ async def test_a_watch_that_ends_sends_its_client_elsewhere(path: bytes) -> None
         assert b'"reason":"stopping"' in await reader.read()
 
 
-@pytest.mark.system
+@on_memory_network
 async def test_a_disconnect_during_a_write_does_not_affect_other_clients() -> None:
     async with served() as node:
         node.service.held = []
@@ -359,7 +360,7 @@ class ShortKeepAlive(HttpProtocol):
         self.timeout_keep_alive = 0.5  # type: ignore[assignment]
 
 
-@pytest.mark.system
+@on_memory_network
 async def test_an_idle_connection_is_closed_after_fast_path_responses() -> None:
     async with served(protocol=ShortKeepAlive) as node, node.client() as (reader, writer):
         writer.write(GET)
@@ -367,7 +368,7 @@ async def test_an_idle_connection_is_closed_after_fast_path_responses() -> None:
         assert await reader.read() == b""
 
 
-@pytest.mark.system
+@on_memory_network
 async def test_an_unexpected_error_is_a_500_and_the_connection_stays_usable(
     caplog: pytest.LogCaptureFixture,
 ) -> None:
@@ -400,7 +401,7 @@ async def test_an_error_in_one_response_does_not_affect_others_in_the_batch(
         protocol.connection_lost(None)
 
 
-@pytest.mark.system
+@on_memory_network
 async def test_a_fast_path_parser_error_falls_back_to_the_framework(
     monkeypatch: pytest.MonkeyPatch,
 ) -> None:

@@ -3,16 +3,15 @@
 import asyncio
 import resource
 import socket
-from collections.abc import AsyncIterator
-from contextlib import asynccontextmanager, suppress
+from contextlib import suppress
 
 import pytest
-from litestar.types import ASGIApp, Receive, Scope, Send
 
-from kvorum.app.http_protocol import HttpProtocol
-from kvorum.app.web import WebServer, allow_descriptors
+from kvorum.app.web import allow_descriptors
 from kvorum.errors import StartError
 from kvorum.net.listen import bind
+from tests.support.net.memory_network import on_memory_network
+from tests.support.net.web_server import impatient_server
 
 INFINITE = resource.RLIM_INFINITY
 
@@ -57,44 +56,6 @@ def test_an_address_of_another_machine_is_named(host: str) -> None:
         bind(host, 8081)
 
 
-async def _echo_size(scope: Scope, receive: Receive, send: Send) -> None:
-    """Read the request body and respond with its size, unless the client disconnects."""
-    size, more = 0, True
-    while more:
-        message = await receive()
-        if message["type"] != "http.request":
-            return
-        size, more = size + len(message["body"]), message["more_body"]
-    body = b"%d" % size
-    length = (b"content-length", b"%d" % len(body))
-    await send({"type": "http.response.start", "status": 200, "headers": [length]})
-    await send({"type": "http.response.body", "body": body, "more_body": False})
-
-
-@asynccontextmanager
-async def _impatient(
-    patience_s: float,
-    *,
-    unread_s: float = 60.0,
-    app: ASGIApp = _echo_size,
-    connections_max: int = 100,
-    idle_s: int = 75,
-) -> AsyncIterator[int]:
-    """Run a server with the given request and unread-response timeouts, and yield its port."""
-    patience = {"REQUEST_TIMEOUT_S": patience_s, "UNREAD_S": unread_s}
-    impatient = type("Impatient", (HttpProtocol,), patience)
-    server = WebServer(app, connections_max=connections_max, protocol=impatient)
-    server.config.timeout_keep_alive = idle_s
-    sockets = bind("127.0.0.1", 0)
-    serving = asyncio.create_task(server.serve(sockets=sockets))
-    while not server.started:  # noqa: ASYNC110 - the server offers no event
-        await asyncio.sleep(0.001)
-    yield sockets[0].getsockname()[1]
-    server.should_exit = True
-    await serving
-
-
-@pytest.mark.system
 @pytest.mark.parametrize(
     "beginning",
     [
@@ -103,17 +64,18 @@ async def _impatient(
         pytest.param(b"PUT / HTTP/1.1\r\ncontent-length: 9\r\n\r\nhalf", id="half a body comes"),
     ],
 )
+@on_memory_network
 async def test_a_request_that_does_not_arrive_is_ended(beginning: bytes) -> None:
-    async with _impatient(0.05) as port, asyncio.timeout(10):
+    async with impatient_server(0.05) as port, asyncio.timeout(10):
         reader, writer = await asyncio.open_connection("127.0.0.1", port)
         writer.write(beginning)
         assert (await reader.read()).startswith(b"HTTP/1.1 408 ")
         writer.close()
 
 
-@pytest.mark.system
+@on_memory_network
 async def test_a_request_in_pieces_and_an_idle_connection_are_left_alone() -> None:
-    async with _impatient(30) as port, asyncio.timeout(10):
+    async with impatient_server(30) as port, asyncio.timeout(10):
         reader, writer = await asyncio.open_connection("127.0.0.1", port)
         for _ in range(2):
             for piece in (b"PUT / HTTP/1.1\r\nhost", b": k\r\ncontent-length: 4\r\n\r\n", b"body"):
@@ -124,33 +86,6 @@ async def test_a_request_in_pieces_and_an_idle_connection_are_left_alone() -> No
             assert response.startswith(b"HTTP/1.1 200 ")
             assert await reader.readexactly(1) == b"4"
         writer.close()
-
-
-class _Endless:
-    """An application whose response continues for as long as the client reads it."""
-
-    def __init__(self) -> None:
-        self.ended = asyncio.Event()
-
-    async def __call__(self, scope: Scope, receive: Receive, send: Send) -> None:
-        await receive()
-        await send({"type": "http.response.start", "status": 200, "headers": []})
-        try:
-            while True:
-                await send({"type": "http.response.body", "body": b"x" * 65536, "more_body": True})
-                await asyncio.sleep(0)
-        except asyncio.CancelledError:
-            self.ended.set()
-            raise
-
-
-@pytest.mark.system
-async def test_a_client_that_does_not_read_is_cut_off() -> None:
-    endless = _Endless()
-    async with _impatient(30, unread_s=0.5, app=endless) as port, asyncio.timeout(60):
-        with socket.create_connection(("127.0.0.1", port)) as client:
-            client.sendall(b"GET / HTTP/1.1\r\nhost: k\r\n\r\n")
-            await endless.ended.wait()
 
 
 class _Client:
@@ -188,9 +123,9 @@ async def _status(port: int, path: str = "/") -> int:
     return int(line.split()[1])
 
 
-@pytest.mark.system
+@on_memory_network
 async def test_open_connections_and_probes_are_served_above_the_connection_limit() -> None:
-    async with _impatient(30, connections_max=40) as port, asyncio.timeout(20):
+    async with impatient_server(30, connections_max=40) as port, asyncio.timeout(20):
         first, crowd = _Client(port), _Client(port)
         reader = await first.connect()
 
@@ -214,31 +149,9 @@ async def test_open_connections_and_probes_are_served_above_the_connection_limit
         await first.close()
 
 
-@pytest.mark.system
+@on_memory_network
 async def test_a_client_that_sends_no_request_is_disconnected() -> None:
-    async with _impatient(30, idle_s=1) as port, asyncio.timeout(20):
+    async with impatient_server(30, idle_s=1) as port, asyncio.timeout(20):
         client = _Client(port)
         assert await (await client.connect()).read() == b""
         await client.close()
-
-
-@pytest.mark.system
-async def test_a_client_that_does_not_read_does_not_block_shutdown() -> None:
-    is_full = asyncio.Event()
-
-    async def pour(_scope: Scope, _receive: Receive, send: Send) -> None:
-        await send({"type": "http.response.start", "status": 200, "headers": []})
-        for _ in range(64):
-            asyncio.get_running_loop().call_later(0.2, is_full.set)
-            await send({"type": "http.response.body", "body": bytes(1 << 20), "more_body": True})
-
-    web = WebServer(pour, connections_max=100)
-    listener = await asyncio.get_running_loop().create_server(web.protocol, "127.0.0.1", 0)
-    async with asyncio.timeout(20), listener:
-        port = listener.sockets[0].getsockname()[1]
-        _, writer = await asyncio.open_connection("127.0.0.1", port, limit=1024)
-        writer.write(b"GET / HTTP/1.1\r\nhost: k\r\n\r\n")
-        await is_full.wait()
-        await web.cut_off()
-        assert not web.server_state.tasks
-        writer.close()

@@ -65,7 +65,6 @@ def test_any_prefer_header_parses_without_an_error(field: bytes) -> None:
     assert prefers_async(field) in (True, False)
 
 
-@pytest.mark.system
 @pytest.mark.parametrize("piece", [b"\t ", b'"', b'\\"', b",", b'"\\', b";=", b'" "'])
 def test_a_hostile_preference_takes_linear_time(piece: bytes) -> None:
     start_s = time.thread_time()
@@ -150,7 +149,6 @@ def test_any_accept_header_parses_without_an_error(field: bytes) -> None:
     assert prefers_raw(field) in (True, False)
 
 
-@pytest.mark.system
 @pytest.mark.parametrize(
     "piece", [b"\t ", b'"', b",", b";", b";q=", b";q=0.5", b"a/b,", b"a/b; q=1 ", b"*/*;q=0,"]
 )
@@ -189,7 +187,6 @@ def test_any_bytes_are_a_media_type_fit_for_a_header_or_rejected(text: bytes) ->
     assert media_type.isprintable()
 
 
-@pytest.mark.system
 @pytest.mark.parametrize("piece", [b"a", b"/", b";", b"a/b;", b"; a=b", b' ;a="', b'\\"'])
 def test_a_hostile_media_type_takes_linear_time(piece: bytes) -> None:
     start_s = time.thread_time()

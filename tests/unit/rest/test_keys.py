@@ -474,7 +474,6 @@ def test_any_bytes_are_conditions_or_rejected(field: bytes) -> None:
         assert bool(found) == bool(field.strip())
 
 
-@pytest.mark.system
 @pytest.mark.parametrize(
     "piece", [b'"', b'""', b'"1"', b'"1",', b"1", b"1,", b" ", b", ", b"W/", b'W/"', b'"1" ,']
 )

@@ -1,7 +1,6 @@
 """Request sampling, trace IDs and the export of spans."""
 
 import logging
-import time
 from collections.abc import Iterator
 from contextlib import contextmanager
 from copy import copy
@@ -449,20 +448,17 @@ def test_closing_sends_what_waits() -> None:
         assert bench.counts["dropped"] == 1, "it is never sent"
 
 
-@pytest.mark.system
 def test_closing_does_not_wait_for_a_collector_that_hangs() -> None:
     with queue_bench() as bench:
         bench.collector.hangs = True
         bench.end()
         eventually("the collector hangs", lambda: bench.collector.batches)
         bench.end(4)
-        start_s = time.monotonic()
         bench.queue.close(0.05)
-        assert time.monotonic() - start_s < 10
+        assert not bench.collector.has_timed_out
         assert bench.counts["dropped"] == 4
 
 
-@pytest.mark.system
 def test_closing_does_not_wait_at_all_for_a_collector_that_is_away() -> None:
     with queue_bench() as bench:
         bench.collector.works = False
@@ -471,6 +467,5 @@ def test_closing_does_not_wait_at_all_for_a_collector_that_is_away() -> None:
         bench.collector.hangs = True
         bench.end()
         eventually("it hangs now", lambda: len(bench.collector.batches) == 2)
-        start_s = time.monotonic()
-        bench.queue.close(30)
-        assert time.monotonic() - start_s < 15
+        bench.queue.close(3600)
+        assert not bench.collector.has_timed_out

@@ -60,12 +60,13 @@ class Collector:
         self.raises = False
         self.hangs = False
         self.freed = threading.Event()
+        self.has_timed_out = False  # A hanging export ended before the shutdown.
 
     def export(self, spans: Sequence[SpanRecord]) -> SpanExportResult:
         self.batches.append(len(spans))
         self.spans += spans
         if self.hangs:
-            self.freed.wait(30)
+            self.has_timed_out = not self.freed.wait(120)
             return SpanExportResult.FAILURE
         if self.raises:
             raise ValueError("no such span")

@@ -38,12 +38,12 @@ def names(monkeypatch: pytest.MonkeyPatch) -> Names:
     return names
 
 
-@pytest.mark.system
 async def test_only_one_lookup_is_in_flight(names: Names) -> None:
     dialler = Dialler("peer:8001", PeerConnector())
     for _ in range(3):
         with pytest.raises(TimeoutError):
             await dialler.dial(asyncio.Protocol, within_s=0.01)
+        await soon(lambda: names.asked)  # The lookup runs on a thread.
     assert names.asked == 1
     names.answers.set()
     for _ in range(2):

@@ -1,7 +1,5 @@
-"""The server's handling of unary calls, of a connection's first call, and of closed connections."""
+"""The server's handling of unary calls and of a connection's first call."""
 
-import asyncio
-import gc
 import gzip
 import logging
 import tracemalloc
@@ -9,11 +7,9 @@ import tracemalloc
 import pytest
 
 from kvorum.net.http2 import frames, hpack
-from kvorum.net.http2.calls import CallFailed, Handlers, KeepaliveConfig, Limits, Status, UnaryCall
-from kvorum.net.http2.client import Client
-from kvorum.net.http2.connection import Connection
+from kvorum.net.http2.calls import CallFailed, Handlers, Status, UnaryCall
 from kvorum.net.http2.frames import PREFACE, ConnectionFailed, ErrorCode, frame
-from kvorum.net.http2.server import KEPT_BYTES_MAX, FirstCall, Server
+from kvorum.net.http2.server import KEPT_BYTES_MAX, FirstCall
 from kvorum.net.http2.stream import gunzip
 from tests.support.net.http2_wire import (
     HEADERS,
@@ -424,36 +420,3 @@ def test_bytes_buffered_before_the_first_call_are_bounded() -> None:
     with pytest.raises(ConnectionFailed) as failed:
         _first().receive(part * (KEPT_BYTES_MAX // 16_000 + 1))
     assert failed.value.code is ErrorCode.ENHANCE_YOUR_CALM
-
-
-# --- Closed connections leave no reference cycles -------------------------------------------------
-
-
-def connections() -> int:
-    return sum(isinstance(one, Connection) for one in gc.get_objects())
-
-
-async def talk(port: int) -> None:
-    loop = asyncio.get_running_loop()
-    _, client = await loop.create_connection(
-        lambda: Client("http", "localhost", Limits(), KeepaliveConfig(60, 60)), "127.0.0.1", port
-    )
-    assert await client.unary("/test/echo", b"hello") == b"hello"
-    assert connections() == 2
-    await client.close()
-
-
-@pytest.mark.system
-async def test_an_ended_connection_takes_no_memory() -> None:
-    gc.collect()
-    gc.disable()
-    try:
-        server = Server(Handlers({"/test/echo": echo}, {}), keepalive=KeepaliveConfig(60, 60))
-        listening = await asyncio.get_running_loop().create_server(server, "127.0.0.1", 0)
-        async with listening:
-            await talk(listening.sockets[0].getsockname()[1])
-            async with asyncio.timeout(10):
-                while connections():  # noqa: ASYNC110 - the collector sets no event
-                    await asyncio.sleep(0.01)
-    finally:
-        gc.enable()

@@ -390,19 +390,22 @@ def test_a_late_rehash_does_not_undo_a_password_change() -> None:
     assert "etcd" not in bench.table.users
 
 
-@pytest.mark.system
-async def test_bcrypt_runs_on_the_hashing_thread_and_is_throttled(
+def test_bcrypt_runs_on_the_hashing_thread_and_is_throttled(
     monkeypatch: pytest.MonkeyPatch,
 ) -> None:
     bench, threads = BcryptBench("secret"), list[str]()
     monkeypatch.setattr(
         bcrypt, "checkpw", lambda *_: threads.append(threading.current_thread().name)
     )
-    for number in range(FREE_FAILURES + 1):
-        with pytest.raises(Unauthenticated):
-            await bench.by_password("etcd", f"guess {number}")
-    with pytest.raises(Overloaded):
-        await bench.by_password("etcd", "secret")
+
+    async def guess() -> None:
+        for number in range(FREE_FAILURES + 1):
+            with pytest.raises(Unauthenticated):
+                await bench.by_password("etcd", f"guess {number}")
+        with pytest.raises(Overloaded):
+            await bench.by_password("etcd", "secret")
+
+    asyncio.run(guess())  # The loop in virtual time has no threads. The throttle has a fake clock.
     assert threads == ["passwords_0"] * (FREE_FAILURES + 1)
 
 

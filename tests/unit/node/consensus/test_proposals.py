@@ -837,7 +837,6 @@ async def test_unknown_writes_expire_with_the_outcomes(bench: Bench) -> None:
         _ = bench.submit("a", put_command("a"))
 
 
-@pytest.mark.system
 async def test_expiring_many_unknown_writes_is_cheap() -> None:
     bench = Bench(options(pending_writes_max=20_000))
     writes, waiter = bench.proposals.writes, asyncio.Future[Outcome]()
