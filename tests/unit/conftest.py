@@ -8,6 +8,7 @@ from pathlib import Path
 import pytest
 
 from kvorum.cli import output
+from tests.support.client.virtual_clock import virtual_time
 
 IN_VIRTUAL_TIME = ("etcd", "migration", "node", "rest")
 """The folders whose async tests need no sockets or threads."""
@@ -24,6 +25,13 @@ def pytest_asyncio_loop_factories(
 
         return {"virtual": VirtualTimeLoop}
     return {"real": asyncio.new_event_loop}
+
+
+@pytest.fixture
+def virtual_clock(monkeypatch: pytest.MonkeyPatch) -> Iterator[None]:
+    """Run a test with threads or sockets in virtual time. Request it with ``usefixtures``."""
+    with virtual_time(monkeypatch):
+        yield
 
 
 @pytest.fixture(autouse=True, scope="module")

@@ -45,6 +45,7 @@ class ByteNode:
                 return
             self.connections += 1
             self._open = connection
+            connection.setsockopt(socket.IPPROTO_TCP, socket.TCP_NODELAY, 1)  # Send each piece now.
             with connection:
                 try:
                     while self._answer(connection):

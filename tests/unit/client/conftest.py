@@ -6,7 +6,6 @@ import pytest
 
 from tests.support.client.http_node import EchoServer, running_node
 from tests.support.client.scripted import KINDS
-from tests.support.client.steady_clock import steady_client_clock
 from tests.unit.client.byte_node import ByteNode
 
 
@@ -14,12 +13,6 @@ from tests.unit.client.byte_node import ByteNode
 def kind(request: pytest.FixtureRequest) -> str:
     value: str = request.param
     return value
-
-
-@pytest.fixture
-def steady_clock() -> Iterator[None]:
-    with steady_client_clock():
-        yield
 
 
 @pytest.fixture

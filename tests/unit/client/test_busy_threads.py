@@ -14,7 +14,7 @@ from kvorum.client.aio import pool
 from kvorum.client.http import CONNECTING_MAX
 from tests.support.client.http_node import EchoServer
 
-pytestmark = pytest.mark.system  # Real sockets and timeouts.
+pytestmark = pytest.mark.usefixtures("virtual_clock")
 
 
 @pytest.fixture(autouse=True)

@@ -14,7 +14,7 @@ from tests.support.client.fake_cluster import FakeCluster, until
 from tests.support.client.http_node import EchoServer
 from tests.support.client.scripted import Pieces, frame, streamed
 
-pytestmark = pytest.mark.system  # Cleanup has a real timeout.
+pytestmark = pytest.mark.usefixtures("virtual_clock")
 
 Block = AbstractAsyncContextManager[object]
 

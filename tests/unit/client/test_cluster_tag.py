@@ -18,7 +18,7 @@ from tests.support.client.scripted import (
     written,
 )
 
-pytestmark = [pytest.mark.system, pytest.mark.usefixtures("steady_clock")]
+pytestmark = pytest.mark.usefixtures("virtual_clock")
 
 A, B = "http://a:1", "http://b:2"
 

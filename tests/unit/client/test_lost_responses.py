@@ -26,7 +26,7 @@ from tests.support.client.scripted import (
     written,
 )
 
-pytestmark = [pytest.mark.system, pytest.mark.usefixtures("steady_clock")]
+pytestmark = pytest.mark.usefixtures("virtual_clock")
 
 
 async def test_a_write_that_broke_is_repeated_under_its_id_and_applied_once(kind: str) -> None:

@@ -17,7 +17,7 @@ from tests.support.client.http_node import EchoServer
 from tests.support.client.scripted import client_of, settled
 from tests.support.wait import soon
 
-pytestmark = pytest.mark.system  # Real sockets and timeouts.
+pytestmark = pytest.mark.usefixtures("virtual_clock")
 
 CALLS = 30
 

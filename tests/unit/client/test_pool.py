@@ -24,7 +24,7 @@ from tests.support.client.http_node import EchoServer
 from tests.support.client.scripted import client_of, entered, first_of, settled
 from tests.unit.client.byte_node import BODY, OPENED, WHOLE, raw_problem
 
-pytestmark = pytest.mark.system  # Real sockets and timeouts.
+pytestmark = pytest.mark.usefixtures("virtual_clock")
 
 
 @pytest.fixture

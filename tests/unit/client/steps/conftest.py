@@ -15,6 +15,6 @@ def cluster() -> FakeCluster:
 
 
 @pytest.fixture
-async def client(kind: str, cluster: FakeCluster, steady_clock: None) -> AsyncIterator[Any]:
+async def client(kind: str, cluster: FakeCluster) -> AsyncIterator[Any]:
     async with entered(make_client(kind, cluster)) as opened:
         yield opened

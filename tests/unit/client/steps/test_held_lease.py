@@ -25,7 +25,7 @@ from tests.support.client.scripted import (
 )
 from tests.unit.client.byte_node import ByteNode
 
-pytestmark = [pytest.mark.system, pytest.mark.usefixtures("steady_clock")]
+pytestmark = pytest.mark.usefixtures("virtual_clock")
 
 
 async def test_a_lease_lives_within_its_block(client: Any, cluster: FakeCluster) -> None:

@@ -31,7 +31,7 @@ from tests.support.client.scripted import (
     settled,
 )
 
-pytestmark = [pytest.mark.system, pytest.mark.usefixtures("steady_clock")]
+pytestmark = pytest.mark.usefixtures("virtual_clock")
 
 
 async def test_a_lock_gives_a_token_and_is_released(client: Any, cluster: FakeCluster) -> None:
