@@ -66,6 +66,7 @@ USE_OF_BACKUP_LIBRARIES = (
 
 USE_OF_THE_CLIENT = (
     "tests/unit/client",
+    "tests/integration/client/test_forks.py",
     "tests/integration/client/test_one_node.py",
     "tests/integration/client/test_three_nodes.py",
     "--ignore=tests/unit/client/test_sync_async_parity.py",  # needs ruff

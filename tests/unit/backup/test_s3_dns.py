@@ -16,7 +16,10 @@ from tests.support.oidc_issuer import serving_issuer
 from tests.support.proxy import set_proxy_variables
 from tests.unit.client.byte_node import ByteNode
 
-pytestmark = [pytest.mark.system, pytest.mark.parametrize("mode", ["failing", "silent"])]
+pytestmark = [
+    pytest.mark.usefixtures("virtual_clock"),
+    pytest.mark.parametrize("mode", ["failing", "silent"]),
+]
 
 
 @pytest.fixture

@@ -34,7 +34,7 @@ def part(revision: int, *, more: bool = True) -> httpx.Response:
     return ok(revision=revision, deleted=10_000, more=more, requestId="r")
 
 
-@pytest.mark.system
+@pytest.mark.usefixtures("virtual_clock")
 @pytest.mark.parametrize(("end", "code"), [(NOBODY, Exit.FAILED), (UNKNOWN, Exit.UNKNOWN)])
 def test_a_range(monkeypatch: pytest.MonkeyPatch, end: httpx.Response, code: int) -> None:
     run = run_of(monkeypatch, answers(part(6), part(7), last=end))
@@ -45,7 +45,7 @@ def test_a_range(monkeypatch: pytest.MonkeyPatch, end: httpx.Response, code: int
     assert ("--request-id" in err) is (code == Exit.UNKNOWN)
 
 
-@pytest.mark.system
+@pytest.mark.usefixtures("virtual_clock")
 def test_a_partly_deleted_range_is_reported_in_json(monkeypatch: pytest.MonkeyPatch) -> None:
     run = run_of(monkeypatch, answers(part(6), last=NOBODY))
     err = run("del", "--all", "-o", "json", "--timeout", "1s", code=Exit.FAILED).err
@@ -53,7 +53,7 @@ def test_a_partly_deleted_range_is_reported_in_json(monkeypatch: pytest.MonkeyPa
     assert (result["deleted"], result["firstRevision"], result["revision"]) == (10_000, 6, 6)
 
 
-@pytest.mark.system
+@pytest.mark.usefixtures("virtual_clock")
 def test_a_range_of_which_nothing_is_deleted(monkeypatch: pytest.MonkeyPatch) -> None:
     run = run_of(monkeypatch, answers(last=NOBODY))
     err = run("del", "--all", "--timeout", "1s", code=Exit.UNAVAILABLE).err
@@ -88,7 +88,7 @@ def test_a_range_until_ctrl_c(monkeypatch: pytest.MonkeyPatch) -> None:
     assert err.getvalue() == f"kvorum: {message}\n"
 
 
-@pytest.mark.system
+@pytest.mark.usefixtures("virtual_clock")
 def test_several_keys(monkeypatch: pytest.MonkeyPatch) -> None:
     run = run_of(monkeypatch, answers(written(6), last=UNKNOWN))
     err = run("del", "a", "b b", "c", "--timeout", "1s", code=Exit.UNKNOWN).err

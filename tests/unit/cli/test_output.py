@@ -2,10 +2,8 @@
 
 import io
 import json
-import signal
 import sys
 import threading
-import time
 from types import FrameType
 from unicodedata import category
 
@@ -232,8 +230,6 @@ def test_a_value_of_several_lines_is_one_in_json_lines(raw: bytes) -> None:
 
 # --- Interruptible waits ---------------------------------------------------------------------
 
-OVERLOOKED_S = 20.0
-
 
 class Interrupt:
     """A tracer that raises KeyboardInterrupt at the given call or return event."""
@@ -277,29 +273,3 @@ def test_each_notification_ends_one_wait() -> None:
     threading.Thread(target=notice.set).start()
     assert notice.wait(60)
     assert not notice.wait(0.001)
-
-
-@pytest.mark.system
-def test_an_interrupt_right_before_it_blocks() -> None:
-    """The interrupt is noticed promptly. Some of the iterations hit the critical moment."""
-    for number in range(100):
-        notice, begins = InterruptibleEvent(), threading.Event()
-
-        def press(begins: threading.Event = begins, steps: int = number) -> None:
-            begins.wait()
-            for _ in range(steps % 60):
-                pass
-            signal.pthread_kill(threading.main_thread().ident or 0, signal.SIGINT)
-
-        thread = threading.Thread(target=press)
-        thread.start()
-        start_s = time.monotonic()
-        with pytest.raises(KeyboardInterrupt):
-            _wait(notice, begins)
-        thread.join()
-        assert time.monotonic() - start_s < OVERLOOKED_S, "only the end of the wait showed it"
-
-
-def _wait(notice: InterruptibleEvent, begins: threading.Event) -> None:
-    begins.set()
-    notice.wait(OVERLOOKED_S)

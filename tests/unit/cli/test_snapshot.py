@@ -3,7 +3,7 @@
 import json
 import re
 import socket
-import time
+import threading
 from collections.abc import Iterator
 from contextlib import suppress
 from http.server import BaseHTTPRequestHandler
@@ -104,7 +104,7 @@ class TestSaveCommand:
         assert run.code == 5
         assert not list(tmp_path.iterdir())
 
-    @pytest.mark.system
+    @pytest.mark.usefixtures("virtual_clock")
     def test_a_silent_node_is_skipped(self, backup: Path, tmp_path: Path) -> None:
         target = tmp_path / "copy"
         with (
@@ -116,13 +116,13 @@ class TestSaveCommand:
         assert (run.code, run.err) == (0, ""), "it is the newest state, so nothing is warned of"
         assert target.read_bytes() == backup.read_bytes()
 
-    @pytest.mark.system
+    @pytest.mark.usefixtures("virtual_clock")
     def test_a_node_that_is_slower_than_the_probe_is_used(
         self, backup: Path, tmp_path: Path, monkeypatch: pytest.MonkeyPatch
     ) -> None:
         class SlowNode(FakeNode):
             def answer(self, request: BaseHTTPRequestHandler) -> None:
-                time.sleep(0.2)  # noqa: TID251  # The delay is the fault under test.
+                threading.Event().wait(0.2)  # The delay is the fault under test.
                 with suppress(ConnectionError):  # The probe has given up.
                     super().answer(request)
 
@@ -132,7 +132,7 @@ class TestSaveCommand:
             run = kvorum(f"snapshot save {tmp_path}/copy --endpoint {node.url}")
         assert (run.code, run.err) == (0, "")
 
-    @pytest.mark.system
+    @pytest.mark.usefixtures("virtual_clock")
     def test_all_silent(self, tmp_path: Path) -> None:
         with socket.create_server(("127.0.0.1", 0)) as silent:
             endpoint = f"http://127.0.0.1:{silent.getsockname()[1]}"

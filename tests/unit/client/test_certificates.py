@@ -4,8 +4,6 @@ import asyncio
 import shutil
 import socket
 import ssl
-import subprocess
-import sys
 from pathlib import Path
 from typing import Any
 
@@ -18,7 +16,7 @@ from tests.support.certificates import Authority, PairFiles, check_strictly
 from tests.support.client.http_node import EchoServer
 from tests.support.client.scripted import client_of, entered, first_of, settled
 
-pytestmark = pytest.mark.system  # Real sockets and timeouts.
+pytestmark = pytest.mark.usefixtures("virtual_clock")
 
 
 @pytest.fixture
@@ -72,26 +70,6 @@ async def test_calls_and_watches_use_a_renewed_certificate(
                 assert (await first_of(other)).revision == 1
             assert (await first_of(watch)).revision == 2
     assert seen == ["bob", "carol", "dave"]
-
-
-def test_a_client_created_before_the_patch_of_gevent_uses_tls(
-    node: EchoServer, authority: Authority
-) -> None:
-    program = """if True:
-        import sys
-        from kvorum.client import Client
-
-        url, ca, cert, key = sys.argv[1:]
-        client = Client(url, ca_file=ca, cert_file=cert, key_file=key)
-        from gevent import monkey
-
-        monkey.patch_all()
-        with client.watch("k") as changes:
-            print(client.value("k"), next(changes).revision)
-    """
-    node.socket = server_context(authority).wrap_socket(node.socket, server_side=True)
-    arguments = node.url.replace("http:", "https:"), authority.ca, *authority.user("alice")
-    assert subprocess.check_output([sys.executable, "-c", program, *arguments]) == b"k 1\n"
 
 
 async def test_a_name_may_end_with_a_dot(

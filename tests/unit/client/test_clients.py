@@ -32,6 +32,8 @@ from tests.support.client.scripted import (
     written,
 )
 
+pytestmark = pytest.mark.usefixtures("virtual_clock")
+
 
 def kv(name: str, value: Any, revision: int = 1) -> dict[str, Any]:
     return {
@@ -377,7 +379,6 @@ async def test_a_replayed_outcome_is_marked(kind: str) -> None:
             assert caught.value.replayed is (request_id == "again")
 
 
-@pytest.mark.system
 async def test_a_held_lock_raises_taken(kind: str) -> None:
     def node(request: httpx.Request) -> httpx.Response:
         if request.url.path == "/leases":

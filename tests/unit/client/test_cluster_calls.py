@@ -21,8 +21,9 @@ from tests.support.client.scripted import (
     settled,
 )
 
+pytestmark = pytest.mark.usefixtures("virtual_clock")
 
-@pytest.mark.system
+
 async def test_status_queries_each_endpoint_and_marks_unreachable_ones(kind: str) -> None:
     def node(request: httpx.Request) -> httpx.Response:
         if request.url.host == "b":

@@ -1,14 +1,8 @@
 """Both clients while DNS fails, is slow or does not respond."""
 
 import asyncio
-import json
-import ssl
-import subprocess
-import sys
-import threading
 from collections.abc import AsyncIterator, Callable, Iterator
 from contextlib import ExitStack
-from http.server import BaseHTTPRequestHandler, ThreadingHTTPServer
 from pathlib import Path
 from typing import Any
 
@@ -19,60 +13,16 @@ from kvorum.client.aio import pool as aio_pool
 from kvorum.client.http import CONNECTING_MAX
 from kvorum.client.sync import pool as sync_pool
 from kvorum.util.dns import THREADS_MAX
-from tests.support.certificates import Authority, PairFiles
+from tests.support.certificates import Authority
 from tests.support.client.http_node import EchoServer
 from tests.support.client.scripted import call, client_of, entered, settled
+from tests.support.client.tagged_node import TaggedNode, tagged_node
 from tests.support.fake_dns import FakeDns, Mode, fake_dns
 from tests.support.wait import soon
 
-pytestmark = pytest.mark.system  # Real sockets and timeouts.
+pytestmark = pytest.mark.usefixtures("virtual_clock")
 
-TAG = "id:uid"
 FAULTS = ("failing", "unknown name", "slow", "silent")
-
-
-class Node(ThreadingHTTPServer):
-    """A server that names its cluster, and closes each connection after one response."""
-
-    daemon_threads = True
-
-    def __init__(self, tag: str, pair: PairFiles | None) -> None:
-        super().__init__(("127.0.0.1", 0), _Handler)
-        if pair is not None:
-            context = ssl.SSLContext(ssl.PROTOCOL_TLS_SERVER)
-            context.load_cert_chain(*pair)
-            self.socket = context.wrap_socket(self.socket, server_side=True)
-        self.url = f"{'https' if pair else 'http'}://127.0.0.1:{self.server_port}"
-        self.tag = tag
-        self.requests: list[tuple[str, bool]] = []
-        """The path of each request, and whether it had credentials."""
-
-    def stop(self) -> None:
-        self.shutdown()
-        self.server_close()
-
-
-class _Handler(BaseHTTPRequestHandler):
-    server: Node
-
-    def do_GET(self) -> None:
-        self.server.requests.append((self.path.partition("?")[0], "authorization" in self.headers))
-        self.rfile.read(int(self.headers.get("content-length", "0")))
-        fields = {"key": "k", "value": self.server.server_port, "revision": 1, "version": 1}
-        self.send_response(200)
-        if self.server.tag:
-            self.send_header("kvorum-cluster", self.server.tag)
-        if self.path.startswith("/watch"):
-            self.send_header("content-type", "text/event-stream")
-            self.send_header("kvorum-revision", "4")
-        self.end_headers()
-        self.wfile.write(json.dumps(fields | {"requestId": "r"}).encode())
-
-    def do_POST(self) -> None:
-        self.do_GET()
-
-    def log_message(self, *_: object) -> None:
-        """Suppress the access log."""
 
 
 @pytest.fixture
@@ -82,15 +32,9 @@ def dns() -> Iterator[FakeDns]:
 
 
 @pytest.fixture
-def serve() -> Iterator[Callable[..., Node]]:
-    def start(tag: str = TAG, pair: PairFiles | None = None) -> Node:
-        node = Node(tag, pair)
-        threading.Thread(target=node.serve_forever, args=(0.02,), daemon=True).start()
-        stack.callback(node.stop)
-        return node
-
+def serve() -> Iterator[Callable[..., TaggedNode]]:
     with ExitStack() as stack:
-        yield start
+        yield lambda *arguments, **options: stack.enter_context(tagged_node(*arguments, **options))
 
 
 @pytest.fixture
@@ -209,9 +153,8 @@ async def test_an_address_that_was_given_away_gets_no_request_and_no_credentials
 
 
 async def test_without_tls_or_a_uid_no_address_is_trusted(
-    connect: Any, dns: FakeDns, serve: Any, monkeypatch: pytest.MonkeyPatch
+    connect: Any, dns: FakeDns, serve: Any
 ) -> None:
-    monkeypatch.setattr("kvorum.util.dns.SLOW_S", 60.0)  # The first lookup is not a late one.
     node = serve(tag="")
     client = connect(dns.point("a.test", node.url))
     await read(client)
@@ -238,9 +181,8 @@ async def test_tls_verifies_the_last_address(
 
 
 async def test_a_node_that_has_moved_is_found_by_the_next_connection(
-    connect: Any, dns: FakeDns, serve: Any, monkeypatch: pytest.MonkeyPatch
+    connect: Any, dns: FakeDns, serve: Any
 ) -> None:
-    monkeypatch.setattr("kvorum.util.dns.SLOW_S", 60.0)  # A busy machine is not a slow DNS.
     old, new = serve(), serve()
     client = connect(dns.point("a.test", old.url))
     assert await read(client) == old.server_port
@@ -274,13 +216,8 @@ async def test_the_client_fails_over_to_a_node_that_it_had_not_used(
 
 
 async def test_a_dns_outage_is_logged_once_and_so_is_its_end(
-    connect: Any,
-    dns: FakeDns,
-    serve: Any,
-    caplog: pytest.LogCaptureFixture,
-    monkeypatch: pytest.MonkeyPatch,
+    connect: Any, dns: FakeDns, serve: Any, caplog: pytest.LogCaptureFixture
 ) -> None:
-    monkeypatch.setattr("kvorum.util.dns.SLOW_S", 60.0)
     client = connect(dns.point("a.test", serve().url))
     for dns.mode in ("working", "failing", "failing", "failing", "working", "working"):
         await read(client)
@@ -304,52 +241,3 @@ async def test_keep_alives_use_one_connection_however_long_it_is_idle(
         await soon(lambda: node.cluster.leases[lease.id] >= 1)
         assert len({port for port, _ in node.asked}) == 1
         dns.mode = "working"
-
-
-# --- Processes -------------------------------------------------------------------------------
-
-PROGRAM = """
-import _thread, asyncio, os, signal, socket, sys, warnings
-warnings.simplefilter("ignore")  # about a fork with threads
-url, how = sys.argv[1:]
-never, mode = _thread.allocate_lock(), "working"
-never.acquire()
-
-def getaddrinfo(host, port, *_, **__):
-    if host == "a.test" and mode == "silent":
-        never.acquire()
-    return [(socket.AF_INET, socket.SOCK_STREAM, 0, "", ("127.0.0.1", port))]
-
-socket.getaddrinfo = getaddrinfo
-if how == "gevent":
-    from gevent import monkey, spawn_later
-    monkey.patch_all()
-from kvorum.client import AsyncClient, Client, Unavailable
-
-known, new = Client(url), Client(url, timeout_s=0.3)
-known.value("k")
-mode = "silent"
-other = spawn_later(0.05, bool) if how == "gevent" else None
-try:
-    if how == "asyncio":
-        asyncio.run(AsyncClient(url, timeout_s=0.3).value("k"))
-    new.value("k")
-except Unavailable as error:
-    print("DNS" in str(error) and (other is None or other.dead), flush=True)
-known.value("k")
-if child := os.fork():  # Both clients have a lookup in progress.
-    print(os.waitpid(child, 0)[1])
-else:
-    signal.alarm(40)
-    known.watch("k").open().close()
-    mode = "working"
-    new.value("k", timeout_s=20)
-"""
-
-
-@pytest.mark.parametrize("how", ["threads", "gevent", "asyncio"])
-def test_a_lookup_that_hangs_blocks_neither_a_fork_nor_the_exit(serve: Any, how: str) -> None:
-    command = [sys.executable, "-c", PROGRAM, f"http://a.test:{serve().server_port}", how]
-    ran = subprocess.run(command, capture_output=True, text=True, check=False, timeout=60)
-    assert (ran.stdout, ran.returncode) == ("True\n0\n", 0), ran.stderr
-    assert "Traceback" not in ran.stderr

@@ -16,7 +16,7 @@ from kvorum.client.errors import ClientClosed
 from kvorum.client.sync import connections
 from tests.support.client.http_node import EchoServer
 
-pytestmark = pytest.mark.system  # Real sockets and timeouts.
+pytestmark = pytest.mark.usefixtures("virtual_clock")
 
 SOURCE = str(Path(connections.__file__).parent)
 

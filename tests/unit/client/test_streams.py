@@ -37,6 +37,8 @@ from tests.support.client.scripted import (
 )
 from tests.support.wait import eventually
 
+pytestmark = pytest.mark.usefixtures("virtual_clock")
+
 CUT = httpx.ReadError("the connection broke")
 
 
@@ -75,7 +77,6 @@ async def test_a_watch_that_is_open_knows_from_where_it_watches(kind: str) -> No
     assert places == [None, "4"]
 
 
-@pytest.mark.system
 @pytest.mark.parametrize("moment", ["head", "event"])
 async def test_closing_ends_a_watch_that_is_being_opened(kind: str, moment: str) -> None:
     """A response that arrives after the close is discarded."""
@@ -254,7 +255,6 @@ async def test_events_show_puts_deletes_and_what_was_before(kind: str) -> None:
     assert (delete.previous.value, delete.previous.mod_revision) == (1, 2)
 
 
-@pytest.mark.system
 async def test_an_outage_can_have_a_limit(kind: str) -> None:
     def node(request: httpx.Request) -> httpx.Response:
         if len(log.requests) == 1:
@@ -267,7 +267,6 @@ async def test_an_outage_can_have_a_limit(kind: str) -> None:
     assert len(log.requests) > 3
 
 
-@pytest.mark.system
 async def test_opening_has_a_deadline(kind: str) -> None:
     def node(request: httpx.Request) -> httpx.Response:
         raise httpx.ConnectError("refused", request=request)
@@ -338,7 +337,6 @@ def quiet() -> Iterator[QuietNode]:
     node.close()
 
 
-@pytest.mark.system
 @pytest.mark.parametrize("closes", ["watch", "client"])
 def test_closing_from_another_thread_ends_a_waiting_watch(quiet: QuietNode, closes: str) -> None:
     with Client(quiet.url) as client:
@@ -353,7 +351,6 @@ def test_closing_from_another_thread_ends_a_waiting_watch(quiet: QuietNode, clos
         assert reported == []
 
 
-@pytest.mark.system
 @pytest.mark.parametrize("closes", ["watch", "client"])
 async def test_closing_from_another_task_ends_a_waiting_watch(
     quiet: QuietNode, closes: str
@@ -370,7 +367,6 @@ async def test_closing_from_another_task_ends_a_waiting_watch(
         assert await asyncio.wait_for(reader, 10) == []
 
 
-@pytest.mark.system
 async def test_two_missed_heartbeats_cause_a_reconnect(
     kind: str, quiet: QuietNode, monkeypatch: pytest.MonkeyPatch
 ) -> None:
@@ -385,7 +381,6 @@ async def test_two_missed_heartbeats_cause_a_reconnect(
         assert await asyncio.wait_for(reader, 10) is None
 
 
-@pytest.mark.system
 async def test_an_idle_watch_outlasts_the_request_timeout(kind: str, quiet: QuietNode) -> None:
     options: Any = {"timeout_s": 0.2, "attempt_timeout_s": 0.2}
     client = client_of(kind, quiet.url, **options)

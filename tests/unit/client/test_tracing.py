@@ -24,6 +24,8 @@ from tests.support.client.scripted import (
     written,
 )
 
+pytestmark = pytest.mark.usefixtures("virtual_clock")
+
 
 class Traced:
     def __init__(self) -> None:
@@ -61,7 +63,6 @@ async def test_a_call_is_one_span_whatever_it_took(kind: str, traced: Traced) ->
     assert span.status.status_code is StatusCode.UNSET
 
 
-@pytest.mark.system
 @pytest.mark.parametrize(
     ("problem", "error", "error_type"),
     [

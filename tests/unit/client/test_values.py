@@ -110,7 +110,7 @@ def test_values_that_would_be_stored_wrongly_are_rejected() -> None:
             json_text(value)
 
 
-@pytest.mark.system
+@pytest.mark.usefixtures("virtual_clock")
 async def test_durations_accept_timedelta(kind: str) -> None:
     claim = {"name": "l", "lease": "x", "token": 1, "position": 0, "held": True}
     log = Log(lambda _: ok(revision=1, requestId="r", id="x", ttlSeconds=60, **claim))

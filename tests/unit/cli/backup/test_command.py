@@ -60,7 +60,7 @@ def test_a_lagging_node_is_skipped_for_another_endpoint(
         assert (behind.downloads, node.downloads) == (1, 1)
 
 
-@pytest.mark.system
+@pytest.mark.usefixtures("virtual_clock")
 def test_no_backup_is_downloaded_without_a_leader(node: FakeNode, tmp_path: Path) -> None:
     node.has_leader = False
     ran = CommandLine(node.url)("backup", str(tmp_path), "--timeout", "300ms", code=5)

@@ -1,7 +1,9 @@
 """How `kvorum dev` generates, finds and validates the configuration of its nodes."""
 
 import shlex
+import socket
 import sys
+from collections.abc import Callable
 from pathlib import Path
 
 import pytest
@@ -10,7 +12,7 @@ from kvorum.cli.dev import find_env_files, generated_files, plan_nodes, with_etc
 from kvorum.errors import ConfigurationError
 from kvorum.util.addresses import rest_url
 from tests.support.cli.command_line import CommandLine
-from tests.unit.cli.dev.conftest import Directory
+from tests.support.cli.dev_directory import Directory
 
 # --- Generated clusters ----------------------------------------------------------------------
 
@@ -196,3 +198,47 @@ def test_a_configured_etcd_address_is_kept_even_if_empty(directory: Directory) -
     nodes = with_etcd_api(plan_nodes(find_env_files(directory.path), {}), lambda _: False)
     assert [node.etcd_address for node in nodes] == ["localhost:23792", "localhost:23791", ""]
     assert [node.added_environ for node in nodes[1:]] == [{}, {}]
+
+
+# --- Errors before any node starts -----------------------------------------------------------
+
+
+@pytest.fixture
+def refused(directory: Directory, monkeypatch: pytest.MonkeyPatch) -> Callable[[int], str]:
+    """Return a function that expects `kvorum dev` to start nothing, and returns its error."""
+    monkeypatch.chdir(directory.path)
+
+    def run(code: int) -> str:
+        message = CommandLine("")("dev", code=code).err
+        assert not (directory.path / "data").exists()
+        return message
+
+    return run
+
+
+def test_port_in_use_is_named_before_anything_starts(
+    directory: Directory, refused: Callable[[int], str]
+) -> None:
+    port = directory.rest_ports[0]
+    with socket.create_server(("127.0.0.1", port)):
+        assert f"port {port} is in use (REST_ADDRESS of 1.env)" in refused(1)
+
+
+def test_wrong_setting_is_explained(directory: Directory, refused: Callable[[int], str]) -> None:
+    directory.write_env(2, BROADCAST_TIME_MS="soon")
+    reported = refused(2)
+    assert "2.env: 1 problem" in reported
+    assert "BROADCAST_TIME_MS 'soon' is not a whole number" in reported
+
+
+def test_two_nodes_with_one_id_are_rejected(
+    directory: Directory, refused: Callable[[int], str]
+) -> None:
+    directory.write_env(2, SELF_ID="Node-1")
+    assert "SELF_ID Node-1 is used by more than one node" in refused(2)
+
+
+def test_directory_without_env_files(directory: Directory, refused: Callable[[int], str]) -> None:
+    for number in (1, 2, 3):
+        (directory.path / f"{number}.env").unlink()
+    assert "no env files (1.env" in refused(2)

@@ -302,15 +302,6 @@ class TestCluster:
 class TestCommand:
     kvorum = CommandLine("")
 
-    @pytest.mark.system
-    def test_a_real_disk(self, tmp_path: Path) -> None:
-        options = ("--disk", str(tmp_path), "--seconds", "100ms", "-o", "json")
-        ran = self.kvorum("check", *options, code=None)
-        result = ran.json
-        assert (ran.err, result["directory"]) == ("", str(tmp_path.resolve()))
-        assert result["syncs"]["count"] > 0
-        assert list(tmp_path.iterdir()) == []
-
     @pytest.mark.parametrize(
         ("options", "code", "words"),
         [
@@ -327,7 +318,7 @@ class TestCommand:
         assert ran.out == ""
         assert words in ran.err
 
-    @pytest.mark.system
+    @pytest.mark.usefixtures("virtual_clock")
     def test_an_unreachable_endpoint_exits_as_unavailable(self) -> None:
         with dead_endpoint() as endpoint:
             ran = self.kvorum("check", "--endpoint", endpoint, "--timeout", "200ms", code=5)

@@ -1,6 +1,5 @@
-"""`kvorum lease keepalive` and `kvorum lock` when requests fail."""
+"""`kvorum lease keepalive` when requests fail."""
 
-import sys
 from collections.abc import Iterator
 
 import httpx
@@ -12,7 +11,8 @@ from tests.support.cli.command_line import CommandLine
 from tests.support.client.scripted import ok, problem_response
 from tests.unit.cli.leases.conftest import InterceptedCluster
 
-# --- lease keepalive -------------------------------------------------------------------------
+pytestmark = pytest.mark.usefixtures("virtual_clock")
+
 
 KEEPALIVE = ("lease", "keepalive", "l", "--forever")
 RENEWED = ok(id="l", ttlSeconds=9.0, remainingSeconds=9.0)
@@ -66,7 +66,6 @@ def test_a_renewal_that_failed_is_repeated_soon(
     assert ran.err.count("renewal failed, retrying") == 2
 
 
-@pytest.mark.system
 def test_a_rejected_token_ends_keepalive_when_the_lease_expires(
     kvorum: CommandLine, cluster: InterceptedCluster, waiting: Waiting
 ) -> None:
@@ -75,7 +74,6 @@ def test_a_rejected_token_ends_keepalive_when_the_lease_expires(
     assert sum(waiting.pauses) == pytest.approx(9.0)
 
 
-@pytest.mark.system
 def test_keepalive_retries_through_an_outage_longer_than_the_ttl(
     kvorum: CommandLine, cluster: InterceptedCluster, waiting: Waiting
 ) -> None:
@@ -98,27 +96,3 @@ def test_a_failed_revocation_keeps_the_original_exit_code(
     cluster.instead = respond
     ran = kvorum(*KEEPALIVE, "--revoke", code=3)
     assert "not revoke the lease, so it will expire after its TTL: it is not yours" in ran.err
-
-
-# --- lock ------------------------------------------------------------------------------------
-
-
-@pytest.mark.system
-@pytest.mark.parametrize("response", [(401, "unauthenticated"), (500, "internal-error")])
-def test_a_lock_that_cannot_be_released_leaves_the_exit_code_as_it_is(
-    kvorum: CommandLine,
-    cluster: InterceptedCluster,
-    caplog: pytest.LogCaptureFixture,
-    response: tuple[int, str],
-) -> None:
-    def refuse(request: httpx.Request) -> httpx.Response | None:
-        return problem_response(*response, "not now") if request.method == "DELETE" else None
-
-    cluster.instead = refuse
-    for code in (0, 7):
-        program = f"raise SystemExit({code})"
-        kvorum("lock", f"l{code}", "--", sys.executable, "-c", program, code=code)
-    assert [message.split(",")[0] for message in caplog.messages] == [
-        "the lock 'l0' could not be released",
-        "the lock 'l7' could not be released",
-    ]

@@ -2,15 +2,13 @@
 
 import os
 import signal
-import socket
 import sys
 from collections.abc import Awaitable, Callable
 from pathlib import Path
 
 import pytest
 
-from tests.support.cli.command_line import CommandLine
-from tests.unit.cli.dev.conftest import FAKE_NODE, Directory, Supervised
+from tests.integration.cli.dev.conftest import FAKE_NODE, FakeNodes, Supervised
 
 pytestmark = pytest.mark.system
 
@@ -26,28 +24,15 @@ def is_alive(pid: int) -> bool:
 
 
 @pytest.fixture
-def fakes(directory: Directory) -> Directory:
+def fakes(directory: FakeNodes) -> FakeNodes:
     """Set up three fake nodes, of which only the third knows the leader."""
     for number, leader in ((1, ""), (2, ""), (3, "Node-2")):
         directory.serve(number, leader)
     return directory
 
 
-@pytest.fixture
-def refused(directory: Directory, monkeypatch: pytest.MonkeyPatch) -> Callable[[int], str]:
-    """Return a function that expects `kvorum dev` to start nothing, and returns its error."""
-    monkeypatch.chdir(directory.path)
-
-    def run(code: int) -> str:
-        message = CommandLine("")("dev", code=code).err
-        assert not (directory.path / "data").exists()
-        return message
-
-    return run
-
-
 async def test_leader_is_announced_and_a_signal_stops_everything(
-    fakes: Directory, start_dev: StartDev
+    fakes: FakeNodes, start_dev: StartDev
 ) -> None:
     dev = await start_dev()
     await dev.until("Node-2 is the leader in term 4")
@@ -61,7 +46,7 @@ async def test_leader_is_announced_and_a_signal_stops_everything(
     assert "Traceback" not in dev.seen
 
 
-async def test_dev_under_nohup_outlives_its_terminal(fakes: Directory, start_dev: StartDev) -> None:
+async def test_dev_under_nohup_outlives_its_terminal(fakes: FakeNodes, start_dev: StartDev) -> None:
     """The command inherits an ignored SIGHUP, as under ``nohup``."""
     before = signal.signal(signal.SIGHUP, signal.SIG_IGN)
     try:
@@ -78,7 +63,7 @@ async def test_dev_under_nohup_outlives_its_terminal(fakes: Directory, start_dev
 
 
 async def test_next_steps_use_the_real_addresses(
-    fakes: Directory, start_dev: StartDev, monkeypatch: pytest.MonkeyPatch
+    fakes: FakeNodes, start_dev: StartDev, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     monkeypatch.setenv("PATH", "/usr/bin:/bin")
     dev = await start_dev()
@@ -96,7 +81,7 @@ async def test_next_steps_use_the_real_addresses(
 
 
 async def test_logs_use_the_human_format_and_the_previous_one_is_kept(
-    fakes: Directory, start_dev: StartDev
+    fakes: FakeNodes, start_dev: StartDev
 ) -> None:
     old = fakes.path / "data" / "Node-1.log"
     old.parent.mkdir()
@@ -108,7 +93,7 @@ async def test_logs_use_the_human_format_and_the_previous_one_is_kept(
 
 
 async def test_a_killed_node_is_reported_and_the_others_keep_running(
-    fakes: Directory, start_dev: StartDev
+    fakes: FakeNodes, start_dev: StartDev
 ) -> None:
     dev = await start_dev()
     await dev.until("Ctrl-C to stop all nodes")
@@ -119,7 +104,7 @@ async def test_a_killed_node_is_reported_and_the_others_keep_running(
 
 
 async def test_nodes_with_users_are_asked_by_their_sockets(
-    directory: Directory, start_dev: StartDev
+    directory: FakeNodes, start_dev: StartDev
 ) -> None:
     for number, port in enumerate(directory.rest_ports, 1):
         command = f"exec {sys.executable} {FAKE_NODE} {port} Node-2 data/Node-{number}/kvorum.sock"
@@ -129,7 +114,7 @@ async def test_nodes_with_users_are_asked_by_their_sockets(
 
 
 async def test_failed_nodes_stop_dev_and_show_their_last_log_lines(
-    fakes: Directory, start_dev: StartDev
+    fakes: FakeNodes, start_dev: StartDev
 ) -> None:
     third_is_up = "until grep -sq pid data/Node-3.log; do sleep 0.02; done"
     for number in (1, 2):
@@ -145,7 +130,7 @@ async def test_failed_nodes_stop_dev_and_show_their_last_log_lines(
     assert not is_alive(await fakes.pid(3))
 
 
-async def test_script_that_is_not_executable(fakes: Directory, start_dev: StartDev) -> None:
+async def test_script_that_is_not_executable(fakes: FakeNodes, start_dev: StartDev) -> None:
     (fakes.path / "run2.sh").chmod(0o644)
     dev = await start_dev()
     assert await dev.end() == 1
@@ -153,36 +138,8 @@ async def test_script_that_is_not_executable(fakes: Directory, start_dev: StartD
     assert "Traceback" not in dev.seen
 
 
-def test_port_in_use_is_named_before_anything_starts(
-    directory: Directory, refused: Callable[[int], str]
-) -> None:
-    port = directory.rest_ports[0]
-    with socket.create_server(("127.0.0.1", port)):
-        assert f"port {port} is in use (REST_ADDRESS of 1.env)" in refused(1)
-
-
-def test_wrong_setting_is_explained(directory: Directory, refused: Callable[[int], str]) -> None:
-    directory.write_env(2, BROADCAST_TIME_MS="soon")
-    reported = refused(2)
-    assert "2.env: 1 problem" in reported
-    assert "BROADCAST_TIME_MS 'soon' is not a whole number" in reported
-
-
-def test_two_nodes_with_one_id_are_rejected(
-    directory: Directory, refused: Callable[[int], str]
-) -> None:
-    directory.write_env(2, SELF_ID="Node-1")
-    assert "SELF_ID Node-1 is used by more than one node" in refused(2)
-
-
-def test_directory_without_env_files(directory: Directory, refused: Callable[[int], str]) -> None:
-    for number in (1, 2, 3):
-        (directory.path / f"{number}.env").unlink()
-    assert "no env files (1.env" in refused(2)
-
-
 async def test_second_signal_kills_what_does_not_stop(
-    fakes: Directory, start_dev: StartDev
+    fakes: FakeNodes, start_dev: StartDev
 ) -> None:
     fakes.write_script(1, "trap '' TERM; echo pid $$; while :; do sleep 0.1; done")
     dev = await start_dev()
