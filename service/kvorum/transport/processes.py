@@ -16,8 +16,6 @@ Releases before format level 9 state no incarnation, and are exempt.
 The functions decide, and ``ProcessRules`` passes facts and results between them and the node.
 """
 
-from dataclasses import dataclass
-
 from msgspec import Struct
 from msgspec.structs import replace
 
@@ -207,16 +205,18 @@ def asks_for_repair(reply: HelloReply) -> bool:
 # --- Applying them --------------------------------------------------------------------------------
 
 
-@dataclass
 class ProcessRules:
     """Each check returns None if it passes.
 
     ``linked_to`` is the incarnation that this node's link to the caller's member has reached, or 0.
     """
 
-    _options: TransportOptions
-    _known: KnownMembers
-    _own_node: LocalNodeState
+    def __init__(
+        self, options: TransportOptions, known: KnownMembers, own_node: LocalNodeState
+    ) -> None:
+        self._options = options
+        self._known = known
+        self._own_node = own_node
 
     def check_self(self, hello: Hello, linked_to: int) -> Rejection | None:
         """Let the node learn from a call, and then judge it (:func:`judge_call`)."""

@@ -12,7 +12,6 @@ import logging
 from asyncio import Future
 from collections import deque
 from collections.abc import Callable, Iterator, Sequence
-from dataclasses import dataclass
 
 import msgspec
 from msgspec import Struct
@@ -124,18 +123,25 @@ class MemberReport(Struct, frozen=True, kw_only=True, rename="camel"):
     repair: tuple[float, str] | None = None
 
 
-@dataclass
 class OwnReport:
     """Builds this node's ``MemberReport``."""
 
-    _context: NodeContext
-    _roles: RoleHistory
-    _stall: StallDetector
-    _host: Callable[[], HostSample]
-    integrity: Integrity
-    _limits: Callable[[], tuple[LimitIssue, ...]]
-
-    def __post_init__(self) -> None:
+    def __init__(
+        self,
+        context: NodeContext,
+        roles: RoleHistory,
+        stall: StallDetector,
+        integrity: Integrity,
+        *,
+        host: Callable[[], HostSample],
+        limits: Callable[[], tuple[LimitIssue, ...]],
+    ) -> None:
+        self._context = context
+        self._roles = roles
+        self._stall = stall
+        self._host = host
+        self.integrity = integrity
+        self._limits = limits
         self._started_s = self._context.clock.monotonic_s()
 
     def make(self) -> MemberReport:
@@ -319,13 +325,18 @@ class Overview(Struct, frozen=True):
     margin: int = 0
 
 
-@dataclass(eq=False)
 class Overviews:
     """Builds the cluster status from the membership and the members' reports."""
 
-    _reports: Reports
-    _membership: Callable[[], MembersView]
-    _may_read_keys: Callable[[KeyRange], bool]
+    def __init__(
+        self,
+        reports: Reports,
+        membership: Callable[[], MembersView],
+        may_read_keys: Callable[[KeyRange], bool],
+    ) -> None:
+        self._reports = reports
+        self._membership = membership
+        self._may_read_keys = may_read_keys
 
     async def collect(self) -> Overview:
         """Return the cluster status, after waiting up to ``RESPONSE_TIMEOUT_S`` for reports."""
@@ -338,20 +349,20 @@ class Overviews:
             is_newer = report.term > leader.term or leader.state != Role.LEADER
             if age_ms < FRESH_MS and report.state == Role.LEADER and is_newer:
                 leader = report
-        followers = {each.member: each for each in leader.followers}
+        followers = {follower.member: follower for follower in leader.followers}
         found = [
             self._status(view, own, followers.get(view.member), latest.get(view.member), heard)
             for view in membership.members
         ]
-        silent = {each.member for each in leader.followers if not each.answers}
+        silent = {follower.member for follower in leader.followers if not follower.answers}
         connectivity = self._reports.links.connectivity(
             {
-                NodeId(each.id): not (each.refusal or each.is_disk_stalled)
-                for each, _ in found
-                if each.answers and each.id not in silent
+                NodeId(member.id): not (member.refusal or member.is_disk_stalled)
+                for member, _ in found
+                if member.answers and member.id not in silent
             }
         )
-        found = [(_with_links(each, report, connectivity), report) for each, report in found]
+        found = [(_with_links(member, report, connectivity), report) for member, report in found]
         members, margin = tuple(status for status, _ in found), connectivity.margin()
         reports = [(status, report) for status, report in found if report is not None]
         issues = [
@@ -359,12 +370,12 @@ class Overviews:
             *self._issues(membership, members, reports, margin),
         ]
         if condition.quarantine:  # It ignores its peers, so their silence means nothing.
-            issues = [each for each in issues if each.kind is not Kind.SILENT]
+            issues = [issue for issue in issues if issue.kind is not Kind.SILENT]
         notices = [
             notice
-            for each, report in reports
+            for member, report in reports
             if report.repair is not None
-            for notice in check_repair(each.name or each.id, *report.repair)
+            for notice in check_repair(member.name or member.id, *report.repair)
         ]
         return Overview(membership, members, tuple(worst_first(issues)), tuple(notices), margin)
 
@@ -385,7 +396,7 @@ class Overviews:
             yield HealthIssue(Kind.NOT_SERVING, f"{own.name} is empty: {why}", own.name)
         # A connected member is as it reports itself, whatever a clone of it says in handshakes.
         connected = {
-            address_of(NodeId(each.id)): _condition(each, report) for each, report in reports
+            address_of(NodeId(member.id)): _condition(member, report) for member, report in reports
         }
         conditions = heard | connected | {address_of(self._reports.node): own}
         forked = self._reports.own.integrity.quarantine.forked_addresses()
@@ -431,23 +442,27 @@ class Overviews:
         margin: int,
     ) -> Iterator[HealthIssue]:
         has_leader = any(view.is_leader for view in membership.members) or any(
-            each.state == Role.LEADER for each in members
+            member.state == Role.LEADER for member in members
         )
         yield from health_issues.check_cluster(members, has_leader=has_leader, margin=margin)
-        open_peers = [each.name or each.id for each, report in reports if report.has_open_peers]
-        anonymous = [each.name or each.id for each, report in reports if report.allows_anonymous]
-        duplicates = {member for _, report in reports for member in report.duplicates}
+        open_peers = [
+            member.name or member.id for member, report in reports if report.has_open_peers
+        ]
+        anonymous = [
+            member.name or member.id for member, report in reports if report.allows_anonymous
+        ]
+        duplicates = {member_id for _, report in reports for member_id in report.duplicates}
         yield from health_issues.check_duplicates(
-            [each.name or each.id for each in members if each.id in duplicates]
+            [member.name or member.id for member in members if member.id in duplicates]
         )
         yield from health_issues.check_peers(open_peers)
         yield from health_issues.check_anonymous_access(anonymous)
-        for each, report in reports:
+        for member, report in reports:
             yield from health_issues.check_limits(
-                each.name or each.id, map(self._visible, report.limits)
+                member.name or member.id, map(self._visible, report.limits)
             )
-        releases = (self._release(each) for each in members if each.answers)
-        yield from health_issues.check_releases([each for each in releases if each])
+        releases = (self._release(member) for member in members if member.answers)
+        yield from health_issues.check_releases([release for release in releases if release])
 
     def _visible(self, issue: LimitIssue) -> LimitIssue:
         """Remove an issue's key or prefix unless the caller may read it."""
@@ -522,7 +537,7 @@ def _with_last_known(
     status: MemberStatusItem, report: MemberReport, age_ms: int
 ) -> MemberStatusItem:
     """Return ``status`` with those parts of a member's report that stay useful when outdated."""
-    recent = tuple(replace(each, age_ms=each.age_ms + age_ms) for each in report.recent)
+    recent = tuple(replace(change, age_ms=change.age_ms + age_ms) for change in report.recent)
     return replace(
         status,
         recent=recent,

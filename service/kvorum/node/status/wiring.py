@@ -29,7 +29,7 @@ class Status:
         self.availability, self.drain = readiness.availability, readiness.drain
         self._roles = RoleHistory(context.raft, context.clock)
         own_report = OwnReport(
-            context, self._roles, driver.stall, host, integrity, kv.limits.issues
+            context, self._roles, driver.stall, integrity, host=host, limits=kv.limits.issues
         )
         self.allows_backup = integrity.quarantine.allows_backup
         self.accounts = Accounts(context, kv.hub.watches)
