@@ -251,8 +251,8 @@ def verdict_line(verdict: Verdict) -> Line:
             fields["recoverable"] = {"term": last.term, "index": last.index}
             end = f"entry {last.index} of term {last.term}"
             kept = f"; `kvorum recover` would keep the log up to {end}"
-        fields["reason"] = verdict.refusal
-        return fields, [f"a node would not start from it: {verdict.refusal}{kept}{wrong}"]
+        fields["reason"] = verdict.start_error
+        return fields, [f"a node would not start from it: {verdict.start_error}{kept}{wrong}"]
     last = _last(recovered)
     fields |= {
         "warnings": recovered.warnings,

@@ -419,7 +419,7 @@ def _on_request(
         case Propose():
             _on_propose(state, message)
         case ProposeResponse():
-            state.receipts.append(Receipt(message.ticket, message.entry, message.refusal))
+            state.receipts.append(Receipt(message.ticket, message.entry, message.rejection))
         case ReadIndex():
             read_only.on_read_index(state, message)
         case ReadIndexResponse():
@@ -435,10 +435,10 @@ def _on_request(
 
 def _on_propose(state: State, proposal: Propose) -> None:
     """Append a follower's forwarded proposal if this node is its leader, and always respond."""
-    entry, refusal = None, ""
+    entry, rejection = None, ""
     follower = state.progress.get(proposal.sender)
     if follower is not None:
-        entry, refusal = replication.propose(state, proposal.data, proposal.kind)
+        entry, rejection = replication.propose(state, proposal.data, proposal.kind)
         if entry is not None:
             follower.awaits = entry.index
             if proposal.wants_report:
@@ -450,7 +450,7 @@ def _on_propose(state: State, proposal: Propose) -> None:
             term=state.term,
             ticket=proposal.ticket,
             entry=entry,
-            refusal=refusal,
+            rejection=rejection,
         )
     )
 

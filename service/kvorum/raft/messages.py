@@ -113,13 +113,13 @@ class Propose(_Envelope, frozen=True, kw_only=True):
 class ProposeResponse(_Envelope, frozen=True, kw_only=True):
     """The leader's response to Propose. ``entry`` is None if nothing was appended.
 
-    ``refusal`` explains why a membership change was rejected. If it is empty, a proposal that was
+    ``rejection`` explains why a membership change was rejected. If it is empty, a proposal that was
     not appended may be retried.
     """
 
     ticket: Ticket
     entry: EntryId | None
-    refusal: str = ""
+    rejection: str = ""
 
 
 class ReadIndex(_Envelope, frozen=True, kw_only=True):
@@ -229,12 +229,12 @@ class Receipt(Struct, frozen=True, gc=False):
     """The result of a proposal: the entry that it was appended as, which may not commit.
 
     If ``entry`` is None, the proposal was definitely not appended. It may then be retried, unless
-    ``refusal`` gives a reason for rejecting it.
+    ``rejection`` gives a reason for rejecting it.
     """
 
     ticket: Ticket
     entry: EntryId | None
-    refusal: str = ""
+    rejection: str = ""
 
 
 class ReadState(Struct, frozen=True, gc=False):

@@ -78,7 +78,7 @@ class FoundSnapshot(Struct, frozen=True):
 
 
 class Verdict(Struct, frozen=True):
-    """The predicted result of starting a node. ``refusal`` is the reason if it would not start.
+    """The predicted result of starting a node. ``start_error`` is the reason if it would not start.
 
     ``wrong_at`` is the index at which the node's state diverged from the majority's.
     ``outdated`` is why the directory is marked as outdated, or "".
@@ -87,7 +87,7 @@ class Verdict(Struct, frozen=True):
 
     recovered: Recovered | None
     base: EntryId
-    refusal: str = ""
+    start_error: str = ""
     wrong_at: Index | None = None
     outdated: str = ""
     as_last_copy: Recovered | None = None
@@ -236,12 +236,12 @@ def predict_start(
     """
     damage = {found.path: found.damage for found in snapshots}
     before = None
-    while (verdict := _predict_once(fs, path, damage, identity)).refusal and verdict != before:
+    while (verdict := _predict_once(fs, path, damage, identity)).start_error and verdict != before:
         before = verdict
     if not isinstance(identity, Identity):
         return verdict
     kept = None
-    if verdict.refusal:
+    if verdict.start_error:
         kept = _predict_once(fs, path, damage, identity, is_last_copy=True).recovered
     wrong_at = read_diverged_index(fs, path, identity.member_id)
     outdated = mark.reason if (mark := read_outdated(fs, path, identity.member_id)) else ""

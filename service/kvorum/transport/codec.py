@@ -111,8 +111,8 @@ def message_bytes(message: Message) -> int:
                 size += len(entry.data) + _ENTRY_OVERHEAD_BYTES
         case Propose(data=data):
             size += len(data)
-        case ProposeResponse(refusal=refusal):
-            size += _CHARACTER_BYTES * len(refusal)
+        case ProposeResponse(rejection=rejection):
+            size += _CHARACTER_BYTES * len(rejection)
         case InstallSnapshot(snapshot=snapshot, data=data):
             size += len(data) + _membership_bytes(snapshot.membership)
         case TransferLeadership(target=target):
@@ -176,7 +176,7 @@ def _fill_propose(wire: pb.Propose, message: Propose) -> None:
 
 
 def _fill_propose_response(wire: pb.ProposeResponse, message: ProposeResponse) -> None:
-    wire.term, wire.ticket, wire.refusal = message.term, message.ticket, message.refusal
+    wire.term, wire.ticket, wire.refusal = message.term, message.ticket, message.rejection
     if (entry := message.entry) is not None:
         wire.entryTerm, wire.entryIndex = entry.term, entry.index
 
@@ -448,7 +448,9 @@ def _decode_propose_response(
         entry = EntryId(_term(wire.entryTerm), log_index(wire.entryIndex))
     term, ticket = _term(wire.term), Ticket(wire.ticket)
     why = wire.refusal and shown(wire.refusal, REASON_CHARACTERS_MAX)
-    return ProposeResponse(to=to, sender=sender, term=term, ticket=ticket, entry=entry, refusal=why)
+    return ProposeResponse(
+        to=to, sender=sender, term=term, ticket=ticket, entry=entry, rejection=why
+    )
 
 
 def _decode_read_index(wire: pb.ReadIndex, sender: NodeId, to: NodeId) -> ReadIndex:

@@ -79,7 +79,7 @@ class Member:
         self.applied += ready.committed
         self.events += ready.events
         self.receipts.update({receipt.ticket: receipt.entry for receipt in ready.receipts})
-        self.refusals.update({r.ticket: r.refusal for r in ready.receipts if r.refusal})
+        self.refusals.update({r.ticket: r.rejection for r in ready.receipts if r.rejection})
         self.reads.update({read.ticket: read.index for read in ready.read_states})
 
     def stop(self) -> None:

@@ -85,7 +85,7 @@ def _content(message: Message) -> str:  # noqa: C901, PLR0911, PLR0912 - one lin
         case ReadIndex():
             return f"ticket={message.ticket}"
         case ProposeResponse():
-            return f"ticket={message.ticket} {_place(message.entry, message.refusal)}"
+            return f"ticket={message.ticket} {_place(message.entry, message.rejection)}"
         case ReadIndexResponse():
             return f"ticket={message.ticket} {_read(message.index)}"
         case InstallSnapshot():
@@ -124,10 +124,10 @@ def _round(number: int) -> str:
     return f" round={number}" if number else ""
 
 
-def _place(entry: EntryId | None, refusal: str = "") -> str:
+def _place(entry: EntryId | None, rejection: str = "") -> str:
     if entry:
         return f"at {at(entry)}"
-    return f"refused ({refusal})" if refusal else "refused"
+    return f"refused ({rejection})" if rejection else "refused"
 
 
 def _read(index: int | None) -> str:
@@ -182,7 +182,7 @@ def _content_of(entry: Entry) -> str:
 def consequences(ready: Ready) -> list[str]:
     """Describe the events, receipts, reads and applied entries in ``ready``."""
     done = [_format_event(event) for event in ready.events]
-    done += [f"receipt {r.ticket} {_place(r.entry, r.refusal)}" for r in ready.receipts]
+    done += [f"receipt {r.ticket} {_place(r.entry, r.rejection)}" for r in ready.receipts]
     done += [f"read {r.ticket} {_read(r.index)}" for r in ready.read_states]
     if ready.committed:
         done.append(_applied(ready.committed))

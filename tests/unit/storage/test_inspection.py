@@ -97,7 +97,7 @@ def test_listing_continues_after_damage() -> None:
     assert found.reason.startswith("record 1 is damaged")
     refused = verdict(fs)
     assert refused.recovered is None
-    assert f"{path}: damaged at byte 1024" in refused.refusal
+    assert f"{path}: damaged at byte 1024" in refused.start_error
 
 
 def test_a_damaged_header_hides_one_record_only() -> None:
@@ -215,13 +215,13 @@ class TestSnapshots:
 
     def test_one_of_another_cluster_stops_a_start(self) -> None:
         fs = a_log(until=40, snapshots=(10, 20))
-        assert "belongs to cluster c1, this node to cluster c9" in verdict(fs, "c9").refusal
+        assert "belongs to cluster c1, this node to cluster c9" in verdict(fs, "c9").start_error
 
     def test_one_of_another_release_stops_a_start(self) -> None:
         fs = a_log(until=40, snapshots=(10, 20))
         newest = SNAPSHOTS / snaps(fs)[-1]
         fs.replace(newest, overwritten(fs.read(newest), 7, b"9"))
-        assert "file version 9 is not known" in verdict(fs).refusal
+        assert "file version 9 is not known" in verdict(fs).start_error
 
 
 class TestOfARunningNode:
@@ -242,7 +242,7 @@ class TestOfARunningNode:
         assert len(segments(fs)) > before, "it continued in a new segment"
 
     def test_released_segments_are_not_mistaken_for_damage(self) -> None:
-        for look in (damage, lambda fs: verdict(fs).refusal):
+        for look in (damage, lambda fs: verdict(fs).start_error):
             fs = asyncio.run(with_entries(until=40, snapshots=(20,)))
             before = len(segments(fs))
             writer = continue_log(fs, recover(fs, WAL_PATH, at(20)), segment_bytes=2048)

@@ -183,7 +183,7 @@ messages: st.SearchStrategy[Message] = st.one_of(
         kind=st.just(EntryKind.MEMBERSHIP),
         **ends,
     ),
-    st.builds(ProposeResponse, term=terms, ticket=tickets, entry=hints, refusal=refusals, **ends),
+    st.builds(ProposeResponse, term=terms, ticket=tickets, entry=hints, rejection=refusals, **ends),
     st.builds(
         InstallSnapshotResponse,
         term=terms,

@@ -154,12 +154,12 @@ class MembershipChanges:
         if receipt.entry is not None:
             pending.entry = receipt.entry
             return
-        if receipt.refusal and pending.unsure:
-            pending.rejection = receipt.refusal
+        if receipt.rejection and pending.unsure:
+            pending.rejection = receipt.rejection
             return
         del self.pending[receipt.ticket]
-        if receipt.refusal:
-            complete(pending.future, Conflict(receipt.refusal))
+        if receipt.rejection:
+            complete(pending.future, Conflict(receipt.rejection))
         else:
             self._retries.append(pending)  # The leader is new, or is transferring leadership.
 

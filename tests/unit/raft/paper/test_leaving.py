@@ -145,7 +145,7 @@ def test_a_removal_is_rejected_if_the_quorum_would_need_a_lagging_voter(
 ) -> None:
     """§4.2.1: without node 1 or 2, nothing could be committed until node 3 has caught up."""
     leader = leader_with_lagging(3, 2)
-    rejection = propose(leader, Remove(node_id(leaving)))[0].refusal
+    rejection = propose(leader, Remove(node_id(leaving)))[0].rejection
     assert "3 is not responding or has not caught up" in rejection
     feed(leader, ack(3, term=1, match=2))
     assert propose(leader, Remove(node_id(leaving)))[0].entry is not None

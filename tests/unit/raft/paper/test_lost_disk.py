@@ -50,7 +50,7 @@ def test_a_learner_votes_only_once_its_data_directory_is_known() -> None:
     leader.propose(Ticket(1), promotion, EntryKind.MEMBERSHIP)
     [receipt] = drain(leader).receipts
     assert receipt.entry is None
-    assert f"{LEARNER} has not introduced itself yet" in receipt.refusal
+    assert f"{LEARNER} has not introduced itself yet" in receipt.rejection
     introduced.add(LEARNER)
     leader.propose(Ticket(2), promotion, EntryKind.MEMBERSHIP)
     [receipt] = drain(leader).receipts

@@ -243,7 +243,7 @@ def test_one_change_at_a_time() -> None:
     propose(leader, Remove(node_id(3)))
     rejections = []
     for match in (2, 3):
-        rejections.append(propose(leader, AddLearner("5"))[0].refusal)
+        rejections.append(propose(leader, AddLearner("5"))[0].rejection)
         feed(leader, ack(2, term=1, match=match))
     assert ["in progress" in rejection for rejection in rejections] == [True, True]
     assert propose(leader, AddLearner("5"))[0].entry is not None
@@ -265,21 +265,21 @@ def test_one_change_at_a_time() -> None:
 def test_an_invalid_change_is_rejected_without_an_entry(change: Change, why: str) -> None:
     leader = leader_of(voters_up_to(3), 2)
     receipt, _ = propose(leader, change)
-    assert (receipt.entry, why in receipt.refusal) == (None, True), receipt
+    assert (receipt.entry, why in receipt.rejection) == (None, True), receipt
     assert leader.state.log.last_index == 1
 
 
 def test_the_last_voter_stays() -> None:
     leader = leader_of(voters_up_to(1))
     receipt, _ = propose(leader, Remove(node_id(1)))
-    assert "last voter" in receipt.refusal
+    assert "last voter" in receipt.rejection
 
 
 def test_a_change_that_would_lose_the_quorum_names_the_unresponsive_members() -> None:
     """Without node 2, the quorum would need node 3, which has not responded yet."""
     leader = leader_of(voters_up_to(3), 2)
     receipt, _ = propose(leader, Remove(node_id(2)))
-    assert "3 is not responding" in receipt.refusal
+    assert "3 is not responding" in receipt.rejection
     feed(leader, ack(3, term=1, match=1))
     assert propose(leader, Remove(node_id(2)))[0].entry is not None
 
@@ -294,7 +294,7 @@ def test_a_voter_silent_for_an_election_timeout_counts_as_unresponsive() -> None
     for _ in range(ELECTION_TICKS_MAX):
         feed(leader, ack(2, term=1, match=1))
         leader.tick()
-    assert "3 is not responding" in propose(leader, Remove(node_id(2)))[0].refusal
+    assert "3 is not responding" in propose(leader, Remove(node_id(2)))[0].rejection
 
 
 def test_bytes_that_are_no_change_are_rejected() -> None:
@@ -302,7 +302,7 @@ def test_bytes_that_are_no_change_are_rejected() -> None:
     leader = leader_of(voters_up_to(3), 2)
     leader.propose(Ticket(1), b"\x00", EntryKind.MEMBERSHIP)
     [receipt] = drain(leader).receipts
-    assert (receipt.entry, "not a membership change" in receipt.refusal) == (None, True)
+    assert (receipt.entry, "not a membership change" in receipt.rejection) == (None, True)
 
 
 def test_a_follower_forwards_a_change_and_receives_its_rejection() -> None:
@@ -399,12 +399,12 @@ def test_a_learner_forgets_a_silent_leader() -> None:
 def test_a_learner_is_promoted_only_once_it_has_caught_up() -> None:
     """§4.2.1: a voter that lacks much of the log would delay commits that need it."""
     leader = leader_of(WITH_LEARNER, 2, 3)
-    assert "is not responding" in propose(leader, Promote(LEARNER))[0].refusal
+    assert "is not responding" in propose(leader, Promote(LEARNER))[0].rejection
     for _ in range(PROMOTE_LAG_MAX):
         leader.propose(Ticket(9), b"x")
     pass_time(leader, ELECTION_TICKS_MAX)
     feed(leader, ack(2, term=1, match=PROMOTE_LAG_MAX + 1), from_learner(0))
-    assert "has not caught up" in propose(leader, Promote(LEARNER))[0].refusal
+    assert "has not caught up" in propose(leader, Promote(LEARNER))[0].rejection
     feed(leader, from_learner(1))
     assert propose(leader, Promote(LEARNER))[0].entry is not None
     assert leader.membership == Membership((*ids(1, 2, 3), LEARNER), outgoing=ids(1, 2, 3))
@@ -436,7 +436,7 @@ def test_a_learner_that_needs_a_snapshot_has_not_caught_up() -> None:
     drain(leader)
     feed(leader, ack(2, term=1, match=2), from_learner(0))
     leader.offer(Snapshot(eid(1, 2), WITH_LEARNER, size_bytes=1 << 30, checksum=7), Index(3))
-    assert "has not caught up" in propose(leader, Promote(LEARNER))[0].refusal
+    assert "has not caught up" in propose(leader, Promote(LEARNER))[0].rejection
     feed(leader, from_learner(2))
     assert propose(leader, Promote(LEARNER))[0].entry is not None
 
