@@ -75,7 +75,7 @@ class RepairFiles:
         *,
         is_enabled: bool,
         now_s: Callable[[], float],
-        check_disk: Callable[[], str] = str,
+        check_disk: Callable[[], str] = lambda: "",
         is_log_damaged: bool = False,
     ) -> None:
         self._fs = fs

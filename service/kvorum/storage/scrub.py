@@ -8,7 +8,6 @@ import errno
 from asyncio import Future
 from collections.abc import AsyncGenerator, Callable, Generator, Iterator, Sequence
 from contextlib import aclosing, closing, contextmanager
-from dataclasses import dataclass
 from functools import partial
 from pathlib import Path
 from typing import Final
@@ -33,15 +32,17 @@ Steps = Generator[Sequence[Entry], None, None]
 """Blocking steps, each of which yields the log entries that it read."""
 
 
-@dataclass(eq=False)
 class StoredFiles:
     """The on-disk ``DataFiles``. See that protocol for the methods' contracts."""
 
-    _fs: FileSystem
-    _path: Path
-    _log: Wal
-    _snapshots: Snapshots
-    _worker: Worker  # that of the snapshots
+    def __init__(
+        self, fs: FileSystem, path: Path, log: Wal, snapshots: Snapshots, snapshot_worker: Worker
+    ) -> None:
+        self._fs = fs
+        self._path = path
+        self._log = log
+        self._snapshots = snapshots
+        self._worker = snapshot_worker
 
     def is_in_place(self) -> "Future[bool]":
         return self._log.is_in_place(self._path / IDENTITY)

@@ -12,7 +12,6 @@ from asyncio import Future
 from collections import Counter
 from collections.abc import AsyncGenerator, Iterable, Sequence
 from contextlib import closing
-from dataclasses import dataclass
 from functools import partial
 from operator import attrgetter
 from pathlib import Path
@@ -247,9 +246,15 @@ class Snapshots:
         return self._files.warnings
 
     def create(self, last: EntryId, membership: Membership, *, keep: bool = True) -> "_Sink":
-        head = Head(self._files.cluster_id, last, membership)
-        parts = self._files, self._worker, self._reclaimer, self._inbound, self._readers
-        return _Sink(*parts, head, keep)
+        return _Sink(
+            Head(self._files.cluster_id, last, membership),
+            is_kept=keep,
+            files=self._files,
+            worker=self._worker,
+            reclaimer=self._reclaimer,
+            inbound=self._inbound,
+            readers=self._readers,
+        )
 
     def create_in_memory(self, last: EntryId, membership: Membership) -> "_MemorySink":
         head = Head(self._files.cluster_id, last, membership)
@@ -366,21 +371,29 @@ class _Loading:
             self._reclaimer.release()
 
 
-@dataclass(eq=False)
 class _Sink:
     """The on-disk ``SnapshotSink``."""
 
-    _files: SnapshotFiles
-    _worker: Worker
-    _reclaimer: SpaceReclaimer
-    _inbound: "_Inbound"
-    _readers: "_Readers"
-    _head: Head
-    _is_kept: bool
-    _writer: SnapshotWriter | None = None
-
-    def __post_init__(self) -> None:
-        self._path = self._files.temporary_path(self._head.last)
+    def __init__(
+        self,
+        head: Head,
+        *,
+        is_kept: bool,
+        files: SnapshotFiles,
+        worker: Worker,
+        reclaimer: SpaceReclaimer,
+        inbound: "_Inbound",
+        readers: "_Readers",
+    ) -> None:
+        self._head = head
+        self._is_kept = is_kept
+        self._files = files
+        self._worker = worker
+        self._reclaimer = reclaimer
+        self._inbound = inbound
+        self._readers = readers
+        self._path = files.temporary_path(head.last)
+        self._writer: SnapshotWriter | None = None
 
     def write(self, block: bytes) -> "Future[None]":
         return self._worker.submit(lambda: self._open().write(block))
