@@ -76,7 +76,7 @@ def identities_of(paths: Iterable[Path]) -> Keys:
             else:
                 lines = map(str.strip, content.decode(errors="replace").splitlines())
                 found = [
-                    age.x25519.Identity.from_str(one) for one in lines if one and one[0] != "#"
+                    age.x25519.Identity.from_str(line) for line in lines if line and line[0] != "#"
                 ]
         except OSError as error:
             raise ToolError(f"{path} cannot be read: {error.strerror}") from error

@@ -122,7 +122,9 @@ class Archive:
         """Return exactly the requested state."""
         plan = choose(self.timelines, request)
         full, base, problems = self._first_intact(plan.fulls)
-        limits = (_UNLIMITED if one is None else one for one in (request.revision, request.time_ms))
+        limits = (
+            _UNLIMITED if limit is None else limit for limit in (request.revision, request.time_ms)
+        )
         replay = Replay(base.machine, 0 if full.series in plan.misdated else full.time_ms, *limits)
         base = replace(base, machine=StateMachine())  # Free the records that get replaced.
         index, errors = self._replay(replay, full, plan)
@@ -227,9 +229,9 @@ class Archive:
     def _read_ahead(self, files: Sequence[File]) -> Generator[tuple[File, _Contents]]:
         with ThreadPoolExecutor(_READ_AHEAD) as pool:
             later = iter(files)
-            ahead = deque(pool.submit(self._read, one) for one in islice(later, _READ_AHEAD))
+            ahead = deque(pool.submit(self._read, file) for file in islice(later, _READ_AHEAD))
             for file in files:
-                ahead.extend(pool.submit(self._read, one) for one in islice(later, 1))
+                ahead.extend(pool.submit(self._read, upcoming) for upcoming in islice(later, 1))
                 yield file, ahead.popleft().result()
 
     def _replay(self, replay: Replay, full: File, plan: Plan) -> tuple[int, list[ToolError]]:
@@ -238,7 +240,7 @@ class Archive:
         usable = dict.fromkeys(plan.segments, -1)  # with the index at which each one last failed
         with self._reporter.progress("replaying log entries", plan.goal - index) as on_progress:
             while not replay.is_done:
-                left = [one for one, failed_index in usable.items() if failed_index != index]
+                left = [file for file, failed_index in usable.items() if failed_index != index]
                 if not (path := route(left, index, plan.goal)):
                     break
                 with closing(self._read_ahead(path)) as files:
@@ -275,9 +277,9 @@ class Archive:
         """Choose between the users of the point and the latest, never opening the cluster."""
         is_secured = replay.users.counters.mode is Mode.ON
         try:
-            index, latest, doubt = self._latest_users(timeline)
-            if doubt and use_latest:
-                raise ToolError(doubt)  # noqa: TRY301 - reported like a failed read
+            index, latest, uncertainty = self._latest_users(timeline)
+            if uncertainty and use_latest:
+                raise ToolError(uncertainty)  # noqa: TRY301 - reported like a failed read
         except ToolError as error:
             if use_latest or not is_secured:
                 text = f"the latest users are unknown: {error}"
@@ -285,8 +287,10 @@ class Archive:
                 raise ToolError(text, hint=f"{error.hint} {hint}".strip()) from error
             self._reporter.warn(f"cannot check whether credentials were revoked later: {error}")
             return
-        if doubt and latest.users:
-            self._reporter.warn(f"cannot check whether credentials were revoked later: {doubt}")
+        if uncertainty and latest.users:
+            self._reporter.warn(
+                f"cannot check whether credentials were revoked later: {uncertainty}"
+            )
         if are_same_users(latest, replay.users):
             return
         is_secured_later = latest.counters.mode is Mode.ON
@@ -315,16 +319,19 @@ class Archive:
         """
         prefix, ancestry = restored.end.prefix, restored.ancestry
         family = [
-            one for one in self.timelines if one.end.prefix == prefix and one.ancestry & ancestry
+            timeline
+            for timeline in self.timelines
+            if timeline.end.prefix == prefix and timeline.ancestry & ancestry
         ]
-        tips, doubt = tips_of(family), ""
+        tips, uncertainty = tips_of(family), ""
         if len(tips) > 1:
-            doubt = f"{' and '.join(one.label for one in tips)} ran at the same time"
-            tips = [one for one in tips if one is restored or one.supersedes(restored)]
+            uncertainty = f"{' and '.join(tip.label for tip in tips)} ran at the same time"
+            tips = [tip for tip in tips if tip is restored or tip.supersedes(restored)]
         for run in (*reversed(tips[-1].runs), *reversed(restored.runs)):
             if found := self._users_at_end(run):
-                return *found, doubt
-            doubt = doubt or f"a segment or full backup before {run.first.name} is missing"
+                return *found, uncertainty
+            if not uncertainty:
+                uncertainty = f"a segment or full backup before {run.first.name} is missing"
         raise AssertionError("the restored run has a full backup")
 
     def _users_at_end(self, run: Run) -> tuple[int, UsersBlock] | None:
@@ -334,7 +341,9 @@ class Archive:
         for start in (*reversed(run.fulls), *run.segments[:1]):
             while True:
                 path = [start, *route(usable, start.index, run.end.index)]
-                file = next((one for one in reversed(path) if one.has_users or one.is_full), None)
+                file = next(
+                    (step for step in reversed(path) if step.has_users or step.is_full), None
+                )
                 if file is None or path[-1].index < run.end.index:
                     break
                 try:
@@ -377,9 +386,10 @@ class Archive:
         """Describe lost files, and whatever keeps the newest state from being restored."""
         timelines = selected(self.timelines, chain)
         problems = missing_files(timelines) + self._damaged_origins
-        for prefix in sorted({one.end.prefix for one in timelines}):
+        for prefix in sorted({timeline.end.prefix for timeline in timelines}):
+            with_prefix = [timeline for timeline in timelines if timeline.end.prefix == prefix]
             try:
-                choose([one for one in timelines if one.end.prefix == prefix], Request(chain=chain))
+                choose(with_prefix, Request(chain=chain))
             except ToolError as error:
                 separator = ":\n  " if isinstance(error, InvalidOption) else ". "
                 problems.append(f"{error}{separator}{error.hint}".removesuffix(". "))
@@ -393,7 +403,7 @@ class Archive:
             if not run.fulls:
                 yield from self._lost_fulls(run)
                 continue
-            fulls = [one for one in run.fulls if one.name.startswith(chain)] or run.fulls
+            fulls = [full for full in run.fulls if full.name.startswith(chain)] or run.fulls
             reported = set()
             for full, following in zip(fulls, [*fulls[1:], run.end], strict=True):
                 try:
@@ -403,8 +413,12 @@ class Archive:
                         reported.add(str(error))
                         yield f"{error}. {error.hint}".removesuffix(". ")
             listed = set(self._listed())
-            start = next((one.index for one in fulls if one in listed), run.end.index)
-            skipped = [one for one in run.segments if one not in self._intact and one.index > start]
+            start = next((full.index for full in fulls if full in listed), run.end.index)
+            skipped = [
+                segment
+                for segment in run.segments
+                if segment not in self._intact and segment.index > start
+            ]
             for _, found in self._read_ahead(skipped):
                 yield from (text for text in map(str, found.errors) if text not in reported)
 

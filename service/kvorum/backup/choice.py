@@ -56,7 +56,11 @@ class OutOfRange(ToolError):
 
 def selected(timelines: Sequence[Timeline], chain: str) -> list[Timeline]:
     """Return the timelines that ``--chain`` leaves."""
-    return [one for one in timelines if any(_matches(one, file, chain) for file in one.files)]
+    return [
+        timeline
+        for timeline in timelines
+        if any(_matches(timeline, file, chain) for file in timeline.files)
+    ]
 
 
 def _matches(timeline: Timeline, file: File, chain: str) -> bool:
@@ -68,13 +72,17 @@ def choose(timelines: Sequence[Timeline], request: Request) -> Plan:
     timelines = selected(timelines, request.chain)
     revision, time_ms = request.revision, request.time_ms
     if revision is not None:
-        found = [one for one in timelines if one.first.revision <= revision <= one.end.revision]
-        is_later = all(one.end.revision < revision for one in timelines)
-    elif time_ms is not None:
-        spans = [[file.time_ms for file in readings_of(one)] for one in timelines]
         found = [
-            one
-            for one, times in zip(timelines, spans, strict=True)
+            timeline
+            for timeline in timelines
+            if timeline.first.revision <= revision <= timeline.end.revision
+        ]
+        is_later = all(timeline.end.revision < revision for timeline in timelines)
+    elif time_ms is not None:
+        spans = [[file.time_ms for file in readings_of(timeline)] for timeline in timelines]
+        found = [
+            timeline
+            for timeline, times in zip(timelines, spans, strict=True)
             if min(times) <= time_ms <= max(times)
         ]
         is_later = all(max(times) < time_ms for times in spans)
@@ -86,7 +94,7 @@ def choose(timelines: Sequence[Timeline], request: Request) -> Plan:
         raise InvalidOption(
             f"{request} is ambiguous, because the target has the histories of several clusters; "
             "choose one with --chain",
-            hint="\n  ".join(f"--chain {described(one)}" for one in found),
+            hint="\n  ".join(f"--chain {described(timeline)}" for timeline in found),
         )
     if revision is not None:
         return _to_revision(found[0], request, revision)
@@ -132,7 +140,9 @@ def _to_revision(timeline: Timeline, request: Request, revision: int) -> Plan:
         fulls = [full for full in _fulls(timeline, run, request) if full.revision <= revision]
         if fulls and revision <= run.end.revision:
             # Users may change between this revision and the next.
-            goal = next((one for one in run.segments if one.revision > revision), run.end)
+            goal = next(
+                (segment for segment in run.segments if segment.revision > revision), run.end
+            )
             return Plan(timeline, fulls, run.segments, goal.index)
     raise OutOfRange(request)
 

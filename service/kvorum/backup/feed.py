@@ -167,7 +167,7 @@ class Feed:
         timelines = self._catalog.timelines(*([self.position.last] if self.position else ()))
         head = self._fetch(None, None).head
         timeline = self._claim(timelines, head, diverged)
-        known = next((one for one in timelines if timeline in one.ids), None)
+        known = next((stored for stored in timelines if timeline in stored.ids), None)
         origin = None if known else origin_of(timelines, read_marks(self._cluster), head.cluster_id)
         fetched = self._fetch(None, None)
         now = fetched.head

@@ -213,7 +213,7 @@ def decode_merged(file: File, content: bytes) -> Iterator[tuple[File, bytes]]:
 
 
 class Origin(Struct, frozen=True):
-    """What a timeline that started with a restore continues.
+    """The ancestry of a timeline that started with a restore.
 
     ``ancestors`` are the timelines that its first state descends from, oldest first. It has the
     last one's writes up to at least ``revision``. ``ends`` has the log index at which each other

@@ -58,7 +58,7 @@ class _Coverage(Struct, frozen=True):
 
 
 def _named(timelines: Iterable[Timeline], name: str) -> Timeline | None:
-    return next((one for one in timelines if name in one.ids), None)
+    return next((timeline for timeline in timelines if name in timeline.ids), None)
 
 
 class Follower:
@@ -191,8 +191,8 @@ class Follower:
         if own.origin is not None:
             self._catalog.set_origin(name, own.origin)
             self._catalog.store_origin(name)
-        others = [one for one in tips_of(timelines) if one is not own]
-        ends_ms = [min(one.end.time_ms, own.first.time_ms) for one in others]
+        others = [tip for tip in tips_of(timelines) if tip is not own]
+        ends_ms = [min(tip.end.time_ms, own.first.time_ms) for tip in others]
         coverage = _Coverage(name, position.gap_index, min(ends_ms, default=None))
         if coverage != self._coverage:
             self._coverage, self._record_due_ms = coverage, 0

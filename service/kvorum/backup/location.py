@@ -89,9 +89,12 @@ class Names(Struct, frozen=True):
         """
         made = [made for name in {*names, newest} if (made := self._made(name))]
         last = self._made(newest)
-        return sorted(
-            made, key=lambda one: (one[2] == newest, last is None or one[0] <= last[0], one)
-        )
+
+        def rank(backup: _Made) -> tuple[bool, bool, _Made]:
+            time, _, name = backup
+            return name == newest, last is None or time <= last[0], backup
+
+        return sorted(made, key=rank)
 
     def _made(self, name: str) -> _Made | None:
         """Parse a backup file name into (time, revision, name). Return None for other files."""

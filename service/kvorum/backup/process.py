@@ -56,7 +56,7 @@ class FollowProcess:
     def is_alive(self) -> bool:
         """Whether no thread is stuck. Outages do not count, as a restart would lose the queue."""
         since_ms = self._clock.monotonic_ms() - _STUCK_MS
-        return all(one > since_ms for one in list(self._stepped_ms.values()))
+        return all(stepped_ms > since_ms for stepped_ms in list(self._stepped_ms.values()))
 
     @property
     def is_ready(self) -> bool:

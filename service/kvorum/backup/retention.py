@@ -25,7 +25,7 @@ def expired(timeline: Timeline, keep: int, since_ms: int, now_ms: int) -> list[F
         return []
     old = list(takewhile(lambda full: not since_ms < full.time_ms <= now_ms, fulls))
     count = max(0, min(len(fulls) - keep, len(old) - 1))
-    return fulls[:count] + [one for one in timeline.segments if one.index < fulls[count].index]
+    return fulls[:count] + [file for file in timeline.segments if file.index < fulls[count].index]
 
 
 def mergeable(timeline: Timeline, size: int = MERGED_SEGMENTS) -> Iterator[list[File]]:
@@ -52,7 +52,7 @@ def mergeable(timeline: Timeline, size: int = MERGED_SEGMENTS) -> Iterator[list[
 def _unmerged(files: Sequence[File]) -> list[File]:
     """Return the segments of a series that no merged file contains, even if they still exist."""
     segments, merged = [], None
-    for file in sorted(files, key=lambda one: (position(one), one.merge_token), reverse=True):
+    for file in sorted(files, key=lambda file: (position(file), file.merge_token), reverse=True):
         if file.merge_token:
             merged = file
         elif merged is None or not merged.covers(file):

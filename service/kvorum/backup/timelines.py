@@ -86,7 +86,7 @@ class Timeline:
         first = run.first
         if first.is_full or run is self.runs[0]:
             return False
-        if any(one.follows_gap and one.from_index == first.from_index for one in run.segments):
+        if any(file.follows_gap and file.from_index == first.from_index for file in run.segments):
             return False
         return first.start is not Start.UNKNOWN or any(
             file.series == first.series and file.index < first.from_index for file in self.files
@@ -96,7 +96,7 @@ class Timeline:
         """Return whether this timeline started with a restore after the end of ``other``."""
         if self.origin is None or other is self or other.end.prefix != self.end.prefix:
             return False
-        return any(self.origin.ends.get(one, -1) >= other.end.index for one in other.ids)
+        return any(self.origin.ends.get(name, -1) >= other.end.index for name in other.ids)
 
 
 def timelines_of(files: Iterable[File], origins: Mapping[str, Origin]) -> list[Timeline]:
@@ -107,19 +107,19 @@ def timelines_of(files: Iterable[File], origins: Mapping[str, Origin]) -> list[T
     timelines = []
     for prefix, by_id in sorted(groups.items()):
         found = [Timeline(group) for _, group in sorted(by_id.items())]
-        inferred = _inferred([one for one in found if one.has_format_1])
-        for timeline in (*inferred, *(one for one in found if not one.has_format_1)):
-            stored = (origins.get(origin_name(prefix, one)) for one in sorted(timeline.ids))
+        inferred = _inferred([series for series in found if series.has_format_1])
+        for timeline in (*inferred, *(series for series in found if not series.has_format_1)):
+            stored = (origins.get(origin_name(prefix, name)) for name in sorted(timeline.ids))
             if origin := next(filter(None, stored), timeline.origin):
                 timeline.origin = _supplemented(origin, timeline, origins)
             timelines.append(timeline)
-    return sorted(timelines, key=lambda one: (one.end.prefix, one.end.revision))
+    return sorted(timelines, key=lambda timeline: (timeline.end.prefix, timeline.end.revision))
 
 
 def _supplemented(origin: Origin, timeline: Timeline, origins: Mapping[str, Origin]) -> Origin:
     """Return a timeline's origin, with each end as far as any process had fetched."""
-    owners = {(timeline.end.prefix, one) for one in timeline.ids}
-    parts = [origin, *(one for name, one in origins.items() if origin_owner(name) in owners)]
+    owners = {(timeline.end.prefix, name) for name in timeline.ids}
+    parts = [origin, *(stored for name, stored in origins.items() if origin_owner(name) in owners)]
     ends = {other: max(part.ends.get(other, 0) for part in parts) for other in origin.ends}
     return replace(origin, ends=ends)
 
@@ -127,18 +127,18 @@ def _supplemented(origin: Origin, timeline: Timeline, origins: Mapping[str, Orig
 def _inferred(series: Sequence[Timeline]) -> list[Timeline]:
     """Join series of format 1 into timelines, and give those of restored clusters an origin."""
     timelines: list[Timeline] = []
-    for new in sorted(series, key=lambda one: one.first.time_ms):
+    for new in sorted(series, key=lambda timeline: timeline.first.time_ms):
         first = new.segments[0] if new.segments else new.first
-        own = [one for one in timelines if one.end.cluster_id == first.cluster_id]
+        own = [timeline for timeline in timelines if timeline.end.cluster_id == first.cluster_id]
         if own and not any(_is_behind(first, file) for file in own[-1].files):
             timelines[timelines.index(own[-1])] = Timeline(
                 (*own[-1].files, *new.files), own[-1].origin
             )
             continue
-        ended = [one for one in timelines if one.end.time_ms <= first.time_ms]
+        ended = [timeline for timeline in timelines if timeline.end.time_ms <= first.time_ms]
         if ended and not own and first.revision >= _RESTORED_REVISION_MIN:
-            ends = {one.end.timeline: one.end.index for one in ended}
-            parent = max(ended, key=lambda one: one.end.revision)
+            ends = {timeline.end.timeline: timeline.end.index for timeline in ended}
+            parent = max(ended, key=lambda timeline: timeline.end.revision)
             new.origin = Origin(tuple(sorted(parent.ancestry)), 0, ends)
         timelines.append(new)
     return timelines
@@ -154,7 +154,11 @@ def _is_behind(later: File, file: File) -> bool:
 
 def tips_of(timelines: Collection[Timeline]) -> list[Timeline]:
     """Return the timelines that none of the others supersedes."""
-    return [one for one in timelines if not any(other.supersedes(one) for other in timelines)]
+    return [
+        timeline
+        for timeline in timelines
+        if not any(other.supersedes(timeline) for other in timelines)
+    ]
 
 
 def route(segments: Iterable[File], index: int, goal: int) -> list[File]:
@@ -181,7 +185,7 @@ class Mark(Struct, frozen=True):
 
 
 class Marks(Struct, frozen=True):
-    """What backup processes have written into a cluster.
+    """The keys that backup processes have written into a cluster.
 
     ``records`` are the Unix time and revision in the keys that the metrics read. They are the only
     trace that a process of format 1 leaves.
@@ -196,12 +200,12 @@ class Marks(Struct, frozen=True):
     def completed(self, timelines: Iterable[Timeline]) -> list[Mark]:
         """Return the marks, preceded by those that the records stand for."""
         implied = [
-            Mark(one.end.timeline, revision)
-            for one in timelines
-            if one.has_format_1 and not self.has(one.ids)
+            Mark(timeline.end.timeline, revision)
+            for timeline in timelines
+            if timeline.has_format_1 and not self.has(timeline.ids)
             for time_ms, revision in self.records
-            if one.first.revision <= revision <= one.end.revision
-            and one.first.time_ms - _RECORD_SLACK_MS <= time_ms <= one.end.time_ms
+            if timeline.first.revision <= revision <= timeline.end.revision
+            and timeline.first.time_ms - _RECORD_SLACK_MS <= time_ms <= timeline.end.time_ms
         ]
         return [*implied, *self.timelines]
 
@@ -214,17 +218,17 @@ def identify(
     ``head`` must have been fetched after ``timelines`` were listed. The cluster is known not to
     continue the timelines in ``diverged``.
     """
-    ends = {one: timeline.end for timeline in timelines for one in timeline.ids}
+    ends = {name: timeline.end for timeline in timelines for name in timeline.ids}
     own = [
         mark.timeline
         for mark in marks.completed(timelines)
         if mark.timeline.partition(".")[0] == head.cluster_id and mark.timeline not in diverged
     ]
-    for one in reversed(own):
-        if one in ends and head.index >= ends[one].index and head.revision >= ends[one].revision:
-            return one
+    for name in reversed(own):
+        if name in ends and head.index >= ends[name].index and head.revision >= ends[name].revision:
+            return name
     # Processes that start at the same time each leave a mark, and all use the first.
-    return next((one for one in own if one not in ends), None)
+    return next((name for name in own if name not in ends), None)
 
 
 def origin_of(timelines: Sequence[Timeline], marks: Marks, cluster_id: str) -> Origin | None:
@@ -235,6 +239,8 @@ def origin_of(timelines: Sequence[Timeline], marks: Marks, cluster_id: str) -> O
     ancestors = tuple(dict.fromkeys(mark.timeline for mark in inherited))
     if not any(timeline.ancestry.intersection(ancestors) for timeline in timelines):
         return None
-    revision = max([mark.revision for mark in inherited] + [one for _, one in marks.records])
+    revision = max(
+        [mark.revision for mark in inherited] + [recorded for _, recorded in marks.records]
+    )
     ends = {timeline.end.timeline: timeline.end.index for timeline in timelines}
     return Origin(ancestors, revision, ends)

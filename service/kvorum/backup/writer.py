@@ -122,11 +122,11 @@ class Writer:
             size_bytes += len(members[-1][1])
             if size_bytes < SEGMENT_BYTES and file is not group[-1]:
                 continue
-            merged = replace(_joined([one for one, _ in members]), merge_token=token)
+            merged = replace(_joined([segment for segment, _ in members]), merge_token=token)
             self._target.keep(Upload(encode_merged(members)), merged.name, lambda _done: None)
             self._catalog.add(merged)
-            for one, _ in members:
-                self._catalog.remove(one)
+            for member, _ in members:
+                self._catalog.remove(member)
             members, size_bytes = [], 0
 
     def _content(self, file: File) -> bytes:

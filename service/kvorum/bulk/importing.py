@@ -115,7 +115,7 @@ class FileImport:
 
         Keys may be nested on purpose, so this is an error only with --flatten.
         """
-        entries = {one.key: one for one in self._source.entries() if isinstance(one, Entry)}
+        entries = {entry.key: entry for entry in self._source.entries() if isinstance(entry, Entry)}
         try:
             found = first_overlap(client, self._source.prefix, entries)
         except Refused:  # an invalid key, which the import reports, or a write-only user

@@ -119,12 +119,13 @@ class Handover:
         self._list("roles that etcd already has with other permissions", different)
 
     def _grants(self, role: Role) -> Iterator[Grant]:
-        for one in role.permissions:
-            bounds = " to ".join(filter(None, (one.key, one.prefix, one.start, one.end)))
+        for permission in role.permissions:
+            keys = (permission.key, permission.prefix, permission.start, permission.end)
+            bounds = " to ".join(filter(None, keys))
             if _ESCAPED_BYTE.search(bounds):  # This may be the bytes or the text, so do not guess.
                 self._found.append(f"the permission of role {role.name} for {bounds}: not UTF-8")
             else:
-                yield _grant(one)
+                yield _grant(permission)
 
     async def _add_users(self, users: Sequence[User], known: set[str]) -> None:
         present, different = await self._etcd.users(), []

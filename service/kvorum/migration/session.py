@@ -25,7 +25,7 @@ FINAL_CHECK_S: Final = 2.0
 
 @dataclass(frozen=True, kw_only=True)
 class MigrationOptions:
-    """What to copy, and how to reach etcd. ``is_import`` means from etcd to kvorum."""
+    """The keys to copy and the connection to etcd. ``is_import`` means from etcd to kvorum."""
 
     is_import: bool
     addresses: Sequence[tuple[str, int]]

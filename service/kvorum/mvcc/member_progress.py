@@ -8,7 +8,7 @@ A member's log and term only move forward, also across restarts (thesis §3.8). 
 
 A process that breaks the first rule was resumed from a memory image. One that breaks the second was
 started from an old disk image, or is one of two that descend from one data directory. The test
-involves no clock, and a late or outdated record cannot make a sound process fail it.
+involves no clock, and a late or outdated record cannot make an up-to-date process fail it.
 """
 
 from collections.abc import Iterable
@@ -61,7 +61,7 @@ def _rank(record: MemberProgress) -> tuple[int, int, int]:
 def find_lost_progress(
     records: Iterable[MemberProgress], current: MemberProgress, started_at: Position
 ) -> MemberProgress | None:
-    """Return a record that the process ``current`` cannot account for, or None if it is sound.
+    """Return a record that the process ``current`` cannot account for, if there is one.
 
     Records of another data directory are ignored, because the rules for lost disks cover those.
     """

@@ -47,13 +47,13 @@ def report(state: State) -> None:
 
 
 def is_report_due(state: State, peer: NodeId, progress: Progress) -> bool:
-    """Return whether a voter's clients wait for a reported entry that it has not been told of."""
+    """Return whether a voter's clients wait for an entry whose report it has not been sent."""
     sent = max(progress.commit_sent, progress.reported_sent)
     return sent < progress.awaits and sent < state.reported and peer in state.voting_peers
 
 
 def on_acknowledged(state: State, peer: NodeId, progress: Progress) -> None:
-    """Skip the commit notice for entries that a voter has committed by itself.
+    """Skip the commit notice for entries that a voter has committed early.
 
     If the report was lost, the next append or heartbeat carries the commit index, as it does after
     a lost notice.

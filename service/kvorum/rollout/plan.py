@@ -121,7 +121,7 @@ class Replica(Struct, frozen=True):
 
 
 class Reported(NamedTuple):
-    """What the cluster status adds to the member list. :class:`View` describes the fields."""
+    """The details that the cluster status adds to the member list. See :class:`View`."""
 
     problems: Mapping[str, str] = {}
     format_level: int = 0
@@ -322,12 +322,12 @@ def _leaving_leader_cuts_off(view: View) -> Step | None:
 
     That voter is unhealthy only until another one leads, so it must not block the scale-down.
     """
-    leader = next((one for one in view.leaving if one.member.is_leader), None)
+    leader = next((node for node in view.leaving if node.member.is_leader), None)
     if leader is None or view.reaches_all_staying(leader):
         return None
-    for one in (*view.staying, *view.leaving):
-        if one.is_voter and one.is_healthy and view.reaches_all_staying(one):
-            return TransferLeadership(one)
+    for node in (*view.staying, *view.leaving):
+        if node.is_voter and node.is_healthy and view.reaches_all_staying(node):
+            return TransferLeadership(node)
     return None
 
 
@@ -335,14 +335,15 @@ def _disconnected(view: View, *, may_wait: bool) -> Wait | None:
     """Return a step that blocks the rollout if a link between remaining voters is broken."""
     if not view.lasting_broken_links:
         return None
-    pods = {one.member.id: one for link in view.lasting_broken_links for one in link}
+    pods = {node.member.id: node for link in view.lasting_broken_links for node in link}
     why = f"a link between voters is broken: {'; '.join(_link_problems(view))}"
     return Wait(why, tuple(pods.values()), may_wait=may_wait)
 
 
 def _link_problems(view: View) -> list[str]:
     return [
-        f"{one.name} cannot connect to {other.name}" for one, other in view.lasting_broken_links
+        f"{source.name} cannot connect to {target.name}"
+        for source, target in view.lasting_broken_links
     ]
 
 
@@ -373,7 +374,7 @@ def _unhealthy(view: View, *, force: bool) -> Step | None:
 
 def _ignored_problems(view: View) -> str:
     """Return a summary suffix that lists the problems that --force has ignored."""
-    unhealthy = [one.problem for one in view.staying if one.is_voter and not one.is_healthy]
+    unhealthy = [node.problem for node in view.staying if node.is_voter and not node.is_healthy]
     problems = "; ".join([*unhealthy, *_link_problems(view)])
     if not problems:
         return ""
@@ -409,9 +410,9 @@ def _leading(view: View, *, may_move_lead: bool) -> Step | None:
 
     Kubernetes restarts that pod last. A voter with a broken link would cut off another one.
     """
-    healthy = [one for one in view.staying if one.is_voter and one.is_healthy]
+    healthy = [node for node in view.staying if node.is_voter and node.is_healthy]
     first = next(filter(view.reaches_all_staying, healthy), None)
-    leader = next((one for one in view.nodes if one.member.is_leader), None)
+    leader = next((node for node in view.nodes if node.member.is_leader), None)
     if first is None or leader is None or leader == first:
         return None
     return TransferLeadership(first) if may_move_lead or view.leaves(leader) else None

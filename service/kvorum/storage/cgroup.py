@@ -26,10 +26,10 @@ def cgroup_memory(root: Path = Path("/")) -> MemoryUse | None:
     large cgroup that other processes fill would be far more headroom than a small node needs.
     """
     groups = list(_groups(root))
-    use = min(groups, key=lambda each: each.free_bytes, default=None)
+    use = min(groups, key=lambda group: group.free_bytes, default=None)
     if use is None or use.limit_bytes == _UNLIMITED_BYTES:
         return None
-    own_bytes = min(each.used_bytes for each in groups)  # if the kernel does not report RssAnon
+    own_bytes = min(group.used_bytes for group in groups)  # if the kernel does not report RssAnon
     with suppress(OSError, KeyError):
         own_bytes = _numbers(root / "proc/self/status")["RssAnon:"] << 10
     others_bytes = max(

@@ -129,7 +129,7 @@ def _remove_others(fs: FileSystem, path: Path, kept: Path) -> None:
             if fs.exists(part):
                 _remove_files(fs, part, fs.names(part))
                 fs.remove_directory(part)
-        own = [each for each in fs.names(former) if each.startswith((IDENTITY, MISMATCH, OUTDATED))]
+        own = [name for name in fs.names(former) if name.startswith((IDENTITY, MISMATCH, OUTDATED))]
         _remove_files(fs, former, own)
         if not fs.names(former):  # Keep files that an operator put there.
             fs.remove_directory(former)

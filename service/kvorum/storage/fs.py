@@ -140,7 +140,10 @@ class OsReader:
         windows = self._windows
         window = windows[-1]
         if not window.start <= offset < window.end:
-            cached = next((one for one in windows if one.start <= offset < one.end), None)
+            cached = next(
+                (candidate for candidate in windows if candidate.start <= offset < candidate.end),
+                None,
+            )
             window = self._read_window(offset, size_bytes) if cached is None else cached
             windows.remove(window)
             windows.append(window)
@@ -150,7 +153,7 @@ class OsReader:
     def _read_window(self, offset: int, size_bytes: int) -> "_Window":
         """Read the file into a read-ahead buffer, from ``offset`` rounded down to the alignment."""
         before = offset % _ALIGNMENT
-        window = next((one for one in self._windows if one.end == offset), None)
+        window = next((cached for cached in self._windows if cached.end == offset), None)
         wanted = self._window_bytes
         if window is None:
             wanted = min(wanted, before + size_bytes)

@@ -102,7 +102,9 @@ class SegmentUsage:
 
     def highest_through(self, path: Path) -> Index:
         """Return the highest log index in the segment ``path`` and all earlier ones, or 0."""
-        return Index(max((one.highest for one in self._segments if one.path <= path), default=0))
+        return Index(
+            max((segment.highest for segment in self._segments if segment.path <= path), default=0)
+        )
 
     def start_segment(self, path: Path, size_bytes: int) -> None:
         """Track ``path`` as the current WAL segment, or update its size if it already is."""

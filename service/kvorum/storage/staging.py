@@ -47,7 +47,9 @@ def read_history(fs: FileSystem, path: Path) -> set[str]:
 
 
 def write_history(fs: FileSystem, path: Path, history: Iterable[str]) -> None:
-    write_file(fs, path / _HISTORY, "".join(f"{one}\n" for one in sorted(history)).encode())
+    write_file(
+        fs, path / _HISTORY, "".join(f"{cluster_id}\n" for cluster_id in sorted(history)).encode()
+    )
 
 
 @contextmanager

@@ -50,7 +50,7 @@ BACKUPS = (
     _mutant(
         "latest-users-ignores-descendants",
         "--latest-users ignores the users of related timelines, such as a restored cluster's",
-        Edit(Archive, "_latest_users", "one.ancestry & ancestry", "one is restored"),
+        Edit(Archive, "_latest_users", "timeline.ancestry & ancestry", "timeline is restored"),
     ),
     _mutant(
         "clock-step-not-detected",
@@ -70,7 +70,7 @@ BACKUPS = (
     _mutant(
         "status-skips-latest-state",
         "the backup status does not check that the latest state can be restored",
-        Edit(Archive, "problems", "sorted({one.end.prefix for one in timelines})", "()"),
+        Edit(Archive, "problems", "sorted({timeline.end.prefix for timeline in timelines})", "()"),
     ),
     _mutant(
         "restore-reuses-revisions",
@@ -85,6 +85,6 @@ BACKUPS = (
     _mutant(
         "gap-starts-timeline",
         "after a gap, a cluster is not matched to its own timeline",
-        Edit(timelines, "identify", "for one in reversed(own):", "for one in ():"),
+        Edit(timelines, "identify", "for name in reversed(own):", "for name in ():"),
     ),
 )

@@ -54,7 +54,7 @@ def compare(seed: int) -> None:
         recent = (2, 5000) if machine.level == NEWEST_LEVEL else (0, 0)
         stamp = Stamp(max(0, time_ms), 1000, 1000, revisions_max, 3, 4000, quota_bytes, *recent)
         commands = [command(random, f"{number}-{n}") for n in range(random.randint(0, 4))]
-        data = encode_batch([encode_command(each) for each in commands], stamp)
+        data = encode_batch([encode_command(command) for command in commands], stamp)
         log.append(Entry(Term(1), Index(number), EntryKind.COMMANDS, data))
         outcomes = machine.apply(number, data)
         oracle = Oracle(log)
