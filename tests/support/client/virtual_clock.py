@@ -35,6 +35,8 @@ import pytest
 
 from kvorum.client import leasing
 
+_LIMIT_S = 120.0
+"""The virtual time after which a test fails, as it would through pytest-timeout in real time."""
 _READ_S = 1e-6
 """The time that reading the clock takes, so that a loop which only polls it comes to an end."""
 
@@ -57,8 +59,10 @@ class VirtualClock:
     def __init__(self, flush_network: Callable[[], None]) -> None:
         self._flush_network = flush_network
         self._now_s = 1000.0
+        self._limit_s = self._now_s + _LIMIT_S
         self._waiters: list[_Waiter] = []
-        self._running: int | None = threading.get_ident()
+        self._test_thread = threading.get_ident()
+        self._running: int | None = self._test_thread
         self._spawned = 0  # The threads that have not exited yet.
         self._is_stopped = False
 
@@ -79,7 +83,9 @@ class VirtualClock:
         """
         if not self.controls_this_thread:
             return True
-        waiter = _Waiter(is_ready, math.inf if timeout_s is None else self._now_s + timeout_s)
+        deadline_s = math.inf if timeout_s is None else self._now_s + timeout_s
+        limit_s = self._limit_s if self._running == self._test_thread else math.inf
+        waiter = _Waiter(is_ready, min(deadline_s, limit_s))
         self._waiters.append(waiter)
         try:
             self._resume_next()
@@ -87,6 +93,9 @@ class VirtualClock:
         except BaseException:  # Ctrl-C or pytest-timeout, while another thread may be running.
             self.stop()
             raise
+        if self._now_s >= limit_s:
+            self._limit_s += _LIMIT_S  # For the cleanup.
+            pytest.fail(f"still waiting after {_LIMIT_S:.0f} s of virtual time")
         return self._is_stopped or bool(is_ready())
 
     def scheduled(self, work: Callable[..., object]) -> Callable[..., object]:
@@ -141,9 +150,7 @@ class VirtualClock:
                 self._running = None
                 waiter.resumed.put(None)
                 return
-            deadline_s = min(waiter.deadline_s for waiter in self._waiters)
-            assert deadline_s < math.inf, "deadlock: all threads wait, and none has a timeout"
-            self._now_s = deadline_s
+            self._now_s = min(waiter.deadline_s for waiter in self._waiters)
 
     def _first_ready(self) -> _Waiter | None:
         ready = (one for one in self._waiters if one.deadline_s <= self._now_s or one.is_ready())

@@ -11,7 +11,7 @@ from opentelemetry.sdk.trace.export import SimpleSpanProcessor
 from opentelemetry.sdk.trace.export.in_memory_span_exporter import InMemorySpanExporter
 from opentelemetry.trace import SpanKind, StatusCode
 
-from kvorum.client.errors import DeadlineExceeded, NotFound
+from kvorum.client.errors import NotFound, Unavailable
 from tests.support.client.scripted import (
     Handler,
     entered,
@@ -67,7 +67,7 @@ async def test_a_call_is_one_span_whatever_it_took(kind: str, traced: Traced) ->
     ("problem", "error", "error_type"),
     [
         ((404, "key-not-found"), NotFound, "key-not-found"),
-        ((503, "no-leader"), DeadlineExceeded, ""),
+        ((503, "no-leader"), Unavailable, "Unavailable"),
     ],
 )
 async def test_an_error_span_has_only_the_error_type(
@@ -77,11 +77,10 @@ async def test_an_error_span_has_only_the_error_type(
         return problem_response(*problem, "about secret-key")
 
     async with entered(traced.client(kind, node, timeout_s=0.1)) as client:
-        with pytest.raises(error) as caught:
+        with pytest.raises(error):
             await settled(client.get("secret-key"))
     span = traced.span()
-    # Unavailable, unless the machine stalled and the last attempt had no time left.
-    assert (span.attributes or {})["error.type"] == (error_type or type(caught.value).__name__)
+    assert (span.attributes or {})["error.type"] == error_type
     assert span.status.status_code is StatusCode.ERROR
     assert "secret" not in span.to_json()
 
