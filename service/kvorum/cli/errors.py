@@ -70,7 +70,11 @@ _CODES: tuple[tuple[type[ClientError], Exit], ...] = (
 )
 
 _MISSING = frozenset({"user name not found", "role name not found", "token not found"})
-"""Details of 409 responses that mean "not found". Nodes use 409 for these, as etcd does."""
+"""Details of `user-change-refused` responses that mean "not found", and so exit with code 3.
+
+The text has to be compared: nodes send the same status, type and fields for every rejected change
+of users. The first two are etcd's messages, which its client libraries also compare.
+"""
 
 CACERT_HINT = "Pass the CA certificate with --cacert FILE or KVORUM_CACERT."
 

@@ -236,7 +236,7 @@ _BY_STATUS: Mapping[int, type[ClientError]] = {
 }
 
 
-def error_for(response: Response, call: Call[Any]) -> ClientError:
+def error_for(response: Response) -> ClientError:
     """Return the exception for a final error response (4xx or 507)."""
     problem = parse_problem(response)
     if not problem.kind and response.status not in _BY_STATUS:
@@ -244,8 +244,6 @@ def error_for(response: Response, call: Call[Any]) -> ClientError:
             f"{response.endpoint} returned HTTP {response.status}: {problem.detail[:200]}",
             problem=problem,
         )
-    if "may have been applied and forgotten" in problem.detail:  # The request ID has expired.
-        return OutcomeUnknown(problem.detail, request_id=call.request_id, problem=problem)
     fallback = InvalidRequest if response.status < 500 else errors.Refused
     kind = _BY_KIND.get(problem.kind) or _BY_STATUS.get(response.status, fallback)
     return kind(problem.detail, problem=problem)
@@ -692,7 +690,7 @@ def _result(state: _RetryState[T], response: Response) -> T:
     try:
         if is_success:
             return call.read(response)
-        error = error_for(response, call)
+        error = error_for(response)
     except errors.UnexpectedAnswer as unexpected:
         error = unexpected
     is_from_proxy = error.problem is None or not error.problem.kind

@@ -339,13 +339,7 @@ def test_a_write_after_faults_is_unknown() -> None:
     assert caught.value.request_id == "mine"
 
 
-def test_an_expired_outcome_is_unknown_and_not_rejected() -> None:
-    detail = "an earlier attempt may have been applied and forgotten"
-    with pytest.raises(OutcomeUnknown):
-        Course().run(calls.put("k", 1), in_turn(BROKEN, problem(409, "conflict", detail=detail)))
-
-
-def test_other_conflicts_are_not_retried() -> None:
+def test_conflicts_are_not_retried() -> None:
     with pytest.raises(Conflict):
         Course().run(calls.put("k", 1), in_turn(problem(409, "conflict")))
 

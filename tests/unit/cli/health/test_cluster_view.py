@@ -24,7 +24,7 @@ def test_health_issues_of_other_releases_may_lack_a_member_or_be_of_an_unknown_k
 def test_a_404_falls_back_to_older_status_routes(code: int) -> None:
     call = status_call()
     body = b'{"type": "urn:kvorum:problem:unknown-route", "detail": "nothing here"}'
-    error = error_for(Response(code, {}, body), call)
+    error = error_for(Response(code, {}, body))
     assert call.on_error is not None
     if code == 404:
         assert call.on_error(error) is None
