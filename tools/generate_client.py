@@ -13,15 +13,24 @@ from tools.generated_files import ROOT, bring_up_to_date
 
 CLIENT = ROOT / "service" / "kvorum" / "client"
 MODULES = (
-    *("backup", "claims", "client", "cluster", "lease", "leases", "lifecycle", "recipes"),
-    *("shell", "streams", "users"),
+    "backup",
+    "claims",
+    "client",
+    "cluster",
+    "executor",
+    "lease",
+    "leases",
+    "lifecycle",
+    "recipes",
+    "streams",
+    "users",
 )
 
 _REPLACEMENTS = (
     (r"\basync (def|with|for)\b", r"\1"),
     (r"\bawait ", ""),
     (r" \| Awaitable\[T\]", ""),
-    (r"\bAwaitable\[bool\]", "bool"),
+    (r"\bAwaitable\[None\]", "None"),
     (r"\b__a(enter|exit|iter|next)__\b", r"__\1__"),
     (r"\bkvorum\.client\.aio\b", "kvorum.client.sync"),
     (r"\bAsyncClient\b", "Client"),

@@ -10,11 +10,11 @@ from msgspec import Struct
 from kvorum.backup.single import LAST_KEY, recent_backup
 from kvorum.backup.targets import Offer
 from kvorum.backup.timelines import Mark, Marks
-from kvorum.client import Client
 from kvorum.client.environment import ClientOptions
 from kvorum.client.errors import ClientError, Compacted, WrongCluster
 from kvorum.client.feeds import StreamInterrupted
 from kvorum.client.request import Call
+from kvorum.client.tool_client import ToolClient
 from kvorum.mvcc.changes import END, BatchHead, decode_frame
 from kvorum.util.reporting import ToolError
 
@@ -77,7 +77,7 @@ class RemoteCluster:
 
     def __init__(
         self,
-        connect: Callable[[ClientOptions], Client],
+        connect: Callable[[ClientOptions], ToolClient],
         options: Callable[[], ClientOptions],
         timeout_s: float | None,
     ) -> None:
@@ -98,7 +98,7 @@ class RemoteCluster:
                 holder, self._endpoint = self._endpoint, ""
                 if not holder or error.problem is None or error.problem.endpoint == holder:
                     raise
-            self._client._shell.router.served(holder)  # It may have been slow, and holds them.
+            self._client.executor.router.served(holder)  # It may have been slow, and holds them.
             return self._fetch(after, users_index)
 
     def backup(self) -> AbstractContextManager[Offer]:
@@ -137,7 +137,7 @@ class RemoteCluster:
             read_timeout_s=_POLL_TIMEOUT_S,
             prefers_leader=False,
         )
-        stream = self._client._shell.open(call, _POLL_TIMEOUT_S)
+        stream = self._client.executor.open(call, _POLL_TIMEOUT_S)
         try:
             with closing(stream):
                 content = b"".join(iter(stream.next_part, b""))

@@ -11,10 +11,10 @@ from kvorum.backup.age import Keys
 from kvorum.backup.files import SUFFIX
 from kvorum.backup.location import PREFIX, Names
 from kvorum.backup.targets import Content, Target, VerifyingStream, store_download
-from kvorum.client import Client
 from kvorum.client.calls import Range
 from kvorum.client.errors import ClientError
 from kvorum.client.sync.backup import Backup
+from kvorum.client.tool_client import ToolClient
 from kvorum.util.reporting import Reporter, ToolError, Unavailable
 
 LAST_KEY = "_backups/last"
@@ -26,14 +26,14 @@ _REST_S = 1.0
 
 
 @contextmanager
-def recent_backup(client: Client, timeout_s: float | None) -> Iterator[Backup]:
+def recent_backup(client: ToolClient, timeout_s: float | None) -> Iterator[Backup]:
     """Open the download of a backup that contains every write acknowledged so far.
 
     Any node can serve a backup, including one that lags. So read the current revision linearizably
     first (thesis §6.4), and reject older backups. Raises ClientError, or Unavailable if every
     node tried is lagging.
     """
-    present = client._shell.run(Range(prefix="_backups/", keys_only=True).page("", 1)).revision
+    present = client.executor.run(Range(prefix="_backups/", keys_only=True).page("", 1)).revision
     revision, endpoint = 0, ""
     for _ in range(_TRIES):
         with client.cluster.snapshot(timeout_s=timeout_s) as backup:
@@ -41,7 +41,7 @@ def recent_backup(client: Client, timeout_s: float | None) -> Iterator[Backup]:
             if revision >= present:
                 yield backup
                 return
-        client._shell.router.failed(endpoint, client._shell.clock(), _REST_S)
+        client.executor.router.failed(endpoint, client.executor.clock(), _REST_S)
     raise Unavailable(
         f"{endpoint} offers a backup at revision {revision}, but the cluster was at {present} "
         "when the backup started: the node is lagging (see `kvorum status`). To accept such a "
@@ -81,7 +81,11 @@ class Report(Struct, rename="camel"):
 
 
 def back_up(
-    client: Client, target: Target, options: BackupOptions, started: datetime, reporter: Reporter
+    client: ToolClient,
+    target: Target,
+    options: BackupOptions,
+    started: datetime,
+    reporter: Reporter,
 ) -> Report:
     """Store one backup. Raises ClientError or ToolError only if none was stored."""
     names, keep = Names(options.prefix), options.keep

@@ -25,14 +25,14 @@ from kvorum.cli.output import ConsoleReporter, json_block, json_line
 from kvorum.cli.parsers.node import FULL_EVERY_S, MAX_LAG_S
 from kvorum.cli.session import connect, options_of, reports_errors, with_client
 from kvorum.cli.signals import ENDING, Interrupted, graceful_termination, handling
-from kvorum.client import Client
 from kvorum.client.environment import ClientOptions, reread_token
+from kvorum.client.tool_client import ToolClient
 from kvorum.util.reporting import InvalidOption
 from kvorum.util.sizes import size_text
 
 
 @with_client
-def run_backup(client: Client, arguments: Namespace, console: Console) -> None:
+def run_backup(client: ToolClient, arguments: Namespace, console: Console) -> None:
     if arguments.max_lag or arguments.full_every or arguments.probe_port:
         raise InvalidOption("--max-lag, --full-every and --probe-port require --follow")
     options = BackupOptions(

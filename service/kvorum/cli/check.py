@@ -22,8 +22,9 @@ from kvorum.cli.node_metrics import FSYNC, LOOP_LAG, Histogram, NodeSample, samp
 from kvorum.cli.output import columns, json_block, printable
 from kvorum.cli.session import options_of, reports_errors
 from kvorum.cli.signals import graceful_termination
-from kvorum.client import AsyncClient, Client
+from kvorum.client import AsyncClient
 from kvorum.client.errors import ClientError
+from kvorum.client.tool_client import ToolClient
 from kvorum.storage.fs import File, FileSystem, OsFileSystem
 from kvorum.storage.segment import HEADER_BYTES, RECORDS_OFFSET, SEGMENT_BYTES
 from kvorum.util.reporting import InvalidOption, ToolError
@@ -523,7 +524,7 @@ async def _cluster(arguments: Namespace, plan: Plan, console: Console) -> Cluste
             console.warn(f"kvorum: measuring {_label(step)} …")
 
     options = options_of(arguments)
-    with Client(**options) as sampler:
+    with ToolClient(**options) as sampler:
         async with AsyncClient(**options) as client:
             sample = partial(sample_metrics, sampler, _SAMPLE_S)
             return await check_cluster(client, sample, plan, on_step)

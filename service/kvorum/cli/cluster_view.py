@@ -7,11 +7,12 @@ from typing import Any
 from msgspec import Struct, convert
 from msgspec.structs import replace
 
-from kvorum.client import Client, calls
+from kvorum.client import calls
 from kvorum.client.calls import reader
 from kvorum.client.errors import ClientError, NotSignedIn, PermissionDenied
 from kvorum.client.request import Call
 from kvorum.client.retry import Cause, causes_of
+from kvorum.client.tool_client import ToolClient
 from kvorum.schemas.health_issues import HealthIssue, check_cluster
 from kvorum.schemas.member_status import MemberStatusItem, MemberStoreItem
 
@@ -80,17 +81,17 @@ class Endpoint(Struct, frozen=True):
     cause: Cause = Cause.OTHER
 
 
-def take_sample(client: Client, timeout_s: float, names: Mapping[str, str]) -> list[Endpoint]:
+def take_sample(client: ToolClient, timeout_s: float, names: Mapping[str, str]) -> list[Endpoint]:
     """Query all endpoints concurrently, with ``timeout_s`` per request.
 
     ``names`` maps URLs to the nodes that responded there earlier. Raises NotSignedIn or
     PermissionDenied if no endpoint returns a status and one gave that error.
     """
-    shell = client._shell
+    executor = client.executor
     auth_errors: list[ClientError] = []
 
     def ask(url: str) -> Endpoint:
-        run = partial(shell.run, timeout_s=timeout_s, router=shell.status_router(url))
+        run = partial(executor.run, timeout_s=timeout_s, router=executor.status_router(url))
         try:
             status = run(status_call()) or _status_of_old_node(run)
         except ClientError as error:
@@ -102,7 +103,7 @@ def take_sample(client: Client, timeout_s: float, names: Mapping[str, str]) -> l
             return Endpoint(url, error=f"not a kvorum node: {error}")
         return Endpoint(url, status.node_id, status)
 
-    endpoints = list(shell.each(ask, shell.router.endpoints))
+    endpoints = list(executor.query_each(ask, executor.router.endpoints))
     if auth_errors and not any(each.status for each in endpoints):
         raise auth_errors[0]
     return endpoints

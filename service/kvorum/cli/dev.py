@@ -18,7 +18,7 @@ from collections.abc import Callable, Iterator, Mapping, Sequence
 from contextlib import AsyncExitStack, suppress
 from dataclasses import dataclass
 from pathlib import Path
-from typing import NamedTuple
+from typing import NamedTuple, Unpack
 
 from msgspec.structs import replace
 
@@ -402,18 +402,25 @@ class Leadership:
         client = self._clients.get(way)
         if client is None:
             client = _client(node, by_socket=way[1])
-            client._shell.limits = replace(client._shell.limits, one_round=True)
             self._clients[way] = await self._stack.enter_async_context(client)
         (status,) = await client.cluster.status(timeout_s=STATUS_TIMEOUT_S)
         return status
 
 
+class _StatusClient(AsyncClient):
+    """A client that gives up after one attempt, since its node may be starting or stopped."""
+
+    def __init__(self, **options: Unpack[ClientOptions]) -> None:
+        super().__init__(**options)
+        self._executor.limits = replace(self._executor.limits, one_round=True)
+
+
 def _client(node: NodePlan, *, by_socket: bool) -> AsyncClient:
     if by_socket:  # the admin socket never uses TLS
-        return AsyncClient(socket_file=socket_path(node.socket_file))
+        return _StatusClient(socket_file=socket_path(node.socket_file))
     file = node.password_file
     root = ClientOptions(user="root", password=first_line(file)) if file else ClientOptions()
-    return AsyncClient(**root | ClientOptions(endpoints=[node.url], ca_file=node.ca_file))
+    return _StatusClient(**root | ClientOptions(endpoints=[node.url], ca_file=node.ca_file))
 
 
 # --- Welcome message -------------------------------------------------------------------------

@@ -14,8 +14,8 @@ from kvorum.cli.parsers.common import load
 from kvorum.cli.parsers.data import Everything
 from kvorum.cli.session import with_client
 from kvorum.cli.signals import graceful_termination
-from kvorum.client import Client
 from kvorum.client.errors import PermissionDenied
+from kvorum.client.tool_client import ToolClient
 from kvorum.storage.new_file import gathered
 from kvorum.util.reporting import InvalidOption
 
@@ -28,7 +28,7 @@ PAGE_S = 60.0
 
 
 @with_client
-def run_export(client: Client, arguments: Namespace, console: Console) -> int:
+def run_export(client: ToolClient, arguments: Namespace, console: Console) -> int:
     """Export keys. Exit with code 1 if any were skipped because they are not valid UTF-8."""
     chosen = arguments.until, arguments.until_revision, arguments.chain, *arguments.identity
     if arguments.source is None and any(one is not None for one in chosen):
@@ -60,7 +60,7 @@ def run_export(client: Client, arguments: Namespace, console: Console) -> int:
     return Exit.FAILED if export.skipped.not_utf8 else Exit.DONE
 
 
-def _listing(client: Client, arguments: Namespace, console: Console) -> Listing:
+def _listing(client: ToolClient, arguments: Namespace, console: Console) -> Listing:
     if arguments.source is not None:
         from kvorum.cli.point_in_time import keys_of  # noqa: PLC0415  # not in kvorum-client
 

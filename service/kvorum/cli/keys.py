@@ -27,7 +27,6 @@ from kvorum.cli.output import (
 from kvorum.cli.session import warn_of_replay, with_client
 from kvorum.cli.signals import graceful_termination
 from kvorum.cli.values import from_word, given, new_value, read_file, text_of, warn_of_file
-from kvorum.client import Client
 from kvorum.client.calls import read_call, reader
 from kvorum.client.errors import (
     ClientError,
@@ -38,6 +37,7 @@ from kvorum.client.errors import (
 )
 from kvorum.client.model import Event, KeyValue, Written
 from kvorum.client.request import WireKeyValue
+from kvorum.client.tool_client import ToolClient
 from kvorum.util.reporting import InvalidOption
 from kvorum.util.text import prefix_end
 
@@ -59,7 +59,7 @@ def prefix_hint(key: str) -> str:
 
 
 @with_client
-def run_put(client: Client, arguments: Namespace, console: Console) -> None:
+def run_put(client: ToolClient, arguments: Namespace, console: Console) -> None:
     value = given(arguments, console)
     written = client.put(
         arguments.key,
@@ -76,7 +76,7 @@ def run_put(client: Client, arguments: Namespace, console: Console) -> None:
 
 
 @with_client
-def run_cas(client: Client, arguments: Namespace, console: Console) -> None:
+def run_cas(client: ToolClient, arguments: Namespace, console: Console) -> None:
     if (arguments.value is None) == (arguments.file is None):
         raise InvalidOption("give exactly one of NEW or --file FILE")
     expected = Raw(from_word(arguments.expected, arguments))
@@ -97,7 +97,7 @@ def run_cas(client: Client, arguments: Namespace, console: Console) -> None:
 
 
 @with_client
-def run_increment(client: Client, arguments: Namespace, console: Console) -> None:
+def run_increment(client: ToolClient, arguments: Namespace, console: Console) -> None:
     value = client.increment(
         arguments.key, arguments.by, ttl_s=arguments.ttl, request_id=arguments.request_id
     )
@@ -134,7 +134,7 @@ def _before(item: KeyValue | None) -> str:
 
 
 @with_client
-def run_del(client: Client, arguments: Namespace, console: Console) -> int:
+def run_del(client: ToolClient, arguments: Namespace, console: Console) -> int:
     is_range = (arguments.prefix, arguments.start, arguments.end) != (None, None, None)
     if (bool(arguments.keys) + is_range + arguments.all) != 1:
         raise InvalidOption(
@@ -157,7 +157,7 @@ def run_del(client: Client, arguments: Namespace, console: Console) -> int:
     return _delete_range(client, arguments, console)
 
 
-def _delete_each(client: Client, arguments: Namespace, console: Console) -> int:
+def _delete_each(client: ToolClient, arguments: Namespace, console: Console) -> int:
     """Delete keys one by one, continuing after a missing key or an output error."""
     code: int = Exit.DONE
     deleted = 0
@@ -201,7 +201,7 @@ def _retry_hint(key: str, error: ClientError) -> str:
     return f"Retry with {printable(key)} and the keys after it."
 
 
-def _delete_range(client: Client, arguments: Namespace, console: Console) -> int:
+def _delete_range(client: ToolClient, arguments: Namespace, console: Console) -> int:
     range_ = {
         "prefix": arguments.prefix,
         "start": arguments.start,
@@ -262,7 +262,7 @@ class _Level(Struct):
     cursor: str = ""
 
 
-def show_level(client: Client, arguments: Namespace, console: Console) -> None:
+def show_level(client: ToolClient, arguments: Namespace, console: Console) -> None:
     chosen = (arguments.start, arguments.end, arguments.revision)
     if chosen != (None, None, None) or arguments.reverse:
         raise InvalidOption("--folders can be combined only with PREFIX, --limit and --stale")
@@ -283,7 +283,7 @@ def say_key(key: str, arguments: Namespace, console: Console) -> None:
     console.say(key if is_plain or arguments.output == "raw" else printable(key))
 
 
-def _visible_names(client: Client, arguments: Namespace, console: Console) -> Iterator[Named]:
+def _visible_names(client: ToolClient, arguments: Namespace, console: Console) -> Iterator[Named]:
     """List one level. If that is denied, build it from the keys that the caller may read."""
     prefix, names = arguments.prefix or "", _names(client, arguments)
     try:
@@ -304,12 +304,12 @@ def _visible_names(client: Client, arguments: Namespace, console: Console) -> It
         yield from names
 
 
-def _names(client: Client, arguments: Namespace) -> Iterator[Named]:
+def _names(client: ToolClient, arguments: Namespace) -> Iterator[Named]:
     begin = ("prefix", arguments.prefix or "")
     while True:
         query = (("delimiter", "/"), ("keysOnly", "true"), begin)
         call = read_call("range", "/keys", reader(_Level), query, stale=arguments.stale)
-        level = client._shell.run(call)
+        level = client.executor.run(call)
         keys = ((item.key, as_fields(item.item())) for item in level.items)
         folders = ((one.prefix, {"prefix": one.prefix, "keys": one.keys}) for one in level.folders)
         yield from merge(keys, folders, key=itemgetter(0))
@@ -330,7 +330,7 @@ _HEADINGS = ("KEY", "VERSION", "CREATED", "CHANGED", "LEASE", "VALUE")
 
 
 @with_client
-def run_get(client: Client, arguments: Namespace, console: Console) -> None:
+def run_get(client: ToolClient, arguments: Namespace, console: Console) -> None:
     if (arguments.key is None) == (arguments.prefix is None):
         raise InvalidOption("give either a KEY or --prefix PREFIX")
     if arguments.prefix is not None:
@@ -351,7 +351,7 @@ def run_get(client: Client, arguments: Namespace, console: Console) -> None:
             _show_value(item, console)
 
 
-def _get_range(client: Client, arguments: Namespace, console: Console) -> None:
+def _get_range(client: ToolClient, arguments: Namespace, console: Console) -> None:
     """Print all keys with a prefix, read at one revision. An empty result is not an error."""
     if arguments.output == "raw":
         raise InvalidOption("-o raw requires a single KEY")
@@ -387,7 +387,7 @@ def _show_value(item: KeyValue, console: Console) -> None:
 
 
 @with_client
-def run_ls(client: Client, arguments: Namespace, console: Console) -> None:
+def run_ls(client: ToolClient, arguments: Namespace, console: Console) -> None:
     if arguments.same_prefix is not None:
         if arguments.prefix is not None:
             raise InvalidOption("give PREFIX as an argument or with --prefix, not both")
@@ -407,7 +407,7 @@ def run_ls(client: Client, arguments: Namespace, console: Console) -> None:
 
 
 def own_ranges(
-    client: Client,
+    client: ToolClient,
     denied: PermissionDenied,
     arguments: Namespace,
     console: Console,
@@ -441,7 +441,9 @@ def end_of_prefix(prefix: str) -> str:
     return prefix_end(prefix) or _AFTER_ALL
 
 
-def _list(client: Client, ranges: list[KeySpan], arguments: Namespace, console: Console) -> None:
+def _list(
+    client: ToolClient, ranges: list[KeySpan], arguments: Namespace, console: Console
+) -> None:
     revision, stale = arguments.revision or 0, arguments.stale
     if arguments.count:
         found = sum(
@@ -494,7 +496,7 @@ def _show_table(items: Iterator[KeyValue], console: Console) -> None:
 
 
 @with_client
-def run_watch(client: Client, arguments: Namespace, console: Console) -> None:
+def run_watch(client: ToolClient, arguments: Namespace, console: Console) -> None:
     choices = (arguments.key, arguments.prefix, arguments.start or arguments.end)
     if sum(choice is not None for choice in choices) != 1:
         raise InvalidOption("give exactly one of: KEY, --prefix, or --start and --end")
@@ -506,7 +508,7 @@ def run_watch(client: Client, arguments: Namespace, console: Console) -> None:
             console.flush()
 
 
-def _warn_if_missing(client: Client, key: str, hint: str, console: Console) -> None:
+def _warn_if_missing(client: ToolClient, key: str, hint: str, console: Console) -> None:
     """Warn if a watched key that looks like a prefix does not exist: it may never change."""
     try:
         client.get(key, stale=True)
@@ -514,7 +516,7 @@ def _warn_if_missing(client: Client, key: str, hint: str, console: Console) -> N
         console.warn(f"kvorum: key {printable(key)} does not exist yet\n  {hint}")
 
 
-def _events(client: Client, arguments: Namespace) -> Iterator[tuple[int, Event]]:
+def _events(client: ToolClient, arguments: Namespace) -> Iterator[tuple[int, Event]]:
     types = arguments.types or ("put", "delete")
     with client.watch(
         arguments.key,
@@ -553,7 +555,7 @@ def _show(revision: int, event: Event, arguments: Namespace, console: Console) -
 
 
 @with_client
-def run_compact(client: Client, arguments: Namespace, console: Console) -> None:
+def run_compact(client: ToolClient, arguments: Namespace, console: Console) -> None:
     oldest = client.cluster.compact(
         arguments.revision, keep_revisions=arguments.keep, request_id=arguments.request_id
     )

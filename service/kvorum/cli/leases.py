@@ -20,12 +20,12 @@ from kvorum.cli.keys import own_ranges
 from kvorum.cli.output import InterruptibleEvent, columns, counted, json_block, json_line, printable
 from kvorum.cli.session import with_client
 from kvorum.cli.values import from_word
-from kvorum.client import Client
 from kvorum.client.calls import Kind, queue_key
 from kvorum.client.errors import ClientError, DeadlineExceeded, LeaseNotFound, PermissionDenied
 from kvorum.client.leasing import Keeper, is_transient, lease_clock, process_name, semaphore_queue
 from kvorum.client.model import Claim, LeaseInfo
 from kvorum.client.sync.connections import Lost
+from kvorum.client.tool_client import ToolClient
 from kvorum.util.reporting import InvalidOption, ToolError
 
 
@@ -39,7 +39,7 @@ def reason_of(lost: Lost) -> str:
 
 
 @with_client
-def run_elect(client: Client, arguments: Namespace, console: Console) -> None:
+def run_elect(client: ToolClient, arguments: Namespace, console: Console) -> None:
     if arguments.value is not None and (arguments.observe or arguments.leader):
         raise InvalidOption("VALUE cannot be combined with --leader or --observe")
     if arguments.leader:
@@ -73,7 +73,7 @@ def _claim_fields(claim: Claim) -> dict[str, object]:
     return {"lease": claim.lease, "token": claim.token, "value": claim.value}
 
 
-def _lead(client: Client, arguments: Namespace, console: Console) -> NoReturn:
+def _lead(client: ToolClient, arguments: Namespace, console: Console) -> NoReturn:
     """Campaign, then stay leader until a signal arrives or leadership is lost."""
     lost = InterruptibleEvent()
     word = arguments.value
@@ -103,7 +103,7 @@ _OVERDUE_S = 1.0
 
 
 @with_client
-def run_grant(client: Client, arguments: Namespace, console: Console) -> None:
+def run_grant(client: ToolClient, arguments: Namespace, console: Console) -> None:
     lease = client.leases.grant(
         arguments.ttl, lease_id=arguments.id, request_id=arguments.request_id
     )
@@ -116,7 +116,7 @@ def run_grant(client: Client, arguments: Namespace, console: Console) -> None:
 
 
 @with_client
-def run_keepalive(client: Client, arguments: Namespace, console: Console) -> None:
+def run_keepalive(client: ToolClient, arguments: Namespace, console: Console) -> None:
     if not arguments.forever:
         _show_renewed(client.leases.keep_alive(arguments.id), arguments, console)
         return
@@ -128,7 +128,7 @@ def run_keepalive(client: Client, arguments: Namespace, console: Console) -> Non
                 _revoke_last(client, arguments, console)
 
 
-def _revoke_last(client: Client, arguments: Namespace, console: Console) -> None:
+def _revoke_last(client: ToolClient, arguments: Namespace, console: Console) -> None:
     """Revoke the lease on exit. Only warn on failure, so that the original error is not hidden."""
     try:
         client.leases.revoke(arguments.id)
@@ -140,7 +140,7 @@ def _revoke_last(client: Client, arguments: Namespace, console: Console) -> None
         )
 
 
-def _keep_alive(client: Client, arguments: Namespace, console: Console) -> None:
+def _keep_alive(client: ToolClient, arguments: Namespace, console: Console) -> None:
     """Renew a lease until a signal arrives or the cluster reports that it has expired.
 
     Rejected tokens and server errors are retried until the TTL passes. Outages are retried forever.
@@ -151,7 +151,7 @@ def _keep_alive(client: Client, arguments: Namespace, console: Console) -> None:
     _show_renewed(lease, arguments, console)
     while not never.wait(keeper.pause_s(lease_clock()) or _OVERDUE_S):
         sent_s = lease_clock()
-        timeout_s = min(client._shell.limits.timeout_s, keeper.remaining_s(sent_s) or math.inf)
+        timeout_s = min(client.executor.limits.timeout_s, keeper.remaining_s(sent_s) or math.inf)
         try:
             lease = client.leases.keep_alive(arguments.id, timeout_s=timeout_s)
         except ClientError as error:
@@ -175,7 +175,7 @@ def _show_renewed(lease: LeaseInfo, arguments: Namespace, console: Console) -> N
 
 
 @with_client
-def run_revoke(client: Client, arguments: Namespace, console: Console) -> None:
+def run_revoke(client: ToolClient, arguments: Namespace, console: Console) -> None:
     deleted = client.leases.revoke(arguments.id, request_id=arguments.request_id)
     console.print_result(
         arguments.output,
@@ -186,7 +186,7 @@ def run_revoke(client: Client, arguments: Namespace, console: Console) -> None:
 
 
 @with_client
-def run_list(client: Client, arguments: Namespace, console: Console) -> None:
+def run_list(client: ToolClient, arguments: Namespace, console: Console) -> None:
     leases = _visible_leases(client, arguments, console)
     match arguments.output:
         case "json":
@@ -199,7 +199,9 @@ def run_list(client: Client, arguments: Namespace, console: Console) -> None:
             console.say("\n".join(columns([_HEADINGS, *map(_row, leases)])))
 
 
-def _visible_leases(client: Client, arguments: Namespace, console: Console) -> Iterator[LeaseInfo]:
+def _visible_leases(
+    client: ToolClient, arguments: Namespace, console: Console
+) -> Iterator[LeaseInfo]:
     """List all leases. If that is denied, list those of the keys that the caller may read."""
     leases = iter(client.leases.list())
     try:
@@ -218,7 +220,7 @@ def _visible_leases(client: Client, arguments: Namespace, console: Console) -> I
 
 
 @with_client
-def run_show(client: Client, arguments: Namespace, console: Console) -> None:
+def run_show(client: ToolClient, arguments: Namespace, console: Console) -> None:
     lease = client.leases.show(arguments.id, keys=True)
     match arguments.output:
         case "json":
@@ -252,7 +254,7 @@ def _seconds(seconds: float) -> str:
 
 
 @with_client
-def run_lock(client: Client, arguments: Namespace, console: Console) -> int:
+def run_lock(client: ToolClient, arguments: Namespace, console: Console) -> int:
     if arguments.show:
         return _show_holder(client, arguments, console)
     lock_run = LockRun(client, arguments, console)
@@ -263,7 +265,7 @@ def run_lock(client: Client, arguments: Namespace, console: Console) -> int:
             return lock_run.run()
 
 
-def _show_holder(client: Client, arguments: Namespace, console: Console) -> int:
+def _show_holder(client: ToolClient, arguments: Namespace, console: Console) -> int:
     if arguments.command_line:
         raise InvalidOption("--show cannot be combined with a COMMAND")
     queue = client.locks.show(arguments.name)
@@ -291,7 +293,7 @@ def _show_holder(client: Client, arguments: Namespace, console: Console) -> int:
     return Exit.DONE
 
 
-def _semaphore_entries(client: Client, name: str) -> list[Claim]:
+def _semaphore_entries(client: ToolClient, name: str) -> list[Claim]:
     """Return the holders and waiters of the semaphore with this name, in order."""
     try:
         return semaphore_queue(client.range(prefix=f"{queue_key(Kind.SEMAPHORE, name)}/"))
@@ -304,7 +306,7 @@ def _described(claim: Claim) -> str:
     return f"lease {claim.lease} with token {claim.token}{who}"
 
 
-def _report_holder(client: Client, arguments: Namespace, console: Console) -> None:
+def _report_holder(client: ToolClient, arguments: Namespace, console: Console) -> None:
     """Print which lease holds the requested lock, if it is held and stderr is a terminal.
 
     This also fails early if the cluster is unreachable, where acquiring the lock would wait
@@ -325,7 +327,7 @@ class LockRun:
     :meth:`lose` is called from a different thread than :meth:`run`.
     """
 
-    def __init__(self, client: Client, arguments: Namespace, console: Console) -> None:
+    def __init__(self, client: ToolClient, arguments: Namespace, console: Console) -> None:
         self.lock = client.lock(
             arguments.name,
             ttl_s=arguments.ttl,

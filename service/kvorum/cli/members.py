@@ -7,19 +7,19 @@ from dataclasses import dataclass, replace
 from typing import TypeVar
 
 import msgspec
-from msgspec import structs
 
 from kvorum.cli.console import Console
 from kvorum.cli.errors import CACERT_HINT, endpoint_failure, has_unknown_ca, hint_of
 from kvorum.cli.output import columns
 from kvorum.cli.session import Run, options_of, reports_errors
-from kvorum.client import Client, calls
+from kvorum.client import calls
 from kvorum.client.cluster_tag import KnownCluster
 from kvorum.client.environment import ClientOptions
 from kvorum.client.errors import ClientError, DeadlineExceeded, OutcomeUnknown
 from kvorum.client.model import Member, Members
 from kvorum.client.request import Call
 from kvorum.client.retry import Cause, causes_of, single_endpoint_router
+from kvorum.client.tool_client import ToolClient
 from kvorum.rollout.plan import voters_of
 from kvorum.util.addresses import split_address
 from kvorum.util.reporting import ToolError, Unavailable, UnknownOutcome
@@ -58,27 +58,27 @@ class Cluster:
     def ask(self, call: Call[T]) -> T:
         """Send a request and return the first successful response."""
         with self._client(_CHANGE_S if call.is_write else _READ_S) as client:
-            return client._shell.run(call)
+            return client.executor.run(call)
 
     def members(self) -> tuple[bytes, Members]:
         """Return the member list from the leader if it is an endpoint, else the first response."""
         call = _with_body(calls.members())
         with self._client(_READ_S) as client:
-            first = client._shell.run(call)
+            first = client.executor.run(call)
             if first[1].is_leader:
                 return first
-            router = client._shell.router
+            router = client.executor.router
             endpoints, current = router.endpoints, router.endpoints.index(router.current)
             for endpoint in endpoints[current + 1 :]:  # the earlier ones have failed
                 with suppress(ClientError):
                     only = single_endpoint_router(endpoint, router.cluster)
-                    other = client._shell.run(call, router=only)
+                    other = client.executor.run(call, router=only)
                     if other[1].is_leader:
                         return other
         return first
 
     @contextmanager
-    def _client(self, limit_s: float) -> Iterator[Client]:
+    def _client(self, limit_s: float) -> Iterator[ToolClient]:
         limit_s = self.timeout_s or limit_s
         limits = ClientOptions(
             timeout_s=limit_s * len(self.options["endpoints"]),
@@ -86,9 +86,8 @@ class Cluster:
             attempt_timeout_s=limit_s,
         )
         try:
-            with Client(**self.options | limits) as client:
-                client._shell.limits = structs.replace(client._shell.limits, one_round=True)
-                router = client._shell.router
+            with ToolClient(one_round=True, **self.options | limits) as client:
+                router = client.executor.router
                 router.cluster = self.known = self.known or router.cluster
                 yield client
         except ClientError as error:

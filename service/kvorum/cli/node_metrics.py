@@ -8,9 +8,10 @@ from time import time
 from msgspec import Struct
 from prometheus_client.parser import text_string_to_metric_families
 
-from kvorum.client import Client, calls
+from kvorum.client import calls
 from kvorum.client.errors import ClientError
 from kvorum.client.request import Call, Response
+from kvorum.client.tool_client import ToolClient
 
 FSYNC = "kvorum_wal_fsync_duration_seconds"
 LOOP_LAG = "kvorum_event_loop_lag_seconds"
@@ -82,12 +83,12 @@ class NodeSample(Struct, frozen=True):
     error: str = ""
 
 
-def sample_metrics(client: Client, timeout_s: float) -> list[NodeSample]:
+def sample_metrics(client: ToolClient, timeout_s: float) -> list[NodeSample]:
     """Query all endpoints concurrently, with ``timeout_s`` per request."""
-    shell = client._shell
+    executor = client.executor
 
     def ask(url: str) -> NodeSample:
-        run = partial(shell.run, timeout_s=timeout_s, router=shell.status_router(url))
+        run = partial(executor.run, timeout_s=timeout_s, router=executor.status_router(url))
         try:
             node = run(calls.node_status())
             return NodeSample(url, node.info.get("nodeId", ""), node.is_leader, run(METRICS))
@@ -96,4 +97,4 @@ def sample_metrics(client: Client, timeout_s: float) -> list[NodeSample]:
         except ValueError as error:
             return NodeSample(url, error=f"not a kvorum node: {error}")
 
-    return list(shell.each(ask, shell.router.endpoints))
+    return list(executor.query_each(ask, executor.router.endpoints))

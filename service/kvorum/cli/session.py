@@ -1,18 +1,17 @@
 """Decorators that give a command a client and turn its errors into exit codes."""
 
+import math
 from argparse import Namespace
 from collections.abc import Callable
 from functools import wraps
 
-from msgspec.structs import replace
-
 from kvorum.cli.console import Console, Exit
 from kvorum.cli.credentials import credentials_of
 from kvorum.cli.errors import report
-from kvorum.client import Client
 from kvorum.client.environment import ClientOptions
 from kvorum.client.errors import ClientError
 from kvorum.client.model import RangeDeleted, TxnResult, Written
+from kvorum.client.tool_client import ToolClient
 from kvorum.errors import ConfigurationError, KvorumError
 from kvorum.util.reporting import InvalidOption, ToolError
 
@@ -25,15 +24,12 @@ UNREACHED_S = 3.0
 Run = Callable[[Namespace, Console], int]
 
 
-def connect(arguments: Namespace, options: ClientOptions) -> Client:
+def connect(arguments: Namespace, options: ClientOptions) -> ToolClient:
     """Create a client that, without --timeout, gives up early if no endpoint is reachable."""
-    client = Client(**options)
-    if arguments.timeout is None:
-        client._shell.limits = replace(client._shell.limits, unreached_s=UNREACHED_S)
-    return client
+    return ToolClient(unreached_s=UNREACHED_S if arguments.timeout is None else math.inf, **options)
 
 
-def with_client(work: Callable[[Client, Namespace, Console], int | None]) -> Run:
+def with_client(work: Callable[[ToolClient, Namespace, Console], int | None]) -> Run:
     """Decorate a command so that it receives a connected client and its errors are reported."""
 
     @wraps(work)

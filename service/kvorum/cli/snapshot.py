@@ -18,11 +18,12 @@ from kvorum.cli.errors import CommandFailed, is_unreachable
 from kvorum.cli.output import ConsoleReporter, columns, json_block, progress
 from kvorum.cli.session import with_client
 from kvorum.cli.signals import graceful_termination
-from kvorum.client import Client, calls
+from kvorum.client import calls
 from kvorum.client.errors import ClientError, DeadlineExceeded
 from kvorum.client.feeds import BACKUP_START_TIMEOUT_S
 from kvorum.client.retry import Cause, causes_of, single_endpoint_router
 from kvorum.client.sync.backup import Backup as SavedBackup
+from kvorum.client.tool_client import ToolClient
 from kvorum.errors import SnapshotDamaged
 from kvorum.mvcc.snapshot import decode_head
 from kvorum.restore.load import Backup, reporting
@@ -51,7 +52,7 @@ class Saved(Struct, frozen=True, rename="camel"):
 
 
 @with_client
-def run_save(client: Client, arguments: Namespace, console: Console) -> None:
+def run_save(client: ToolClient, arguments: Namespace, console: Console) -> None:
     given = Path(arguments.file)
     if arguments.file.endswith("/") and not given.is_dir():
         raise ToolError(f"{given} is not a directory: create it, or mount a volume there")
@@ -91,7 +92,9 @@ def run_save(client: Client, arguments: Namespace, console: Console) -> None:
 
 
 @contextmanager
-def _download(client: Client, timeout_s: float | None, console: Console) -> Iterator[SavedBackup]:
+def _download(
+    client: ToolClient, timeout_s: float | None, console: Console
+) -> Iterator[SavedBackup]:
     """Open a backup download. Without a leader, fall back to a node's possibly stale state."""
     _avoid_unresponsive(client, timeout_s or BACKUP_START_TIMEOUT_S)
     with ExitStack() as stack:
@@ -115,37 +118,37 @@ def _download(client: Client, timeout_s: float | None, console: Console) -> Iter
         yield backup
 
 
-def _avoid_unresponsive(client: Client, timeout_s: float) -> None:
+def _avoid_unresponsive(client: ToolClient, timeout_s: float) -> None:
     """Probe all endpoints, and make the client avoid those that do not respond.
 
     A backup can take minutes to start, so a frozen node would otherwise block for that long. If
     none responds, wait for one as long as for the backup.
     """
-    shell, probe_s = client._shell, min(timeout_s, _PROBE_S)
+    executor, probe_s = client.executor, min(timeout_s, _PROBE_S)
 
     def is_silent(endpoint: str) -> bool:
         try:
-            shell.run(calls.node_status(), probe_s, router=single_endpoint_router(endpoint))
+            executor.run(calls.node_status(), probe_s, router=single_endpoint_router(endpoint))
         except DeadlineExceeded as error:
             return Cause.BUSY not in causes_of(error).values()
         except ClientError:
             pass  # an error response also shows that the node is alive
         return False
 
-    usual, endpoints = shell.limits, shell.router.endpoints
-    shell.limits = structs.replace(usual, one_round=True)
-    probes = zip(endpoints, shell.each(is_silent, endpoints), strict=True)
-    shell.limits = usual
+    usual, endpoints = executor.limits, executor.router.endpoints
+    executor.limits = structs.replace(usual, one_round=True)
+    probes = zip(endpoints, executor.query_each(is_silent, endpoints), strict=True)
+    executor.limits = usual
     silent = [endpoint for endpoint, is_so in probes if is_so]
     if len(silent) == len(endpoints):
         try:
-            shell.run(replace(calls.node_status(), first_byte_s=timeout_s))
+            executor.run(replace(calls.node_status(), first_byte_s=timeout_s))
         except DeadlineExceeded as error:
             if Cause.BUSY not in causes_of(error).values():
                 raise
         return
     for endpoint in silent:
-        shell.router.failed(endpoint, shell.clock(), BACKUP_START_TIMEOUT_S)
+        executor.router.failed(endpoint, executor.clock(), BACKUP_START_TIMEOUT_S)
 
 
 def _check_destination(path: Path, *, force: bool) -> None:

@@ -18,8 +18,8 @@ from kvorum.cli.errors import endpoint_failure
 from kvorum.cli.live import BOLD, PLAIN, RED, YELLOW, Line, show_live
 from kvorum.cli.output import columns, counted, json_block, printable
 from kvorum.cli.session import with_client
-from kvorum.client import Client
 from kvorum.client.retry import Cause
+from kvorum.client.tool_client import ToolClient
 from kvorum.schemas.health_issues import (
     HEALTHY,
     Health,
@@ -403,7 +403,7 @@ _TIMEOUT_S = 2.0
 
 
 @with_client
-def run_status(client: Client, arguments: Namespace, console: Console) -> int:
+def run_status(client: ToolClient, arguments: Namespace, console: Console) -> int:
     timeout_s = arguments.timeout or _TIMEOUT_S
     if console.stdout.isatty() and not arguments.once and arguments.output in (None, "table"):
         return _follow(client, timeout_s, arguments.interval, console)
@@ -419,7 +419,7 @@ def exit_of(overview: Overview) -> Exit:
     return Exit.CONFLICT if overview.issues else Exit.DONE
 
 
-def _follow(client: Client, timeout_s: float, interval_s: float, console: Console) -> int:
+def _follow(client: ToolClient, timeout_s: float, interval_s: float, console: Console) -> int:
     """Refresh the table until the user quits, and return the exit code for the last sample."""
     endpoints = take_sample(client, timeout_s, {})
 

@@ -13,10 +13,10 @@ from kvorum.cli.console import Console
 from kvorum.cli.live import BOLD, PLAIN, Line, show_live
 from kvorum.cli.output import columns, json_block, printable, shortened, width_of
 from kvorum.cli.session import with_client
-from kvorum.client import Client
 from kvorum.client.calls import reader
 from kvorum.client.errors import ClientError
 from kvorum.client.request import Call
+from kvorum.client.tool_client import ToolClient
 from kvorum.schemas.load_report import ROWS_MAX, ClusterLoad, LoadItem, LoadRates
 from kvorum.util.reporting import ToolError
 from kvorum.util.sizes import size_text
@@ -39,7 +39,7 @@ _LINES_PER_TABLE = 2
 _OTHER_LINES = 5
 
 
-def _fetch(client: Client, arguments: Namespace) -> ClusterLoad:
+def _fetch(client: ToolClient, arguments: Namespace) -> ClusterLoad:
     def on_error(error: ClientError) -> NoReturn:
         if error.status == 404:
             raise ToolError("this node's release does not report load; upgrade it, or use another")
@@ -50,7 +50,7 @@ def _fetch(client: Client, arguments: Namespace) -> ClusterLoad:
     call = Call(
         "load", "GET", "/cluster/load", read, query, prefers_leader=False, on_error=on_error
     )
-    load = client._shell.run(call)
+    load = client.executor.run(call)
     lists = (
         sorted(rows, key=_ORDERS[arguments.sort], reverse=True)[: arguments.limit]
         for rows in (load.clients, load.prefixes, load.keys)
@@ -157,7 +157,7 @@ def render(load: ClusterLoad, by: str | None, size: tuple[int, int] | None = Non
 
 
 @with_client
-def run_top(client: Client, arguments: Namespace, console: Console) -> None:
+def run_top(client: ToolClient, arguments: Namespace, console: Console) -> None:
     load = _fetch(client, arguments)
     if console.stdout.isatty() and not arguments.once and arguments.output in (None, "table"):
         _follow(client, load, arguments, console)
@@ -167,7 +167,7 @@ def run_top(client: Client, arguments: Namespace, console: Console) -> None:
         console.say("\n".join(render(load, arguments.by)))
 
 
-def _follow(client: Client, load: ClusterLoad, arguments: Namespace, console: Console) -> None:
+def _follow(client: ToolClient, load: ClusterLoad, arguments: Namespace, console: Console) -> None:
     """Refresh the tables until the user quits. An overloaded cluster may miss some refreshes."""
     problem = ""
 

@@ -11,9 +11,9 @@ from kvorum.cli.console import Console
 from kvorum.cli.keys import end_of_prefix, own_ranges
 from kvorum.cli.output import columns, printable
 from kvorum.cli.session import with_client
-from kvorum.client import Client
 from kvorum.client.calls import read_call, reader
 from kvorum.client.errors import ClientError, PermissionDenied
+from kvorum.client.tool_client import ToolClient
 from kvorum.util.reporting import ToolError
 from kvorum.util.sizes import size_text
 
@@ -35,7 +35,7 @@ class _Usage(Struct):
 
 
 @with_client
-def run_du(client: Client, arguments: Namespace, console: Console) -> None:
+def run_du(client: ToolClient, arguments: Namespace, console: Console) -> None:
     try:
         usage = _measure(client, arguments, prefix=arguments.prefix)
     except PermissionDenied as denied:
@@ -57,13 +57,13 @@ def run_du(client: Client, arguments: Namespace, console: Console) -> None:
         console.say(line)
 
 
-def _measure(client: Client, arguments: Namespace, **selection: str | None) -> _Usage:
+def _measure(client: ToolClient, arguments: Namespace, **selection: str | None) -> _Usage:
     given = ((name, value) for name, value in selection.items() if value is not None)
     query = (*given, ("limit", str(arguments.limit)))
     call = read_call("du", "/usage", reader(_Usage), query, stale=arguments.stale)
     scan_s = SCAN_S if arguments.timeout is None else float(arguments.timeout)
     call = replace(call, first_byte_s=scan_s, prefers_leader=False, on_error=_explain)
-    return client._shell.run(call)
+    return client.executor.run(call)
 
 
 def _explain(error: ClientError) -> NoReturn:
@@ -74,7 +74,7 @@ def _explain(error: ClientError) -> NoReturn:
     raise error
 
 
-def _measure_range(client: Client, arguments: Namespace, start: str, end: str | None) -> _Item:
+def _measure_range(client: ToolClient, arguments: Namespace, start: str, end: str | None) -> _Item:
     """Return one row for a range that the caller may read, named like its permission."""
     row = _measure(client, arguments, start=start, end=end).total
     is_key_or_prefix = end in (start + "\0", end_of_prefix(start))

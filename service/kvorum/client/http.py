@@ -314,9 +314,13 @@ Further calls wait for a new or released connection, so a burst of 1,000 calls d
 TLS handshakes.
 """
 IDLE_S = 4.0
-"""How long an idle connection is reused. Nodes of release 0.1 close it after five seconds."""
+"""How long an idle connection is reused.
+
+Proxies may close it after as little as five seconds. A request that meets such a close may have
+been received, which leaves the outcome of a write without a request ID unknown.
+"""
 KEPT_IDLE_S = 600.0
-"""The same for keep-alives, which are safe to retry. Current nodes close it after 620 seconds."""
+"""The same for keep-alives, which are safe to retry. Nodes close it after 620 seconds."""
 _WITH_BODY = ("PATCH", "POST", "PUT")
 _RECONNECT_STATUSES = (421, 503, 504)
 """The node may be partitioned, or in another cluster.
@@ -409,8 +413,15 @@ class ResponseReader:
     """An incremental parser for one response. Trailing data makes the connection unusable."""
 
     __slots__ = (
-        *("_body", "_has_head", "_headers", "_parser", "_size_bytes", "_status"),
-        *("is_reusable", "has_started", "is_complete"),
+        "_body",
+        "_has_head",
+        "_headers",
+        "_parser",
+        "_size_bytes",
+        "_status",
+        "has_started",
+        "is_complete",
+        "is_reusable",
     )
 
     def __init__(self) -> None:

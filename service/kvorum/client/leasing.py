@@ -6,10 +6,10 @@ lease lost before the cluster expires it.
 
 Locks and elections are queues with one entry (a claim) per lease. :class:`ClaimPlan` acquires one
 by repeated long polls, renewing its lease between them. Like ``retry.attempts``, it is a generator:
-it yields steps, and the I/O shell performs them.
+it yields steps, and the executor performs them.
 
-The cluster cannot distinguish two holders that share a lease, so :class:`Places` makes them exclude
-each other within one client.
+The cluster cannot distinguish two holders that share a lease, so :class:`EntryOwners` makes them
+exclude each other within one client.
 """
 
 import logging
@@ -17,12 +17,12 @@ import math
 import os
 import platform
 import time
-from collections.abc import Callable, Generator, Hashable, Iterable, Iterator
+from collections.abc import Callable, Generator, Iterable, Iterator
 from contextlib import suppress
 from dataclasses import replace
 from functools import partial
 from threading import RLock
-from typing import Any, ClassVar, Protocol, TypeVar
+from typing import Any, ClassVar, Generic, NamedTuple, Protocol, TypeVar
 from uuid import uuid4
 from weakref import WeakValueDictionary
 
@@ -77,7 +77,7 @@ class CallStep(Struct, frozen=True):
 
 
 Flow = Generator[CallStep | Pause, Any, T]
-"""A sequence of calls as a generator. The shell sends in results and throws in errors."""
+"""A sequence of calls as a generator. The executor sends in results and throws in errors."""
 
 
 class Keeper:
@@ -150,15 +150,31 @@ def new_lease_id() -> str:
     return uuid4().hex
 
 
+class QueueEntry(NamedTuple):
+    """The identity of a lease's entry in the queue of a lock, semaphore or election."""
+
+    kind: Kind
+    name: str
+    lease: str
+
+
 class ClaimPlan:
     """The steps for acquiring a lock or leadership, and for withdrawing from its queue.
 
     If ``lease`` is empty, the plan grants a lease of ``ttl_s`` and renews it while waiting.
-    Otherwise the caller keeps the lease alive.
+    Otherwise the caller keeps the lease alive. The plan gives up once ``is_abandoned()`` is true,
+    which means that another thread or task is revoking the lease.
     """
 
     def __init__(
-        self, kind: Kind, name: str, *, ttl_s: float, lease: str, clock: Callable[[], float]
+        self,
+        kind: Kind,
+        name: str,
+        *,
+        ttl_s: float,
+        lease: str,
+        clock: Callable[[], float],
+        is_abandoned: Callable[[], bool] = lambda: False,
     ) -> None:
         self.kind = kind
         self.name = name
@@ -168,8 +184,7 @@ class ClaimPlan:
         self.release = calls.release(kind, name, self.lease)
         """The release for a caller's lease. Retries share its ID, as one may arrive late."""
         self.keeper: Keeper | None = None
-        self.is_abandoned: Callable[[], bool] = lambda: False
-        """Whether to give up, because another thread or task is revoking the lease."""
+        self._is_abandoned = is_abandoned
         self._pid = os.getpid()
         self._clock = clock
         self._write_s = 0.0  # how long the last grant or keepalive took
@@ -182,6 +197,10 @@ class ClaimPlan:
     def key(self) -> str:
         """The key of the queue entry."""
         return f"{calls.queue_key(self.kind, self.name)}/{self.lease}"
+
+    @property
+    def entry(self) -> QueueEntry:
+        return QueueEntry(self.kind, self.name, self.lease)
 
     @property
     def has_queued(self) -> bool:
@@ -225,7 +244,7 @@ class ClaimPlan:
                     raise self._taken(claim)
 
     def _check_wanted(self) -> None:
-        if self.is_abandoned():
+        if self._is_abandoned():
             raise errors.ClientClosed(f"stopped waiting for {self}")
 
     def withdrawal(self, *, is_brief: bool = False) -> Flow[None]:
@@ -233,7 +252,7 @@ class ClaimPlan:
 
         If the cluster rejects one, nothing is left to remove.
         """
-        if self.is_abandoned() or self._pid != os.getpid():  # A greenlet survives a fork.
+        if self._is_abandoned() or self._pid != os.getpid():  # A greenlet survives a fork.
             return
         for call in self.undo_calls():
             timeout_s = min(max(self._timeout_s(), _CALL_S_MIN), _WITHDRAW_S)
@@ -375,9 +394,8 @@ class SemaphorePlan(ClaimPlan):
                 if position == self._limit
                 else WatchOptions(key=order[position - 1], from_revision=first)
             )
-            with suppress(
-                errors.Compacted, errors.FutureRevision
-            ):  # The next poll reads the entries again.
+            # After these errors, the next poll reads the entries again.
+            with suppress(errors.Compacted, errors.FutureRevision):
                 if not (yield step(replace(feed.call(), read_timeout_s=left_s), feed)):
                     yield Pause(max(0.0, min(_TOO_SOON_S, until_s - self._clock())))
         return Claim(self.lease, tokens[self.key], position=position, held=position < self._limit)
@@ -395,7 +413,7 @@ def semaphore_queue(items: Iterable[KeyValue]) -> list[Claim]:
     An entry of release 0.5 records neither its holder nor the limit, and counts as held.
     """
     claims = []
-    entries = sorted((item for item in items if item.lease), key=lambda one: one.create_revision)
+    entries = sorted((item for item in items if item.lease), key=lambda item: item.create_revision)
     for position, item in enumerate(entries):
         fields = item.value if isinstance(item.value, dict) else {}
         limit = fields.get("limit")
@@ -436,6 +454,7 @@ class LeaseValidity:
     """The local knowledge of whether a lease is still valid, without asking the cluster.
 
     In a forked child the lease is invalid at once, because only the parent keeps it alive.
+    A lease shares this object with the locks that use it.
     """
 
     def __init__(self) -> None:
@@ -443,6 +462,14 @@ class LeaseValidity:
         self._remaining_s: Callable[[], float] = lambda: math.inf
         self.is_released = False
         """Whether the owner revoked the lease, which does not count as losing it."""
+        self.on_lost: list[Callable[[], object]] = []
+        """The callbacks of the locks that are held with a lease of the caller's."""
+        self.pending_releases: list[Callable[[float], Any]] = []
+        """Failed releases of such locks.
+
+        Each is called with a deadline after every keep-alive, until it returns True. Those of the
+        async client are coroutine functions.
+        """
 
     def start(self, remaining_s: Callable[[], float] = lambda: math.inf) -> None:
         """Mark the lease as valid in this process while ``remaining_s()`` is positive."""
@@ -486,26 +513,69 @@ class Flag(Protocol):
     def is_set(self) -> bool: ...
 
 
-class Holding(KeepsOldNames):
+F = TypeVar("F", bound=Flag)
+
+
+class Holder(Generic[F]):
+    """The part of a lock's state that decides whether it still owns its queue entry locally.
+
+    Attributes:
+        lost: The event of the holder's lease.
+        claim: The queue entry while the lock is held, and otherwise None.
+    """
+
+    def __init__(self, lost: F) -> None:
+        self.lost = lost
+        self.claim: Claim | None = None
+
+    @property
+    def has_lost_lease(self) -> bool:
+        """Whether the holder's lease has or may have expired.
+
+        False in a forked child, which may reuse the parent's lease.
+        """
+        return self.lost.is_set() and not self.lost.validity.is_inherited
+
+    @property
+    def is_over(self) -> bool:
+        """Whether the lease expired or was revoked while the lock was still held."""
+        return self.claim is not None and (self.lost.validity.is_released or self.has_lost_lease)
+
+
+def warn_of_wait(entry: QueueEntry, polls: int) -> None:
+    """Warn that this client is waiting for a lock that it already holds with the same lease.
+
+    ``polls`` is the number of polls so far. The warning is logged once, after a fixed number.
+    """
+    if polls == _POLLS_BEFORE_WARNING:
+        _log.warning(
+            "waiting for the %s %r, which this client holds under the same lease: "
+            "it has to be released first",
+            entry.kind.noun,
+            entry.name,
+        )
+
+
+class Holding(KeepsOldNames, Generic[F]):
     """The local state of a lock or leadership, whether or not it is currently held."""
 
     _OLD_NAMES: ClassVar = {
-        "has_lost_lease": "_has_lost_lease",
-        "is_over": "_is_over",
+        "has_lost_lease": "_holder.has_lost_lease",
+        "is_over": "_holder.is_over",
         "waits": "_warn_of_wait",
     }
-    lost: Flag
     _limit = 1
 
     def __init__(
         self,
         kind: Kind,
         name: str,
+        lost: F,
         *,
         ttl_s: Duration,
         lease_id: str,
-        value: Json = None,
-        wait_s: Duration | None = None,
+        value: Json,
+        wait_s: Duration | None,
     ) -> None:
         wait_s = to_seconds(wait_s)
         calls.claim_path(kind, name)  # Rejects an invalid name early.
@@ -519,7 +589,7 @@ class Holding(KeepsOldNames):
         self._kind = kind
         self._ttl_s = to_seconds(ttl_s)
         self._given_lease_id = lease_id
-        self._claim: Claim | None = None
+        self._holder = Holder(lost)
         self._lease_id = lease_id
         self._fence: Comparison | None = None
 
@@ -554,52 +624,25 @@ class Holding(KeepsOldNames):
     @property
     def is_held(self) -> bool:
         """Whether the lock or leadership is held with a valid lease. False in a forked child."""
-        return self._claim is not None and not self.lost.is_set()
-
-    @property
-    def _has_lost_lease(self) -> bool:
-        """Whether the holder's lease has or may have expired.
-
-        False in a forked child, which may reuse the parent's lease.
-        """
-        return self.lost.is_set() and not self.lost.validity.is_inherited
-
-    @property
-    def _is_over(self) -> bool:
-        """Whether the lease expired or was revoked while the lock was still held."""
-        is_revoked = self.lost.validity.is_released
-        return self._claim is not None and (is_revoked or self._has_lost_lease)
-
-    def _place(self, lease_id: str) -> tuple[Kind, str, str]:
-        """Return the key that identifies this lease's entry in the queue."""
-        return self._kind, self.name, lease_id
+        return self._holder.claim is not None and not self._holder.lost.is_set()
 
     def _warn_of_wait(self, glances: int) -> None:
-        """Warn that this client is waiting for a lock that it already holds with the same lease.
-
-        ``glances`` is the number of polls so far. The warning is logged once, after a fixed number.
-        """
-        if glances == _POLLS_BEFORE_WARNING:
-            _log.warning(
-                "waiting for the %s %r, which this client holds under the same lease: "
-                "it has to be released first",
-                self._kind.noun,
-                self.name,
-            )
+        """Implement ``Lock.waits``, which is kept for compatibility."""
+        warn_of_wait(QueueEntry(self._kind, self.name, self._lease_id), glances)
 
     def _held(self) -> Claim:
-        if self._claim is None:
+        if self._holder.claim is None:
             raise RuntimeError(f"the {self._kind.noun} {self.name!r} is not held: acquire it first")
-        return self._claim
+        return self._holder.claim
 
     def _hold(self, plan: ClaimPlan, claim: Claim) -> None:
         """Record that ``plan`` has acquired it."""
-        self._claim, self._lease_id = claim, plan.lease
+        self._holder.claim, self._lease_id = claim, plan.lease
         self._fence = key(plan.key).create_revision == claim.token
 
-    def _plan(self) -> ClaimPlan:
+    def _new_plan(self) -> ClaimPlan:
         """Return a new ``ClaimPlan`` to acquire the lock. Raise ``RuntimeError`` if it is held."""
-        if self._claim is not None and not self.lost.validity.is_inherited:
+        if self._holder.claim is not None and not self._holder.lost.validity.is_inherited:
             raise RuntimeError(f"the {self._kind.noun} {self.name!r} is held: release it first")
         if self._kind is Kind.SEMAPHORE:
             return SemaphorePlan(self.name, self._limit, ttl_s=self._ttl_s, clock=lease_clock)
@@ -608,36 +651,38 @@ class Holding(KeepsOldNames):
         )
 
 
-class Places:
+class EntryOwners:
     """The local owner of each queue entry, so that holders that share a lease exclude each other.
 
     Thread-safe. A holder that is garbage-collected gives up its entry.
     """
 
     def __init__(self) -> None:
-        self._holders: WeakValueDictionary[Hashable, Holding] = WeakValueDictionary()
+        self._holders: WeakValueDictionary[QueueEntry, Holder[Any]] = WeakValueDictionary()
         self._lock = RLock()  # Reentrant, because a signal handler may release a lock.
 
-    def take(self, place: Hashable, holder: Holding) -> bool:
-        """Make ``holder`` the local owner of a lock queue entry, unless another holder owns it.
+    def take(self, entry: QueueEntry, holder: Holder[Any]) -> bool:
+        """Make ``holder`` the local owner of ``entry``, unless another holder owns it.
 
         Return True if ``holder`` can stop waiting: it owns the entry, or its lease is lost.
         """
         with self._lock:
-            owner = self._holders.setdefault(place, holder)
-            if owner._is_over:  # Its lease is gone, and a new one reuses the ID.
-                owner = self._holders[place] = holder
-        return owner is holder or holder._has_lost_lease
+            owner = self._holders.setdefault(entry, holder)
+            if owner.is_over:  # Its lease is gone, and a new one reuses the ID.
+                owner = self._holders[entry] = holder
+        return owner is holder or holder.has_lost_lease
 
-    def is_displaced(self, place: Hashable, holder: Holding) -> bool:
-        """Return whether another holder in this client owns the lock queue entry ``place``."""
+    def is_displaced(self, entry: QueueEntry, holder: Holder[Any]) -> bool:
+        """Return whether another holder in this client owns ``entry``."""
         with self._lock:
-            return self._holders.get(place, holder) is not holder
+            return self._holders.get(entry, holder) is not holder
 
-    def leave(self, place: Hashable, holder: Holding, heir: Holding | None = None) -> None:
-        """End ``holder``'s ownership of a lock queue entry, passing it to ``heir`` if given."""
+    def leave(
+        self, entry: QueueEntry, holder: Holder[Any], successor: Holder[Any] | None = None
+    ) -> None:
+        """End ``holder``'s ownership of ``entry``, passing it to ``successor`` if given."""
         with self._lock:
-            if self._holders.get(place, holder) is holder:
-                self._holders.pop(place, None)
-                if heir is not None:
-                    self._holders[place] = heir
+            if self._holders.get(entry, holder) is holder:
+                self._holders.pop(entry, None)
+                if successor is not None:
+                    self._holders[entry] = successor

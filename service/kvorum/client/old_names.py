@@ -27,11 +27,22 @@ class KeepsOldNames:
 
 class OldClientNames(KeepsOldNames):
     _OLD_NAMES: ClassVar = {
-        name: f"_shell.{name}"
-        for name in (
-            *("adopt", "check_open", "clock", "disown", "each", "enter", "finish", "follow"),
-            *("follow_last", "limits", "open", "places", "router", "run", "run_or_undo", "settled"),
-        )
+        "adopt": "_executor.adopt",
+        "check_open": "_executor.check_open",
+        "clock": "_executor.clock",
+        "disown": "_executor.disown",
+        "each": "_executor.query_each",
+        "enter": "_executor.take_entry",
+        "finish": "_executor.finish",
+        "follow": "_executor.run_flow",
+        "follow_last": "_executor.run_cleanup",
+        "limits": "_executor.limits",
+        "open": "_executor.open",
+        "places": "_executor.entry_owners",
+        "router": "_executor.router",
+        "run": "_executor.run",
+        "run_or_undo": "_executor.run_or_undo",
+        "settled": "_executor.settled",
     }
 
 

@@ -367,9 +367,17 @@ class Cause(Enum):
     OTHER = "any other failure"
 
 
+class _Reasons(dict[str, str]):
+    """The ``reasons`` of an error, together with their causes, which are not public."""
+
+    def __init__(self, reasons: Mapping[str, str], causes: Mapping[str, Cause]) -> None:
+        super().__init__(reasons)
+        self.causes = dict(causes)
+
+
 def causes_of(error: ClientError) -> Mapping[str, Cause]:
     """Return the kind of each failure in ``error.reasons``."""
-    return error._causes
+    return error.reasons.causes if isinstance(error.reasons, _Reasons) else {}
 
 
 @dataclass(frozen=True, slots=True)
@@ -408,6 +416,8 @@ class _RetryState(Generic[T]):
     clock: Callable[[], float]
     started_s: float
     deadline_s: float
+    tag: str  # The cluster that the attempts are meant for.
+    after_index: int
     sent_s: float = 0.0  # When the last attempt was sent, by the outer clock.
     retry_until_s: float = math.inf  # End of the write retry window, by the outer clock.
     is_unknown: bool = False
@@ -418,8 +428,6 @@ class _RetryState(Generic[T]):
     failures: Counter[str] = field(default_factory=Counter)
     failed_permanently: set[str] = field(default_factory=set)  # endpoints
     foreign: dict[str, int] = field(default_factory=dict)  # Responses from other clusters.
-    tag: str = ""  # The cluster that the attempts are meant for.
-    after_index: int = 0
 
     def refresh_tag(self) -> None:
         """Address further attempts to the cluster that the client now knows.
@@ -474,8 +482,7 @@ class _RetryState(Generic[T]):
     def timed_out(self) -> ClientError:
         took_s = self.clock() - self.started_s
         error = self._error(f"gave up after {took_s:.2g} s ({self._summary() or 'not tried'})")
-        error.reasons = dict(self.reasons)
-        error._causes = dict(self.causes)
+        error.reasons = _Reasons(self.reasons, self.causes)
         return error
 
     def cut_off(self, closed: errors.ClientClosed) -> ClientError:
@@ -540,8 +547,10 @@ def attempts(
     """
     allowed_s = (limits.timeout_s if timeout_s is None else timeout_s) + call.long_poll_s
     started_s = clock()
-    state = _RetryState(call, router, clock, started_s, started_s + allowed_s)
-    state.tag, state.after_index = router.cluster.tag, router.cluster.after_index
+    deadline_s, cluster = started_s + allowed_s, router.cluster
+    state = _RetryState(
+        call, router, clock, started_s, deadline_s, cluster.tag, cluster.after_index
+    )
     try:
         return (yield from _attempts(state, limits, outer_clock))
     except errors.ClientClosed as closed:

@@ -1,4 +1,4 @@
-"""The configuration of a client, and the parts of its shell that perform no I/O."""
+"""The configuration of a client, and the parts of its executor that perform no I/O."""
 
 import logging
 import time
@@ -49,24 +49,40 @@ class Config(NamedTuple):
 
 
 class ClientState:
-    """The base class of both shells."""
+    """The base class of both executors."""
 
     is_for_tests = False
     """Whether the pytest plugin controls it. It then leaves other clusters' cache files alone."""
 
-    def __init__(self, config: Config) -> None:
+    router: Router
+    outage: RecentOutage
+    address_book: AddressBook
+
+    def __init__(self, config: Config, predecessor: "ClientState | None" = None) -> None:
+        """With ``predecessor``, continue with what that closed executor knew of the cluster."""
         self._config = config
         self.limits = config.limits
-        cluster = KnownCluster(config.cluster_uid)
-        self.router = Router(config.endpoints, jitter=SystemRandom().random, cluster=cluster)
         self.clock = time.monotonic
         self._span = span_maker(config.tracer_provider)
         self.is_closed = False
         self._close_deadline_s: float | None = None
-        self.outage = RecentOutage()
         self.outage_log = OutageLog("the cluster is available again")
-        self.address_book = AddressBook(_log)
-        client_hooks.created(self, is_from_env=False)
+        if predecessor is None:
+            cluster = KnownCluster(config.cluster_uid)
+            self.router = Router(config.endpoints, jitter=SystemRandom().random, cluster=cluster)
+            self.outage = RecentOutage()
+            self.address_book = AddressBook(_log)
+            client_hooks.created(self, is_from_env=False)
+        else:
+            self.router = predecessor.router
+            self.outage = predecessor.outage
+            self.address_book = predecessor.address_book
+
+    def redirect(self, endpoints: tuple[str, ...]) -> None:
+        """Make an open client use other nodes, without credentials. The pytest plugin does this."""
+        if not self.is_closed and self._config.endpoints != endpoints:
+            config = self._config._replace(endpoints=endpoints, identity=Identity(), cluster_uid="")
+            ClientState.__init__(self, config)
 
     def check_open(self) -> None:
         """Raise ``ClientClosed`` if the client has been closed."""

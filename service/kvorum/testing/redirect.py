@@ -5,7 +5,6 @@ fixture runs. The pytest plugin therefore hears of every client, and reconfigure
 cluster in the ``KVORUM_…`` variables. They are never moved back, since their recipes keep running.
 """
 
-# ruff: noqa: SLF001 - applications must not be able to move a client
 import os
 from collections.abc import Collection, Iterator, Sequence
 from contextlib import contextmanager
@@ -13,8 +12,9 @@ from typing import Any
 
 from kvorum.client.environment import Environment
 from kvorum.client.errors import InvalidRequest
-from kvorum.client.http import Identity
+from kvorum.client.leasing import lease_clock
 from kvorum.client.state import ClientState
+from kvorum.client.sync.lifecycle import Runner
 from kvorum.client.sync.runtime import started
 
 
@@ -28,26 +28,24 @@ def endpoints_in_environment() -> set[str]:
 
 def redirect(client: ClientState, endpoints: Sequence[str]) -> None:
     """Make an open client use these nodes, without credentials."""
-    if client.is_closed or client._config.endpoints == tuple(endpoints):
-        return
-    config = client._config._replace(
-        endpoints=tuple(endpoints), identity=Identity(), cluster_uid=""
-    )
-    ClientState.__init__(client, config)
+    client.redirect(tuple(endpoints))
 
 
 @contextmanager
 def paused(clients: Collection[Any]) -> Iterator[None]:
     """Stop the started recipes of these clients, and start them again afterwards."""
-    recipes = stop_recipes(clients)
+    runners = stop_recipes(clients)
     yield
-    for recipe in recipes:
-        recipe.start()
+    for runner in runners:
+        runner.start()
 
 
-def stop_recipes(clients: Collection[Any]) -> list[Any]:
-    """Stop and return the started recipes. Those of an ``AsyncClient`` end with their loop."""
-    recipes = [recipe for recipe in tuple(started) if recipe._shell in clients]
-    for recipe in recipes:
-        recipe.stop()
-    return recipes
+def stop_recipes(clients: Collection[Any]) -> list[Runner[Any]]:
+    """Stop the started recipes, and return their runners.
+
+    The recipes of an ``AsyncClient`` end with their loop.
+    """
+    runners = [runner for runner in tuple(started) if runner.executor in clients]
+    for runner in runners:
+        runner.stop(lease_clock())
+    return runners

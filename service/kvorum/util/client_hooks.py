@@ -4,9 +4,9 @@ from collections.abc import Callable
 from typing import Any
 
 on_created: list[Callable[[Any, bool], None]] = []
-"""Called with a new client's shell and False; again with True if ``from_env`` chose its cluster."""
+"""Called with each new executor and False; again with True if ``from_env`` chose its cluster."""
 
 
-def created(shell: object, *, is_from_env: bool) -> None:
+def created(executor: object, *, is_from_env: bool) -> None:
     for callback in on_created:
-        callback(shell, is_from_env)
+        callback(executor, is_from_env)

@@ -67,7 +67,7 @@ class Server:
             (directory / file).write_text(code.replace('"shop/', f'"{name}/'))
         program, *arguments = shlex.split(COMMANDS[name])
         environ = {
-            "KVORUM_ENDPOINT": client._shell.router.current,
+            "KVORUM_ENDPOINT": client._executor.router.current,
             "GUNICORN_CMD_ARGS": f"--bind 127.0.0.1:{self._port} --no-control-socket",
             "UWSGI_HTTP_SOCKET": f"127.0.0.1:{self._port}",
             "UVICORN_PORT": str(self._port),

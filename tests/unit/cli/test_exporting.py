@@ -7,7 +7,7 @@ import pytest
 
 from kvorum.cli import session
 from kvorum.cli.console import Exit
-from kvorum.client import Client
+from kvorum.client.tool_client import ToolClient
 from tests.support.cli.command_line import CommandLine, Ran
 from tests.support.client.scripted import ok, problem_response
 
@@ -34,12 +34,12 @@ def exported(monkeypatch: pytest.MonkeyPatch, outage_s: float, *options: str, co
             return problem_response(503, "unavailable", "there is no leader")
         return ok(items=[{"key": "b", "value": 2}], revision=7)
 
-    def client(endpoints: str, **given: object) -> Client:
-        made = Client(endpoints, transport=httpx.MockTransport(respond), **given)  # type: ignore[arg-type]
+    def client(endpoints: str, **given: object) -> ToolClient:
+        made = ToolClient(endpoints=endpoints, transport=httpx.MockTransport(respond), **given)  # type: ignore[arg-type]
         made.clock = clock
         return made
 
-    monkeypatch.setattr(session, "Client", client)
+    monkeypatch.setattr(session, "ToolClient", client)
     return CommandLine("http://a:1")("export", *options, code=code)
 
 

@@ -12,7 +12,7 @@ from kvorum.cli import session
 from kvorum.cli.arguments import parse
 from kvorum.cli.console import Console, Exit
 from kvorum.cli.keys import run_del
-from kvorum.client import Client
+from kvorum.client.tool_client import ToolClient
 from tests.support.cli.command_line import CommandLine
 from tests.support.client.scripted import Handler, ok, problem_response, written
 
@@ -21,7 +21,9 @@ UNKNOWN = problem_response(504, "timeout", "the outcome is unknown")
 
 
 def run_of(monkeypatch: pytest.MonkeyPatch, handler: Handler) -> CommandLine:
-    monkeypatch.setattr(session, "Client", partial(Client, transport=httpx.MockTransport(handler)))
+    monkeypatch.setattr(
+        session, "ToolClient", partial(ToolClient, transport=httpx.MockTransport(handler))
+    )
     return CommandLine("http://a:1")
 
 

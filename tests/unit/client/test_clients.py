@@ -404,8 +404,8 @@ async def test_a_closed_client_raises_client_closed(kind: str) -> None:
 
 async def test_a_call_that_races_with_close_raises_client_closed(kind: str) -> None:
     client = make_client(kind, lambda _: written())
-    await settled(client._shell._adapter.close())
-    client._shell._state.closed.set() if kind == "sync" else await client._shell._state.end()
+    await settled(client._executor._adapter.close())
+    client._executor._state.closed.set() if kind == "sync" else await client._executor._state.end()
     with pytest.raises(ClientClosed):
         await settled(client.put("k", 1))
     await settled(client.close())

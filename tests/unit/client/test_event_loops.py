@@ -153,7 +153,7 @@ def test_threads_may_race_for_the_first_use_of_a_transport() -> None:
                 answers.append(client.value("first"))
             return found
 
-    client._shell._states = Slow()
+    client._executor._states = Slow()
     answers.append(client.value("second"))
     assert answers == ["", "first", "second"]
 

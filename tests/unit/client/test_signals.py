@@ -59,7 +59,7 @@ def test_a_call_can_be_closed_at_any_line(node: EchoServer) -> None:
         line += 1
         with Client(node.url) as client:
             is_over = not is_reached(line, client.close, partial(read_twice, client))
-            pool = client._shell._state.pool
+            pool = client._executor._state.pool
         assert not pool._busy
         assert not any(kept.idle for kept in pool._host_pools.values())
     assert line > 100

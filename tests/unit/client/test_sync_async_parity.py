@@ -42,7 +42,7 @@ def test_completion_shows_only_documented_names() -> None:
 def test_old_names_can_be_read_and_assigned(kind: Any) -> None:
     client = kind()
     client.limits = limits = Limits(timeout_s=1.0)
-    assert client.limits is client._shell.limits is limits
+    assert client.limits is client._executor.limits is limits
     with pytest.raises(AttributeError, match="outage"):
         _ = client.outage
 

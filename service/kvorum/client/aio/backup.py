@@ -4,7 +4,7 @@ from collections.abc import AsyncIterator
 from typing import TYPE_CHECKING, Self
 
 from kvorum.client import calls
-from kvorum.client.aio.shell import Shell
+from kvorum.client.aio.executor import Executor
 from kvorum.client.feeds import (
     BACKUP_START_TIMEOUT_S,
     BackupHead,
@@ -23,8 +23,8 @@ class Backup(AsyncIterator[bytes]):
     Iteration raises ``ClientError`` if the download is interrupted. Discard the partial data then.
     """
 
-    def __init__(self, shell: Shell, timeout_s: float | None, *, stale: bool = False) -> None:
-        self._shell = shell
+    def __init__(self, shell: Executor, timeout_s: float | None, *, stale: bool = False) -> None:
+        self._executor = shell
         self._call = calls.snapshot(timeout_s or BACKUP_START_TIMEOUT_S, stale=stale)
         self._timeout_s = timeout_s
         self._opened: OpenStream | None = None
@@ -38,7 +38,7 @@ class Backup(AsyncIterator[bytes]):
         return parse_backup_head(self._opened.head)
 
     async def __aenter__(self) -> Self:
-        self._opened = await self._shell.open(self._call, self._timeout_s)
+        self._opened = await self._executor.open(self._call, self._timeout_s)
         return self
 
     async def __anext__(self) -> bytes:
@@ -57,4 +57,4 @@ class Backup(AsyncIterator[bytes]):
 
     async def __aexit__(self, _kind: object, _error: object, _trace: object) -> None:
         if self._opened is not None:
-            await self._shell.finish(self._opened.close)
+            await self._executor.finish(self._opened.close)

@@ -1,19 +1,26 @@
 """Distributed locks, semaphores and leader elections."""
 
 import logging
-from collections.abc import Hashable
 from functools import partial
 from typing import Any, Self
 
 from kvorum.client import calls
 from kvorum.client.aio.connections import Lost, Work
-from kvorum.client.aio.lease import LateRevocation, Lease, OnLost
-from kvorum.client.aio.shell import Namespace, Shell
+from kvorum.client.aio.executor import Executor, Namespace
+from kvorum.client.aio.lease import LateRevocation, Lease, OnLost, OwnLease
 from kvorum.client.aio.streams import Items, Stream
 from kvorum.client.calls import Kind
 from kvorum.client.errors import ClientError, DeadlineExceeded, InvalidRequest, LeaseNotFound, Taken
 from kvorum.client.feeds import LeaderFeed, Pager
-from kvorum.client.leasing import ClaimPlan, Holding, is_transient, lease_clock, process_name
+from kvorum.client.leasing import (
+    ClaimPlan,
+    Holder,
+    Holding,
+    QueueEntry,
+    is_transient,
+    lease_clock,
+    process_name,
+)
 from kvorum.client.model import Claim, ClaimQueue, Duration, Json, Observation
 from kvorum.client.retry import WRITE_RETRY_WINDOW_S
 
@@ -23,29 +30,28 @@ _log = logging.getLogger("kvorum.client")
 class _Waiting:
     """An acquisition in progress. Closing the client withdraws it, so that it blocks no others."""
 
-    def __init__(self, shell: Shell, plan: ClaimPlan) -> None:
-        self._shell = shell
+    def __init__(self, executor: Executor, plan: ClaimPlan) -> None:
+        self._executor = executor
         self._plan = plan
 
     async def close(self) -> None:
-        await self._shell.follow_last(self._plan.withdrawal())
+        await self._executor.run_cleanup(self._plan.withdrawal())
 
 
-class _Unreleased(Holding):
+class _Unreleased(Holder[Lost]):
     """A queue entry whose release failed, and is retried after each keep-alive of its lease.
 
     It keeps owning the entry locally, because a late release would remove the next holder's entry.
     """
 
-    def __init__(self, shell: Shell, plan: ClaimPlan, lost: Lost) -> None:
-        super().__init__(plan.kind, plan.name, ttl_s=plan.ttl_s, lease_id=plan.lease)
-        self.lost = lost
-        self._shell = shell
+    def __init__(self, executor: Executor, plan: ClaimPlan, lost: Lost) -> None:
+        super().__init__(lost)
+        self._executor = executor
         self._withdrawn = plan
         self._late_s = lease_clock() + WRITE_RETRY_WINDOW_S  # No release is in flight after this.
 
     @property
-    def _is_over(self) -> bool:
+    def is_over(self) -> bool:
         if self.lost.validity.is_inherited:  # A forked child does not retry the release.
             return lease_clock() >= self._late_s
         return self.lost.validity.is_released or self.lost.is_set()
@@ -53,25 +59,22 @@ class _Unreleased(Holding):
     async def retry_release(self, due_s: float) -> bool:
         try:
             for call in self._withdrawn.undo_calls():
-                await self._shell.run(call, due_s - lease_clock())
+                await self._executor.run(call, due_s - lease_clock())
         except ClientError as error:
             if is_transient(error):
                 return False
-        self._shell.places.leave(self._place(self._withdrawn.lease), self)
+        self._executor.entry_owners.leave(self._withdrawn.entry, self)
         return True
 
 
-class _Held(Holding):
+class _Held(Holding[Lost]):
     """The base of locks and leaderships, which use their own lease or one of the caller's."""
 
-    lost: Lost
     _queue_kind = Kind.LOCK
-    _acquired: ClaimPlan
-    """The plan that acquired it, which knows of acquire requests that may still be applied."""
 
     def __init__(
         self,
-        shell: Shell,
+        shell: Executor,
         name: str,
         *,
         ttl_s: Duration,
@@ -81,14 +84,25 @@ class _Held(Holding):
         on_lost: OnLost | None,
     ) -> None:
         lease_id = lease.id if isinstance(lease, Lease) else lease or ""
+        lost = lease.lost if isinstance(lease, Lease) else Lost()
         super().__init__(
-            self._queue_kind, name, ttl_s=ttl_s, lease_id=lease_id, value=value, wait_s=wait_s
+            self._queue_kind, name, lost, ttl_s=ttl_s, lease_id=lease_id, value=value, wait_s=wait_s
         )
         self._shared_lease = lease if isinstance(lease, Lease) else None
-        self.lost = lease.lost if isinstance(lease, Lease) else Lost()
-        self._shell = shell
+        self._executor = shell
         self._on_lost = on_lost
-        self._own: Lease | None = None
+        self._own: OwnLease | None = None
+        self._acquired: ClaimPlan | None = None
+        """The plan that last acquired it, which knows of requests that may still be applied."""
+
+    @property
+    def lost(self) -> Lost:
+        """An event that is set once the lease has or may have expired."""
+        return self._holder.lost
+
+    @lost.setter
+    def lost(self, lost: Lost) -> None:
+        self._holder.lost = lost
 
     async def acquire(self) -> Self:
         """Wait until the lock or leadership is acquired, and return this object.
@@ -98,9 +112,11 @@ class _Held(Holding):
             LeaseNotFound: The caller's lease does not exist, or was lost during the wait.
             RuntimeError: This object already holds it.
         """
-        plan, started_s = self._plan(), lease_clock()
-        place = self._place(plan.lease)
-        if self._given_lease_id and not await self._shell.enter(place, self, self.wait_s):
+        plan, started_s = self._new_plan(), lease_clock()
+        entry = plan.entry
+        if self._given_lease_id and not await self._executor.take_entry(
+            entry, self._holder, self.wait_s
+        ):
             raise Taken(f"{self.name!r} is still held by another holder with the same lease")
         waited_s = lease_clock() - started_s
         try:
@@ -110,18 +126,17 @@ class _Held(Holding):
                 self.lost = Lost() if self.lost.is_set() else self.lost
                 self.lost.validity.start()
             if plan.keeper is not None:
-                own = Lease(self._shell, self._ttl_s, on_lost=self._on_lost, lost=self.lost)
-                self._own = own._keep(plan.keeper)
+                self._own = OwnLease(self._executor, plan.keeper, self._on_lost, self.lost)
         except BaseException as error:
-            self._claim = None
-            never_reached = isinstance(error, ClientError) and not self._shell.router.was_reached
+            self._holder.claim = None
+            never_reached = isinstance(error, ClientError) and not self._executor.router.was_reached
             if never_reached or plan.created_nothing(error):
-                self._shell.places.leave(place, self)
+                self._executor.entry_owners.leave(entry, self._holder)
             else:
-                await self._leave(place, partial(self._withdraw, plan, error))
+                await self._leave(entry, partial(self._withdraw, plan, error))
             raise
         if self._shared_lease is not None and self._on_lost is not None:
-            self._shared_lease._add_listener(self._on_lost)
+            self._shared_lease.lost.validity.on_lost.append(self._on_lost)
         if self.lost.is_set():  # Lost before on_lost could be registered.
             await self.release()
             raise LeaseNotFound(f"the lease {plan.lease} was lost during the wait")
@@ -129,37 +144,37 @@ class _Held(Holding):
 
     async def _wait(self, plan: ClaimPlan, waited_s: float) -> Claim:
         wait_s = None if self.wait_s is None else max(0.0, self.wait_s - waited_s)
-        waiting = _Waiting(self._shell, plan)
-        self._shell.adopt(waiting)
+        waiting = _Waiting(self._executor, plan)
+        self._executor.adopt(waiting)
         try:
             value = process_name() if self.value is None else self.value
-            claim = await self._shell.follow(plan.acquire(value, wait_s), f"acquiring {plan}")
+            claim = await self._executor.run_flow(plan.acquire(value, wait_s), f"acquiring {plan}")
         finally:
-            self._shell.disown(waiting)
-        self._shell.check_open()  # A concurrent close has withdrawn the entry.
+            self._executor.disown(waiting)
+        self._executor.check_open()  # A concurrent close has withdrawn the entry.
         return claim
 
-    async def _leave(self, place: Hashable, work: Work[None]) -> None:
+    async def _leave(self, entry: QueueEntry, work: Work[None]) -> None:
         """Run ``work`` to release the lock or leave its queue, then give up local ownership.
 
         ``work`` is skipped if another holder in this client now owns the queue entry.
         """
         try:
-            if not self._shell.places.is_displaced(place, self):
-                await self._shell.finish(work, place)
+            if not self._executor.entry_owners.is_displaced(entry, self._holder):
+                await self._executor.finish(work, entry)
         finally:
-            self._shell.places.leave(place, self)
+            self._executor.entry_owners.leave(entry, self._holder)
 
     async def _withdraw(self, plan: ClaimPlan, cause: BaseException) -> None:
         """Leave the queue. If the caller's time is used up, do so in the background if possible."""
         can_retry = plan.owns_lease or self._shared_lease is not None
         is_brief = can_retry and isinstance(cause, DeadlineExceeded)
         try:
-            await self._shell.follow(plan.withdrawal(is_brief=is_brief))
+            await self._executor.run_flow(plan.withdrawal(is_brief=is_brief))
         except BaseException as error:  # A signal handler can raise anything.
             self._retry_later(plan, error)
             if plan.owns_lease and isinstance(error, DeadlineExceeded):
-                LateRevocation(self._shell, calls.revoke_lease(plan.lease), plan.ttl_s)
+                LateRevocation(self._executor, calls.revoke_lease(plan.lease), plan.ttl_s)
             if not isinstance(error, ClientError):  # The entry is gone, or expires later.
                 raise
 
@@ -167,7 +182,7 @@ class _Held(Holding):
         is_brief = is_exit and self._shared_lease is not None  # Only that lease retries it later.
         try:
             for call in plan.undo_calls():
-                await (self._shell.run_on_exit(call) if is_brief else self._shell.run(call))
+                await (self._executor.run_on_exit(call) if is_brief else self._executor.run(call))
         except BaseException as error:
             self._retry_later(plan, error)
             raise
@@ -178,9 +193,9 @@ class _Held(Holding):
         Otherwise the lock would stay held for as long as that lease lives.
         """
         if self._shared_lease is not None and is_transient(error):
-            pending = _Unreleased(self._shell, plan, self._shared_lease.lost)
-            self._shell.places.leave(self._place(plan.lease), self, pending)
-            self._shared_lease._retry_later(pending.retry_release)
+            pending = _Unreleased(self._executor, plan, self._shared_lease.lost)
+            self._executor.entry_owners.leave(plan.entry, self._holder, pending)
+            self._shared_lease.lost.validity.pending_releases.append(pending.retry_release)
 
     async def release(self) -> None:
         """Release the lock, or resign the leadership.
@@ -190,18 +205,17 @@ class _Held(Holding):
         await self._end_acquisition(is_exit=False)
 
     async def _end_acquisition(self, *, is_exit: bool) -> None:
-        if self._claim is None or self.lost.validity.is_inherited:
-            self._claim = None
+        plan = self._acquired
+        if plan is None or self._holder.claim is None or self.lost.validity.is_inherited:
+            self._holder.claim = None
             return
-        own, self._own, self._claim = self._own, None, None
+        own, self._own, self._holder.claim = self._own, None, None
         if self._shared_lease is not None and self._on_lost is not None:
-            self._shared_lease._remove_listener(self._on_lost)
+            self._shared_lease.lost.validity.on_lost.remove(self._on_lost)
         if self._given_lease_id:
-            release = partial(self._release, self._acquired, is_exit)
-            await self._leave(self._place(self._lease_id), release)
+            await self._leave(plan.entry, partial(self._release, plan, is_exit))
         elif own is not None and not own.lost.is_set():
-            revoke = own._revoke_on_exit if is_exit else own._revoke
-            await self._shell.finish(revoke, own.id)
+            await own.release(is_exit=is_exit)
 
     async def __aenter__(self) -> Self:
         return await self.acquire()
@@ -238,7 +252,7 @@ class Semaphore(_Held):
 
     _queue_kind = Kind.SEMAPHORE
 
-    def __init__(self, shell: Shell, name: str, limit: int, **options: Any) -> None:
+    def __init__(self, shell: Executor, name: str, limit: int, **options: Any) -> None:
         if type(limit) is not int or limit < 1:
             raise InvalidRequest(f"limit must be an integer of at least 1, not {limit!r}")
         super().__init__(shell, name, lease=None, value=None, **options)
@@ -256,7 +270,7 @@ class Leadership(_Held):
     async def proclaim(self, value: Json) -> None:
         """Change the value that observers see. Raise ``Conflict`` if leadership was lost."""
         self._held()
-        await self._shell.run(calls.proclaim(self.name, self._lease_id, value))
+        await self._executor.run(calls.proclaim(self.name, self._lease_id, value))
         self.value = value
 
 
@@ -272,7 +286,7 @@ class Locks(Namespace):
     def names(self, *, limit: int | None = None, timeout_s: Duration | None = None) -> Items[str]:
         """Iterate in order over up to ``limit`` names that have a holder or a waiter."""
         pager = Pager(partial(calls.list_queues, self._queue_kind), limit=limit)
-        return Items(self._shell, pager, timeout_s)
+        return Items(self._executor, pager, timeout_s)
 
     async def release(self, name: str, lease_id: str, *, timeout_s: Duration | None = None) -> bool:
         """Remove the lease ``lease_id`` as holder or waiter. Return whether it was either."""
@@ -291,4 +305,4 @@ class Elections(Locks):
 
         The stream reconnects like a watch, and ``timeout_s`` and ``outage_s`` work the same way.
         """
-        return Stream(self._shell, LeaderFeed(name), timeout_s=timeout_s, outage_s=outage_s)
+        return Stream(self._executor, LeaderFeed(name), timeout_s=timeout_s, outage_s=outage_s)

@@ -2,7 +2,7 @@
 
 from kvorum.client import calls
 from kvorum.client.aio.backup import Backup
-from kvorum.client.aio.shell import Namespace
+from kvorum.client.aio.executor import Namespace
 from kvorum.client.errors import ClientError
 from kvorum.client.model import Duration, Members, NodeStatus
 from kvorum.client.request import to_seconds
@@ -28,12 +28,12 @@ class Cluster(Namespace):
 
         async def query(endpoint: str) -> NodeStatus:
             try:
-                router = self._shell.status_router(endpoint)
+                router = self._executor.status_router(endpoint)
                 return await self._run(calls.node_status(), timeout_s, router=router)
             except ClientError as error:
                 return NodeStatus(endpoint, error=error.detail)
 
-        return await self._shell.each(query, self._shell.router.endpoints)
+        return await self._executor.query_each(query, self._executor.router.endpoints)
 
     async def add(self, address: str, *, timeout_s: Duration | None = None) -> Members:
         """Add the node with this peer address as a learner. Call this before starting the node."""
@@ -90,4 +90,4 @@ class Cluster(Namespace):
                 has ten minutes to prepare the snapshot.
             stale: Back up one node's local state, which also works without a leader.
         """
-        return Backup(self._shell, to_seconds(timeout_s), stale=stale)
+        return Backup(self._executor, to_seconds(timeout_s), stale=stale)

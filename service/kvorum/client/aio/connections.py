@@ -22,7 +22,15 @@ from kvorum.client.aio.httpx_adapter import HttpxAdapter  # A lazy import would 
 from kvorum.client.aio.pool import ConnectionPool
 from kvorum.client.errors import ClientClosed, Refused
 from kvorum.client.http import is_fork_unsafe
-from kvorum.client.leasing import QUEUE_POLL_S, Holding, LeaseValidity, Places, sleep_intervals
+from kvorum.client.leasing import (
+    QUEUE_POLL_S,
+    EntryOwners,
+    Holder,
+    LeaseValidity,
+    QueueEntry,
+    sleep_intervals,
+    warn_of_wait,
+)
 from kvorum.client.recipes import takes_argument
 from kvorum.client.state import ClientState, Config
 from kvorum.util.dns_async import AsyncResolver
@@ -206,7 +214,7 @@ class _State:
         self.adapter: HttpxAdapter | None = None  # Created on first use.
         self.dependants: WeakSet[Closable] = WeakSet()
         self.cleanups = CleanupTasks()
-        self.places = Places()
+        self.entry_owners = EntryOwners()
         self._end = _close_at_loop_shutdown(self)
         with suppress(StopIteration):  # Run it to its yield, which registers it with the loop.
             anext(self._end).__await__().send(None)
@@ -232,12 +240,12 @@ async def _close_at_loop_shutdown(state: _State) -> AsyncGenerator[None, None]:
 
 
 class Connections(ClientState):
-    """The base class of the async shell, which keeps one connection pool per event loop."""
+    """The base class of the async executor, which keeps one connection pool per event loop."""
 
-    def __init__(self, config: Config) -> None:
+    def __init__(self, config: Config, predecessor: ClientState | None = None) -> None:
         self._states: dict[asyncio.AbstractEventLoop, _State] = {}
         self._closings = CleanupTasks()
-        super().__init__(config)  # Last, because it passes the shell to the hooks.
+        super().__init__(config, predecessor)  # Last, because it passes this object to the hooks.
 
     @property
     def _state(self) -> _State:
@@ -272,12 +280,12 @@ class Connections(ClientState):
             state.adapter = HttpxAdapter(self._config, state.pool)
         return state.adapter
 
-    async def _pause(self, seconds: float, stop: asyncio.Event | None = None) -> bool:
+    async def pause(self, seconds: float, stop: asyncio.Event | None = None) -> bool:
         """Sleep, and return whether ``stop`` is set afterwards."""
         await asyncio.sleep(seconds)
         return stop is not None and stop.is_set()
 
-    async def each(
+    async def query_each(
         self, ask: Callable[[str], Coroutine[None, None, T]], endpoints: tuple[str, ...]
     ) -> tuple[T, ...]:
         """Run a query against all endpoints concurrently, and return the results in order."""
@@ -310,7 +318,9 @@ class Connections(ClientState):
         self.check_open()
         await self._state.cleanups.settle(about)
 
-    async def enter(self, place: Hashable, holder: Holding, within_s: float | None) -> bool:
+    async def take_entry(
+        self, place: QueueEntry, holder: Holder[Any], within_s: float | None
+    ) -> bool:
         """Wait until no other holder in this client uses the lock queue entry ``place``; take it.
 
         Return False if that takes longer than ``within_s``.
@@ -319,9 +329,9 @@ class Connections(ClientState):
             async with asyncio.timeout(within_s):
                 for polls in count():
                     await self.settled(place)
-                    if self._state.places.take(place, holder):
+                    if self._state.entry_owners.take(place, holder):
                         return True
-                    holder._warn_of_wait(polls)
+                    warn_of_wait(place, polls)
                     await asyncio.sleep(QUEUE_POLL_S)
         except TimeoutError:
             pass

@@ -1,7 +1,7 @@
 """Operations on leases by ID."""
 
 from kvorum.client import calls
-from kvorum.client.aio.shell import Namespace
+from kvorum.client.aio.executor import Namespace
 from kvorum.client.aio.streams import Items
 from kvorum.client.feeds import Pager
 from kvorum.client.model import Duration, LeaseInfo
@@ -54,4 +54,4 @@ class Leases(Namespace):
         self, *, limit: int | None = None, timeout_s: Duration | None = None
     ) -> Items[LeaseInfo]:
         """Iterate over up to ``limit`` leases, ordered by ID."""
-        return Items(self._shell, Pager(calls.list_leases, limit=limit), timeout_s)
+        return Items(self._executor, Pager(calls.list_leases, limit=limit), timeout_s)

@@ -259,7 +259,7 @@ class _Connection(asyncio.Protocol):
         self.is_open = False
         self.idle_since_s = 0.0
         self._reader: ResponseReader | None = None
-        self._on_part: Callable[[], object] = bool  # A no-op.
+        self._on_part: Callable[[], object] | None = None
         self._done: Future[None] | None = None
 
     async def roundtrip(
@@ -323,7 +323,7 @@ class _Connection(asyncio.Protocol):
                 reader.take(data)
             else:
                 reader.end()
-            if not reader.is_complete:
+            if not reader.is_complete and self._on_part is not None:
                 self._on_part()
         except Exception as error:  # noqa: BLE001 - passed on to the waiting call
             self._complete(error)
@@ -333,7 +333,7 @@ class _Connection(asyncio.Protocol):
 
     def _complete(self, error: Exception | None) -> None:
         done, self._done = self._done, None
-        self._reader, self._on_part = None, bool
+        self._reader, self._on_part = None, None
         if done is None or done.done():
             return
         if error is None:

@@ -7,10 +7,13 @@ mirrors ``sync.runtime``, because the generated modules use both.
 import asyncio
 import os
 from contextlib import suppress
-from typing import Any
+from typing import TYPE_CHECKING, Any
 
-started: dict[Any, None] = {}
-"""The recipes that run until they are stopped, in the order of their start."""
+if TYPE_CHECKING:
+    from kvorum.client.aio.lifecycle import Runner
+
+started: "dict[Runner[Any], None]" = {}
+"""The runners of the recipes that run until they are stopped, in the order of their start."""
 
 
 def owner() -> object:

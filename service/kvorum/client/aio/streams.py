@@ -4,7 +4,7 @@ import asyncio
 from collections.abc import AsyncIterator
 from typing import TYPE_CHECKING, Any, Generic, Self, TypeVar
 
-from kvorum.client.aio.shell import Shell
+from kvorum.client.aio.executor import Executor
 from kvorum.client.errors import ClientClosed
 from kvorum.client.feeds import Feed, Pager, StreamInterrupted, WatchFeed
 from kvorum.client.model import Change, Duration, KeyValue
@@ -20,8 +20,8 @@ T = TypeVar("T")
 class Items(AsyncIterator[T]):
     """An iterator over a listing, which fetches pages on demand."""
 
-    def __init__(self, shell: Shell, pager: Pager[T], timeout_s: Duration | None) -> None:
-        self._shell = shell
+    def __init__(self, shell: Executor, pager: Pager[T], timeout_s: Duration | None) -> None:
+        self._executor = shell
         self._pager = pager
         self._timeout_s = timeout_s
 
@@ -30,7 +30,7 @@ class Items(AsyncIterator[T]):
             call = self._pager.next_call()
             if call is None:
                 raise StopAsyncIteration
-            self._pager.accept(await self._shell.run(call, self._timeout_s))
+            self._pager.accept(await self._executor.run(call, self._timeout_s))
         return self._pager.items.popleft()
 
 
@@ -54,9 +54,14 @@ class Stream(Generic[I]):
     """
 
     def __init__(
-        self, shell: Shell, feed: Feed[I], *, timeout_s: Duration | None, outage_s: Duration | None
+        self,
+        shell: Executor,
+        feed: Feed[I],
+        *,
+        timeout_s: Duration | None,
+        outage_s: Duration | None,
     ) -> None:
-        self._shell = shell
+        self._executor = shell
         self._feed = feed
         self._timeout_s = timeout_s
         self._outage_s = float("inf") if outage_s is None else to_seconds(outage_s)
@@ -71,16 +76,16 @@ class Stream(Generic[I]):
         """
         self._leave_inherited()
         if self._opened is None:
-            self._shell.adopt(self)
+            self._executor.adopt(self)
             limit_s = self._outage_s if self._was_open else self._timeout_s
             try:
-                opened = await self._shell.open(self._feed.call(), limit_s, self._closing)
+                opened = await self._executor.open(self._feed.call(), limit_s, self._closing)
             except ClientClosed:
                 if self._closing.is_set():
                     return self
                 raise
             if self._closing.is_set():  # close() ran before there was a connection to interrupt.
-                await self._shell.finish(opened.close)
+                await self._executor.finish(opened.close)
                 return self
             self._feed.opened(opened.head)
             self._opened, self._was_open = opened, True
@@ -97,7 +102,7 @@ class Stream(Generic[I]):
                 item = None
             except BaseException as error:
                 await self._drop(is_failure=False)
-                self._shell.disown(self)
+                self._executor.disown(self)
                 if isinstance(error, ClientClosed) and self._closing.is_set():
                     break
                 raise
@@ -127,17 +132,17 @@ class Stream(Generic[I]):
         opened, self._opened = self._opened, None
         if opened is not None:
             if is_failure:
-                self._shell.router.failed(opened.head.endpoint, self._shell.clock())
-            await self._shell.finish(opened.close)
+                self._executor.router.failed(opened.head.endpoint, self._executor.clock())
+            await self._executor.finish(opened.close)
 
     async def close(self) -> None:
         """Close the stream. Any task can call this; a blocked iteration then stops."""
         self._leave_inherited()
         self._closing.set()
-        self._shell.disown(self)
+        self._executor.disown(self)
         opened = self._opened
         if opened is not None:
-            await self._shell.finish(opened.interrupt)
+            await self._executor.finish(opened.interrupt)
 
     async def __aenter__(self) -> Self:
         return await self.open()

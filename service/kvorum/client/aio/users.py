@@ -4,7 +4,7 @@ from collections.abc import Iterable
 from datetime import timedelta
 
 from kvorum.client import calls
-from kvorum.client.aio.shell import Namespace, Shell
+from kvorum.client.aio.executor import Executor, Namespace
 from kvorum.client.calls import auth_list, auth_read, auth_write, role_path, token_path, user_path
 from kvorum.client.model import (
     Access,
@@ -159,7 +159,7 @@ class Users(Namespace):
     change that would leave no user able to manage users.
     """
 
-    def __init__(self, shell: Shell) -> None:
+    def __init__(self, shell: Executor) -> None:
         super().__init__(shell)
         self.roles = Roles(shell)
         self.tokens = Tokens(shell)

@@ -12,7 +12,7 @@ from kvorum.client.feeds import (
     parse_backup_head,
     truncated_backup_error,
 )
-from kvorum.client.sync.shell import Shell
+from kvorum.client.sync.executor import Executor
 
 if TYPE_CHECKING:
     from kvorum.client.sync.httpx_adapter import OpenStream
@@ -24,8 +24,8 @@ class Backup(Iterator[bytes]):
     Iteration raises ``ClientError`` if the download is interrupted. Discard the partial data then.
     """
 
-    def __init__(self, shell: Shell, timeout_s: float | None, *, stale: bool = False) -> None:
-        self._shell = shell
+    def __init__(self, shell: Executor, timeout_s: float | None, *, stale: bool = False) -> None:
+        self._executor = shell
         self._call = calls.snapshot(timeout_s or BACKUP_START_TIMEOUT_S, stale=stale)
         self._timeout_s = timeout_s
         self._opened: OpenStream | None = None
@@ -39,7 +39,7 @@ class Backup(Iterator[bytes]):
         return parse_backup_head(self._opened.head)
 
     def __enter__(self) -> Self:
-        self._opened = self._shell.open(self._call, self._timeout_s)
+        self._opened = self._executor.open(self._call, self._timeout_s)
         return self
 
     def __next__(self) -> bytes:
@@ -58,4 +58,4 @@ class Backup(Iterator[bytes]):
 
     def __exit__(self, _kind: object, _error: object, _trace: object) -> None:
         if self._opened is not None:
-            self._shell.finish(self._opened.close)
+            self._executor.finish(self._opened.close)

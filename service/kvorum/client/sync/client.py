@@ -34,10 +34,10 @@ from kvorum.client.state import Config
 from kvorum.client.sync.claims import Elections, Leadership, Lock, Locks, Semaphore
 from kvorum.client.sync.cluster import Cluster
 from kvorum.client.sync.connections import Job, leader_job, resolve
+from kvorum.client.sync.executor import Executor
 from kvorum.client.sync.lease import Lease, OnLost
 from kvorum.client.sync.leases import Leases
 from kvorum.client.sync.recipes import Campaign, LeaderJob, Mirror, Registration
-from kvorum.client.sync.shell import Shell
 from kvorum.client.sync.streams import RangeItems, Watch
 from kvorum.client.sync.users import Users
 from kvorum.client.txn import Comparison, Operation, Write
@@ -129,12 +129,12 @@ class Client(OldClientNames):
         config = Config(
             urls, limits, identity, tls, transport, socket_file, tracer_provider, cluster_uid
         )
-        self._shell = Shell(config)
-        self.leases = Leases(self._shell)
-        self.locks = Locks(self._shell)
-        self.elections = Elections(self._shell)
-        self.cluster = Cluster(self._shell)
-        self.users = Users(self._shell)
+        self._executor = Executor(config)
+        self.leases = Leases(self._executor)
+        self.locks = Locks(self._executor)
+        self.elections = Elections(self._executor)
+        self.cluster = Cluster(self._executor)
+        self.users = Users(self._executor)
         self._unsettled_ticks: dict[object, list[str]] = {}
 
     @classmethod
@@ -147,20 +147,20 @@ class Client(OldClientNames):
         """
         client = cls(**Environment(os.environ).options(options))
         if "endpoints" not in options:
-            client_hooks.created(client._shell, is_from_env=True)
+            client_hooks.created(client._executor, is_from_env=True)
         return client
 
     @property
     def is_closed(self) -> bool:
         """Whether the client has been closed."""
-        return self._shell.is_closed
+        return self._executor.is_closed
 
     def close(self) -> None:
         """Stop the started recipes, then close all connections and abort calls in progress.
 
         Other leases and locks are no longer renewed, and expire after their TTL.
         """
-        self._shell.close()
+        self._executor.close()
 
     def __enter__(self) -> Self:
         return self
@@ -191,7 +191,7 @@ class Client(OldClientNames):
             Compacted: ``revision`` has been compacted.
             FutureRevision: The store has not reached ``revision``.
         """
-        return self._shell.run(calls.get(key, revision=revision, stale=stale), timeout_s)
+        return self._executor.run(calls.get(key, revision=revision, stale=stale), timeout_s)
 
     @overload
     def value(
@@ -273,7 +273,7 @@ class Client(OldClientNames):
             previous=previous,
             request_id=request_id,
         )
-        return self._shell.run(call, timeout_s)
+        return self._executor.run(call, timeout_s)
 
     def delete(
         self,
@@ -295,7 +295,7 @@ class Client(OldClientNames):
             PreconditionFailed: The key's mod revision is not ``if_revision``.
         """
         call = calls.delete(key, if_revision, missing_ok, previous, request_id)
-        return self._shell.run(call, timeout_s)
+        return self._executor.run(call, timeout_s)
 
     def cas(
         self,
@@ -315,7 +315,7 @@ class Client(OldClientNames):
             ValueMismatch: The key has a different value.
             NotFound: The key does not exist.
         """
-        return self._shell.run(calls.cas(key, old, new, request_id=request_id), timeout_s)
+        return self._executor.run(calls.cas(key, old, new, request_id=request_id), timeout_s)
 
     def increment(
         self,
@@ -336,7 +336,7 @@ class Client(OldClientNames):
         do not extend it, so the key counts the calls of one window, as a rate limit needs.
         """
         call = calls.increment(key, by, ttl_s=ttl_s, request_id=request_id)
-        return self._shell.run(call, timeout_s)
+        return self._executor.run(call, timeout_s)
 
     @overload
     def update(
@@ -407,20 +407,20 @@ class Client(OldClientNames):
             Conflict: Other writers came first until the timeout. Nothing was written.
             OutcomeUnknown: The last result may have been written; see :meth:`outcome`.
         """
-        timeout_s = self._shell.limits.timeout_s if timeout_s is None else timeout_s
+        timeout_s = self._executor.limits.timeout_s if timeout_s is None else timeout_s
         update = Update(key, default, type, timeout_s)
         while True:
-            value = resolve(function(self._shell.run(update.read(), update.timeout_s)))
-            if self._shell.run(update.write(value), update.timeout_s):
+            value = resolve(function(self._executor.run(update.read(), update.timeout_s)))
+            if self._executor.run(update.write(value), update.timeout_s):
                 return value
-            self._shell._pause(update.backoff_s())
+            self._executor.pause(update.backoff_s())
 
     def outcome(self, request_id: str, *, timeout_s: Duration | None = None) -> Outcome:
         """Look up the result of the write with this request ID, after an ``OutcomeUnknown``.
 
         If ``found`` is false in the result, the write may still be applied later.
         """
-        return self._shell.run(calls.outcome(request_id), timeout_s)
+        return self._executor.run(calls.outcome(request_id), timeout_s)
 
     def range(
         self,
@@ -458,7 +458,7 @@ class Client(OldClientNames):
         """
         keys = Range(prefix, start, end, reverse, keys_only, revision, stale)
         pager = Pager(keys.page, limit=limit, page_size=page_size)
-        return RangeItems(self._shell, pager, timeout_s)
+        return RangeItems(self._executor, pager, timeout_s)
 
     def count(
         self,
@@ -472,7 +472,7 @@ class Client(OldClientNames):
     ) -> int:
         """Return the number of keys in a range. The arguments are those of :meth:`range`."""
         keys = Range(prefix, start, end, revision=revision, stale=stale)
-        return self._shell.run(calls.count(keys), timeout_s)
+        return self._executor.run(calls.count(keys), timeout_s)
 
     def delete_range(
         self,
@@ -492,7 +492,7 @@ class Client(OldClientNames):
         raises ``InvalidRequest``.
         """
         call = calls.delete_range(Range(prefix, start, end), limit, everything, request_id)
-        return self._shell.run(call, timeout_s)
+        return self._executor.run(call, timeout_s)
 
     def txn(
         self,
@@ -509,7 +509,7 @@ class Client(OldClientNames):
         512 in total. A comparison that fails is not an error: check ``succeeded`` in the result.
         """
         call = calls.txn(when, then, otherwise, request_id=request_id)
-        return self._shell.run(call, timeout_s)
+        return self._executor.run(call, timeout_s)
 
     def batch(
         self,
@@ -522,7 +522,7 @@ class Client(OldClientNames):
 
         Build the operations with :mod:`kvorum.client.txn`.
         """
-        return self._shell.run(calls.batch(operations, request_id=request_id), timeout_s)
+        return self._executor.run(calls.batch(operations, request_id=request_id), timeout_s)
 
     def watch(
         self,
@@ -573,7 +573,7 @@ class Client(OldClientNames):
         options = WatchOptions(
             key, prefix, start, end, from_revision, previous, puts, deletes, heartbeat_s
         )
-        return Watch(self._shell, WatchFeed(options), timeout_s=timeout_s, outage_s=outage_s)
+        return Watch(self._executor, WatchFeed(options), timeout_s=timeout_s, outage_s=outage_s)
 
     def lease(self, ttl_s: Duration, *, lease_id: str = "", on_lost: OnLost | None = None) -> Lease:
         """Return a lease that is granted, kept alive and revoked by ``with``.
@@ -588,7 +588,7 @@ class Client(OldClientNames):
             lease_id: The ID to use, generated by default.
             on_lost: Called once, without arguments, if the lease has or may have expired.
         """
-        return Lease(self._shell, ttl_s, lease_id=lease_id, on_lost=on_lost)
+        return Lease(self._executor, ttl_s, lease_id=lease_id, on_lost=on_lost)
 
     def lock(
         self,
@@ -622,7 +622,13 @@ class Client(OldClientNames):
             Taken: On acquiring, if the lock is still held by another lease after ``wait_s``.
         """
         return Lock(
-            self._shell, name, ttl_s=ttl_s, lease=lease, value=value, wait_s=wait_s, on_lost=on_lost
+            self._executor,
+            name,
+            ttl_s=ttl_s,
+            lease=lease,
+            value=value,
+            wait_s=wait_s,
+            on_lost=on_lost,
         )
 
     def campaign(
@@ -641,7 +647,13 @@ class Client(OldClientNames):
         those of :meth:`lock`. Use ``client.elections`` to read or observe the leader.
         """
         return Leadership(
-            self._shell, name, ttl_s=ttl_s, lease=lease, value=value, wait_s=wait_s, on_lost=on_lost
+            self._executor,
+            name,
+            ttl_s=ttl_s,
+            lease=lease,
+            value=value,
+            wait_s=wait_s,
+            on_lost=on_lost,
         )
 
     def semaphore(
@@ -659,7 +671,7 @@ class Client(OldClientNames):
         same ``limit``. Permits are granted in the order in which the cluster received the requests.
         The other arguments, the errors and the permissions are those of :meth:`lock`.
         """
-        return Semaphore(self._shell, name, limit, ttl_s=ttl_s, wait_s=wait_s, on_lost=on_lost)
+        return Semaphore(self._executor, name, limit, ttl_s=ttl_s, wait_s=wait_s, on_lost=on_lost)
 
     def run_as_leader(
         self,
@@ -683,7 +695,7 @@ class Client(OldClientNames):
         again. If the client is closed, the job is stopped, this resigns once it has returned,
         and the result is None. ``value`` and ``ttl_s`` are those of :meth:`campaign`.
         """
-        return Campaign[T](self._shell, name, leader_job(job), value=value, ttl_s=ttl_s).run()
+        return Campaign[T](self._executor, name, leader_job(job), value=value, ttl_s=ttl_s).run()
 
     def leader_job(
         self, name: str, job: Job[Leadership, object], *, value: Json = None, ttl_s: Duration = 10.0
@@ -693,8 +705,8 @@ class Client(OldClientNames):
         If the job raises any exception, that is logged, and the process resigns and campaigns
         again. If it returns while it leads, the process resigns and the recipe stops.
         """
-        shell, run = self._shell, leader_job(job)
-        return LeaderJob(shell, partial(Campaign, shell, name, run, value=value, ttl_s=ttl_s))
+        executor, run = self._executor, leader_job(job)
+        return LeaderJob(executor, partial(Campaign, executor, name, run, value=value, ttl_s=ttl_s))
 
     def once(self, name: str, tick: Tick, *, timeout_s: Duration | None = None) -> bool:
         """Return True to exactly one of all callers that pass the same ``name`` and ``tick``.
@@ -730,7 +742,7 @@ class Client(OldClientNames):
         Give each process its own key, because the last one to register takes the key over. If
         ``key`` is a function, each forked process calls it for a key of its own.
         """
-        return Registration(self._shell, key, value, ttl_s)
+        return Registration(self._executor, key, value, ttl_s)
 
     @overload
     def mirror(
@@ -786,8 +798,8 @@ class Client(OldClientNames):
         Raises:
             TypeMismatch: If the keys are invalid on entry, or on a start without cached keys.
         """
-        state = MirrorState[Any](prefix, type, heartbeat_s, cache_file, self._shell)
-        mirror = Mirror(self._shell, state)
+        state = MirrorState[Any](prefix, type, heartbeat_s, cache_file, self._executor)
+        mirror = Mirror(self._executor, state)
         if on_change is not None:
             mirror.on_change(on_change)
         if on_error is not None:

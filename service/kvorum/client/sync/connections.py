@@ -17,7 +17,15 @@ from weakref import WeakSet
 
 from kvorum.client.errors import ClientClosed, Refused
 from kvorum.client.http import is_fork_unsafe
-from kvorum.client.leasing import QUEUE_POLL_S, Holding, LeaseValidity, Places, sleep_intervals
+from kvorum.client.leasing import (
+    QUEUE_POLL_S,
+    EntryOwners,
+    Holder,
+    LeaseValidity,
+    QueueEntry,
+    sleep_intervals,
+    warn_of_wait,
+)
 from kvorum.client.recipes import takes_argument
 from kvorum.client.request import fork_lock
 from kvorum.client.state import ClientState, Config
@@ -147,7 +155,7 @@ class _State:
         self.adapter: HttpxAdapter | None = None  # Created on first use.
         self.closed = threading.Event()
         self.dependants: WeakSet[Closable] = WeakSet()
-        self.places = Places()
+        self.entry_owners = EntryOwners()
         self.lock = threading.RLock()  # Reentrant, because a signal handler may call close().
 
     @property
@@ -164,11 +172,11 @@ class _State:
 
 
 class Connections(ClientState):
-    """The base class of the sync shell, which keeps one connection pool per process."""
+    """The base class of the sync executor, which keeps one connection pool per process."""
 
-    def __init__(self, config: Config) -> None:
+    def __init__(self, config: Config, predecessor: ClientState | None = None) -> None:
         self._states: dict[int, _State] = {}  # Keyed by process ID.
-        super().__init__(config)  # Last, because it passes the shell to the hooks.
+        super().__init__(config, predecessor)  # Last, because it passes this object to the hooks.
 
     @property
     def _state(self) -> _State:
@@ -204,11 +212,11 @@ class Connections(ClientState):
                 state.adapter = HttpxAdapter(self._config, lambda: state.pool)
             return state.adapter
 
-    def _pause(self, seconds: float, stop: threading.Event | None = None) -> bool:
+    def pause(self, seconds: float, stop: threading.Event | None = None) -> bool:
         """Sleep, and return True early if ``stop`` (default: the client's close event) is set."""
         return (stop or self._state.closed).wait(seconds)
 
-    def each(self, ask: Callable[[str], T], endpoints: tuple[str, ...]) -> tuple[T, ...]:
+    def query_each(self, ask: Callable[[str], T], endpoints: tuple[str, ...]) -> tuple[T, ...]:
         """Run a query against all endpoints concurrently, and return the results in order."""
         with ThreadPoolExecutor(min(len(endpoints), 16)) as pool:
             try:
@@ -228,7 +236,7 @@ class Connections(ClientState):
     def settled(self, _about: Hashable) -> None:
         """Do nothing: unlike the async client, this one has no background cleanup to wait for."""
 
-    def enter(self, place: Hashable, holder: Holding, within_s: float | None) -> bool:
+    def take_entry(self, place: QueueEntry, holder: Holder[Any], within_s: float | None) -> bool:
         """Wait until no other holder in this client uses the lock queue entry ``place``; take it.
 
         Return False if that takes longer than ``within_s``.
@@ -236,11 +244,11 @@ class Connections(ClientState):
         state, over_s = self._state, math.inf if within_s is None else monotonic() + within_s
         for polls in count():
             self.check_open()
-            if state.places.take(place, holder):
+            if state.entry_owners.take(place, holder):
                 return True
             if (left_s := over_s - monotonic()) <= 0:
                 break
-            holder._warn_of_wait(polls)
+            warn_of_wait(place, polls)
             state.closed.wait(min(left_s, QUEUE_POLL_S))
         return False
 

@@ -14,7 +14,7 @@ from kvorum.client.model import Duration, LeaseInfo
 from kvorum.client.old_names import OldLeaseNames
 from kvorum.client.request import Call, to_seconds
 from kvorum.client.sync.connections import Background, Lost, Work
-from kvorum.client.sync.shell import Shell
+from kvorum.client.sync.executor import Executor
 
 OnLost = Callable[[], object]
 
@@ -31,38 +31,38 @@ class Debt(Protocol):
 class LateRevocation:
     """A revocation that continues in the background, until it succeeds or the client is closed."""
 
-    def __init__(self, shell: Shell, call: Call[int], timeout_s: float) -> None:
-        self._shell = shell
+    def __init__(self, executor: Executor, call: Call[int], timeout_s: float) -> None:
+        self._executor = executor
         self._background = Background()
-        timeout_s = min(timeout_s, shell.limits.timeout_s)
-        shell.adopt(self)
+        timeout_s = min(timeout_s, executor.limits.timeout_s)
+        executor.adopt(self)
         with suppress(RuntimeError):  # No thread can start while the interpreter exits.
             self._background.start(partial(self._run, call, timeout_s), "kvorum-revoke")
 
     def _run(self, call: Call[int], timeout_s: float) -> None:
         with suppress(ClientError):  # The caller was warned that the lease may have to expire.
-            self._shell.run(call, timeout_s, stop=self._background.stopped)
+            self._executor.run(call, timeout_s, stop=self._background.stopped)
 
     def close(self) -> None:
         self._background.stop()
 
 
-def revoke_on_exit(shell: Shell, lease_id: str, *, retry_s: float) -> None:
+def revoke_on_exit(executor: Executor, lease_id: str, *, retry_s: float) -> None:
     """Revoke a lease, or raise ``DeadlineExceeded`` soon and keep trying for ``retry_s``."""
     call = calls.revoke_lease(lease_id)
     try:
         with suppress(LeaseNotFound):  # It has already expired.
-            shell.run_on_exit(call)
+            executor.run_on_exit(call)
     except DeadlineExceeded:
         if retry_s:
-            LateRevocation(shell, call, retry_s)
+            LateRevocation(executor, call, retry_s)
         raise
 
 
-def revoke_or_warn(shell: Shell, lease_id: str, revoke: Work[None]) -> None:
+def revoke_or_warn(executor: Executor, lease_id: str, revoke: Work[None]) -> None:
     """Run ``revoke`` to its end, and only log an error, because the caller's work is done."""
     try:
-        shell.finish(revoke, lease_id)
+        executor.finish(revoke, lease_id)
     except ClientError as error:
         _log.warning(
             "the lease %s could not be revoked, and will expire after its TTL: %s", lease_id, error
@@ -81,7 +81,7 @@ class Lease(OldLeaseNames):
 
     def __init__(
         self,
-        shell: Shell,
+        shell: Executor,
         ttl_s: Duration,
         *,
         lease_id: str = "",
@@ -91,10 +91,9 @@ class Lease(OldLeaseNames):
         self.id = lease_id or new_lease_id()
         self.lost: Lost = lost or Lost()
         self._has_own_id = not lease_id
-        self._shell = shell
+        self._executor = shell
         self._ttl_s = to_seconds(ttl_s)
         self._listeners = [] if on_lost is None else [on_lost]
-        self._pending_releases: list[Callable[[float], bool]] = []
         self._keeper: Keeper | None = None
         self._renewing = Background()
 
@@ -118,11 +117,11 @@ class Lease(OldLeaseNames):
         """
         if self._keeper is not None:
             raise RuntimeError("this lease was already granted: create a new one")
-        self._shell.settled(self.id)
+        self._executor.settled(self.id)
         while True:
             call = calls.grant_lease(self._ttl_s, self.id)
             with suppress(LeaseNotFound):  # It expired before the response arrived.
-                keeper = self._shell.run_or_undo(
+                keeper = self._executor.run_or_undo(
                     partial(self._granted, call), partial(self._undo_grant, call), self.id
                 )
                 return self._keep(keeper)
@@ -133,25 +132,25 @@ class Lease(OldLeaseNames):
         The TTL may have started at an early attempt whose response was lost.
         """
         sent_s = lease_clock()
-        info = self._shell.run(grant)
+        info = self._executor.run(grant)
         keeper = Keeper(info.id, info.ttl_s, sent_s)
         if keeper.is_due(sent_s := lease_clock()):
-            timeout_s = min(self._shell.limits.timeout_s, info.ttl_s * 2 / 3)  # Allows a retry.
-            info = self._shell.run(calls.keep_alive(info.id), timeout_s)
+            timeout_s = min(self._executor.limits.timeout_s, info.ttl_s * 2 / 3)  # Allows a retry.
+            info = self._executor.run(calls.keep_alive(info.id), timeout_s)
             keeper.renewed(sent_s, info.ttl_s)
         return keeper
 
     def _undo_grant(self, grant: Call[LeaseInfo]) -> None:
         # Repeat the grant first. That proves ownership, and stops a late attempt from reviving it.
-        self._shell.run(grant)
-        self._shell.run(calls.revoke_lease(self.id))
+        self._executor.run(grant)
+        self._executor.run(calls.revoke_lease(self.id))
 
     def _keep(self, keeper: Keeper) -> Self:
         """Start the keep-alives for a lease that is already granted."""
         self.id, self._keeper = keeper.lease, keeper
         self.lost.refusal = None
         self.lost.validity.start(lambda: keeper.remaining_s(lease_clock()))
-        self._shell.adopt(self)
+        self._executor.adopt(self)
         self._renewing.start(partial(self._run, keeper), f"kvorum-lease-{self.id}")
         return self
 
@@ -165,9 +164,9 @@ class Lease(OldLeaseNames):
         finally:
             if not self._renewing.stopped.is_set():
                 self.lost.set()
-                self._shell.disown(self)
+                self._executor.disown(self)
         if not self._renewing.stopped.is_set():
-            self._renewing.notify(tuple(self._listeners))
+            self._renewing.notify((*self._listeners, *self.lost.validity.on_lost))
 
     def _add_listener(self, on_lost: OnLost) -> None:
         self._listeners.append(on_lost)
@@ -176,21 +175,17 @@ class Lease(OldLeaseNames):
         self._listeners.remove(on_lost)
 
     def _owe(self, debt: Debt) -> None:
-        self._retry_later(debt.is_paid)
-
-    def _retry_later(self, release: Callable[[float], bool]) -> None:
-        """Call ``release`` with a deadline after each keep-alive, until it returns True."""
-        self._pending_releases.append(release)
+        self.lost.validity.pending_releases.append(debt.is_paid)
 
     def _renew(self, keeper: Keeper) -> bool:
         """Send one keep-alive, and return whether the lease is still valid."""
         if keeper.has_ended(sent_s := lease_clock()) or self.lost.is_set():
             return False
-        self._shell.refresh_addresses()
+        self._executor.refresh_addresses()
         call = calls.keep_alive(keeper.lease)
         timeout_s = keeper.remaining_s(sent_s)
         try:
-            info = self._shell.run(call, timeout_s, stop=self._renewing.stopped)
+            info = self._executor.run(call, timeout_s, stop=self._renewing.stopped)
         except ClientError as error:
             self.lost.refusal = error if isinstance(error, Refused) else None
             return is_transient(error) and not keeper.has_ended(lease_clock())
@@ -200,34 +195,35 @@ class Lease(OldLeaseNames):
         self.lost.refusal = None
         now_s = lease_clock()
         due_s = now_s + keeper.pause_s(now_s)  # the next keep-alive
-        for release in tuple(self._pending_releases):
+        pending_releases = self.lost.validity.pending_releases
+        for release in tuple(pending_releases):
             if release(due_s):
-                self._pending_releases.remove(release)
+                pending_releases.remove(release)
         return True
 
     def close(self) -> None:
         """Stop the keep-alives without revoking the lease, which then expires after its TTL."""
         if self.lost.validity.is_inherited:
             return  # The parent process keeps it alive.
-        self._shell.disown(self)
+        self._executor.disown(self)
         self._renewing.stop()
 
     def revoke(self) -> None:
         """Revoke the lease now, which deletes its keys. Does nothing in a forked child."""
         if self.lost.validity.is_inherited:
             return
-        self._shell.finish(self._revoke, self.id)
+        self._executor.finish(self._revoke, self.id)
 
     def _revoke(self) -> None:
         self.close()
         with suppress(LeaseNotFound):  # It has already expired.
-            self._shell.run(calls.revoke_lease(self.id))
+            self._executor.run(calls.revoke_lease(self.id))
         self.lost.validity.is_released = True
 
     def _revoke_on_exit(self) -> None:
         self.close()
         # A caller that chose the ID may grant it again, and a late revocation would end that lease.
-        revoke_on_exit(self._shell, self.id, retry_s=self.ttl_s if self._has_own_id else 0)
+        revoke_on_exit(self._executor, self.id, retry_s=self.ttl_s if self._has_own_id else 0)
         self.lost.validity.is_released = True
 
     def __enter__(self) -> Self:
@@ -239,4 +235,18 @@ class Lease(OldLeaseNames):
 
     def __exit__(self, _kind: object, _error: object, _trace: object) -> None:
         if not self.lost.is_set():
-            revoke_or_warn(self._shell, self.id, self._revoke_on_exit)
+            revoke_or_warn(self._executor, self.id, self._revoke_on_exit)
+
+
+class OwnLease(Lease):
+    """The lease that a lock granted for itself while it waited. Creating it starts keep-alives."""
+
+    def __init__(
+        self, executor: Executor, keeper: Keeper, on_lost: OnLost | None, lost: Lost
+    ) -> None:
+        super().__init__(executor, keeper.ttl_s, on_lost=on_lost, lost=lost)
+        self._keep(keeper)
+
+    def release(self, *, is_exit: bool) -> None:
+        """Revoke the lease. With ``is_exit``, wait only briefly for the cluster."""
+        self._executor.finish(self._revoke_on_exit if is_exit else self._revoke, self.id)

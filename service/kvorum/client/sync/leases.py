@@ -4,7 +4,7 @@
 from kvorum.client import calls
 from kvorum.client.feeds import Pager
 from kvorum.client.model import Duration, LeaseInfo
-from kvorum.client.sync.shell import Namespace
+from kvorum.client.sync.executor import Namespace
 from kvorum.client.sync.streams import Items
 
 
@@ -55,4 +55,4 @@ class Leases(Namespace):
         self, *, limit: int | None = None, timeout_s: Duration | None = None
     ) -> Items[LeaseInfo]:
         """Iterate over up to ``limit`` leases, ordered by ID."""
-        return Items(self._shell, Pager(calls.list_leases, limit=limit), timeout_s)
+        return Items(self._executor, Pager(calls.list_leases, limit=limit), timeout_s)

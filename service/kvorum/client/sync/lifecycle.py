@@ -3,7 +3,8 @@
 
 A :class:`Recipe` is the object that an application holds, often at module level. It creates nothing
 until it starts. Each start, and each forked child, gets a new :class:`Worker`, which has all the
-state of that run. A child never touches its parent's worker.
+state of that run. A child never touches its parent's worker. The recipe's :class:`Runner` starts
+and stops the workers, also when the client closes or the process forks or exits.
 
 Stopping has two phases, so that many recipes stop within one time limit. First each worker is
 interrupted, without waiting. Then each one waits for its job and releases its lease.
@@ -13,6 +14,7 @@ import logging
 import os
 import threading
 from abc import ABC, abstractmethod
+from collections.abc import Callable
 from typing import Generic, Self, TypeVar
 
 from kvorum.client.leasing import lease_clock
@@ -20,8 +22,8 @@ from kvorum.client.model import Duration
 from kvorum.client.recipes import current_worker
 from kvorum.client.request import fork_lock, to_seconds
 from kvorum.client.sync.connections import Background
+from kvorum.client.sync.executor import Executor
 from kvorum.client.sync.runtime import defer_until_fork, owner, started, wait_for
-from kvorum.client.sync.shell import Shell
 
 START_WAIT_S = 3.0
 
@@ -34,7 +36,7 @@ _replacing = fork_lock()
 class Worker(ABC):
     """One run of a recipe in one process."""
 
-    def __init__(self, shell: Shell, name: str) -> None:
+    def __init__(self, executor: Executor, name: str) -> None:
         self.name = name
         self.pid = os.getpid()
         self.owner = owner()
@@ -43,7 +45,7 @@ class Worker(ABC):
         """Whether ``start`` is waiting for ``settled``, and will raise ``failure``."""
         self.settled = threading.Event()
         self.failure: Exception | None = None
-        self._shell = shell
+        self._executor = executor
 
     @property
     def is_stopped(self) -> bool:
@@ -61,7 +63,7 @@ class Worker(ABC):
     def close(self) -> None:
         """End the work, and leave what it holds to expire."""
         self.interrupt()
-        self._shell.disown(self)
+        self._executor.disown(self)
         self.background.stop()
 
     def finish(self, _since_s: float) -> None:
@@ -78,12 +80,129 @@ class Worker(ABC):
 W = TypeVar("W", bound=Worker)
 
 
+class Runner(Generic[W]):
+    """Starts and stops the workers of one recipe.
+
+    ``new_worker`` and ``prepare`` are the recipe's methods of those names.
+    """
+
+    def __init__(
+        self,
+        executor: Executor,
+        new_worker: Callable[[W | None], W],
+        prepare: Callable[[float], None],
+    ) -> None:
+        self.executor = executor
+        self._new_worker = new_worker
+        self._prepare = prepare
+        self._worker: W | None = None
+
+    @property
+    def is_started(self) -> bool:
+        """Whether the recipe runs until it is stopped, rather than for a ``with`` block."""
+        return self in started
+
+    @property
+    def is_idle(self) -> bool:
+        """Whether the recipe is neither started nor in a ``with`` block."""
+        return self._worker is None and not self.is_started
+
+    @property
+    def is_inherited(self) -> bool:
+        """Whether the worker belongs to the parent of this process."""
+        return self._worker is not None and self._worker.pid != os.getpid()
+
+    def own_worker(self) -> W | None:
+        """Return the worker of this process, if the recipe is running in it."""
+        worker = self._worker
+        return None if worker is None or worker.is_stopped else worker
+
+    def is_running_for(self, executor: Executor) -> bool:
+        """Return whether closing ``executor`` here has to stop this recipe."""
+        worker = self._worker
+        is_elsewhere = worker is not None and not worker.is_stopped and worker.owner != owner()
+        return self.executor is executor and not is_elsewhere
+
+    def start(self, wait_s: Duration = START_WAIT_S) -> None:
+        """Implement :meth:`Recipe.start`."""
+        self.executor.check_open()
+        if defer_until_fork():
+            started[self] = None
+            try:
+                self._prepare(to_seconds(wait_s))
+            except BaseException:
+                self.stop(lease_clock())
+                raise
+            return
+        with _replacing:
+            started[self] = None
+            if self.own_worker() is not None:
+                return
+            worker = self._new_worker(self._worker)
+            worker.is_awaited = True
+            self.launch(worker)
+        outage = self.executor.outage
+        limit_s = outage.timeout_s(to_seconds(wait_s))
+        try:
+            if not wait_for(worker.settled, limit_s) and limit_s:
+                _log.warning("%s is not connected yet, and keeps trying", worker.name)
+                outage.timed_out()
+        finally:
+            worker.is_awaited = False
+        if worker.failure is not None:
+            self.stop(lease_clock())
+            raise worker.failure
+
+    def launch(self, worker: W) -> None:
+        """Run ``worker`` in the background."""
+
+        def run() -> None:
+            current_worker.set(worker)
+            try:
+                worker.work()
+            finally:
+                if self.is_started and not worker.is_stopped:  # The job or the process ended.
+                    self.stop(lease_clock())
+
+        self.executor.adopt(worker)
+        self._worker = worker
+        worker.background.start(run, f"kvorum: {worker.name}")
+
+    def resume(self) -> None:
+        """Start a worker in this process, if the recipe was running when it was forked."""
+        with _replacing:
+            parent = self._worker
+            was_running = self.is_started if parent is None else self.is_inherited
+            if was_running and owner() is not None and not self.executor.is_closed:
+                self.launch(self._new_worker(parent))
+
+    def interrupt(self) -> None:
+        """Signal the worker to end, without waiting."""
+        if (worker := self.own_worker()) is not None:
+            worker.interrupt()
+
+    def stop(self, since_s: float) -> None:
+        """End the worker and release what it holds. A job's grace period starts at ``since_s``."""
+        with _replacing:
+            worker, self._worker = self._worker, None
+            started.pop(self, None)
+        if worker is not None and worker.pid == os.getpid():
+            worker.interrupt()
+            worker.finish(since_s)
+
+    def close(self) -> None:
+        """End the worker, and leave what it holds to expire."""
+        started.pop(self, None)
+        if (worker := self.own_worker()) is not None:
+            worker.close()
+
+
 class Recipe(ABC, Generic[W]):
     """The base of mirrors, registrations and leader jobs."""
 
-    def __init__(self, shell: Shell) -> None:
-        self._shell = shell
-        self._worker: W | None = None
+    def __init__(self, executor: Executor) -> None:
+        self._executor = executor
+        self._runner = Runner(executor, self._new_worker, self._prepare)
 
     @abstractmethod
     def _new_worker(self, parent: W | None) -> W:
@@ -102,33 +221,7 @@ class Recipe(ABC, Generic[W]):
         The recipe runs until :meth:`stop`, until the client is closed, or until the process
         ends. With ``Client``, it also runs in every process that is forked from this one.
         """
-        self._shell.check_open()
-        if defer_until_fork():
-            started[self] = None
-            try:
-                self._prepare(to_seconds(wait_s))
-            except BaseException:
-                self.stop()
-                raise
-            return self
-        with _replacing:
-            started[self] = None
-            if self._own_worker() is not None:
-                return self
-            worker = self._new_worker(self._worker)
-            worker.is_awaited = True
-            self._launch(worker)
-        outage = self._shell.outage
-        limit_s = outage.timeout_s(to_seconds(wait_s))
-        try:
-            if not wait_for(worker.settled, limit_s) and limit_s:
-                _log.warning("%s is not connected yet, and keeps trying", worker.name)
-                outage.timed_out()
-        finally:
-            worker.is_awaited = False
-        if worker.failure is not None:
-            self.stop()
-            raise worker.failure
+        self._runner.start(wait_s)
         return self
 
     def stop(self) -> None:
@@ -137,59 +230,15 @@ class Recipe(ABC, Generic[W]):
         A job gets two seconds to return. An unreachable cluster delays this by two more seconds at
         most, and its lease is then left to expire.
         """
-        self._stop(lease_clock())
+        self._runner.stop(lease_clock())
 
     def __exit__(self, _kind: object, _error: object, _trace: object) -> None:
         self.stop()
 
-    def _own_worker(self) -> W | None:
-        """Return the worker of this process, if the recipe is running in it."""
-        worker = self._worker
-        return None if worker is None or worker.is_stopped else worker
-
-    def _is_running_for(self, shell: Shell) -> bool:
-        """Return whether closing ``shell`` here has to stop this recipe."""
-        worker = self._worker
-        is_elsewhere = worker is not None and not worker.is_stopped and worker.owner != owner()
-        return self._shell is shell and not is_elsewhere
-
     def _worker_for_block(self) -> W:
         """Return a new worker for ``with``, which must not find the recipe running."""
-        self._shell.check_open()
-        if self._own_worker() is not None:
+        self._executor.check_open()
+        if self._runner.own_worker() is not None:
             name = type(self).__name__
             raise RuntimeError(f"this {name} is already running: stop it, or create a new one")
         return self._new_worker(None)
-
-    def _launch(self, worker: W) -> None:
-        def run() -> None:
-            current_worker.set(worker)
-            try:
-                worker.work()
-            finally:
-                if self in started and not worker.is_stopped:  # The job or the process ended.
-                    self.stop()
-
-        self._shell.adopt(worker)
-        self._worker = worker
-        worker.background.start(run, f"kvorum: {worker.name}")
-
-    def _resume(self) -> None:
-        """Start a worker in this process, if the recipe was running when it was forked."""
-        with _replacing:
-            parent = self._worker
-            is_inherited = self in started if parent is None else parent.pid != os.getpid()
-            if is_inherited and owner() is not None and not self._shell.is_closed:
-                self._launch(self._new_worker(parent))
-
-    def _interrupt(self) -> None:
-        if (worker := self._own_worker()) is not None:
-            worker.interrupt()
-
-    def _stop(self, since_s: float) -> None:
-        with _replacing:
-            worker, self._worker = self._worker, None
-            started.pop(self, None)
-        if worker is not None and worker.pid == os.getpid():
-            worker.interrupt()
-            worker.finish(since_s)

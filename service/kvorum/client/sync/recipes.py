@@ -11,6 +11,7 @@ from functools import partial
 from typing import Any, Generic, Self, TypeVar
 
 from kvorum.client import calls
+from kvorum.client.calls import Kind
 from kvorum.client.errors import (
     ClientClosed,
     ClientError,
@@ -28,10 +29,10 @@ from kvorum.client.recipes import Callback, MirrorState, Pulse, Retries, current
 from kvorum.client.request import frozen_value, to_seconds
 from kvorum.client.sync.claims import Leadership
 from kvorum.client.sync.connections import Background, resolve, run_until_lost
+from kvorum.client.sync.executor import Executor
 from kvorum.client.sync.lease import Lease, revoke_on_exit, revoke_or_warn
 from kvorum.client.sync.lifecycle import START_WAIT_S, Recipe, Worker
-from kvorum.client.sync.runtime import owner, started, wait_for, wait_in_property
-from kvorum.client.sync.shell import Shell
+from kvorum.client.sync.runtime import owner, wait_for, wait_in_property
 from kvorum.client.sync.streams import RangeItems, Watch
 
 T = TypeVar("T")
@@ -48,8 +49,8 @@ _log = logging.getLogger("kvorum.client")
 class _Follower(Worker):
     """Reads a mirror's keys, and applies their changes until the watch ends. Then it repeats."""
 
-    def __init__(self, shell: Shell, state: MirrorState[Any]) -> None:
-        super().__init__(shell, f"the mirror of {state.prefix!r}")
+    def __init__(self, executor: Executor, state: MirrorState[Any]) -> None:
+        super().__init__(executor, f"the mirror of {state.prefix!r}")
         self.pulse = Pulse()
         self.is_loaded = False
         """Whether the keys were read before the work began."""
@@ -59,7 +60,7 @@ class _Follower(Worker):
 
     def read(self, timeout_s: float | None = None) -> list[Callback]:
         pager = Pager(calls.Range(prefix=self._state.prefix).page)
-        pages = RangeItems(self._shell, pager, timeout_s)
+        pages = RangeItems(self._executor, pager, timeout_s)
         items = [item for item in pages]  # noqa: C416, RUF100  # for sync
         return [] if self.is_stopped else self._state.load(items, pages.revision)
 
@@ -93,7 +94,7 @@ class _Follower(Worker):
         callbacks = self._load()
         # The watch does not resume, because a recovered cluster may have reused its revisions.
         feed = self._state.feed(self.pulse)
-        self._watch = Watch(self._shell, feed, timeout_s=None, outage_s=0)
+        self._watch = Watch(self._executor, feed, timeout_s=None, outage_s=0)
         if self.is_stopped:
             return
         try:
@@ -105,7 +106,7 @@ class _Follower(Worker):
         with self._watch:
             retries.succeeded()
             self._announce(callbacks, served)
-            if all(one.is_set() for one in tuple(self._waiting)):
+            if all(caught_up.is_set() for caught_up in tuple(self._waiting)):
                 self._apply(self._watch)
 
     def _announce(self, callbacks: list[Callback], served: Iterable[threading.Event]) -> None:
@@ -152,7 +153,7 @@ class _Follower(Worker):
 class Mirror(Recipe[_Follower], Generic[T]):
     """A local copy of the keys below a prefix, which ``start`` or ``with`` keeps current."""
 
-    def __init__(self, shell: Shell, state: MirrorState[T]) -> None:
+    def __init__(self, shell: Executor, state: MirrorState[T]) -> None:
         super().__init__(shell)
         self._state = state
 
@@ -160,7 +161,7 @@ class Mirror(Recipe[_Follower], Generic[T]):
     def current(self) -> T:
         """The latest valid value. A change replaces it with a new object; do not modify it."""
         self._resume_if_forked()
-        if self._state.value is MISSING and self._worker is None and self not in started:
+        if self._state.value is MISSING and self._runner.is_idle:
             raise RuntimeError("the mirror is not loaded: call start(), or use it in a with block")
         return self._state.current()
 
@@ -180,7 +181,7 @@ class Mirror(Recipe[_Follower], Generic[T]):
     def is_connected(self) -> bool:
         """Whether the watch is open, and has recently delivered a change or a heartbeat."""
         self._resume_if_forked()
-        worker = self._own_worker()
+        worker = self._runner.own_worker()
         return worker is not None and worker.pulse.is_alive
 
     @property
@@ -195,12 +196,12 @@ class Mirror(Recipe[_Follower], Generic[T]):
         are invalid, ``error`` is set. Raises ``DeadlineExceeded`` after the timeout.
         """
         self._resume_if_forked()
-        worker = self._own_worker()
+        worker = self._runner.own_worker()
         if worker is None or worker.owner != owner():
             raise RuntimeError("the mirror is not running in this process: call start() first")
         if current_worker.get() is worker:
             raise RuntimeError("a callback cannot wait for its own mirror")
-        limit_s = self._shell.limits.timeout_s if timeout_s is None else to_seconds(timeout_s)
+        limit_s = self._executor.limits.timeout_s if timeout_s is None else to_seconds(timeout_s)
         if not worker.catch_up(limit_s):
             raise DeadlineExceeded(f"{worker.name} has not caught up after {limit_s:g} s")
 
@@ -226,9 +227,9 @@ class Mirror(Recipe[_Follower], Generic[T]):
         if self._state.error is not None:
             raise self._state.error
         worker.is_loaded = True
-        self._launch(worker)
+        self._runner.launch(worker)
         try:
-            wait_for(worker.settled, min(START_WAIT_S, self._shell.limits.timeout_s))
+            wait_for(worker.settled, min(START_WAIT_S, self._executor.limits.timeout_s))
         except BaseException:
             self.stop()
             raise
@@ -244,16 +245,16 @@ class Mirror(Recipe[_Follower], Generic[T]):
             raise self._state.error
 
     def _new_worker(self, parent: _Follower | None) -> _Follower:
-        if self in started and parent is None:
+        if self._runner.is_started and parent is None:
             self._state.fall_back()
-        _ = self._shell._adapter  # A fork must not interrupt its import of httpx.
-        return _Follower(self._shell, self._state)
+        self._executor.prepare_streams()  # A fork must not interrupt its import of httpx.
+        return _Follower(self._executor, self._state)
 
     def _resume_if_forked(self) -> None:
         """Resume on first use in a forked child, where a ``with`` block's value may be old."""
-        if self._worker is not None and self._worker.pid != os.getpid():
-            self._resume()
-            if self not in started and (worker := self._own_worker()) is not None:
+        if self._runner.is_inherited:
+            self._runner.resume()
+            if not self._runner.is_started and (worker := self._runner.own_worker()) is not None:
                 wait_in_property(worker.settled, START_WAIT_S)
 
 
@@ -267,14 +268,14 @@ class _Registrant(Worker):
     """
 
     def __init__(
-        self, shell: Shell, key: str, value: object, ttl_s: float, *, takes_over: bool
+        self, executor: Executor, key: str, value: object, ttl_s: float, *, takes_over: bool
     ) -> None:
-        super().__init__(shell, f"the registration {key!r}")
+        super().__init__(executor, f"the registration {key!r}")
         self.key = key
         self._value = value
         self._ttl_s = ttl_s
         self._takes_over = takes_over
-        self._lease = Lease(shell, ttl_s)
+        self._lease = Lease(executor, ttl_s)
         self._is_granted = False
         self._is_written = False  # Whether the key has existed since this lease was granted.
         self._is_missing = False  # Whether it was deleted since, and has not been written again.
@@ -287,18 +288,18 @@ class _Registrant(Worker):
         """Replace the lease if it is lost, and write the key if it is new or was deleted."""
         if not self._lease.remaining_s:
             self._is_written = self._is_granted = False
-            self._lease = Lease(self._shell, self._ttl_s).grant()
+            self._lease = Lease(self._executor, self._ttl_s).grant()
             self._is_granted = True
             if self.is_stopped:  # The exit may have seen the previous lease.
                 self._lease.revoke()
                 return
         if_absent = self._is_written or not self._takes_over
-        if not if_absent or self._shell.run(calls.find(self.key)) is None:
+        if not if_absent or self._executor.run(calls.find(self.key)) is None:
             self._is_missing = True
             put = calls.put(self.key, self._value, lease=self._lease, if_absent=if_absent)
             try:
                 with suppress(PreconditionFailed):  # Another client has just written it.
-                    self._shell.run(put)
+                    self._executor.run(put)
             except LeaseNotFound:
                 self._lease.lost.set()
                 raise
@@ -329,19 +330,19 @@ class _Registrant(Worker):
         try:
             self.close()
         finally:
-            if self._is_granted and not self._shell.is_closed:
-                _revoke(self._shell, self._lease.id, self._ttl_s)
+            if self._is_granted and not self._executor.is_closed:
+                _revoke(self._executor, self._lease.id, self._ttl_s)
 
 
-def _revoke(shell: Shell, lease_id: str, ttl_s: float) -> None:
-    revoke_or_warn(shell, lease_id, partial(revoke_on_exit, shell, lease_id, retry_s=ttl_s))
+def _revoke(executor: Executor, lease_id: str, ttl_s: float) -> None:
+    revoke_or_warn(executor, lease_id, partial(revoke_on_exit, executor, lease_id, retry_s=ttl_s))
 
 
 class Registration(Recipe[_Registrant]):
     """A key that exists from ``start`` to ``stop``, or for the duration of ``with``."""
 
     def __init__(
-        self, shell: Shell, key: str | Callable[[], str], value: object, ttl_s: Duration
+        self, shell: Executor, key: str | Callable[[], str], value: object, ttl_s: Duration
     ) -> None:
         super().__init__(shell)
         self._key_of = key if callable(key) else lambda: key
@@ -351,26 +352,24 @@ class Registration(Recipe[_Registrant]):
     @property
     def key(self) -> str:
         """The key of this process."""
-        worker = self._own_worker()
+        worker = self._runner.own_worker()
         return self._key_of() if worker is None else worker.key
 
     @property
     def is_registered(self) -> bool:
         """Whether the key existed at the last check, and the lease is still valid."""
-        worker = self._own_worker()
+        worker = self._runner.own_worker()
         return worker is not None and worker.is_registered
 
     def close(self) -> None:
         """Stop the keep-alives without deleting the key, which then expires after its TTL."""
-        started.pop(self, None)
-        if (worker := self._own_worker()) is not None:
-            worker.close()
+        self._runner.close()
 
     def __enter__(self) -> Self:
         worker = self._worker_for_block()
         try:
             worker.register()
-            self._launch(worker)
+            self._runner.launch(worker)
         except BaseException:
             worker.finish(lease_clock())
             raise
@@ -379,7 +378,7 @@ class Registration(Recipe[_Registrant]):
     def _new_worker(self, parent: _Registrant | None) -> _Registrant:
         key = self._key_of()
         is_shared = parent is not None and parent.pid != os.getpid() and parent.key == key
-        return _Registrant(self._shell, key, self._value, self._ttl_s, takes_over=not is_shared)
+        return _Registrant(self._executor, key, self._value, self._ttl_s, takes_over=not is_shared)
 
 
 # --- run_as_leader and leader_job ------------------------------------------------------------
@@ -392,13 +391,21 @@ _running: ContextVar[object] = ContextVar("running_campaign", default=None)
 class _Candidacy(Leadership):
     """One term of a leader job, which can be ended from outside even while it waits."""
 
-    def __init__(self, campaign: "Campaign[Any]", shell: Shell, name: str, **options: Any) -> None:
-        super().__init__(shell, name, lease=None, wait_s=None, on_lost=None, **options)
-        self.plan = super()._plan()
-        self.plan.is_abandoned = lambda: campaign.is_stopped
+    def __init__(
+        self, campaign: "Campaign[Any]", executor: Executor, name: str, **options: Any
+    ) -> None:
+        super().__init__(executor, name, lease=None, wait_s=None, on_lost=None, **options)
+        self.plan = ClaimPlan(
+            Kind.ELECTION,
+            name,
+            ttl_s=self._ttl_s,
+            lease="",
+            clock=lease_clock,
+            is_abandoned=lambda: campaign.is_stopped,
+        )
         self._has_left = False
 
-    def _plan(self) -> ClaimPlan:
+    def _new_plan(self) -> ClaimPlan:
         return self.plan
 
     def leave(self) -> None:
@@ -407,19 +414,19 @@ class _Candidacy(Leadership):
         The lease may exist even if it counts as lost, and would then delay the next leader.
         """
         has_left, self._has_left = self._has_left, True
-        own, self._own, self._claim = self._own, None, None
+        own, self._own, self._holder.claim = self._own, None, None
         if own is not None:
             own.close()
         if has_left or self.plan.keeper is None:
             return
-        if not self._shell.is_closed:
-            _revoke(self._shell, self.plan.lease, self._ttl_s)
+        if not self._executor.is_closed:
+            _revoke(self._executor, self.plan.lease, self._ttl_s)
         elif own is not None:  # A job can outlast close(), as when a signal handler calls that.
-            shell = self._shell.reopened()
+            executor = self._executor.reopened()
             try:
-                _revoke(shell, self.plan.lease, 0)
+                _revoke(executor, self.plan.lease, 0)
             finally:
-                shell.close()
+                executor.close()
 
 
 class Campaign(Worker, Generic[T]):
@@ -427,17 +434,17 @@ class Campaign(Worker, Generic[T]):
 
     def __init__(
         self,
-        shell: Shell,
+        executor: Executor,
         name: str,
         job: Callable[[Leadership], Any],
         *,
         value: Json,
         ttl_s: Duration,
     ) -> None:
-        super().__init__(shell, f"the leader job {name!r}")
+        super().__init__(executor, f"the leader job {name!r}")
         self._job = job
         self._ttl_s = to_seconds(ttl_s)
-        self._new_candidacy = partial(_Candidacy, self, shell, name, value=value, ttl_s=ttl_s)
+        self._new_candidacy = partial(_Candidacy, self, executor, name, value=value, ttl_s=ttl_s)
         self.candidacy = self._new_candidacy()
         self._has_queued = False
         self._is_idle = threading.Event()  # Set while the job is not running.
@@ -451,7 +458,7 @@ class Campaign(Worker, Generic[T]):
 
     def run(self) -> T | None:
         """Return the job's result once it ends as the leader, or None if the client is closed."""
-        self._shell.adopt(self)
+        self._executor.adopt(self)
         self._has_resigned.clear()
         outer = _running.set(self)
         try:
@@ -467,17 +474,17 @@ class Campaign(Worker, Generic[T]):
     def _run(self, *, retries_all: bool) -> T | None:
         retries = Retries(f"{self.name} failed", limit_s=self._ttl_s)
         while not self.is_stopped:
-            began_s = lease_clock()
+            started_s = lease_clock()
             try:
                 if (result := self._term()) is not MISSING:
                     return result  # type: ignore[no-any-return]  # The job is typed by its caller.
             except Exception as error:
-                is_closed = isinstance(error, ClientClosed) and self._shell.is_closed
+                is_closed = isinstance(error, ClientClosed) and self._executor.is_closed
                 if is_closed or self.background.stopped.is_set():
                     break
                 if not (retries_all or (is_outage(error) and self._has_queued)):
                     raise
-                if lease_clock() - began_s > self._ttl_s:
+                if lease_clock() - started_s > self._ttl_s:
                     retries.succeeded()
                 self.background.pause(retries.delay_s(error))
         return None
@@ -526,7 +533,7 @@ class Campaign(Worker, Generic[T]):
         read = calls.find(str(leadership.still_held.fields["key"]))
         while checks.pause(self._ttl_s / 3):
             with suppress(ClientError):  # In an outage, the lease decides.
-                if self._shell.run(read, stop=checks.stopped) is None:
+                if self._executor.run(read, stop=checks.stopped) is None:
                     leadership.lost.set()
 
     def interrupt(self) -> None:
@@ -544,7 +551,7 @@ class Campaign(Worker, Generic[T]):
                 wait_for(self._has_resigned, JOB_GRACE_S)
 
     def finish(self, since_s: float) -> None:
-        self._shell.disown(self)
+        self._executor.disown(self)
         is_in_job = current_worker.get() is self
         try:
             if is_in_job:
@@ -554,7 +561,8 @@ class Campaign(Worker, Generic[T]):
             else:
                 _log.warning(
                     "resigning from %r although its job is still running after %g s",
-                    *(self.candidacy.name, JOB_GRACE_S),
+                    self.candidacy.name,
+                    JOB_GRACE_S,
                 )
         finally:
             self.candidacy.leave()
@@ -563,7 +571,7 @@ class Campaign(Worker, Generic[T]):
 class LeaderJob(Recipe[Campaign[Any]]):
     """A job that runs in the background whenever this process leads an election."""
 
-    def __init__(self, shell: Shell, campaign: Callable[[], Campaign[Any]]) -> None:
+    def __init__(self, shell: Executor, campaign: Callable[[], Campaign[Any]]) -> None:
         super().__init__(shell)
         self._campaign = campaign
         campaign()  # Rejects invalid arguments where the job is created.
@@ -571,7 +579,7 @@ class LeaderJob(Recipe[Campaign[Any]]):
     @property
     def is_leader(self) -> bool:
         """Whether this process leads the election, and so runs the job."""
-        worker = self._own_worker()
+        worker = self._runner.own_worker()
         return worker is not None and worker.candidacy.is_held
 
     def __enter__(self) -> Self:

@@ -24,18 +24,21 @@ from collections.abc import Callable
 from contextlib import AbstractContextManager, nullcontext, suppress
 from functools import cache
 from importlib import import_module
-from typing import Any
+from typing import TYPE_CHECKING, Any
 
 from kvorum.client.leasing import lease_clock
 from kvorum.client.recipes import current_worker
+
+if TYPE_CHECKING:
+    from kvorum.client.sync.lifecycle import Runner
 
 _RESUME_DELAY_S = 0.1
 _PATCH_WAIT_S = 2.0
 """How long a child waits for gevent's patch, which never comes if gevent is merely imported."""
 
 
-started: dict[Any, None] = {}
-"""The recipes that run until they are stopped, in the order of their start."""
+started: "dict[Runner[Any], None]" = {}
+"""The runners of the recipes that run until they are stopped, in the order of their start."""
 
 _greenlets: set[Any] = set()
 
@@ -92,7 +95,9 @@ def is_uwsgi_master() -> bool:
     uwsgi: Any = sys.modules.get("uwsgi")
     if not hasattr(uwsgi, "worker_id"):
         return False
-    return not (uwsgi.worker_id() or uwsgi.mule_id() or getattr(uwsgi, "i_am_the_spooler", bool)())
+    if uwsgi.worker_id() or uwsgi.mule_id():
+        return False
+    return not (hasattr(uwsgi, "i_am_the_spooler") and uwsgi.i_am_the_spooler())
 
 
 def defer_until_fork() -> bool:
@@ -172,19 +177,19 @@ class _Resumption:
 
 
 def _resume_all() -> None:
-    for recipe in tuple(started):
+    for runner in tuple(started):
         with suppress(RuntimeError):  # No thread can start while the interpreter exits.
-            recipe._resume()
+            runner.resume()
 
 
 def _stop_all() -> None:
     """Stop all recipes. Their jobs get one grace period together."""
-    recipes = tuple(reversed(started))
+    runners = tuple(reversed(started))
     since_s = lease_clock()
-    for recipe in recipes:
-        recipe._interrupt()
-    for recipe in recipes:
-        recipe._stop(since_s)
+    for runner in runners:
+        runner.interrupt()
+    for runner in runners:
+        runner.stop(since_s)
 
 
 atexit.register(_stop_all)

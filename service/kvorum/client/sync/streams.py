@@ -9,7 +9,7 @@ from kvorum.client.errors import ClientClosed
 from kvorum.client.feeds import Feed, Pager, StreamInterrupted, WatchFeed
 from kvorum.client.model import Change, Duration, KeyValue
 from kvorum.client.request import to_seconds
-from kvorum.client.sync.shell import Shell
+from kvorum.client.sync.executor import Executor
 
 if TYPE_CHECKING:
     from kvorum.client.sync.httpx_adapter import OpenStream
@@ -21,8 +21,8 @@ T = TypeVar("T")
 class Items(Iterator[T]):
     """An iterator over a listing, which fetches pages on demand."""
 
-    def __init__(self, shell: Shell, pager: Pager[T], timeout_s: Duration | None) -> None:
-        self._shell = shell
+    def __init__(self, shell: Executor, pager: Pager[T], timeout_s: Duration | None) -> None:
+        self._executor = shell
         self._pager = pager
         self._timeout_s = timeout_s
 
@@ -31,7 +31,7 @@ class Items(Iterator[T]):
             call = self._pager.next_call()
             if call is None:
                 raise StopIteration
-            self._pager.accept(self._shell.run(call, self._timeout_s))
+            self._pager.accept(self._executor.run(call, self._timeout_s))
         return self._pager.items.popleft()
 
 
@@ -55,9 +55,14 @@ class Stream(Generic[I]):
     """
 
     def __init__(
-        self, shell: Shell, feed: Feed[I], *, timeout_s: Duration | None, outage_s: Duration | None
+        self,
+        shell: Executor,
+        feed: Feed[I],
+        *,
+        timeout_s: Duration | None,
+        outage_s: Duration | None,
     ) -> None:
-        self._shell = shell
+        self._executor = shell
         self._feed = feed
         self._timeout_s = timeout_s
         self._outage_s = float("inf") if outage_s is None else to_seconds(outage_s)
@@ -72,16 +77,16 @@ class Stream(Generic[I]):
         """
         self._leave_inherited()
         if self._opened is None:
-            self._shell.adopt(self)
+            self._executor.adopt(self)
             limit_s = self._outage_s if self._was_open else self._timeout_s
             try:
-                opened = self._shell.open(self._feed.call(), limit_s, self._closing)
+                opened = self._executor.open(self._feed.call(), limit_s, self._closing)
             except ClientClosed:
                 if self._closing.is_set():
                     return self
                 raise
             if self._closing.is_set():  # close() ran before there was a connection to interrupt.
-                self._shell.finish(opened.close)
+                self._executor.finish(opened.close)
                 return self
             self._feed.opened(opened.head)
             self._opened, self._was_open = opened, True
@@ -98,7 +103,7 @@ class Stream(Generic[I]):
                 item = None
             except BaseException as error:
                 self._drop(is_failure=False)
-                self._shell.disown(self)
+                self._executor.disown(self)
                 if isinstance(error, ClientClosed) and self._closing.is_set():
                     break
                 raise
@@ -128,17 +133,17 @@ class Stream(Generic[I]):
         opened, self._opened = self._opened, None
         if opened is not None:
             if is_failure:
-                self._shell.router.failed(opened.head.endpoint, self._shell.clock())
-            self._shell.finish(opened.close)
+                self._executor.router.failed(opened.head.endpoint, self._executor.clock())
+            self._executor.finish(opened.close)
 
     def close(self) -> None:
         """Close the stream. Any thread can call this; a blocked iteration then stops."""
         self._leave_inherited()
         self._closing.set()
-        self._shell.disown(self)
+        self._executor.disown(self)
         opened = self._opened
         if opened is not None:
-            self._shell.finish(opened.interrupt)
+            self._executor.finish(opened.interrupt)
 
     def __enter__(self) -> Self:
         return self.open()

@@ -19,7 +19,7 @@ from kvorum.client.model import (
     UsersModeName,
 )
 from kvorum.client.request import whole_seconds
-from kvorum.client.sync.shell import Namespace, Shell
+from kvorum.client.sync.executor import Executor, Namespace
 
 
 class Roles(Namespace):
@@ -160,7 +160,7 @@ class Users(Namespace):
     change that would leave no user able to manage users.
     """
 
-    def __init__(self, shell: Shell) -> None:
+    def __init__(self, shell: Executor) -> None:
         super().__init__(shell)
         self.roles = Roles(shell)
         self.tokens = Tokens(shell)

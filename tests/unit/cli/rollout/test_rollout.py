@@ -18,9 +18,9 @@ from msgspec.structs import replace
 from kvorum.cli import members
 from kvorum.cli.console import Console
 from kvorum.cli.rollout import LeaderView, ProgressLines
-from kvorum.client import Client
 from kvorum.client.model import Members
 from kvorum.client.request import Call, Response
+from kvorum.client.tool_client import ToolClient
 from kvorum.mvcc.format_level import NEWEST_LEVEL
 from kvorum.rollout.loop import Limits, Plan, Rollout
 from kvorum.rollout.phases import NodeSet, Phases, RolloutOptions, may_exist, nothing_to_prepare
@@ -423,10 +423,10 @@ def test_by_the_socket_only_the_leader_can_be_asked(
         values = {"clusterId": "c", "index": 1, "isJoint": False, "members": MEMBERS}
         return httpx.Response(200, json={**values, "isLeader": leads, "leaderId": "m2"})
 
-    def client(endpoints: str, **options: object) -> Client:
-        return Client(endpoints, transport=httpx.MockTransport(handler), **options)  # type: ignore[arg-type]
+    def client(endpoints: str, **options: object) -> ToolClient:
+        return ToolClient(endpoints=endpoints, transport=httpx.MockTransport(handler), **options)  # type: ignore[arg-type]
 
-    monkeypatch.setattr(members, "Client", client)
+    monkeypatch.setattr(members, "ToolClient", client)
     view = LeaderView({"endpoints": ["http://localhost:8081"], "socket_file": "kvorum.sock"}, 8081)
     if leads:
         assert view.read_members().is_leader
@@ -453,10 +453,10 @@ def test_problems_come_from_the_status_of_each_member(
         assert request.url.path == "/cluster/status"
         return httpx.Response(200, json=status) if knows_status else httpx.Response(404)
 
-    def client(endpoints: str, **options: object) -> Client:
-        return Client(endpoints, transport=httpx.MockTransport(handler), **options)  # type: ignore[arg-type]
+    def client(endpoints: str, **options: object) -> ToolClient:
+        return ToolClient(endpoints=endpoints, transport=httpx.MockTransport(handler), **options)  # type: ignore[arg-type]
 
-    monkeypatch.setattr(members, "Client", client)
+    monkeypatch.setattr(members, "ToolClient", client)
     status["store"]["formatLevel"] = 99
     problems, level, links = LeaderView(
         {"endpoints": ["http://localhost:8081"]}, 8081

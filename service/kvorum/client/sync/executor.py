@@ -1,11 +1,10 @@
-"""The I/O shell, which performs the steps that ``retry`` and ``leasing`` yield."""
+# Generated from ../aio/executor.py by tools/generate_client.py.
+"""The executor, which performs the I/O for the steps that ``retry`` and ``leasing`` yield."""
 
-import asyncio
+import threading
 from contextlib import suppress
 from typing import TYPE_CHECKING, Any, TypeVar
 
-from kvorum.client.aio.connections import Connections
-from kvorum.client.aio.runtime import started
 from kvorum.client.errors import (
     ClientClosed,
     ClientError,
@@ -16,13 +15,15 @@ from kvorum.client.errors import (
 )
 from kvorum.client.feeds import StreamInterrupted
 from kvorum.client.http import OnSend
-from kvorum.client.leasing import CallStep, Flow, Places, lease_clock
+from kvorum.client.leasing import CallStep, EntryOwners, Flow, lease_clock
 from kvorum.client.model import Duration
 from kvorum.client.request import Call, Query, Response
 from kvorum.client.retry import NoResponse, Pause, Reply, Router, Send, Steps
+from kvorum.client.sync.connections import Connections
+from kvorum.client.sync.runtime import started
 
 if TYPE_CHECKING:
-    from kvorum.client.aio.httpx_adapter import OpenStream
+    from kvorum.client.sync.httpx_adapter import OpenStream
 
 T = TypeVar("T")
 
@@ -33,32 +34,36 @@ _EXIT_TIMEOUT_S = 2.0
 """How long leaving a block or stopping a recipe waits for the cluster."""
 
 
-class Shell(Connections):
-    """Executes calls for a client and for the objects that it returns."""
+class Executor(Connections):
+    """Executes calls for a client and for the objects that it returns.
 
-    def reopened(self) -> "Shell":
-        """Return a new shell for the same cluster, for a last call after this one was closed."""
-        shell = Shell(self._config)
-        shell.router, shell.outage = self.router, self.outage
-        shell.address_book = self.address_book
-        return shell
+    Their constructors name this argument ``shell``, because released argument names do not change.
+    """
+
+    def reopened(self) -> "Executor":
+        """Return a new executor for the same cluster, for a last call after this one was closed."""
+        return Executor(self._config, predecessor=self)
 
     @property
-    def places(self) -> Places:
+    def entry_owners(self) -> EntryOwners:
         """The table of which holder in this client owns each lock or election queue entry."""
-        return self._state.places
+        return self._state.entry_owners
 
     def refresh_addresses(self) -> None:
         """Resolve the endpoints in the background now and then, in case DNS fails later."""
         self._state.pool.resolver.refresh()
 
-    async def run(
+    def prepare_streams(self) -> None:
+        """Import and create now what the first stream would otherwise import and create."""
+        _ = self._adapter
+
+    def run(
         self,
         call: Call[T],
         timeout_s: Duration | None = None,
         *,
         router: Router | None = None,
-        stop: asyncio.Event | None = None,
+        stop: threading.Event | None = None,
     ) -> T:
         """Execute a call with retries, and return its result.
 
@@ -66,46 +71,46 @@ class Shell(Connections):
         """
         steps = self._attempts(call, timeout_s, router or self.router)
         with self._span(call) as on_send:
-            result = await self._drive(steps, stop, [], on_send)
+            result = self._drive(steps, stop, [], on_send)
         if call.prefers_leader:  # Other calls also succeed without a quorum.
             self.outage_log.succeeded()
         return result
 
-    async def run_on_exit(self, call: Call[T]) -> T:
+    def run_on_exit(self, call: Call[T]) -> T:
         """Execute a release with a short timeout, so that an outage does not delay a shutdown."""
         timeout_s = self.outage.timeout_s(min(_EXIT_TIMEOUT_S, self.limits.timeout_s))
         try:
-            result = await self.run(call, timeout_s)
+            result = self.run(call, timeout_s)
         except DeadlineExceeded:
             self.outage.timed_out()
             raise
         self.outage.succeeded()
         return result
 
-    async def open(
-        self, call: Call[Response], timeout_s: Duration | None, stop: asyncio.Event | None = None
+    def open(
+        self, call: Call[Response], timeout_s: Duration | None, stop: threading.Event | None = None
     ) -> "OpenStream":
         """Execute a streaming call with retries, and return a stream for the caller to close."""
         streams: list[OpenStream] = []
         steps = self._attempts(call, timeout_s, self.router)
         try:
             with self._span(call) as on_send:
-                await self._drive(steps, stop, streams, on_send)
+                self._drive(steps, stop, streams, on_send)
         except BaseException:
             for stream in streams:
-                await self.finish(stream.close)
+                self.finish(stream.close)
             raise
         for foreign in streams[:-1]:  # Opened before the client knew its cluster.
-            await self.finish(foreign.close)
+            self.finish(foreign.close)
         return streams[-1]
 
-    async def follow(self, flow: Flow[T], purpose: str = "a call") -> T:
+    def run_flow(self, flow: Flow[T], purpose: str = "a call") -> T:
         """Perform the calls and pauses that the generator ``flow`` yields; return its result."""
         try:
             step = next(flow)
             while True:
                 try:
-                    result = await self._follow(step)
+                    result = self._run_step(step)
                 except ClientError as error:
                     step = flow.throw(error)
                     if not isinstance(error, LeaseNotFound | Taken):  # These replace the lease.
@@ -116,29 +121,29 @@ class Shell(Connections):
             value: T = end.value
             return value
 
-    async def _follow(self, step: CallStep | Pause) -> Any:
+    def _run_step(self, step: CallStep | Pause) -> Any:
         if isinstance(step, Pause):
-            await self._pause(step.seconds)  # If the client closes, the next call raises.
+            self.pause(step.seconds)  # If the client closes, the next call raises.
             return None
         timeout_s = min(self.limits.timeout_s, step.timeout_s)
         try:
             if step.feed is None:
-                return await self.run(step.call, timeout_s)
-            stream = await self.open(step.call, timeout_s)
+                return self.run(step.call, timeout_s)
+            stream = self.open(step.call, timeout_s)
         except Refused as error:
             if self.is_closed:  # Closing withdrew the lease or queue entry.
                 raise ClientClosed("the client was closed during the call") from error
             raise
         try:
             with suppress(StreamInterrupted):
-                while (event := await stream.next_event()) is not None:
+                while (event := stream.next_event()) is not None:
                     if step.feed.accept(event.event, event.data):
                         return True
         finally:
-            await self.finish(stream.close)
+            self.finish(stream.close)
         return False
 
-    async def follow_last(self, flow: Flow[None]) -> None:
+    def run_cleanup(self, flow: Flow[None]) -> None:
         """Send the cleanup calls from ``flow`` while the client closes, with a short timeout."""
         if self._close_deadline_s is None:
             self._close_deadline_s = self.clock() + _CLOSE_TIMEOUT_S
@@ -149,16 +154,16 @@ class Shell(Connections):
             reply: Reply = None
             try:
                 while isinstance(step := steps.send(reply), Send):
-                    reply = await self._exchange(step, [])
+                    reply = self._exchange(step, [])
             except StopIteration:
                 continue
             except (ClientError, RuntimeError):  # RuntimeError comes from a concurrent close.
                 return
 
-    async def _drive(
+    def _drive(
         self,
         steps: Steps[T],
-        stop: asyncio.Event | None,
+        stop: threading.Event | None,
         streams: "list[OpenStream]",
         on_send: OnSend,
     ) -> T:
@@ -179,52 +184,52 @@ class Shell(Connections):
                 elif isinstance(step, Send):
                     on_send(step.endpoint)
                     try:
-                        reply = await self._exchange(step, streams)
+                        reply = self._exchange(step, streams)
                     except RuntimeError as error:
                         if not is_over():
                             raise
                         reply = NoResponse(str(error), was_sent=True)
                     last_warning = self._warn(step, reply, last_warning)
-                elif await self._pause(step.seconds, stop):
+                elif self.pause(step.seconds, stop):
                     steps.throw(ClientClosed("the client was closed before the call was retried"))
         except StopIteration as end:
             value: T = end.value
             return value
 
-    async def _exchange(self, step: Send, streams: "list[OpenStream]") -> Response | NoResponse:
+    def _exchange(self, step: Send, streams: "list[OpenStream]") -> Response | NoResponse:
         """Send one HTTP request, and resend it at once after a 401 if the token was renewed.
 
         A stream is appended to ``streams`` and left open.
         """
         headers = self._config.identity.current_headers()
-        reply = await self._send(step, headers, streams)
+        reply = self._send(step, headers, streams)
         if self._config.identity.is_renewed(headers, reply):
-            return await self._send(step, self._config.identity.headers, streams)
+            return self._send(step, self._config.identity.headers, streams)
         return reply
 
-    async def _send(
+    def _send(
         self, step: Send, headers: Query, streams: "list[OpenStream]"
     ) -> Response | NoResponse:
         if self._config.transport is None and not step.call.is_stream:
-            return await self._state.pool.exchange(step, headers)
-        return await self._adapter.exchange(step, headers, streams)
+            return self._state.pool.exchange(step, headers)
+        return self._adapter.exchange(step, headers, streams)
 
-    async def close(self) -> None:
+    def close(self) -> None:
         """Stop the started recipes, then close all connections and abort calls in progress."""
-        recipes = [one for one in reversed(tuple(started)) if one._is_running_for(self)]
+        runners = [runner for runner in reversed(tuple(started)) if runner.is_running_for(self)]
         since_s = lease_clock()
         try:
-            for recipe in recipes:
-                recipe._interrupt()
-            for recipe in recipes:
-                await recipe._stop(since_s)
+            for runner in runners:
+                runner.interrupt()
+            for runner in runners:
+                runner.stop(since_s)
         finally:
-            await super().close()
+            super().close()
 
 
 class Namespace:
     """A group of the client's operations, such as ``client.leases``."""
 
-    def __init__(self, shell: Shell) -> None:
-        self._shell = shell
+    def __init__(self, shell: Executor) -> None:
+        self._executor = shell
         self._run = shell.run

@@ -1,0 +1,32 @@
+"""The client of kvorum's own commands, which need more than the public API."""
+
+import math
+from typing import Unpack
+
+from msgspec.structs import replace
+
+from kvorum.client.environment import ClientOptions
+from kvorum.client.sync.client import Client
+from kvorum.client.sync.executor import Executor
+
+
+class ToolClient(Client):
+    """A client that can send any call, choose endpoints, and give up early.
+
+    ``unreached_s`` and ``one_round`` are described at :class:`kvorum.client.retry.Limits`.
+    """
+
+    def __init__(
+        self,
+        *,
+        unreached_s: float = math.inf,
+        one_round: bool = False,
+        **options: Unpack[ClientOptions],
+    ) -> None:
+        super().__init__(**options)
+        executor = self._executor
+        executor.limits = replace(executor.limits, unreached_s=unreached_s, one_round=one_round)
+
+    @property
+    def executor(self) -> Executor:
+        return self._executor
