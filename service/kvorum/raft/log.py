@@ -87,7 +87,6 @@ class RaftLog:
         """
         start = first - 1 - self._offset
         assert start >= 0, "the entries have been compacted"
-        assert first <= self.last_index + 1, "the entries are beyond the end of the log"
         if first >= self.last_index:
             return tuple(self._entries[start:])
         end, size = start, 0
