@@ -18,14 +18,14 @@ from tests.faults.mutants.mutant import Edit, Mutant
 
 STATES = (
     Mutant(
-        "lease-reaped-early",
-        "a lease ends a little before its deadline",
+        "lease-expires-early",
+        "a lease expires 100 ms before its deadline",
         ("twin", "simulator"),
         (Edit(apply, "expire_leases", "deadline_ms > now_ms:", "deadline_ms > now_ms + 100:"),),
     ),
     Mutant(
         "renewal-without-effect",
-        "keeping a lease alive does not move its deadline",
+        "a keep-alive does not extend the lease's deadline",
         ("twin", "simulator"),
         (Edit(Leases, "renew", "self.move(lease, now_ms + lease.ttl_ms)", "pass"),),
     ),
@@ -43,8 +43,8 @@ STATES = (
         ),
     ),
     Mutant(
-        "part-of-a-transaction",
-        "a transaction writes what comes before an operation that must be refused",
+        "transaction-partly-applied",
+        "a transaction applies the operations that precede a rejected one",
         ("twin", "simulator"),
         (
             Edit(
@@ -56,8 +56,8 @@ STATES = (
         ),
     ),
     Mutant(
-        "full-without-relief",
-        "a full store takes writes again as soon as they fit",
+        "quota-without-hysteresis",
+        "a full store accepts writes again as soon as it is below the quota",
         ("twin", "simulator"),
         (
             Edit(
@@ -69,20 +69,20 @@ STATES = (
         ),
     ),
     Mutant(
-        "leases-are-free",
-        "a lease that was granted earlier does not count toward the quota",
+        "leases-not-in-quota",
+        "existing leases do not count toward the quota",
         ("twin",),
         (Edit(Quota, "_used_bytes", "self.lease_bytes * self._leases.granted", "0"),),
     ),
     Mutant(
         "recent-history-unbounded",
-        "recent revisions are kept whatever their size",
+        "recent revisions are retained regardless of their size",
         ("twin",),
         (Edit(StateMachine, "_compact_history", "stamp.history_recent_bytes_max", "1 << 60"),),
     ),
     Mutant(
-        "history-one-short",
-        "one revision more is forgotten than has to be",
+        "extra-revision-compacted",
+        "compaction removes one revision too many",
         ("twin", "simulator"),
         (
             Edit(
@@ -94,8 +94,8 @@ STATES = (
         ),
     ),
     Mutant(
-        "missing-is-not-different",
-        "the value of a key that does not exist is not different from any",
+        "missing-key-fails-not-equal",
+        "a not-equal comparison of values fails for a key that does not exist",
         ("twin", "simulator"),
         (
             Edit(
@@ -109,13 +109,13 @@ STATES = (
     ),
     Mutant(
         "overwritten-key-keeps-its-lease",
-        "a key that is put without a lease still ends with the one it had",
+        "a key that is overwritten without a lease stays attached to its previous lease",
         ("twin", "simulator"),
         (Edit(Writes, "put", "if former_id:", "if former_id and lease is not None:"),),
     ),
     Mutant(
-        "time-goes-back",
-        "a batch with an earlier stamp turns the log's time back",
+        "log-time-decreases",
+        "a batch with an earlier timestamp moves log time backwards",
         ("twin", "simulator"),
         (
             Edit(
@@ -128,7 +128,7 @@ STATES = (
     ),
     Mutant(
         "revision-without-a-change",
-        "the end of a lease takes a revision although it has no keys",
+        "removing a lease that has no keys increments the revision",
         ("twin", "simulator"),
         (Edit(Writes, "end", "if keys:", "if True:"),),
     ),
@@ -136,38 +136,38 @@ STATES = (
 
 NODES = (
     Mutant(
-        "pages-of-several-revisions",
-        "every page of a range shows the newest revision",
+        "pagination-ignores-revision",
+        "each page of a range is read at the latest revision instead of the requested one",
         ("simulator",),
         (Edit(ReadService, "_range", "revision=query.revision,", "revision=0,"),),
     ),
     Mutant(
         "transaction-reads-its-writes",
-        "what a transaction reads is what it has written",
+        "a transaction's reads return the state after its writes instead of before them",
         ("simulator",),
         (Edit(txn_results, "revision_before", "outcome.revision - 1 if", "outcome.revision if"),),
     ),
     Mutant(
-        "queue-by-key",
-        "the waiter with the smallest lease id holds the lock",
+        "lock-queue-ordered-by-key",
+        "the waiter with the smallest lease id holds the lock, not the earliest waiter",
         ("simulator",),
         (Edit(locks, "_sort_key", "record.create_revision, key", "0, key"),),
     ),
     Mutant(
-        "nobody-waits-for-a-lock",
+        "every-waiter-holds-lock",
         "every waiter is reported to hold the lock",
         ("simulator",),
         (Edit(LockService, "_find", "token, position, value", "token, 0, value"),),
     ),
     Mutant(
-        "whoever-waits-speaks",
-        "a claim that does not lead may proclaim all the same",
+        "non-leader-proclaims",
+        "an election candidate that is not the leader can proclaim a value",
         ("simulator",),
         (Edit(LockService, "proclaim", "entry is None or not entry.is_held", "entry is None"),),
     ),
     Mutant(
-        "nobody-brings-time",
-        "leases do not expire in an idle cluster",
+        "idle-log-time-stalls",
+        "log time does not advance in an idle cluster, so leases do not expire",
         ("simulator",),
         (
             Edit(EmptyBatches, "_update_due", "self.is_due = True", "pass"),
@@ -175,8 +175,8 @@ NODES = (
         ),
     ),
     Mutant(
-        "own-clock-after-an-election",
-        "a new leader stamps what its own clock says, if that is later",
+        "log-time-jumps-after-election",
+        "a new leader takes log time from its own clock if that is ahead",
         ("simulator",),
         (
             Edit(
@@ -189,8 +189,8 @@ NODES = (
         ),
     ),
     Mutant(
-        "watch-with-a-seam",
-        "a watch goes over from the history to what is new before it has read all of the former",
+        "watch-skips-history",
+        "a watch switches to live events before it has read all of the history",
         ("simulator",),
         (
             Edit(
@@ -202,7 +202,7 @@ NODES = (
         ),
     ),
     Mutant(
-        "watch-across-a-snapshot",
+        "watch-misses-snapshot",
         "changes installed with a snapshot are not sent to watchers",
         ("simulator",),
         (
@@ -215,8 +215,8 @@ NODES = (
         ),
     ),
     Mutant(
-        "gap-not-told",
-        "a watch continues across compacted revisions",
+        "watch-ignores-compaction",
+        "a watch skips compacted revisions without reporting it",
         ("rules",),
         (Edit(Fanout, "_skip_compacted", "if watch.position < compacted_revision:", "if False:"),),
     ),
@@ -224,7 +224,7 @@ NODES = (
 
 RULES = (
     Mutant(
-        "no-past-and-a-vote",
+        "empty-node-votes",
         "a node with empty state votes for a candidate that has a log",
         ("rules",),
         (
@@ -237,8 +237,8 @@ RULES = (
         ),
     ),
     Mutant(
-        "judged-while-undecided",
-        "an empty data directory is judged while another introduction is undecided",
+        "directory-checked-too-early",
+        "an empty data directory is checked while another one's registration is not applied yet",
         ("rules",),
         (
             Edit(

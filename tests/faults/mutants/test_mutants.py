@@ -25,9 +25,9 @@ SAMPLE = (
     "check-quorum-off",
     "transfer-without-catching-up",
     "state-hash-not-compared",
-    "queue-by-key",
-    "no-past-and-a-vote",
-    "judged-while-undecided",
+    "lock-queue-ordered-by-key",
+    "empty-node-votes",
+    "directory-checked-too-early",
 )
 HARMLESS = Mutant(
     "harmless",
