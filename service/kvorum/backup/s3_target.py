@@ -28,7 +28,7 @@ class S3Target:
     """A backup target in a bucket. Without ``reads_back``, only the ETag or size is verified."""
 
     def __init__(self, bucket: Bucket, *, reads_back: bool) -> None:
-        self.doubt = ""
+        self.verification_warning = ""
         self._bucket = bucket
         self._reads_back = reads_back
 
@@ -89,7 +89,7 @@ class S3Target:
         except ObjectStoreError as error:
             if error.store_code != "AccessDenied":
                 raise
-            self.doubt = f"its size was not compared: {error}"
+            self.verification_warning = f"its size was not compared: {error}"
             return
         if size_bytes != content.size_bytes:
             found = "is missing" if size_bytes is None else f"has {size_bytes} bytes"
@@ -137,7 +137,9 @@ class _Upload:
         A second signal is handled at once.
         """
         numbers = _SIGNALS if current_thread() is main_thread() else ()
-        handlers = {int(one): found for one in numbers if callable(found := signal.getsignal(one))}
+        handlers = {
+            int(number): found for number in numbers if callable(found := signal.getsignal(number))
+        }
 
         def defer(number: int, frame: FrameType | None) -> None:
             if self._deferred is not None:

@@ -101,8 +101,8 @@ def back_up(
         name, content = store_download(backup, target, name_of, options.recipients, reporter)
     location, time = target.shown(name), started.isoformat()
     report = Report(name, location, time, **asdict(content), read_back=options.reads_back)
-    if target.doubt:
-        report.warn(target.doubt)
+    if target.verification_warning:
+        report.warn(target.verification_warning)
     try:
         client.put(LAST_KEY, record_of(int(started.timestamp()), name, content))
         report.recorded = True

@@ -116,7 +116,7 @@ class VerifyingStream:
 class Target(Protocol):
     """A backup target: a directory, or a path in a bucket. Methods raise ToolError."""
 
-    doubt: str
+    verification_warning: str
     """What could not be verified about the last stored backup and why, or ""."""
 
     def check_usable(self, names: Names, *, needs_names: bool) -> None:
@@ -194,7 +194,7 @@ class Directory:
     fs: FileSystem
     path: Path
     unfinished: str = ""  # the name of a file while it is written; random by default
-    doubt = ""
+    verification_warning = ""
 
     def check_usable(self, names: Names, *, needs_names: bool) -> None:
         """Check that the directory exists, and delete temporary files left by killed backups."""

@@ -106,7 +106,7 @@ def test_a_size_that_may_not_be_read_costs_no_backup(
 
     monkeypatch.setattr(bucket, "size_bytes", refuse)
     place = keep(bucket, backup, reads_back=False)
-    assert place.doubt == "its size was not compared: access denied"
+    assert place.verification_warning == "its size was not compared: access denied"
     assert bucket.objects == {NAME: backup}
 
 
