@@ -54,7 +54,9 @@ class Application(Struct, frozen=True, rename="camel", forbid_unknown_fields=Tru
     def access_by_prefix(self) -> dict[str, Access]:
         writable = [*self.read_write]
         if self.locks:
-            writable += (one for prefix in self.read_write for one in lock_prefixes(prefix))
+            writable += (
+                lock_prefix for prefix in self.read_write for lock_prefix in lock_prefixes(prefix)
+            )
         access: dict[str, Access] = dict.fromkeys(self.read, "read")
         access.update(dict.fromkeys(writable, "both"))
         return access
@@ -115,7 +117,7 @@ def _problems(
         yield f"{same[0]!r} has the same service account or subject, which can be only one user"
     if application.locks and not application.read_write:
         yield "locks requires readWrite, whose prefixes select the names of the locks"
-    if patterns := [one for one in application.prefixes if one.endswith("*")]:
+    if patterns := [prefix for prefix in application.prefixes if prefix.endswith("*")]:
         yield f"{patterns[0]!r} is a prefix, not a pattern; remove the *"
 
 

@@ -44,15 +44,25 @@ def status_text(found: UsersMode) -> str:
         )
     if found.visitors:
         rows = [("USER", "ADDRESS", "REQUESTS", "LAST", "REASON")]
-        for one in found.visitors:
-            seen = "-" if one.last_seen_s is None else f"{_time(one.last_seen_s)} ago"
-            rows.append((one.user or "-", one.address or "-", str(one.requests), seen, one.reason))
+        for visitor in found.visitors:
+            seen = "-" if visitor.last_seen_s is None else f"{_time(visitor.last_seen_s)} ago"
+            rows.append(
+                (
+                    visitor.user or "-",
+                    visitor.address or "-",
+                    str(visitor.requests),
+                    seen,
+                    visitor.reason,
+                )
+            )
         lines += ["", *columns(rows)]
     return "\n".join(lines)
 
 
 def user_table(users: Sequence[User]) -> str:
-    rows = [(one.name, "yes" if one.has_password else "no", ", ".join(one.roles)) for one in users]
+    rows = [
+        (user.name, "yes" if user.has_password else "no", ", ".join(user.roles)) for user in users
+    ]
     return "\n".join(columns([("NAME", "PASSWORD", "ROLES"), *rows]))
 
 
@@ -263,7 +273,7 @@ def run_grant_permission(client: Client, arguments: Namespace, console: Console)
 def run_revoke_permission(client: Client, arguments: Namespace, console: Console) -> None:
     for prefix in _lock_prefixes(arguments):  # first, so that a failed command can be repeated
         held = client.users.roles.show(arguments.name).permissions
-        if any(one.prefix == prefix for one in held):
+        if any(permission.prefix == prefix for permission in held):
             client.users.roles.revoke(arguments.name, prefix=prefix)
     role = client.users.roles.revoke(arguments.name, **_keys(arguments))
     _show(role, arguments, console, role_text(role))

@@ -134,15 +134,20 @@ class Planner:
         held = self._roles[role].permissions if role in self._roles else ()
         for prefix, access in wanted.items():
             if (permission := Permission(access, prefix=prefix)) not in held:
-                sign = "~" if any(one.prefix == prefix for one in held) else "+"
+                sign = "~" if any(permission.prefix == prefix for permission in held) else "+"
                 text = f"{sign} role {role}: {permission_text(permission)}"
                 yield Step(text, partial(api.grant, role, access, prefix=prefix))
-        for one in held:
-            if one.prefix not in wanted:
+        for granted in held:
+            if granted.prefix not in wanted:
                 revoke = partial(
-                    api.revoke, role, key=one.key, prefix=one.prefix, start=one.start, end=one.end
+                    api.revoke,
+                    role,
+                    key=granted.key,
+                    prefix=granted.prefix,
+                    start=granted.start,
+                    end=granted.end,
                 )
-                yield Step(f"- role {role}: {permission_text(one)}", revoke)
+                yield Step(f"- role {role}: {permission_text(granted)}", revoke)
 
     def _user_changes(self, name: str, oidc_role: str, password: str | None) -> Iterator[Step]:
         api, user = self._api, self._owned.get(name)

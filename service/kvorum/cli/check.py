@@ -112,7 +112,7 @@ def rated(threshold: Threshold, subject: str, seconds: float) -> Rating:
 def overall(ratings: Sequence[Rating]) -> Level:
     """Return the worst rating among the results."""
     levels = {rating.level for rating in ratings}
-    return next((each for each in (Level.UNFIT, Level.SLOW) if each in levels), Level.FIT)
+    return next((level for level in (Level.UNFIT, Level.SLOW) if level in levels), Level.FIT)
 
 
 # --- Latency statistics ----------------------------------------------------------------------
@@ -290,7 +290,9 @@ async def check_cluster(
         voters=sum(member.role == "voter" for member in members.members),
         leader_changes=sum(_growth(*samples) for samples in measured),
         silent=tuple(silent),
-        missing=tuple(each.name or each.id for each in members.members if each.name not in names),
+        missing=tuple(
+            member.name or member.id for member in members.members if member.name not in names
+        ),
         busy=busy,
     )
 
@@ -559,7 +561,10 @@ def _row(name: str, latencies: Latencies) -> tuple[str, ...]:
 
 
 def _verdict(ratings: Sequence[Rating], *, is_partial: bool = False) -> list[str]:
-    lines = [f"{each.level.upper():<6} {each.subject}: {printable(each.text)}" for each in ratings]
+    lines = [
+        f"{rating.level.upper():<6} {rating.subject}: {printable(rating.text)}"
+        for rating in ratings
+    ]
     verdict = {
         Level.FIT: "Everything that was measured is fit." if is_partial else "All checks passed.",
         Level.SLOW: "Usable, but the items marked SLOW limit performance.",
@@ -570,7 +575,7 @@ def _verdict(ratings: Sequence[Rating], *, is_partial: bool = False) -> list[str
 
 def _level(ratings: Sequence[Rating]) -> Level:
     """Return the worst of the ratings, ignoring endpoints that were not measured."""
-    return overall([each for each in ratings if each.subject != NOT_MEASURED])
+    return overall([rating for rating in ratings if rating.subject != NOT_MEASURED])
 
 
 def disk_fields(report: DiskReport) -> dict[str, object]:
@@ -615,7 +620,11 @@ def _verdict_fields(ratings: Sequence[Rating]) -> dict[str, object]:
         "level": _level(ratings),
         "findings": list(ratings),
         "thresholds": [
-            {"what": each.what, "fitMs": each.fit_s * 1000, "slowMs": each.slow_s * 1000}
-            for each in THRESHOLDS
+            {
+                "what": threshold.what,
+                "fitMs": threshold.fit_s * 1000,
+                "slowMs": threshold.slow_s * 1000,
+            }
+            for threshold in THRESHOLDS
         ],
     }

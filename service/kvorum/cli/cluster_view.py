@@ -38,7 +38,8 @@ class ClusterStatus(Struct, rename="camel", kw_only=True):
         """The name of the cluster's leader, even if the node is cut off from it, or ""."""
         if self.leader_id or not self.own.is_cut_off:
             return self.leader_id
-        return next((each.name or each.id for each in self.members if each.state == "leader"), "")
+        leaders = (member.name or member.id for member in self.members if member.state == "leader")
+        return next(leaders, "")
 
     @property
     def knows_others(self) -> bool:
@@ -54,7 +55,7 @@ class ClusterStatus(Struct, rename="camel", kw_only=True):
         outsider = MemberStatusItem(
             id="", name=name, address="", role="", answers=True, refusal=why
         )
-        return next((each for each in self.members if each.name == name), outsider)
+        return next((member for member in self.members if member.name == name), outsider)
 
 
 def status_call() -> Call[ClusterStatus | None]:
@@ -90,7 +91,7 @@ def take_sample(client: ToolClient, timeout_s: float, names: Mapping[str, str]) 
     executor = client.executor
     auth_errors: list[ClientError] = []
 
-    def ask(url: str) -> Endpoint:
+    def query(url: str) -> Endpoint:
         run = partial(executor.run, timeout_s=timeout_s, router=executor.status_router(url))
         try:
             status = run(status_call()) or _status_of_old_node(run)
@@ -103,8 +104,8 @@ def take_sample(client: ToolClient, timeout_s: float, names: Mapping[str, str]) 
             return Endpoint(url, error=f"not a kvorum node: {error}")
         return Endpoint(url, status.node_id, status)
 
-    endpoints = list(executor.query_each(ask, executor.router.endpoints))
-    if auth_errors and not any(each.status for each in endpoints):
+    endpoints = list(executor.query_each(query, executor.router.endpoints))
+    if auth_errors and not any(endpoint.status for endpoint in endpoints):
         raise auth_errors[0]
     return endpoints
 
@@ -115,16 +116,16 @@ def _status_of_old_node(run: Callable[[Call[Any]], Any]) -> ClusterStatus:
 
     node, membership, metrics = run(calls.node_status()), run(calls.members()), run(METRICS)
     info, members = node.info, []
-    for each in membership.members:
+    for listed in membership.members:
         member = MemberStatusItem(
-            id=each.id,
-            name=each.name,
-            address=each.address,
-            role=each.role,
-            answers=each.active is not False,
-            lag=each.lag,
+            id=listed.id,
+            name=listed.name,
+            address=listed.address,
+            role=listed.role,
+            answers=listed.active is not False,
+            lag=listed.lag,
         )
-        if each.name == info["nodeId"]:
+        if listed.name == info["nodeId"]:
             member = replace(
                 member,
                 state=info["role"],

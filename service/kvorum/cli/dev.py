@@ -295,7 +295,7 @@ def generated_files(
 
 def _is_empty(directory: Path) -> bool:
     """Return whether a directory is empty, apart from the leftovers of a crashed run."""
-    return directory.is_dir() and all(one.name == _UNFINISHED for one in directory.iterdir())
+    return directory.is_dir() and all(entry.name == _UNFINISHED for entry in directory.iterdir())
 
 
 def _finish(unfinished: Path, directory: Path) -> None:
@@ -393,16 +393,16 @@ class Leadership:
 
         Nodes that do not respond are ignored, because they may be starting or stopped.
         """
-        statuses = await asyncio.gather(*map(self._ask, self._nodes))
+        statuses = await asyncio.gather(*map(self._status, self._nodes))
         known = [(node.info["currentTerm"], node.leader_id) for node in statuses if node.leader_id]
         return max(known, default=None)
 
-    async def _ask(self, node: NodePlan) -> NodeStatus:
-        way = node.name, os.access(node.socket_file, os.W_OK)
-        client = self._clients.get(way)
+    async def _status(self, node: NodePlan) -> NodeStatus:
+        by_socket = os.access(node.socket_file, os.W_OK)
+        client = self._clients.get((node.name, by_socket))
         if client is None:
-            client = _client(node, by_socket=way[1])
-            self._clients[way] = await self._stack.enter_async_context(client)
+            client = _client(node, by_socket=by_socket)
+            self._clients[node.name, by_socket] = await self._stack.enter_async_context(client)
         (status,) = await client.cluster.status(timeout_s=STATUS_TIMEOUT_S)
         return status
 

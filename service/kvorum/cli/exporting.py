@@ -31,7 +31,7 @@ PAGE_S = 60.0
 def run_export(client: ToolClient, arguments: Namespace, console: Console) -> int:
     """Export keys. Exit with code 1 if any were skipped because they are not valid UTF-8."""
     chosen = arguments.until, arguments.until_revision, arguments.chain, *arguments.identity
-    if arguments.source is None and any(one is not None for one in chosen):
+    if arguments.source is None and any(option is not None for option in chosen):
         raise InvalidOption("--until, --until-revision, --chain and --identity require --from")
     if arguments.source is not None and (arguments.etcd or arguments.revision):
         raise InvalidOption("--from takes --until-revision instead of --revision, and no --to-etcd")

@@ -294,7 +294,7 @@ def _visible_names(client: ToolClient, arguments: Namespace, console: Console) -
             for _, start, end in own_ranges(client, denied, arguments, console, prefix=prefix)
         )
         for folder, group in groupby(
-            items, lambda one: one.key[: one.key.find("/", len(prefix)) + 1]
+            items, lambda item: item.key[: item.key.find("/", len(prefix)) + 1]
         ):
             if folder:
                 yield folder, {"prefix": folder, "keys": sum(1 for _ in group)}
@@ -311,7 +311,10 @@ def _names(client: ToolClient, arguments: Namespace) -> Iterator[Named]:
         call = read_call("range", "/keys", reader(_Level), query, stale=arguments.stale)
         level = client.executor.run(call)
         keys = ((item.key, as_fields(item.item())) for item in level.items)
-        folders = ((one.prefix, {"prefix": one.prefix, "keys": one.keys}) for one in level.folders)
+        folders = (
+            (folder.prefix, {"prefix": folder.prefix, "keys": folder.keys})
+            for folder in level.folders
+        )
         yield from merge(keys, folders, key=itemgetter(0))
         if not level.more:
             return
@@ -419,10 +422,14 @@ def own_ranges(
     Warn that the result is partial, or raise ``denied`` if there is no such range.
     """
     spans = []
-    for one in client.users.me().permissions:
-        start = one.key or one.prefix or one.start or ""
-        end = start + "\0" if one.key else one.end or end_of_prefix(one.prefix or "")
-        if one.access != "write":
+    for permission in client.users.me().permissions:
+        start = permission.key or permission.prefix or permission.start or ""
+        end = (
+            start + "\0"
+            if permission.key
+            else permission.end or end_of_prefix(permission.prefix or "")
+        )
+        if permission.access != "write":
             spans.append((start, min(end, end_of_prefix(prefix))))
     found: list[KeySpan] = []
     reached = prefix

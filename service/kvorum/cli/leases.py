@@ -280,9 +280,10 @@ def _show_holder(client: ToolClient, arguments: Namespace, console: Console) -> 
         waits = f"; {waiting}{' or more' * queue.more} waiting" if waiting else ""
         lines.append(f"held by {_described(holder)}{waits}")
     if permits:
-        fields["semaphore"] = [_claim_fields(one) | {"held": one.held} for one in permits]
+        fields["semaphore"] = [_claim_fields(permit) | {"held": permit.held} for permit in permits]
         lines += [
-            f"semaphore {'held' if one.held else 'awaited'} by {_described(one)}" for one in permits
+            f"semaphore {'held' if permit.held else 'awaited'} by {_described(permit)}"
+            for permit in permits
         ]
     console.print_result(
         arguments.output,

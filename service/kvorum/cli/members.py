@@ -55,7 +55,7 @@ class Cluster:
     timeout_s: float | None = None  # per endpoint; the default depends on the type of request
     known: KnownCluster | None = None
 
-    def ask(self, call: Call[T]) -> T:
+    def send(self, call: Call[T]) -> T:
         """Send a request and return the first successful response."""
         with self._client(_CHANGE_S if call.is_write else _READ_S) as client:
             return client.executor.run(call)
@@ -160,7 +160,7 @@ def learner_instructions(member: Member, response: Members) -> str:
 
 def _loopback_warning(member: Member, response: Members) -> str:
     """Return a warning if a new remote member cannot reach members on loopback, or ""."""
-    local = [one.address for one in response.members if _is_local(one.address)]
+    local = [member.address for member in response.members if _is_local(member.address)]
     if not local or _is_local(member.address):
         return ""
     return (
@@ -202,7 +202,7 @@ def run_list(cluster: Cluster, _arguments: Namespace, _console: Console) -> tupl
 
 @_member_command
 def run_add(cluster: Cluster, arguments: Namespace, _console: Console) -> tuple[bytes, str]:
-    body, members = cluster.ask(_with_body(calls.add_member(arguments.address)))
+    body, members = cluster.send(_with_body(calls.add_member(arguments.address)))
     if members.member is None:
         return body, f"{arguments.address} was added, but has since been removed"
     return body, learner_instructions(members.member, members)
@@ -210,7 +210,7 @@ def run_add(cluster: Cluster, arguments: Namespace, _console: Console) -> tuple[
 
 @_member_command
 def run_promote(cluster: Cluster, arguments: Namespace, _console: Console) -> tuple[bytes, str]:
-    body, members = cluster.ask(_with_body(calls.promote_member(arguments.id)))
+    body, members = cluster.send(_with_body(calls.promote_member(arguments.id)))
     promoted = arguments.id
     if member := members.member:
         promoted = f"{member.id} ({member.name})" if member.name else member.id
@@ -224,11 +224,11 @@ def run_remove(cluster: Cluster, arguments: Namespace, console: Console) -> tupl
         question = f"Permanently remove {arguments.id}? Its ID cannot be reused. [y/N]"
         if console.ask(question).lower() not in ("y", "yes"):
             raise ToolError("nothing was removed")
-    body, members = cluster.ask(_with_body(calls.remove_member(arguments.id)))
+    body, members = cluster.send(_with_body(calls.remove_member(arguments.id)))
     return body, f"removed {arguments.id}: {voters_of(members)}"
 
 
 @_member_command
 def run_transfer(cluster: Cluster, arguments: Namespace, _console: Console) -> tuple[bytes, str]:
-    body, leader = cluster.ask(_with_body(calls.transfer_leadership(arguments.id)))
+    body, leader = cluster.send(_with_body(calls.transfer_leadership(arguments.id)))
     return body, f"{leader} is now the leader"

@@ -60,7 +60,7 @@ def parse_metrics(response: Response) -> Metrics:
             buckets.setdefault(name.removesuffix("_bucket"), []).append((bound, value))
         elif not labels:
             values[name] = value
-    histograms = {name: Histogram(tuple(sorted(each))) for name, each in buckets.items()}
+    histograms = {name: Histogram(tuple(sorted(counts))) for name, counts in buckets.items()}
     try:  # use the node's clock for its uptime, if the response has a Date
         now_s = parsedate_to_datetime(response.headers.get("date", "")).timestamp()
     except ValueError:
@@ -87,7 +87,7 @@ def sample_metrics(client: ToolClient, timeout_s: float) -> list[NodeSample]:
     """Query all endpoints concurrently, with ``timeout_s`` per request."""
     executor = client.executor
 
-    def ask(url: str) -> NodeSample:
+    def query(url: str) -> NodeSample:
         run = partial(executor.run, timeout_s=timeout_s, router=executor.status_router(url))
         try:
             node = run(calls.node_status())
@@ -97,4 +97,4 @@ def sample_metrics(client: ToolClient, timeout_s: float) -> list[NodeSample]:
         except ValueError as error:
             return NodeSample(url, error=f"not a kvorum node: {error}")
 
-    return list(executor.query_each(ask, executor.router.endpoints))
+    return list(executor.query_each(query, executor.router.endpoints))

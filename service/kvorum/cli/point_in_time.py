@@ -150,17 +150,19 @@ def run_status(arguments: Namespace, console: Console) -> int:
     elif verifies:
         console.say("verified: every file was read, and every chain replayed")
     else:
-        console.say(f"not verified{': that requires --identity' * arguments.verify}")
+        console.say(
+            "not verified: that requires --identity" if arguments.verify else "not verified"
+        )
     return Exit.FAILED if problems else Exit.DONE
 
 
 def _table(ranges: Sequence[Range]) -> list[str]:
     rows, notes = [("FROM", "TO", "REVISIONS", "TIMELINE", "FULL BACKUPS")], {}
-    for before, one in zip((None, *ranges), ranges, strict=False):
-        if before is not None and before.timeline == one.timeline:
-            rows.append((before.to_time, one.from_time, "none: a gap", "", ""))
-        revisions, fulls = f"{one.from_revision} to {one.to_revision}", len(one.full_backups)
-        rows.append((one.from_time, one.to_time, revisions, one.timeline, str(fulls)))
-        if one.restored_from:
-            notes[one.timeline] = f"{one.timeline} was restored from {one.restored_from}"
+    for before, span in zip((None, *ranges), ranges, strict=False):
+        if before is not None and before.timeline == span.timeline:
+            rows.append((before.to_time, span.from_time, "none: a gap", "", ""))
+        revisions, fulls = f"{span.from_revision} to {span.to_revision}", len(span.full_backups)
+        rows.append((span.from_time, span.to_time, revisions, span.timeline, str(fulls)))
+        if span.restored_from:
+            notes[span.timeline] = f"{span.timeline} was restored from {span.restored_from}"
     return [*columns(rows), *notes.values()]

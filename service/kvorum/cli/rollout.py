@@ -41,7 +41,7 @@ class LeaderView:
         self._rest_port = rest_port
 
     def change(self, call: Call[T]) -> T:
-        return self._cluster.ask(call)
+        return self._cluster.send(call)
 
     def read_members(self) -> Members:
         _, members = self._cluster.members()
@@ -61,7 +61,7 @@ class LeaderView:
         return own
 
     def read_status(self) -> Reported:
-        status = self._cluster.ask(status_call())
+        status = self._cluster.send(status_call())
         if status is None:
             return Reported()
         found = {}
@@ -70,11 +70,13 @@ class LeaderView:
                 found[member.id] = f"rejects requests: {member.refusal}"
             elif member.is_disk_stalled:
                 found[member.id] = "has a stalled disk"
-        links = tuple((one.id, other) for one in status.members for other in one.unreachable)
+        links = tuple(
+            (member.id, other) for member in status.members for other in member.unreachable
+        )
         return Reported(found, status.store.get("formatLevel") or 0, links)
 
     def drain(self, address: str, member: str, seconds: float) -> None:
-        self._direct(address, "must be drained").ask(calls.drain_member(member, seconds))
+        self._direct(address, "must be drained").send(calls.drain_member(member, seconds))
 
     def _direct(self, address: str, why: str) -> Cluster:
         """Return a client for only the node with this peer address."""

@@ -139,7 +139,7 @@ def _avoid_unresponsive(client: ToolClient, timeout_s: float) -> None:
     executor.limits = structs.replace(usual, one_round=True)
     probes = zip(endpoints, executor.query_each(is_silent, endpoints), strict=True)
     executor.limits = usual
-    silent = [endpoint for endpoint, is_so in probes if is_so]
+    silent = [endpoint for endpoint, timed_out in probes if timed_out]
     if len(silent) == len(endpoints):
         try:
             executor.run(replace(calls.node_status(), first_byte_s=timeout_s))

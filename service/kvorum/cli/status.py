@@ -67,7 +67,8 @@ def _best_informed(endpoints: Sequence[Endpoint]) -> ClusterStatus | None:
         progress = status.term, knows_links, own.state == "leader", own.commit_index or 0
         return not own.refusal, has_leader, not status.is_old, *progress
 
-    return max((each.status for each in endpoints if each.status), key=rank, default=None)
+    statuses = (endpoint.status for endpoint in endpoints if endpoint.status)
+    return max(statuses, key=rank, default=None)
 
 
 def rows_of(endpoints: Sequence[Endpoint], view: ClusterStatus | None) -> list[Row]:
@@ -79,20 +80,26 @@ def rows_of(endpoints: Sequence[Endpoint], view: ClusterStatus | None) -> list[R
     """
     left, matched = list(endpoints), dict[str, Endpoint]()
     members = view.members if view else ()
-    for each in endpoints:
-        is_ours = each.status is None or (view and view.cluster_id == each.status.cluster_id)
-        found = [one for one in members if each.name and one.name == each.name and is_ours]
+    for endpoint in endpoints:
+        is_ours = endpoint.status is None or (
+            view and view.cluster_id == endpoint.status.cluster_id
+        )
+        found = [
+            member
+            for member in members
+            if endpoint.name and member.name == endpoint.name and is_ours
+        ]
         if found and found[0].id not in matched:
-            matched[found[0].id] = left.pop(left.index(each))
-    down = [each for each in members if each.id not in matched and not each.answers]
-    failed = [each for each in left if each.status is None]
+            matched[found[0].id] = left.pop(left.index(endpoint))
+    down = [member for member in members if member.id not in matched and not member.answers]
+    failed = [endpoint for endpoint in left if endpoint.status is None]
     if len(down) == len(failed) == 1:
         matched[down[0].id] = failed[0]
     if down:
-        left = [each for each in left if each not in failed]
+        left = [endpoint for endpoint in left if endpoint not in failed]
     knows_others = view is not None and view.knows_others
-    rows = [_row(each, matched.get(each.id), knows_others=knows_others) for each in members]
-    return [*rows, *(_row(None, each) for each in left)]
+    rows = [_row(member, matched.get(member.id), knows_others=knows_others) for member in members]
+    return [*rows, *(_row(None, endpoint) for endpoint in left)]
 
 
 def _row(
@@ -151,8 +158,8 @@ def _reported(rows: Sequence[Row], view: ClusterStatus) -> list[HealthIssue]:
 
 def _check_endpoints(endpoints: Sequence[Endpoint], rows: Sequence[Row]) -> Iterator[HealthIssue]:
     """Report the endpoints that returned no status, and those of different clusters."""
-    statuses = [each.status for each in endpoints if each.status]
-    causes = {each.cause for each in endpoints}
+    statuses = [endpoint.status for endpoint in endpoints if endpoint.status]
+    causes = {endpoint.cause for endpoint in endpoints}
     if not statuses:
         text = "no endpoint returned a status"
         if Cause.UNKNOWN_CA in causes:
@@ -193,8 +200,8 @@ class Overview(Struct, frozen=True):
         view = _best_informed(endpoints)
         rows = rows_of(endpoints, view)
         found = [*_check_endpoints(endpoints, rows), *(_reported(rows, view) if view else ())]
-        issues = worst_first(each for each in found if each.kind not in _SECURITY_WARNINGS)
-        warnings = [each.text for each in found if each.kind in _SECURITY_WARNINGS]
+        issues = worst_first(issue for issue in found if issue.kind not in _SECURITY_WARNINGS)
+        warnings = [issue.text for issue in found if issue.kind in _SECURITY_WARNINGS]
         return cls(view, rows, issues, [*(_notes(view, rows) if view else ()), *warnings])
 
     @property
@@ -226,16 +233,25 @@ def _notes(view: ClusterStatus, rows: Sequence[Row]) -> Iterator[str]:
             "connected and run a release that supports it; until then the upgrade can be rolled "
             "back"
         )
-    if sum(each.role == "voter" for each in view.members) == 1:
+    if sum(member.role == "voter" for member in view.members) == 1:
         yield "with a single voter, data is not replicated and is lost if its disk fails"
-    yield from (each.text for each in view.notices)
+    yield from (notice.text for notice in view.notices)
 
 
 # --- The table -------------------------------------------------------------------------------
 
 _HEADS = (
-    *("NODE", "ROLE", "STATE", "TERM", "APPLIED", "LAG"),
-    *("KEYS", "SIZE", "UP", "RELEASE", "ENDPOINT"),
+    "NODE",
+    "ROLE",
+    "STATE",
+    "TERM",
+    "APPLIED",
+    "LAG",
+    "KEYS",
+    "SIZE",
+    "UP",
+    "RELEASE",
+    "ENDPOINT",
 )
 _LESS = ("RELEASE", "UP", "SIZE", "KEYS", "TERM", "APPLIED", "LAG", "ROLE")
 """The columns to drop on a narrow terminal, in order."""
@@ -341,8 +357,13 @@ def fields(overview: Overview) -> dict[str, object]:
         "store": view.store if view else {},
         "nodes": [_row_fields(row) for row in overview.rows],
         "alarms": [
-            {"kind": one.kind, "text": one.text, "severity": one.severity, "runbook": one.runbook}
-            for one in overview.issues
+            {
+                "kind": issue.kind,
+                "text": issue.text,
+                "severity": issue.severity,
+                "runbook": issue.runbook,
+            }
+            for issue in overview.issues
         ],
         "notes": overview.notes,
     }
@@ -406,7 +427,7 @@ _TIMEOUT_S = 2.0
 def run_status(client: ToolClient, arguments: Namespace, console: Console) -> int:
     timeout_s = arguments.timeout or _TIMEOUT_S
     if console.stdout.isatty() and not arguments.once and arguments.output in (None, "table"):
-        return _follow(client, timeout_s, arguments.interval, console)
+        return _show_live(client, timeout_s, arguments.interval, console)
     overview = Overview.of(take_sample(client, timeout_s, {}))
     console.say(json_block(fields(overview)) if arguments.output == "json" else plain(overview))
     return exit_of(overview)
@@ -419,12 +440,13 @@ def exit_of(overview: Overview) -> Exit:
     return Exit.CONFLICT if overview.issues else Exit.DONE
 
 
-def _follow(client: ToolClient, timeout_s: float, interval_s: float, console: Console) -> int:
+def _show_live(client: ToolClient, timeout_s: float, interval_s: float, console: Console) -> int:
     """Refresh the table until the user quits, and return the exit code for the last sample."""
     endpoints = take_sample(client, timeout_s, {})
 
     def refresh() -> None:
-        endpoints[:] = take_sample(client, timeout_s, {each.url: each.name for each in endpoints})
+        names = {endpoint.url: endpoint.name for endpoint in endpoints}
+        endpoints[:] = take_sample(client, timeout_s, names)
 
     show_live(console, lambda size: screen(Overview.of(endpoints), size[0]), refresh, interval_s)
     return exit_of(Overview.of(endpoints))

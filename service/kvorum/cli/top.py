@@ -68,7 +68,7 @@ def _size(value: float) -> str:
 
 def _figures(row: LoadRates, total: LoadRates) -> tuple[str, ...]:
     seconds = row.seconds_per_second
-    part, whole = (to_builtins(each).get(row.share_of) for each in (row, total))
+    part, whole = (to_builtins(measured).get(row.share_of) for measured in (row, total))
     share = min(1, part / whole) if whole else row.share  # Nodes of 0.6.0 send no share_of.
     return (
         f"{'~' if row.is_estimate else ''}{share:.0%}",
@@ -120,7 +120,7 @@ def _aligned(rows: Sequence[tuple[str, ...]], width: int | None) -> list[str]:
     names = [[row[at] for row in rows] for at in (0, 1)]
     if width is not None:
         needed = [max(map(width_of, column)) for column in names]
-        least = sum(min(one, _NAME_WIDTH_MIN) for one in needed) + 2
+        least = sum(min(width, _NAME_WIDTH_MIN) for width in needed) + 2
         for name in sorted(_LESS, key=lambda name: bool(set(named[name]) - {"-", name})):
             if least + sum(wide.values()) + 2 * len(wide) > width:
                 del wide[name]
@@ -160,14 +160,16 @@ def render(load: ClusterLoad, by: str | None, size: tuple[int, int] | None = Non
 def run_top(client: ToolClient, arguments: Namespace, console: Console) -> None:
     load = _fetch(client, arguments)
     if console.stdout.isatty() and not arguments.once and arguments.output in (None, "table"):
-        _follow(client, load, arguments, console)
+        _show_live(client, load, arguments, console)
     elif arguments.output == "json":
         console.say(json_block(load))
     else:
         console.say("\n".join(render(load, arguments.by)))
 
 
-def _follow(client: ToolClient, load: ClusterLoad, arguments: Namespace, console: Console) -> None:
+def _show_live(
+    client: ToolClient, load: ClusterLoad, arguments: Namespace, console: Console
+) -> None:
     """Refresh the tables until the user quits. An overloaded cluster may miss some refreshes."""
     problem = ""
 

@@ -83,7 +83,7 @@ class _Line:
         while self.rest.startswith("--"):
             name = self.word("an option").removeprefix("--")
             if name not in known:
-                allowed = ", ".join(f"--{one}" for one in known)
+                allowed = ", ".join(f"--{option}" for option in known)
                 raise ValueError(f"unknown option --{name}; allowed here: {allowed or 'none'}")
             found[name] = True if known[name] is bool else known[name](self.word(f"--{name}"))
         return found

@@ -108,7 +108,10 @@ def entry_line(entry: Entry) -> Line:
         match entry.kind:
             case EntryKind.COMMANDS:
                 stamp, commands = decode_batch(entry.data)
-                fields |= {"stamp": stamp, "commands": [command_fields(one) for one in commands]}
+                fields |= {
+                    "stamp": stamp,
+                    "commands": [command_fields(command) for command in commands],
+                }
                 time = f"log time {stamp.time_ms / 1000:.3f} s"
                 message = f"{counted(len(commands), 'command')}, {size} bytes, {time}"
             case EntryKind.MEMBERSHIP:
@@ -124,7 +127,7 @@ def entry_line(entry: Entry) -> Line:
         fields["unreadable"] = str(error)
         message = f"{kind}, {size} bytes, cannot be read: {error}"
     head = f"    {entry.index:>8}  term {entry.term}  {message}"
-    return fields, [head, *(f"{'':14}{command_line(one)}" for one in commands)]
+    return fields, [head, *(f"{'':14}{command_line(command)}" for command in commands)]
 
 
 def command_line(command: Command) -> str:

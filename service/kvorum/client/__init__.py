@@ -195,7 +195,7 @@ def __getattr__(name: str) -> Any:
     if name in __all__:
         package = "aio" if name.startswith("Async") else "sync"
         defined = name if name == "AsyncClient" else name.removeprefix("Async")
-        for module in (*_SHARED, *(f"{package}.{one}" for one in _PER_CLIENT)):
+        for module in (*_SHARED, *(f"{package}.{name}" for name in _PER_CLIENT)):
             if (found := getattr(import_module(f"{__name__}.{module}"), defined, None)) is not None:
                 return found
     raise AttributeError(f"module {__name__!r} has no attribute {name!r}")

@@ -90,7 +90,7 @@ class KnownCluster:
                 return mismatch
             if tag == NO_TAG:
                 return None
-            self._follow(endpoint, tag)
+            self._switch_to(endpoint, tag)
         self._confirmed.add(endpoint)
         return None
 
@@ -120,7 +120,7 @@ class KnownCluster:
         is_copy = uid.partition(".")[0] in self._lineage
         return uid in (own_id, own_uid) or (is_copy and endpoint in self._confirmed)
 
-    def _follow(self, endpoint: str, tag: str) -> None:
+    def _switch_to(self, endpoint: str, tag: str) -> None:
         if tag and self.tag and cluster_id_of(tag) != cluster_id_of(self.tag):
             _log.warning(
                 "%s: cluster %s was restored or recovered as %s. Following it",

@@ -81,7 +81,9 @@ def _choices(annotation: Any, markers: frozenset[str] = frozenset()) -> Iterator
 
 
 def _markers(metadata: Collection[object]) -> frozenset[str]:
-    return frozenset((one if isinstance(one, type) else type(one)).__name__ for one in metadata)
+    return frozenset(
+        (marker if isinstance(marker, type) else type(marker)).__name__ for marker in metadata
+    )
 
 
 def _config_of(kind: Any) -> Mapping[str, Any]:
@@ -117,8 +119,8 @@ def _pydantic_fields(kind: Any) -> Iterator[_Field]:
     ).items():
         choices = tuple(_choices(info.annotation, _markers(info.metadata)))
         alias = info.validation_alias if config.get("validate_by_alias", True) else None
-        for one in getattr(alias, "choices", [alias]) if alias else ():
-            name, *path = getattr(one, "path", [one])  # An AliasPath leads into JSON.
+        for choice in getattr(alias, "choices", [alias]) if alias else ():
+            name, *path = getattr(choice, "path", [choice])  # An AliasPath leads into JSON.
             yield _Field(attribute, name, tuple(_choices(dict | list)) if path else choices)
         if by_name or not alias:
             yield _Field(attribute, attribute, choices)
@@ -175,7 +177,9 @@ class Matcher:
         """Adapt a value. ``is_lax`` is true inside a pydantic model, which converts text itself."""
         if any(choice.origin in (Any, object) or "Json" in choice.markers for choice in choices):
             return value
-        if isinstance(value, bytes) and not any(one.is_a(bytes | bytearray) for one in choices):
+        if isinstance(value, bytes) and not any(
+            choice.is_a(bytes | bytearray) for choice in choices
+        ):
             with suppress(UnicodeDecodeError):
                 value = value.decode()
         if isinstance(value, str):
@@ -215,7 +219,9 @@ class Matcher:
         self, values: dict[str, Any], choices: tuple[_Choice, ...], *, is_lax: bool
     ) -> dict[str, Any]:
         if items := _element_choices(choices, of_mapping=True):
-            return {name: self._value(one, items, is_lax=is_lax) for name, one in values.items()}
+            return {
+                name: self._value(stored, items, is_lax=is_lax) for name, stored in values.items()
+            }
         fields: dict[str, _Field] = {}  # In a union of types, a name can have several annotations.
         for choice in choices:
             is_lax = is_lax or hasattr(choice.origin, "__pydantic_validator__")
@@ -232,8 +238,10 @@ class Matcher:
         is_prefixed = any(self._folded(name).startswith(env_prefix) for name in values)
         spellings = {self._folded(field.name): field for field in reversed(fields)}
         if env_prefix and is_prefixed:
-            aliases = {name: one for name, one in spellings.items() if one.name != one.attribute}
-            spellings = aliases | {env_prefix + name: one for name, one in spellings.items()}
+            aliases = {
+                name: field for name, field in spellings.items() if field.name != field.attribute
+            }
+            spellings = aliases | {env_prefix + name: field for name, field in spellings.items()}
         found: dict[str, Any] = {}
         matches: dict[str, list[_Match]] = {}
         for name, value in values.items():
@@ -264,7 +272,7 @@ class Matcher:
             return _Match((1, fields.index(field), exact is None), field, name, value)
         for spelling, field in spellings.items() if self._delimiter else ():
             start = spelling + self._delimiter
-            if folded.startswith(start) and any(one.is_container for one in field.choices):
+            if folded.startswith(start) and any(choice.is_container for choice in field.choices):
                 splits = int(self._config.get("env_nested_max_split") or 0) - 1
                 path = folded.removeprefix(start).split(self._delimiter, splits)
                 for part in reversed(path):

@@ -375,8 +375,10 @@ def order_addresses(found: Sequence[AddrInfo], last: int | None) -> list[AddrInf
     Addresses of one family are shuffled, so that a node that accepts connections but cannot serve
     does not hide the others.
     """
-    families = [one[0] for one in found]
-    return sorted(found, key=lambda one: (one[0] != last, families.index(one[0]), _random()))
+    families = [address[0] for address in found]
+    return sorted(
+        found, key=lambda address: (address[0] != last, families.index(address[0]), _random())
+    )
 
 
 def probe_for(step: Send, within_s: float) -> tuple[Send, bytes]:

@@ -98,7 +98,10 @@ def takes_argument(function: Callable[..., object]) -> bool:
     if not callable(function):
         raise TypeError(f"pass the job's function without calling it, not {function!r}")
     first = list(signature(function).parameters.values())[:1]
-    return any(one.kind < one.KEYWORD_ONLY and one.default is one.empty for one in first)
+    return any(
+        parameter.kind < parameter.KEYWORD_ONLY and parameter.default is parameter.empty
+        for parameter in first
+    )
 
 
 # --- update ----------------------------------------------------------------------------------

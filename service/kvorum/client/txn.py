@@ -268,7 +268,7 @@ def many(given: P | Iterable[P]) -> tuple[P, ...]:
 def many_of(kind: type[P], given: P | Iterable[P]) -> tuple[P, ...]:
     """Like :func:`many`, but raise ``InvalidRequest`` for an item that is not a ``kind``."""
     found = many(given)
-    for one in found:
-        if not isinstance(one, kind):
-            raise InvalidRequest(f"{one!r} is not a valid {kind.__name__.lower()}: {_HOW[kind]}")
+    for item in found:
+        if not isinstance(item, kind):
+            raise InvalidRequest(f"{item!r} is not a valid {kind.__name__.lower()}: {_HOW[kind]}")
     return found

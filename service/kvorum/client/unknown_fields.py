@@ -65,13 +65,14 @@ def with_unknown_fields(item: KeyValue, kind: Any, value: object) -> msgspec.Raw
 
 
 def _find(key: str, stored: Any, known: Any, new: Any) -> Iterator[_Unknown]:
-    if all(isinstance(one, dict) for one in (stored, known, new)):
+    are_lists = all(isinstance(value, list) for value in (stored, known, new))
+    if all(isinstance(value, dict) for value in (stored, known, new)):
         for name, value in stored.items():
             if name in known and name in new:
                 yield from _find(key, value, known[name], new[name])
             elif name not in known and name not in new:
                 yield _Unknown(new, name, value)
-    elif all(isinstance(one, list) for one in (stored, known, new)) and len(stored) == len(known):
+    elif are_lists and len(stored) == len(known):
         yield from _find_in_list(key, stored, known, new)
 
 

@@ -46,7 +46,7 @@ _log = logging.getLogger("kvorum.client")
 # --- mirror ----------------------------------------------------------------------------------
 
 
-class _Follower(Worker):
+class _MirrorWorker(Worker):
     """Reads a mirror's keys, and applies their changes until the watch ends. Then it repeats."""
 
     def __init__(self, executor: Executor, state: MirrorState[Any]) -> None:
@@ -68,7 +68,7 @@ class _Follower(Worker):
         retries = Retries(f"{self.name} is disconnected", f"{self.name} is connected again")
         while not self.is_stopped:
             try:
-                self._follow(retries)
+                self._load_and_watch(retries)
             except Exception as error:  # noqa: BLE001 - the mirror must keep running
                 self.pulse.end()
                 if isinstance(error, ClientClosed):
@@ -89,7 +89,7 @@ class _Follower(Worker):
         is_first = self.is_awaited and not self.settled.is_set() and error is None
         return [] if is_first or self.failure is not None else callbacks
 
-    def _follow(self, retries: Retries) -> None:
+    def _load_and_watch(self, retries: Retries) -> None:
         served = () if self.is_loaded else tuple(self._waiting)
         callbacks = self._load()
         # The watch does not resume, because a recovered cluster may have reused its revisions.
@@ -150,7 +150,7 @@ class _Follower(Worker):
             self._watch.close()
 
 
-class Mirror(Recipe[_Follower], Generic[T]):
+class Mirror(Recipe[_MirrorWorker], Generic[T]):
     """A local copy of the keys below a prefix, which ``start`` or ``with`` keeps current."""
 
     def __init__(self, shell: Executor, state: MirrorState[T]) -> None:
@@ -244,11 +244,11 @@ class Mirror(Recipe[_Follower], Generic[T]):
         if self._state.error is not None and not self._state.revision:
             raise self._state.error
 
-    def _new_worker(self, parent: _Follower | None) -> _Follower:
+    def _new_worker(self, parent: _MirrorWorker | None) -> _MirrorWorker:
         if self._runner.is_started and parent is None:
             self._state.fall_back()
         self._executor.prepare_streams()  # A fork must not interrupt its import of httpx.
-        return _Follower(self._executor, self._state)
+        return _MirrorWorker(self._executor, self._state)
 
     def _resume_if_forked(self) -> None:
         """Resume on first use in a forked child, where a ``with`` block's value may be old."""
