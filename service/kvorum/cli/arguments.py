@@ -92,6 +92,26 @@ class _TopicFormatter(RawDescriptionHelpFormatter):
 
 def make_parser(kind: type[CommandParser] = CommandParser) -> ArgumentParser:
     """Build the parser for the whole command line."""
+    parser, commands = _top_level_parser(kind)
+    for topic in (data, cluster, node):
+        topic.add_commands(commands)
+    shown = commands.local("help", "show help for a command", HELP, ".arguments:run_help")
+    shown.add("COMMAND", dest="words", nargs="*")
+    commands.local("version", "show the version", VERSION, RUN_VERSION)
+    return parser
+
+
+def _key_parser(kind: type[CommandParser]) -> ArgumentParser:
+    """Build a parser that has only the key commands, which scripts run in loops.
+
+    Building all commands takes longer than the request.
+    """
+    parser, commands = _top_level_parser(kind)
+    data.add_key_commands(commands)
+    return parser
+
+
+def _top_level_parser(kind: type[CommandParser]) -> tuple[ArgumentParser, Commands]:
     parser = kind(
         prog="kvorum",
         usage="%(prog)s [options] COMMAND ...",
@@ -102,12 +122,7 @@ def make_parser(kind: type[CommandParser] = CommandParser) -> ArgumentParser:
     parser.add_argument("--version", action="store_true", help="show the version and exit")
     commands = Commands(parser, title="commands", dest="command", prog=parser.prog)
     add_connection_options(Arguments(parser), default=None)
-    for topic in (data, cluster, node):
-        topic.add_commands(commands)
-    shown = commands.local("help", "show help for a command", HELP, ".arguments:run_help")
-    shown.add("COMMAND", dest="words", nargs="*")
-    commands.local("version", "show the version", VERSION, RUN_VERSION)
-    return parser
+    return parser, commands
 
 
 def run_help(arguments: Namespace, _console: Console) -> int:
@@ -121,7 +136,9 @@ def parse(argv: Sequence[str] | None, environ: Mapping[str, str]) -> Namespace:
 
     The ``run`` attribute names the command's function (see :func:`kvorum.cli.parsers.common.load`).
     """
-    parser = make_parser(parser_class(sys.argv[1:] if argv is None else argv))
+    words = sys.argv[1:] if argv is None else argv
+    is_key_command = bool(words) and words[0] in TOPICS["Keys"]
+    parser = (_key_parser if is_key_command else make_parser)(parser_class(words))
     arguments = parser.parse_args(argv)
     if arguments.version:
         arguments.run = RUN_VERSION

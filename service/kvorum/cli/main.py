@@ -4,10 +4,11 @@ All imports of kvorum modules are deferred into :func:`main`, so that Ctrl-C dur
 cleanly instead of printing a traceback.
 """
 
+import gc
 import os
 import sys
-from collections.abc import Sequence
-from contextlib import suppress
+from collections.abc import Iterator, Sequence
+from contextlib import contextmanager, nullcontext, suppress
 from typing import TYPE_CHECKING
 
 if TYPE_CHECKING:
@@ -58,17 +59,22 @@ def _run(argv: Sequence[str] | None, console: "Console") -> int:
         from kvorum.app.signals import install_early_sighup_handler
 
         install_early_sighup_handler()
-    from kvorum.cli.arguments import parse
-    from kvorum.cli.errors import report_failure
-    from kvorum.cli.parsers.common import JsonParser, load, parser_class
-    from kvorum.util.reporting import ToolError
-
     try:
-        arguments = parse(argv, os.environ)
-        code = load(arguments.run)(arguments, console)
+        # A caller that passes arguments is a program of its own, whose collector is left alone.
+        with _exempt_from_gc() if argv is None else nullcontext():
+            from kvorum.cli.arguments import parse
+            from kvorum.cli.parsers.common import load
+
+            arguments = parse(argv, os.environ)
+            run = load(arguments.run)
+        code = run(arguments, console)
     except OSError as error:  # even `Path.exists` raises, for a name that is too long or forbidden
         if error.filename is None:
             raise
+        from kvorum.cli.errors import report_failure
+        from kvorum.cli.parsers.common import JsonParser, parser_class
+        from kvorum.util.reporting import ToolError
+
         as_json = parser_class(words) is JsonParser
         code = report_failure(
             ToolError(f"{error.filename}: {error.strerror}"), console, as_json=as_json
@@ -77,6 +83,19 @@ def _run(argv: Sequence[str] | None, console: "Console") -> int:
         with suppress(BrokenPipeError):  # the reader has exited
             console.flush()
     return code
+
+
+@contextmanager
+def _exempt_from_gc() -> Iterator[None]:
+    """Keep the garbage collector from scanning what the block imports, now and at exit."""
+    was_enabled = gc.isenabled()
+    gc.disable()
+    try:
+        yield
+    finally:
+        gc.freeze()
+        if was_enabled:
+            gc.enable()
 
 
 def run_version(_arguments: "Namespace", console: "Console") -> int:

@@ -1,10 +1,8 @@
 """Signal handling for long-running commands, and cleanup of their child processes."""
 
-import ctypes
 import os
 import signal
 import socket
-import subprocess
 import sys
 import threading
 import time
@@ -12,7 +10,10 @@ from collections.abc import Callable, Iterator
 from contextlib import contextmanager, suppress
 from pathlib import Path
 from types import FrameType
-from typing import TextIO
+from typing import TYPE_CHECKING, TextIO
+
+if TYPE_CHECKING:
+    import subprocess
 
 # --- Orphaned descendants (Linux only) -------------------------------------------------------
 
@@ -25,6 +26,8 @@ _PR_SET_CHILD_SUBREAPER = 36
 def adopt() -> None:
     """Become a subreaper, so that orphaned descendants are reparented here (see prctl(2))."""
     if sys.platform == "linux":
+        import ctypes  # noqa: PLC0415  # slow, and most commands start no children
+
         ctypes.CDLL(None).prctl(_PR_SET_CHILD_SUBREAPER, 1, 0, 0, 0)
 
 

@@ -25,7 +25,6 @@ from random import SystemRandom
 from typing import TYPE_CHECKING, Any, NamedTuple, Self
 from urllib.parse import urlsplit
 
-import certifi
 import msgspec
 from httptools import (
     HttpParserCallbackError,
@@ -221,12 +220,18 @@ def _version(name: FileName) -> tuple[int, int, int] | None:
     return found.st_ino, found.st_size, found.st_mtime_ns
 
 
+def _public_cas() -> str:
+    import certifi  # noqa: PLC0415  # slow import
+
+    return certifi.where()
+
+
 def _load_context(ca_file: FileName, cert_file: FileName, key_file: FileName) -> ssl.SSLContext:
     """Build a TLS context from the files. Raise ``InvalidRequest`` if one cannot be used."""
     paths = (os.environ.get(name, "") for name in ("SSL_CERT_FILE", "SSL_CERT_DIR"))
     named = any(map(os.path.exists, paths))  # With missing paths, OpenSSL silently trusts no CA.
     try:
-        context = ssl.create_default_context(cafile=ca_file or (None if named else certifi.where()))
+        context = ssl.create_default_context(cafile=ca_file or (None if named else _public_cas()))
     except ssl.SSLError as error:
         raise InvalidRequest(f"{ca_file} contains no PEM certificates: {error}") from error
     except OSError as error:

@@ -16,9 +16,13 @@ from kvorum.cli.parsers.node import add_point_options, backup_source
 from kvorum.util.addresses import split_address
 
 
-def add_commands(commands: Commands) -> None:
+def add_key_commands(commands: Commands) -> None:
     _add_reads(commands)
     _add_writes(commands)
+
+
+def add_commands(commands: Commands) -> None:
+    add_key_commands(commands)
     _add_lease(commands)
     _add_lock(commands)
     _add_elect(commands)

@@ -1,0 +1,37 @@
+"""The key commands start without the work that only other commands need."""
+
+import subprocess
+import sys
+
+import pytest
+
+from kvorum.cli.arguments import TOPICS, make_parser, parse
+
+GET = """
+import gc, sys
+from kvorum.cli import arguments, keys
+from kvorum.cli.main import main
+del arguments.make_parser
+keys.run_get = lambda _arguments, _console: print(gc.isenabled(), gc.get_freeze_count() > 0) or 0
+code = main()
+print(code, *sorted({"asyncio", "certifi", "ctypes", "httpx", "subprocess"} & sys.modules.keys()))
+"""
+
+
+@pytest.mark.parametrize("command", TOPICS["Keys"])
+def test_a_key_command_is_the_same_in_the_full_parser(
+    command: str, capsys: pytest.CaptureFixture[str]
+) -> None:
+    with pytest.raises(SystemExit, match="0"):
+        parse([command, "--help"], {})
+    alone = capsys.readouterr().out
+    with pytest.raises(SystemExit, match="0"):
+        make_parser().parse_args([command, "--help"])
+    assert alone == capsys.readouterr().out
+
+
+def test_get_loads_only_what_it_needs_and_runs_with_the_garbage_collector() -> None:
+    done = subprocess.run(
+        [sys.executable, "-c", GET, "get", "a"], check=True, capture_output=True, text=True
+    )
+    assert done.stdout == "True True\n0\n"
