@@ -266,7 +266,7 @@ class MembershipChanges:
     def _may_propose_for(self, peer: str) -> bool:
         """Allow one automatic membership change per peer and election timeout, and count it."""
         now_s = self._clock.monotonic_s()
-        self._asked = {one: at_s for one, at_s in self._asked.items() if at_s > now_s}
+        self._asked = {member: at_s for member, at_s in self._asked.items() if at_s > now_s}
         if peer in self._asked:
             return False
         self._asked[peer] = now_s + self._options.election_timeout_s_max
