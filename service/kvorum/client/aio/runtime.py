@@ -7,12 +7,9 @@ mirrors ``sync.runtime``, because the generated modules use both.
 import asyncio
 import os
 from contextlib import suppress
-from typing import TYPE_CHECKING, Any
+from typing import Any
 
-if TYPE_CHECKING:
-    from kvorum.client.aio.lifecycle import Runner
-
-started: "dict[Runner[Any], None]" = {}
+started: dict[Any, None] = {}
 """The runners of the recipes that run until they are stopped, in the order of their start."""
 
 

@@ -24,20 +24,17 @@ from collections.abc import Callable
 from contextlib import AbstractContextManager, nullcontext, suppress
 from functools import cache
 from importlib import import_module
-from typing import TYPE_CHECKING, Any
+from typing import Any
 
 from kvorum.client.leasing import lease_clock
 from kvorum.client.recipes import current_worker
-
-if TYPE_CHECKING:
-    from kvorum.client.sync.lifecycle import Runner
 
 _RESUME_DELAY_S = 0.1
 _PATCH_WAIT_S = 2.0
 """How long a child waits for gevent's patch, which never comes if gevent is merely imported."""
 
 
-started: "dict[Runner[Any], None]" = {}
+started: dict[Any, None] = {}
 """The runners of the recipes that run until they are stopped, in the order of their start."""
 
 _greenlets: set[Any] = set()
