@@ -68,8 +68,8 @@ class LeaseNotFound(InvalidRequest):
 class Full(InvalidRequest):
     """The store has reached its quota or its limit on leases. Deletes are still allowed."""
 
-    def __init__(self, message: str, *, is_lease_limit: bool = False) -> None:
-        super().__init__(message)
+    def __init__(self, *args: object, is_lease_limit: bool = False) -> None:
+        super().__init__(*args)
         self.is_lease_limit = is_lease_limit
 
 
@@ -106,12 +106,17 @@ class Conflict(InvalidRequest):
 class UserChangeRefused(Conflict):
     """A change to users, roles or tokens is not allowed.
 
-    ``reason`` is a :class:`kvorum.mvcc.auth.AuthReason`, whose text is the default message.
+    ``reason`` is a :class:`kvorum.mvcc.auth.AuthReason`, or None if it is unknown.
     """
 
-    def __init__(self, reason: StrEnum, message: str = "") -> None:
-        super().__init__(message or reason.value)
+    def __init__(self, *args: object, reason: StrEnum | None = None) -> None:
+        super().__init__(*args)
         self.reason = reason
+
+    @classmethod
+    def because(cls, reason: StrEnum) -> "UserChangeRefused":
+        """Return the error whose message is the reason's text."""
+        return cls(reason.value, reason=reason)
 
 
 class Rejected(KvorumError):

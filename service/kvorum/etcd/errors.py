@@ -160,7 +160,7 @@ def failure_of(error: KvorumError) -> CallFailed:
             if isinstance(error, _OWN_LIMITS):
                 return CallFailed(kind.status, f"{kind.text}: {error}")
             return kind.error()
-    if isinstance(error, UserChangeRefused) and error.reason in _BY_AUTH_REASON:
+    if isinstance(error, UserChangeRefused) and error.reason and error.reason in _BY_AUTH_REASON:
         return _BY_AUTH_REASON[error.reason].error()
     if isinstance(error, Rejected):
         return unavailable(error)

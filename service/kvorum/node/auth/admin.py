@@ -279,7 +279,7 @@ class AuthAdmin:
         change = _limit_lifetime(change, context, now_ms=now_ms, end_ms=end_ms(now_ms))
         outcome = await self._service.change_users(request_id, change)
         if outcome.status is Status.USERS_REFUSED:
-            raise UserChangeRefused(AuthReason(outcome.message))
+            raise UserChangeRefused.because(AuthReason(outcome.message))
         if not outcome.success or outcome.changed:
             raise Conflict(
                 f"request id {outcome.request_id} was used by another request; nothing was changed"
@@ -422,7 +422,7 @@ class AuthAdmin:
             return RoleView(name, (), True)
         role = self._context.machine.users.roles.get(name)
         if role is None:
-            raise UserChangeRefused(AuthReason.ROLE_NOT_FOUND)
+            raise UserChangeRefused.because(AuthReason.ROLE_NOT_FOUND)
         return role_view(role)
 
     async def tokens(self, user: str = "") -> tuple[TokenView, ...]:
@@ -460,7 +460,7 @@ class AuthAdmin:
 
 def _user_named(table: UsersTable, name: str) -> User:
     if name not in table.users:
-        raise UserChangeRefused(AuthReason.USER_NOT_FOUND)
+        raise UserChangeRefused.because(AuthReason.USER_NOT_FOUND)
     return table.users[name]
 
 

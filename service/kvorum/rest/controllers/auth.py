@@ -754,7 +754,7 @@ def _rephrased(stored: AuthReason, message: str) -> Iterator[None]:
     except UserChangeRefused as error:
         if error.reason is not stored:
             raise
-        raise UserChangeRefused(stored, message) from error
+        raise UserChangeRefused(message, reason=stored) from error
 
 
 def _milliseconds(seconds: int, name: str) -> int:
