@@ -76,14 +76,14 @@ class Machine(SimulatedMachine):
 
     def __init__(self, *args, **kwargs):
         super().__init__(*args, **kwargs)
-        self.is_suspect = False
+        self.is_suspect = self.has_led_as_suspect = False
         self.replaced_in_error = self.has_exited = False
         self.image = self.rehearsal = self.first_image = self.transport = None
         self.memory_snapshots = []
         self._predecessor = None
 
-    def _after_callback(self, _node):
-        pass
+    def _after_callback(self, node):
+        self.has_led_as_suspect |= self.is_suspect and node.is_leader
 
     def start(self, ended):
         self.is_damaged = True  # It may find damage, or that it runs on a copy.
@@ -345,7 +345,7 @@ class Site:
         await self._write_some()
         await self.sleep(1.5)
         for machine in self.victims:
-            machine.is_suspect = False
+            machine.is_suspect = machine.has_led_as_suspect = False
         if not self.is_grown:
             self.victims.sort(key=lambda machine: machine is not self.cluster.leader)
 

@@ -6,7 +6,12 @@ from pathlib import Path
 
 import pytest
 
-from tests.faults.accidents.sample import SAMPLE, steps_of
+from tests.faults.accidents.sample import (
+    NO_SUSPECT_LEADS,
+    SAMPLE,
+    check_that_no_suspect_leads,
+    steps_of,
+)
 from tests.faults.accidents.search import forked, needs_grown_cluster, run_sequence
 from tests.faults.accidents.steps import KINDS, Step, next_steps
 from tests.faults.accidents.trial import UNDETECTABLE, Trial
@@ -28,6 +33,11 @@ def test_sequence(trials, text, outcome):
     sequence = steps_of(text)
     result = forked(partial(run_sequence, trials[needs_grown_cluster(sequence)], sequence))
     assert (result.error, result.outcome) == ("", outcome)
+
+
+@pytest.mark.parametrize("text", NO_SUSPECT_LEADS)
+def test_no_empty_or_outdated_node_leads_beside_a_peer_with_the_data(text):
+    check_that_no_suspect_leads(text)
 
 
 def test_the_sample_has_every_kind_of_step():
