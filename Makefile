@@ -71,8 +71,9 @@ help: ## show this help
 
 test-deploy: run-tiers ## chart, alerts, console, pods and chaos tests; needs root, installs Debian packages
 
-test-long: setup programs ## tests that are too slow for CI; needs root
+test-long: setup programs ## tests that are too slow for CI, then `make accidents` unless ARGS selects tests; needs root
 	@$(BIN)/pytest --tier=long $(ARGS)
+	$(if $(ARGS),,@$(MAKE) --no-print-directory accidents)
 
 # Most other tests pass fakes, which compiled code rejects because it checks types at run time.
 COMPILED_TESTS := tests/unit/raft tests/unit/mvcc tests/unit/net/http2 tests/unit/transport tests/properties \

@@ -83,7 +83,8 @@ STEPS = (
     Step("explore", Lane.SEARCHES, variables=("SECONDS=3600",)),
     Step("accidents", Lane.ACCIDENTS),
     Step("test-compiled", Lane.PROCESSES, Build.COMPILED_PACKAGE, (root_user,)),
-    Step("test-long", Lane.PROCESSES, requires=(root_user,)),
+    # With ARGS, it leaves the accidents to their own step.
+    Step("test-long", Lane.PROCESSES, requires=(root_user,), variables=("ARGS=tests",)),
     Step("chaos", Lane.PROCESSES, Build.COMPILED_PACKAGE, (root_user,)),
     Step("upgrade", Lane.PROCESSES, Build.COMPILED_PACKAGE),
     Step("etcd", Lane.PROCESSES, Build.COMPILED_PACKAGE, (root_user, programs("node", "npm"))),
