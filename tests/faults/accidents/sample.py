@@ -33,6 +33,7 @@ SAMPLE = {
     "damage_log:a rehearsal_copy:bc delete_snapshots:a": Outcome.OPERATOR,
     "add_member:abc crash:a damage_log:ab": Outcome.OPERATOR,
     "crash:bc image_before_scale_up:a add_member:abc": Outcome.OPERATOR,
+    "add_member:abc damage_log:abc old_image:ab": Outcome.OPERATOR,
     "crash:bc image_before_scale_up:a crash:a": Outcome.EVIDENCE_COMPACTED,
     "damage_log:bc image_before_scale_up:a": Outcome.NO_COPY_LEFT,
     "old_image:abc": Outcome.NO_COPY_LEFT,

@@ -48,11 +48,15 @@ class Reporter(Struct, frozen=True, kw_only=True):
 
 
 class _Heard(Struct, frozen=True):
-    """A report, the process that made it, and the last round that it had started by then."""
+    """A report, the process that made it, and the last round that it had started by then.
+
+    ``has_other_quorum`` means that it belonged to a working majority of other members.
+    """
 
     report: Report
     incarnation: int
     started_round: int
+    has_other_quorum: bool
     at_s: float
 
 
@@ -86,7 +90,13 @@ class Reports:
         )
         if peer.is_dialled and not _objects(report):
             self._heard.pop((peer.member, False), None)
-        self._heard[key] = _Heard(report, peer.incarnation, first_round, self._now_s())
+        self._heard[key] = _Heard(
+            report=report,
+            incarnation=peer.incarnation,
+            started_round=first_round,
+            has_other_quorum=peer.has_quorum and not has_quorum,
+            at_s=self._now_s(),
+        )
         if len(self._heard) > PEERS_MAX:
             del self._heard[next(iter(self._heard))]
 
@@ -101,6 +111,13 @@ class Reports:
 
     def current(self) -> list[Report]:
         return [heard.report for heard in self._heard.values()]
+
+    def member_of_second_cluster(self) -> str:
+        """Return the name of a peer whose old copy was given other members, or ""."""
+        for heard in self._heard.values():
+            if heard.has_other_quorum and heard.report.comparison.is_forked:
+                return heard.report.name
+        return ""
 
     def conflicts_with(self, member: NodeId) -> int:
         """Return the incarnation of a member whose last reply proved a fork, or 0."""
@@ -184,24 +201,16 @@ class Quarantine:
             holders.insert(0, name)
         if holders:
             return f"{holders[0]} holds acknowledged writes that the cluster has lost"
-        if self.has_quorum():
-            return self._second_cluster()
-        for rival in self.reports.current():
+        if self.has_quorum() and (other := self.reports.member_of_second_cluster()):
+            return (
+                f"{other} serves a second cluster, with writes that this one lacks. Stop the nodes "
+                "of the cluster that began from an old copy, and keep their data directories"
+            )
+        rivals = [] if self.has_quorum() else self.reports.current()
+        for rival in rivals:
             if rival.comparison.is_forked and not rival.has_quorum:
                 first, second = sorted((name, rival.name))
                 return f"{first} and {second} each hold acknowledged writes that the other lacks"
-        return ""
-
-    def _second_cluster(self) -> str:
-        """Name a member that has a majority too, because its old copy was given other members."""
-        conditions = self.suspects.conditions()
-        for address in sorted(self.forked_addresses().intersection(conditions)):
-            if conditions[address].has_quorum:
-                return (
-                    f"{conditions[address].name} serves a second cluster, with writes that this "
-                    "one lacks. Stop the nodes of the cluster that began from an old copy, and "
-                    "keep their data directories"
-                )
         return ""
 
     def forked_addresses(self) -> set[str]:
