@@ -147,7 +147,7 @@ class RunningNode:
 
     def __init__(self, member: Member, ports: Ports, registry: CollectorRegistry) -> None:
         self.id, self.member, self._registry = member.options.member, member, registry
-        self.core, self.machine, self.driver = member.core, member.machine, member.driver
+        self.core, self.machine, self.driver = member.context.core, member.machine, member.driver
         self.leadership, self.service = member.leadership, member.service
         self.proposals, self.reads = member.driver.proposals, member.driver.reads
         self.clock, self.snapshots, self.tracing = ports.clock, ports.snapshots, ports.tracing

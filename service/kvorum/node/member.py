@@ -82,7 +82,6 @@ class Member:
         scheduler = Scheduler()
         self.context = context = _new_context(options, origin, ports, metrics, scheduler)
         self.options, self.machine, self.raft = options, context.machine, context.raft
-        self.core = context.core  # for the simulator, which checks its private state
         self.leadership, self.restrictions = context.leadership, context.restrictions
 
         memory = MemoryGuard(context.machine, context.clock, context.memory)

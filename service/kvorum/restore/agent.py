@@ -188,7 +188,7 @@ class RestoreAgent:
         host = split_address(self._settings.listen_address)[0]
         with ExitStack() as stack:
             bound = bind(host, self._settings.restore_port, variable="RESTORE_PORT")
-            listeners = [stack.enter_context(one) for one in bound]
+            listeners = [stack.enter_context(listener) for listener in bound]
             for listener in listeners:
                 listener.listen()
             while not stop.is_set() and self._poll() == request:

@@ -88,7 +88,11 @@ class Participant:
     @property
     def _holder(self) -> str:
         prefix = f"{self._seen}+"
-        held = (one.removeprefix(prefix) for one in self._history.copy() if one.startswith(prefix))
+        held = (
+            record.removeprefix(prefix)
+            for record in self._history.copy()
+            if record.startswith(prefix)
+        )
         return next(held, "")
 
     # --- The node ------------------------------------------------------------------------------

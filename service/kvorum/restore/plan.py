@@ -102,9 +102,9 @@ class Survey(Struct, frozen=True):
     @property
     def clusters(self) -> dict[str, str]:
         """The UIDs by ID of the clusters that have a leader or, if none has, of all with data."""
-        with_data = [one for one in self.states.values() if one.cluster_id and not one.is_empty]
+        with_data = [node for node in self.states.values() if node.cluster_id and not node.is_empty]
         found: dict[str, str] = {}
-        for state in [one for one in with_data if one.has_leader] or with_data:
+        for state in [node for node in with_data if node.has_leader] or with_data:
             found[state.cluster_id] = found.get(state.cluster_id) or state.cluster_uid
         return found
 

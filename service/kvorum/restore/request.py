@@ -103,7 +103,7 @@ def directory_uid(cluster_id: str, address: str) -> str:
 
 def shared(history: Iterable[str]) -> set[str]:
     """Return the records that hold for the whole cluster."""
-    return {one for one in history if not one.startswith(OPEN)}
+    return {record for record in history if not record.startswith(OPEN)}
 
 
 def first_history(request: RestoreRequest, earlier: Iterable[str]) -> set[str]:

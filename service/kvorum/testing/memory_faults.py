@@ -37,7 +37,9 @@ def flip_version(machine: StateMachine, key: bytes) -> None:
 
 def flip_key(machine: StateMachine, key: bytes) -> None:
     chunks = machine._store._keys._chunks
-    chunks[:] = [tuple(flipped(one) if one == key else one for one in chunk) for chunk in chunks]
+    chunks[:] = [
+        tuple(flipped(stored) if stored == key else stored for stored in chunk) for chunk in chunks
+    ]
 
 
 def flip_past_value(machine: StateMachine, key: bytes) -> None:

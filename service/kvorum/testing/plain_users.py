@@ -80,7 +80,10 @@ def contents_of(table: UsersTable) -> Contents:
         {user.name: frozenset(user.roles) for user in users},
         {user.name: (user.password_hash, user.generation) for user in users},
         {name: {p.keys: p.access for p in role.permissions} for name, role in table.roles.items()},
-        {id_: [each.digest for each in one.secrets] for id_, one in table.tokens.by_id.items()},
+        {
+            id_: [secret.digest for secret in token.secrets]
+            for id_, token in table.tokens.by_id.items()
+        },
     )
 
 
@@ -181,7 +184,7 @@ class PlainUsers:
                 former, self._mode = self._mode, mode
                 return mode > former
             case SetUp(users, roles, permissions):  # The simulator sends only consistent ones.
-                _require(not any(each.roles or each.permissions for each in self._states))
+                _require(not any(state.roles or state.permissions for state in self._states))
                 mode = Mode.OPTIONAL if self.has_keys else Mode.ON
                 steps: list[Change] = [*map(AddRole, roles), *permissions, *users, SetMode(mode)]
                 for step in steps:
@@ -280,7 +283,7 @@ class PlainUsers:
 
     def _add_token(self, add: AddToken) -> None:
         _require(add.generation in (0, self._passwords[add.user][1]) and add.id not in self._tokens)
-        taken = [(each.user, each.name) for each in self._tokens.values() if not each.idle_ms]
+        taken = [(token.user, token.name) for token in self._tokens.values() if not token.idle_ms]
         _require(add.idle_ms or (add.user, add.name) not in taken)
         end_ms = self.now_ms + (add.lasts_ms or inf)
         token = _Token(add.user, add.name, [add.digest], end_ms, add.idle_ms, self.now_ms)

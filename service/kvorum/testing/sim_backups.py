@@ -67,14 +67,16 @@ def check_saved(oracle: Oracle, saved: Sequence[Saved]) -> None:
 
     Raises :class:`WrongAnswer`.
     """
-    for one in saved:
-        machine = one.machine
+    for backup in saved:
+        machine = backup.machine
         revision = machine.revision
-        if revision < one.least:
-            raise WrongAnswer(f"a backup ends at revision {revision}, {one.least} was acknowledged")
+        if revision < backup.least:
+            raise WrongAnswer(
+                f"a backup ends at revision {revision}, {backup.least} was acknowledged"
+            )
         page = machine.range(prefix_range(b""), limit=1 << 20, bytes_max=1 << 40)
         found = {key: (record.value, record.mod_revision) for key, record in page.items}
         kept = oracle.store.at(revision)
-        expected = {key: (one.value, one.mod_revision) for key, one in kept.items()}
+        expected = {key: (record.value, record.mod_revision) for key, record in kept.items()}
         if found != expected:
             raise WrongAnswer(f"a backup at {revision} has {found}, but the log says {expected}")

@@ -115,7 +115,7 @@ class SimulatedCluster:
         self.invariants.heard(messages)
         if self.random.random() >= EXAMINED:
             return
-        for sender in dict.fromkeys(address_of(each.sender) for each in messages):
+        for sender in dict.fromkeys(address_of(message.sender) for message in messages):
             machine = next(machine for machine in self.machines if machine.name == sender)
             try:
                 machine.examine()
@@ -149,7 +149,7 @@ class SimulatedCluster:
         runs = [client.run() for client in self._all_clients]
         self._client_tasks = [asyncio.ensure_future(run) for run in runs]
         observers: list[Watcher | Actor] = [*self.watchers, *self.observers]
-        self._watcher_tasks = [asyncio.ensure_future(each.run()) for each in observers]
+        self._watcher_tasks = [asyncio.ensure_future(observer.run()) for observer in observers]
 
     async def stop_clients(self) -> None:
         """Stop the clients and wait for their current calls to finish."""

@@ -89,7 +89,7 @@ class RunningNode:
         self.durable = durable
         self.gate = process.gate
         self.id: NodeId = member.options.member
-        self.core: Core = member.core
+        self.core: Core = member.context.core
         self.machine: StateMachine = member.machine
         self.guard: Authenticator = member.auth
         self.service: KvService = member.auth.internal  # Bypasses authentication.

@@ -111,8 +111,10 @@ class Operator:
         If partitioned from the rest, they would bootstrap a second cluster, and their clients could
         not detect it.
         """
-        founders = [each for each in self._cluster.machines if each.tenant.is_founder]
-        kept = [each for each in founders if each is not machine and _has_intact_log(each)]
+        founders = [other for other in self._cluster.machines if other.tenant.is_founder]
+        kept = [
+            founder for founder in founders if founder is not machine and _has_intact_log(founder)
+        ]
         return 2 * (len(founders) - len(kept)) > len(founders)
 
     def _is_known(self, member: NodeId, others: Sequence[NodeId]) -> bool:

@@ -41,7 +41,9 @@ class Slowness:
         sync_s = self._random.uniform(0.4, SYNC_TIMEOUTS_MAX) * self._timeout_s
         fastest_s = sync_s * self._random.choice((1.0, 0.9, 0.15))
         machines = self._machines()
-        self._cluster.trace.fault("slow disks", "all", [each.name for each in machines], sync_s)
+        self._cluster.trace.fault(
+            "slow disks", "all", [machine.name for machine in machines], sync_s
+        )
         for machine in machines:
             machine.disk.sync_s = (fastest_s, sync_s)
 
@@ -67,8 +69,10 @@ class Slowness:
         """Throttle processes like a cgroup CPU quota, pausing them for most of each period."""
         period_s = self._random.choice((0.15, 0.5, 1.5)) * self._timeout_s
         machines = self._machines()
-        self._cluster.trace.fault("slow CPUs", "all", [each.name for each in machines], period_s)
-        tasks = [asyncio.ensure_future(self._throttle(each, period_s)) for each in machines]
+        self._cluster.trace.fault(
+            "slow CPUs", "all", [machine.name for machine in machines], period_s
+        )
+        tasks = [asyncio.ensure_future(self._throttle(machine, period_s)) for machine in machines]
 
         def restore() -> None:
             for task in tasks:

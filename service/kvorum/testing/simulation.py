@@ -149,12 +149,12 @@ class _Simulation:
         faults, operator = Faults(cluster, random), Operator(cluster, random)
         kinds = _kinds(faults, operator)
         self._workloads = [
-            each(faults, operator, self._random_for(each.__name__)) for each in types
+            workload(faults, operator, self._random_for(workload.__name__)) for workload in types
         ]
         for workload in self._workloads:
             kinds |= workload.fault_kinds()
         chosen = focus.faults or draw(self._random_for("faults"), list(kinds))
-        self._trace.tell("all", "workloads", *(each.__name__ for each in types), chosen)
+        self._trace.tell("all", "workloads", *(workload.__name__ for workload in types), chosen)
         for part in (cluster.options.clients, cluster.options.node, cluster.options):
             self._trace.tell("all", "options", part)
         until_s = asyncio.get_running_loop().time() + self._seconds
@@ -236,9 +236,9 @@ class _Simulation:
         violation = check(history.operations)
         if violation is not None:
             raise WrongAnswer(str(violation))
-        others = [each.operations for each in cluster.coordinators]
-        others += [each.operations for each in cluster.contenders]
-        others += [each.operations for each in self._workloads]
+        others = [coordinator.operations for coordinator in cluster.coordinators]
+        others += [contender.operations for contender in cluster.contenders]
+        others += [workload.operations for workload in self._workloads]
         coordinated = [operation for operations in others for operation in operations]
         check_revisions([*history.operations, *coordinated])
         if not CLOCK_FAULTS & cluster.trace.faults.keys():
@@ -263,7 +263,7 @@ class _Simulation:
 
     def _report(self, cluster: SimulatedCluster) -> Report:
         operations = cluster.history.operations
-        counts = sum((each.counts for each in self._workloads), Counter[str]())
+        counts = sum((workload.counts for workload in self._workloads), Counter[str]())
         counts["early commits"] = cluster.invariants.early_commits
         return Report(
             seed=self._seed,
@@ -316,7 +316,7 @@ def _options(random: Random) -> ClusterOptions:
 def _response_counts(cluster: SimulatedCluster) -> dict[str, int]:
     told, watchers = cluster.told, cluster.watchers
     fulls = [write for write in told.writes if write.status is Status.FULL]
-    claimed = [each for each in told.claimed if not each.position]
+    claimed = [claim for claim in told.claimed if not claim.position]
     return {
         "writes": len(told.writes),
         "full": len(fulls),

@@ -139,14 +139,14 @@ def _check_guarded(oracle: Oracle, guarded: Guarded) -> None:
 
 def _check_tokens(told: Told) -> None:
     """Check that fencing tokens never decrease across a lock's holders and their writes."""
-    acts: list[Claimed | Guarded] = [each for each in told.claimed if each.position == 0]
+    acts: list[Claimed | Guarded] = [claim for claim in told.claimed if claim.position == 0]
     acts += told.guarded
     before: dict[bytes, Claimed | Guarded] = {}
-    for one in sorted(acts, key=_REVISION):
-        other = before.get(one.prefix)
-        if other is not None and one.token < other.token:
-            raise WrongAnswer(f"{one} comes after {other}")
-        before[one.prefix] = one
+    for act in sorted(acts, key=_REVISION):
+        other = before.get(act.prefix)
+        if other is not None and act.token < other.token:
+            raise WrongAnswer(f"{act} comes after {other}")
+        before[act.prefix] = act
 
 
 def check_seen(
@@ -165,7 +165,7 @@ def check_seen(
         new = [(key, made[key]) for key in keys if is_wanted[made[key] is not None]]
         if new:
             expected.append((revision, [(key, kept.value if kept else None) for key, kept in new]))
-    found = [(one.revision, sorted(one.changes, key=itemgetter(0))) for one in seen]
+    found = [(event.revision, sorted(event.changes, key=itemgetter(0))) for event in seen]
     if found == expected:
         return
     at = 0

@@ -100,7 +100,7 @@ class Machine:
 
     @property
     def last_index(self) -> Index:
-        return self.member.core.state.log.last_index
+        return self.member.context.core.state.log.last_index
 
 
 @asynccontextmanager
@@ -127,7 +127,7 @@ async def three_machines(directory: Path) -> AsyncIterator[list[Machine]]:
 
 async def _elect(machine: Machine, sender: NodeId) -> None:
     machine.member.deliver([TimeoutNow(to=machine.id, sender=sender, term=Term(0))])
-    state = machine.member.core.state
+    state = machine.member.context.core.state
     await soon(lambda: machine.member.leadership.is_leader and state.log.commit == 1)
     await soon(lambda: all(each.match == 1 for each in state.progress.values()))
 
@@ -171,7 +171,7 @@ class Counts:
         self._machines = machines
         for name in ("pwritev", "fsync", "fdatasync"):
             patch.setattr(os, name, self._counted_sync(name))
-        core = machines[0].member.core
+        core = machines[0].member.context.core
         ready = core.ready
 
         def counted_ready(*arguments: int, **named: int) -> Any:

@@ -218,7 +218,7 @@ class FakeService(KvService):
         self._memberships: dict[int, Membership] = {}
         self._is_stepping = False
         while not self.member.leadership.is_leader:
-            self.member.core.tick()
+            self.member.context.core.tick()
             self._step()
         self.skip_time(0.001)
         self._intercept()
@@ -311,7 +311,7 @@ class FakeService(KvService):
     def append(self, *commands: Command) -> list[Outcome | None]:
         """Commit and apply one log entry, and return the outcomes that were stored."""
         batch = encode_batch(list(map(encode_command, commands)), self.member.driver.stamps.now())
-        self.member.core.propose(Ticket(0), batch)
+        self.member.context.core.propose(Ticket(0), batch)
         self._step()
         return [self.machine.outcome(command.request_id) for command in commands]
 

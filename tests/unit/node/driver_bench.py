@@ -74,7 +74,7 @@ class DriverBench:
         )
         member = self.member
         self.core, self.machine, self.scheduler = (
-            member.core,
+            member.context.core,
             member.machine,
             member.driver._scheduler,
         )

@@ -42,7 +42,7 @@ class ServiceBench(Bench):
             MemberMetrics(CollectorRegistry()),
         )
         self.core, self.machine, self.restrictions = (
-            member.core,
+            member.context.core,
             member.machine,
             member.restrictions,
         )

@@ -27,4 +27,4 @@ def test_only_consensus_reaches_the_core() -> None:
         if not name.startswith(ALLOWED) and "core" in (text := path.read_text())
         for _ in uses_of_the_core(text)
     ]
-    assert found == ["node/member.py"] * 2, "it hands the core to the simulator, in one line"
+    assert not found

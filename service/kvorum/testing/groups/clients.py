@@ -68,8 +68,8 @@ class Crowd:
             while self._writes_due >= 1:
                 self._writes_due -= 1
                 self._begin(self.load, now)
-        for one in [one for one in self._open.values() if one.due <= now]:
-            self._try(one, now)
+        for call in [call for call in self._open.values() if call.due <= now]:
+            self._try(call, now)
 
     def _begin(self, load: Load, now: int) -> None:
         key = self._random.randrange(load.span.start, load.span.end)

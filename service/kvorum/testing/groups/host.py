@@ -283,7 +283,7 @@ def _may_rest(replica: Replica) -> bool:
     if state.membership.is_joint or not log.applied == log.commit == log.last_index:
         return False
     return replica.is_followed and all(
-        one.match == one.commit_sent == log.last_index for one in state.progress.values()
+        peer.match == peer.commit_sent == log.last_index for peer in state.progress.values()
     )
 
 

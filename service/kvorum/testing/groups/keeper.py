@@ -170,7 +170,7 @@ class Keeper:
         """
         if writes_per_s > self.limits.writes_per_s:
             writes = map(decode_command.decode, replica.recent)
-            keys = Counter(each.key for each in writes if isinstance(each, Write))
+            keys = Counter(write.key for write in writes if isinstance(write, Write))
             found = middle({key: count for key, count in keys.items() if key in state.span})
         elif state.size_kib > self.limits.size_kib:
             found = middle({key: size_kib for key, (_, size_kib) in state.records.items()})

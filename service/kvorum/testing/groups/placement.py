@@ -212,7 +212,7 @@ def next_step(
 def hand_overs(seen: Mapping[Group, Seen], live: Iterable[str]) -> Iterator[tuple[Group, str]]:
     """Yield ``(group, target)`` for the leadership transfers that balance leaders across nodes."""
     live = set(live)
-    load = Counter(one.leader for one in seen.values())
+    load = Counter(group.leader for group in seen.values())
     for group, one in seen.items():
         able = [voter for voter in one.voters if voter in live]
         if one.membership.is_joint or not able:

@@ -110,8 +110,8 @@ class Replica:
     def is_followed(self) -> bool:
         """Whether every follower of this leader responds and can catch up from the log."""
         return all(
-            one.state is ProgressState.REPLICATE and one.silent_ticks < ELECTION_TICKS[0]
-            for one in self.core.state.progress.values()
+            peer.state is ProgressState.REPLICATE and peer.silent_ticks < ELECTION_TICKS[0]
+            for peer in self.core.state.progress.values()
         )
 
     @property

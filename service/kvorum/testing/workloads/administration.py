@@ -109,7 +109,7 @@ class Administration(Workload):
         digest, name = self.random.randbytes(32), choice(("ci", "cron"))
         lasts_ms, password_hash = choice((0, 0, 2500)), choice(("$2b$1", "$2b$2", "$scrypt$3"))
         known = [node.machine.users.users.get(user) for node in self.cluster.running]
-        generation = next((each.generation for each in known if each), 0)
+        generation = next((identity.generation for identity in known if identity), 0)
         additions: list[Change] = [
             AddUser(user, password_hash, choice(((), (role,)))),
             AddRole(role),

@@ -52,7 +52,7 @@ class Bulk(Workload):
             return service.put(request_id, op.key, op.value, content_type=op.content_type)
 
         puts = [partial(put, self._put(key)) for key in self._keys(20)]
-        await asyncio.gather(*(self.write(each, machine) for each in puts))
+        await asyncio.gather(*(self.write(put, machine) for put in puts))
 
     async def _put_many(self) -> None:
         await self._transact([self._put(key) for key in self._keys(_NAMES)])
@@ -180,6 +180,6 @@ def _check_history(key: bytes, before: int, read: KeyHistory, store: PlainStore)
     made = enumerate(store.events[: before - 1 if before else read.revision], 1)
     changes = [(revision, events[key]) for revision, events in made if key in events][::-1][:6]
     expected = [(revision, kept and kept.value) for revision, kept in changes]
-    found = [(each.revision, each.record and each.record.value) for each in read.changes]
+    found = [(change.revision, change.record and change.record.value) for change in read.changes]
     retained = sum(revision > store.compacted for revision, _ in changes)
     _require_equal(f"the history of {key!r}", found, expected[: max(retained, len(found))])

@@ -17,7 +17,7 @@ from kvorum.mvcc.commands import (
 from kvorum.raft.types import Entry, EntryKind
 
 COMMAND_TYPES = frozenset(
-    each.__name__ for union in (Command, EtcdOp, Change) for each in get_args(union)
+    kind.__name__ for union in (Command, EtcdOp, Change) for kind in get_args(union)
 )
 """The names of all commands, operations of transactions, and auth changes."""
 
@@ -25,7 +25,7 @@ COMMAND_TYPES = frozenset(
 def count_commands(log: Iterable[Entry]) -> dict[str, int]:
     """Count how often each of ``COMMAND_TYPES`` occurs in a log."""
     batches = (decode_batch(entry.data)[1] for entry in log if entry.kind is EntryKind.COMMANDS)
-    return dict(Counter(name for batch in batches for each in batch for name in _names(each)))
+    return dict(Counter(name for batch in batches for command in batch for name in _names(command)))
 
 
 def _names(part: object) -> Iterator[str]:

@@ -181,7 +181,14 @@ class Copies(Workload):
 
     def _roll_back(self) -> None:
         detectable = filter(self._is_detectable, self._images.values())
-        image = next((one for one in detectable if self.operator.may_lose_disk(one.machine)), None)
+        image = next(
+            (
+                candidate
+                for candidate in detectable
+                if self.operator.may_lose_disk(candidate.machine)
+            ),
+            None,
+        )
         if image is None:
             return
         del self._images[image.machine.name]
@@ -195,7 +202,7 @@ class Copies(Workload):
         node, members = image.machine.node, self.cluster.membership.members
         if node is None or (node.id, node.member.options.uid) != (image.member, image.uid):
             return False
-        informed = {each.id for each in self.cluster.running if _has_recorded(each, image)}
+        informed = {node.id for node in self.cluster.running if _has_recorded(node, image)}
         return image.member in members and informed >= set(members) - {image.member}
 
     def close(self) -> None:

@@ -76,7 +76,7 @@ class AbandonedLeases(_RangeComparisons):
         await self.write(lambda service, request_id: service.grant_lease(request_id, lease, ttl_ms))
         life_s_max = 2 * self.TTL_S + node.member.options.request_timeout_s + _SLACK_S
         await self.cluster.until(
-            lambda: not any(each.machine.lease(lease) for each in self.cluster.running),
+            lambda: not any(node.machine.lease(lease) for node in self.cluster.running),
             life_s_max,
             "the expiry of an abandoned lease",
         )
@@ -108,7 +108,7 @@ class BlockedWrites(_RangeComparisons):
         self.counts["blocked writes"] += 1
         await comparing
         await self.cluster.until(
-            lambda: not any(each.machine.is_applying for each in self.cluster.running),
+            lambda: not any(node.machine.is_applying for node in self.cluster.running),
             _START_S_MAX,
             "the end of a long entry",
         )

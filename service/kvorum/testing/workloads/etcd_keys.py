@@ -110,8 +110,8 @@ class KeyClients:
         if not call.request.success[0].request_range.serializable:
             workload.saw(result.header.revision, start_s, created=is_write)
         requests.revision = max(requests.revision, result.header.revision)
-        for each in result.responses:
-            requests.seen |= {kv.key: kv for kv in each.response_range.kvs}
+        for op_response in result.responses:
+            requests.seen |= {kv.key: kv for kv in op_response.response_range.kvs}
 
 
 def _one_line(message: object) -> str:

@@ -61,7 +61,7 @@ def _deletion(old: pb.KeyValue, revision: int) -> pb.Event:
 
 
 def select(state: State, key: bytes, range_end: bytes) -> list[pb.KeyValue]:
-    return [state[each] for each in sorted(state) if key <= each < (range_end or key + b"\0")]
+    return [state[stored] for stored in sorted(state) if key <= stored < (range_end or key + b"\0")]
 
 
 class Execution:
@@ -138,8 +138,8 @@ class Execution:
 
 def without_headers(response: pb.TxnResponse) -> pb.TxnResponse:
     bare = pb.TxnResponse(succeeded=response.succeeded, responses=response.responses)
-    for each in bare.responses:
-        inner = getattr(each, each.WhichOneof("response") or "")
+    for op_response in bare.responses:
+        inner = getattr(op_response, op_response.WhichOneof("response") or "")
         inner.ClearField("header")
         if isinstance(inner, pb.TxnResponse):
             inner.CopyFrom(without_headers(inner))
@@ -149,10 +149,10 @@ def without_headers(response: pb.TxnResponse) -> pb.TxnResponse:
 def has_written(response: pb.TxnResponse) -> bool:
     """Return whether a response says that its transaction created a revision."""
     return any(
-        each.HasField("response_put")
-        or each.response_delete_range.deleted
-        or has_written(each.response_txn)
-        for each in response.responses
+        op_response.HasField("response_put")
+        or op_response.response_delete_range.deleted
+        or has_written(op_response.response_txn)
+        for op_response in response.responses
     )
 
 

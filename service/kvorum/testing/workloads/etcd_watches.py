@@ -96,7 +96,11 @@ def check_watch(past: Past, watch: Watch, compacted: int) -> None:
             if not done < progress <= compacted:
                 raise WrongAnswer(f"{name} was cancelled, but revision {done + 1} is retained")
         else:
-            events = (event for each in past.events[done + 1 : progress + 1] for event in each)
+            events = (
+                event
+                for revision_events in past.events[done + 1 : progress + 1]
+                for event in revision_events
+            )
             due = [
                 event if watch.create.prev_kv else pb.Event(type=event.type, kv=event.kv)
                 for event in filter(watch.wants, events)
