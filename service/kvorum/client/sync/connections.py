@@ -29,8 +29,8 @@ from kvorum.client.leasing import (
 from kvorum.client.recipes import takes_argument
 from kvorum.client.request import fork_lock
 from kvorum.client.state import ClientState, Config
+from kvorum.client.sync.gevent_dns import ClientResolver
 from kvorum.client.sync.pool import ConnectionPool
-from kvorum.client.sync.resolver import ClientResolver
 from kvorum.client.sync.runtime import is_cooperative, spawn
 
 if TYPE_CHECKING:

@@ -6,9 +6,9 @@ rejects credentials that may have just been created.
 
 Hashing a password is expensive. Results are therefore cached, hashing runs on one low-priority
 thread, logins wait for it in a fair queue (:mod:`.login_queue`), and repeated failures are
-throttled. A password is *trusted* if it succeeded from the same address within ``TRUSTED_S``.
-Trusted passwords are mostly exempt from these limits, so that an attacker behind a shared proxy
-does not lock out its other clients.
+throttled (:mod:`.login_throttle`). A password is *trusted* if it succeeded from the same address
+within ``TRUSTED_S``. Trusted passwords are mostly exempt from these limits, so that an attacker
+behind a shared proxy does not lock out its other clients.
 
 Users restored from an etcd snapshot have bcrypt hashes, which their first login replaces.
 
@@ -24,7 +24,6 @@ import threading
 from collections.abc import Awaitable, Callable
 from concurrent.futures import ThreadPoolExecutor
 from functools import partial
-from ipaddress import IPv6Address, ip_network
 from math import inf
 from typing import Final, NamedTuple, TypeVar
 
@@ -33,13 +32,14 @@ from argon2 import PasswordHasher
 from argon2.exceptions import VerificationError
 from msgspec import Struct
 
-from kvorum.errors import Overloaded, PasswordsWait, Unauthenticated
+from kvorum.errors import PasswordsWait, Unauthenticated
 from kvorum.mvcc.auth import BCRYPT_PREFIX, User
 from kvorum.mvcc.commands import ChangeUsers, RehashPassword, UseTokens
 from kvorum.mvcc.state_machine import StateMachine
 from kvorum.net.tls.peer_certificate import PeerCertificate
 from kvorum.node.auth.active_logins import ActiveLogins
-from kvorum.node.auth.login_queue import FAILURE_RETENTION_S, LoginQueue
+from kvorum.node.auth.login_queue import LoginQueue
+from kvorum.node.auth.login_throttle import LoginThrottle, network_of
 from kvorum.node.auth.permissions import CREDENTIALS_REQUIRED, UserPermissions
 from kvorum.node.auth.security import (
     NAME_CHARACTERS_MAX,
@@ -56,79 +56,8 @@ from kvorum.node.kv.watches.hub import WatchHub
 from kvorum.node.ports import Clock
 from kvorum.node.types import Identity, OidcToken
 from kvorum.schemas.role_names import OIDC
-from kvorum.util.addresses import parse_ip
 
 _log = logging.getLogger("kvorum.node")
-
-
-# --- Login throttling -------------------------------------------------------------------------
-
-FREE_FAILURES: Final = 5
-"""The number of failed logins before throttling starts."""
-FREE_FAILURES_TRUSTED: Final = 1000
-"""The number of failed logins before throttling also applies to a trusted password."""
-BACKOFF_S_MAX: Final = 60.0
-THROTTLED_MAX: Final = 10_000
-"""The number of tracked (user, network) pairs. The oldest is evicted first."""
-
-
-class _Failures(Struct, gc=False):
-    count: int = 0
-    rejected: int = 0  # attempts rejected unchecked during the backoff
-    last_s: float = 0.0
-
-
-class LoginThrottle:
-    """Exponential backoff (1 s, 2 s, 4 s, ...) after failed logins on this node.
-
-    Failures are counted per user and client network, so an attacker cannot lock out a user who
-    connects from elsewhere.
-    """
-
-    def __init__(self, clock: Clock) -> None:
-        self._clock = clock
-        self._failures: dict[tuple[str, str], _Failures] = {}  # by user name and network
-
-    def check(self, user: str, address: str, *, is_trusted: bool = False) -> None:
-        """Raise ``Overloaded`` with the remaining delay if this login attempt must wait."""
-        key = (user, network_of(address))
-        failures = self._failures.get(key)
-        if failures is None:
-            return
-        if is_trusted and failures.count + failures.rejected <= FREE_FAILURES_TRUSTED:
-            return
-        since_s = self._clock.monotonic_s() - failures.last_s
-        if since_s > FAILURE_RETENTION_S:
-            del self._failures[key]
-            return
-        excess = failures.count - FREE_FAILURES
-        backoff_s = min(2.0 ** min(excess - 1, 10), BACKOFF_S_MAX) if excess > 0 else 0.0
-        left_s = backoff_s - since_s
-        if left_s > 0:
-            failures.rejected += 1
-            raise Overloaded(
-                f"{failures.count} wrong passwords for this user from this address; retry in "
-                f"{left_s:.0f} s",
-                retry_after_s=left_s,
-            )
-
-    def failed(self, user: str, address: str) -> None:
-        key = (user, network_of(address))
-        if key not in self._failures and len(self._failures) >= THROTTLED_MAX:
-            del self._failures[next(iter(self._failures))]
-        failures = self._failures.setdefault(key, _Failures())
-        failures.count += 1
-        failures.last_s = self._clock.monotonic_s()
-
-    def succeeded(self, user: str, address: str) -> None:
-        self._failures.pop((user, network_of(address)), None)
-
-
-def network_of(address: str) -> str:
-    """Return the throttling key of an address: its /64 for IPv6, otherwise the address itself."""
-    if isinstance(parsed := parse_ip(address), IPv6Address):
-        return str(parsed.ipv4_mapped or ip_network((parsed, 64), strict=False))
-    return address
 
 
 # --- Password hashing -------------------------------------------------------------------------
