@@ -100,6 +100,8 @@ async def back(site, machines):
         machine.is_suspect |= machine.fs.exists(DATA)
         site.move_aside(machine)
         move(machine.fs, AWAY, DATA)
+        # A node that has run on another directory since gets an old copy back.
+        machine.is_suspect |= machine.node is not None and not machine.is_in_place()
 
 
 @kind(lambda machine: machine.fs.exists(SNAPSHOTS) and _runs(machine))
