@@ -204,7 +204,7 @@ class Quarantine:
         if self.has_quorum() and (other := self.reports.member_of_second_cluster()):
             return (
                 f"{other} serves a second cluster, with writes that this one lacks. Stop the nodes "
-                "of the cluster that began from an old copy, and keep their data directories"
+                "of the cluster that started from an old copy, and keep their data directories"
             )
         rivals = [] if self.has_quorum() else self.reports.current()
         for rival in rivals:

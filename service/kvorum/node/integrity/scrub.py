@@ -82,7 +82,7 @@ class _Scrub:
         await self._wait_until_due(interval_s)
         while True:
             self._start_step()
-            # A node that is quarantined for its history may have the last copy, so it goes on.
+            # Other quarantines do not stop a scrub: the node may have the last copy of a write.
             is_pointless = self._restrictions.has(Cause.DIRECTORY_LOST, *WRONG_MEMORY)
             is_complete = not is_pointless and await one_pass()
             if is_complete:

@@ -224,5 +224,6 @@ def _advice_on_other_data(survivor: KnownNode, nodes: Sequence[KnownNode]) -> st
         return ""
     return (
         f"If {survivor.name} runs on a copy of a disk, it may still lack writes, so first keep the "
-        f"data of {_names(others)}: a copy of the directory, or else `kvorum snapshot save FILE`. "
+        f"data of {_names(others)}: copy each data directory or, if it is gone, save a backup "
+        "with `kvorum snapshot save FILE`. "
     )
