@@ -14,7 +14,6 @@ from kvorum.client.environment import Environment
 from kvorum.client.errors import InvalidRequest
 from kvorum.client.leasing import lease_clock
 from kvorum.client.state import ClientState
-from kvorum.client.sync.lifecycle import Runner
 from kvorum.client.sync.runtime import started
 
 
@@ -40,12 +39,9 @@ def paused(clients: Collection[Any]) -> Iterator[None]:
         runner.start()
 
 
-def stop_recipes(clients: Collection[Any]) -> list[Runner[Any]]:
-    """Stop the started recipes, and return their runners.
-
-    The recipes of an ``AsyncClient`` end with their loop.
-    """
+def stop_recipes(clients: Collection[Any]) -> list[Any]:
+    """Stop and return the started recipes. Those of an ``AsyncClient`` end with their loop."""
     runners = [runner for runner in tuple(started) if runner.executor in clients]
     for runner in runners:
         runner.stop(lease_clock())
-    return runners
+    return [runner.recipe for runner in runners]

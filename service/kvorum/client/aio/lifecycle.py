@@ -87,10 +87,12 @@ class Runner(Generic[W]):
 
     def __init__(
         self,
+        recipe: "Recipe[W]",
         executor: Executor,
         new_worker: Callable[[W | None], W],
         prepare: Callable[[float], Awaitable[None]],
     ) -> None:
+        self.recipe = recipe
         self.executor = executor
         self._new_worker = new_worker
         self._prepare = prepare
@@ -201,7 +203,7 @@ class Recipe(ABC, Generic[W]):
 
     def __init__(self, executor: Executor) -> None:
         self._executor = executor
-        self._runner = Runner(executor, self._new_worker, self._prepare)
+        self._runner = Runner(self, executor, self._new_worker, self._prepare)
 
     @abstractmethod
     def _new_worker(self, parent: W | None) -> W:
