@@ -33,6 +33,7 @@ MEMBERS = {
     "f4641ce": 1,
     "01887309": 1,
     "b2bd5afe": 1,
+    "1d03bc7f": 1,
 }
 """The number of data directories in each data set."""
 

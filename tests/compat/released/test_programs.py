@@ -15,6 +15,10 @@ from tests.compat.released.kept import COMMITS, V_0_1, V_0_3, Released
 from tests.support.nodes import NodeProcess
 from tests.support.ports import free_port
 
+PROGRAMS = [file for commit in COMMITS for file in sorted(commit.glob("programs/*.py"))]
+LATEST_PROGRAMS = [file for file in PROGRAMS if file.parent == PROGRAMS[-1].parent]
+"""The programs of the last release that added features."""
+
 
 @pytest.fixture
 def node(tmp_path: Path) -> Iterator[NodeProcess]:
@@ -48,11 +52,7 @@ def run(program: Path, node: NodeProcess, directory: Path, **environ: str) -> No
     assert (ran.returncode, ran.stderr) == (0, ""), ran.stderr[-5000:]
 
 
-@pytest.mark.parametrize(
-    "program",
-    [file for commit in COMMITS for file in sorted(commit.glob("programs/*.py"))],
-    ids=lambda file: file.stem,
-)
+@pytest.mark.parametrize("program", PROGRAMS, ids=lambda file: file.stem)
 def test_a_program_runs_with_todays_package(
     program: Path, node: NodeProcess, tmp_path: Path
 ) -> None:
@@ -74,11 +74,7 @@ def test_a_program_with_users_that_was_not_upgraded_runs(
     run(program, node, tmp_path, PYTHONPATH=str(release_with_users.path))
 
 
-@pytest.mark.parametrize(
-    "program",
-    sorted(COMMITS[-1].glob("programs/*.py")),
-    ids=lambda file: file.stem,
-)
+@pytest.mark.parametrize("program", LATEST_PROGRAMS, ids=lambda file: file.stem)
 def test_a_program_of_the_latest_release_runs_with_its_own_package(
     program: Path, node: NodeProcess, tmp_path: Path, latest_release: Released
 ) -> None:
