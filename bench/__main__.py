@@ -1,6 +1,6 @@
 """kvorum beside etcd, on this machine, in one run: ``python -m bench`` (``make bench``).
 
-    python -m bench run                   all loads (about 90 minutes)
+    python -m bench run                   all loads (about 100 minutes)
     python -m bench run --quick           the essential ones, in two minutes
     python -m bench run --only put get    some loads
     python -m bench report FILE           print a run's tables; --write updates the docs

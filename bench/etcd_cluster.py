@@ -35,6 +35,7 @@ class EtcdCluster(Cluster):
         tls: TlsFiles | None = None,
         *,
         is_delayed: bool = False,
+        quota_bytes: int | None = None,
     ) -> None:
         """Configure the cluster. ``tls`` enables peer TLS and a separate TLS port for clients.
 
@@ -44,6 +45,7 @@ class EtcdCluster(Cluster):
         self._program = program
         self._tls = tls
         self._is_delayed = is_delayed
+        self._quota_bytes = quota_bytes
 
     def start(self, node: int) -> None:
         name = f"n{node}"
@@ -60,6 +62,8 @@ class EtcdCluster(Cluster):
             "initial-cluster": ",".join(f"n{peer}={url}" for peer, url in peers.items()),
             "initial-cluster-state": "new",
         }
+        if self._quota_bytes is not None:
+            options["quota-backend-bytes"] = str(self._quota_bytes)
         if self._tls is not None:
             options["listen-client-urls"] += f",{self.secret_url(node)}"
             options |= self._tls.options()
@@ -88,10 +92,17 @@ class EtcdCluster(Cluster):
 
 
 def etcd_cluster(
-    program: Path, size: int, tls: TlsFiles | None = None, *, is_delayed: bool = False
+    program: Path,
+    size: int,
+    tls: TlsFiles | None = None,
+    *,
+    is_delayed: bool = False,
+    quota_bytes: int | None = None,
 ) -> AbstractContextManager[EtcdCluster]:
     """Run a temporary etcd cluster. The context is entered once it has a leader."""
     return running(
-        lambda directory: EtcdCluster(program, size, directory, tls, is_delayed=is_delayed),
+        lambda directory: EtcdCluster(
+            program, size, directory, tls, is_delayed=is_delayed, quota_bytes=quota_bytes
+        ),
         prefix="etcd-bench-",
     )

@@ -19,6 +19,7 @@ import (
 
 	"go.etcd.io/etcd/clientv3"
 	"go.etcd.io/etcd/clientv3/concurrency"
+	"go.uber.org/zap"
 )
 
 const (
@@ -64,6 +65,12 @@ func main() {
 	case *load == "fill":
 		fill(pods, *keyCount, *valueBytes)
 		fill(nodeLeases, nodeCount, nodeLeaseBytes)
+	case *load == "fill-pods":
+		fill(pods, *keyCount, *valueBytes)
+	case *load == "count-pods":
+		expectKeys(pods, *keyCount)
+	case largeOperations[*load] != nil:
+		measurePause(largeOperations[*load]())
 	case *load == "kubernetes":
 		kubernetes()
 	case isKnown:
@@ -77,7 +84,9 @@ func main() {
 }
 
 func connect(urls ...string) *clientv3.Client {
-	connected, err := clientv3.New(clientv3.Config{Endpoints: urls, DialTimeout: 10 * time.Second})
+	logging := zap.NewProductionConfig()
+	logging.Level.SetLevel(zap.WarnLevel)
+	connected, err := clientv3.New(clientv3.Config{Endpoints: urls, DialTimeout: 10 * time.Second, LogConfig: &logging})
 	must(err)
 	_, err = connected.Get(ctx, "connect")
 	must(err)
@@ -178,13 +187,13 @@ func closedLoop(operation func(worker, number int)) {
 	})
 }
 
-func fill(prefix string, count, size int) {
+func fill(prefix string, count, size int, options ...clientv3.OpOption) {
 	const batch, workers = 100, 4
 	inParallel(workers, func(worker int) {
 		for first := worker * batch; first < count; first += workers * batch {
 			var puts []clientv3.Op
 			for number := first; number < first+batch && number < count; number++ {
-				puts = append(puts, clientv3.OpPut(name(prefix, number), value(size, began)))
+				puts = append(puts, clientv3.OpPut(name(prefix, number), value(size, began), options...))
 			}
 			_, err := client.Txn(ctx).Then(puts...).Commit()
 			must(err)
@@ -290,13 +299,13 @@ type cache struct {
 }
 
 func newCache(prefix string, size int) *cache {
-	return &cache{prefix, size, list(prefix, clientv3.WithKeysOnly())}
+	return &cache{prefix, size, list(prefix, pageSize, clientv3.WithKeysOnly())}
 }
 
 // list reads a prefix in pages at one revision, and returns the mod revisions.
-func list(prefix string, options ...clientv3.OpOption) (revisions []int64) {
+func list(prefix string, limit int64, options ...clientv3.OpOption) (revisions []int64) {
 	end := clientv3.WithRange(clientv3.GetPrefixRangeEnd(prefix))
-	options = append(options, end, clientv3.WithLimit(pageSize), clientv3.WithRev(revision()))
+	options = append(options, end, clientv3.WithLimit(limit), clientv3.WithRev(revision()))
 	for first, more := prefix, true; more; {
 		page, err := client.Get(ctx, first, options...)
 		must(err)
@@ -375,7 +384,7 @@ func kubernetes() {
 				compactable.RLock()
 				defer compactable.RUnlock()
 				start := time.Now()
-				listed := len(list(pods))
+				listed := len(list(pods, pageSize))
 				check(listed == *keyCount, "listed %d pods", listed)
 				result["list_s"] = time.Since(start).Seconds()
 			case 3:

@@ -4,7 +4,7 @@
 """
 
 import subprocess
-from collections.abc import Callable, Mapping, Sequence
+from collections.abc import Callable, Iterable, Mapping, Sequence
 from dataclasses import dataclass
 from functools import cache
 from pathlib import Path
@@ -48,13 +48,34 @@ class Report(Struct):
 
 @cache
 def _generator() -> Path:
-    return go_program(Path(__file__).with_name("etcd_load.go"))
+    directory = Path(__file__).parent
+    return go_program(directory / "etcd_load.go", directory / "large_operations.go")
+
+
+def generator_command(urls: Iterable[str], load: str, keys: Keys) -> list[str]:
+    sizes = f"-keys={keys.count}", f"-value-bytes={keys.value_bytes}"
+    return [str(_generator()), f"-endpoints={','.join(urls)}", f"-load={load}", *sizes]
+
+
+def run_generator(command: Sequence[str], on_event: Callable[[str], None]) -> str | None:
+    """Run the generator and return its JSON result, or None if it fails.
+
+    It waits for ``on_event`` at the ``start`` and at the ``end`` of the measured part.
+    """
+    pipe, printed = subprocess.PIPE, ""
+    with subprocess.Popen(command, stdin=pipe, stdout=pipe, text=True, bufsize=1) as process:
+        assert process.stdin is not None
+        assert process.stdout is not None
+        for printed in process.stdout:
+            if printed.strip() in {"start", "end"}:
+                on_event(printed.strip())
+                process.stdin.write("\n")
+    return None if process.returncode else printed
 
 
 def _command(system: System, load: str, keys: Keys, *options: str) -> list[str]:
-    urls = ",".join(map(system.grpc_url, system.cluster.nodes))
-    sizes = f"-keys={keys.count}", f"-value-bytes={keys.value_bytes}"
-    return [str(_generator()), f"-endpoints={urls}", f"-load={load}", *sizes, *options]
+    urls = map(system.grpc_url, system.cluster.nodes)
+    return [*generator_command(urls, load, keys), *options]
 
 
 def fill(stage: Stage, keys: Keys) -> None:
@@ -70,17 +91,11 @@ def generate(system: System, load: str, keys: Keys, clients: int, seconds: float
     """Run a workload once. Raises ``WrongDataError`` if one of the generator's checks fails."""
     leader = system.cluster.leader()
     command = _command(system, load, keys, f"-clients={clients}", f"-seconds={seconds}")
-    pipe, cpu_s, printed = subprocess.PIPE, [], ""
-    with subprocess.Popen(command, stdin=pipe, stdout=pipe, text=True, bufsize=1) as process:
-        assert process.stdin is not None
-        assert process.stdout is not None
-        for printed in process.stdout:
-            if printed.strip() in {"start", "end"}:
-                cpu_s.append(system.total_processor_s())
-                process.stdin.write("\n")
+    cpu_s: list[float] = []
+    printed = run_generator(command, lambda _: cpu_s.append(system.total_processor_s()))
     if system.cluster.leader() != leader:
         raise DisturbedError(f"{system.name}: the leader changed during the run")
-    if process.returncode:
+    if printed is None:
         raise WrongDataError(f"{system.name}, {load}: the load generator failed, see above")
     report = msgspec.json.decode(printed, type=Report)
     report.cpu_us = 1e6 * (cpu_s[1] - cpu_s[0]) / report.requests

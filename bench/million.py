@@ -5,7 +5,6 @@ at the end.
 """
 
 import http.client
-import signal
 import time
 from collections.abc import Callable, Mapping, Sequence
 from concurrent.futures import Future, ThreadPoolExecutor
@@ -101,10 +100,7 @@ class Restart:
         took: dict[str, list[float]] = {name: [] for name in stage.systems}
         for _ in range(stage.effort.rounds):
             for name, system in stage.systems.items():
-                node = system.through("follower")
-                system.cluster.stop(node, signal.SIGKILL)
-                system.cluster.start(node)
-                took[name].append(system.await_healthy(node))
+                took[name].append(system.kill_and_restart(system.through("follower")))
         summary = ", ".join(f"{name} {max(times):.1f} s" for name, times in took.items())
         stage.progress.found(f"time to serve again, worst: {summary}")
         return Row(SERVING, SERVING_AT, "s", took)

@@ -9,6 +9,7 @@ from collections.abc import Iterator, Sequence
 
 from bench.dialects import Keys
 from bench.failover import Failover
+from bench.full_store import Capacity, Pauses
 from bench.go_client import SINGLE, ZONES, GoClient, Kubernetes
 from bench.grpc_watching import deliver_by_grpc
 from bench.million import Million, Restart
@@ -23,7 +24,7 @@ CONNECTIONS = (1, 16, 64, 256)
 BASE = Keys("base/")
 LARGE, MANY = Scene("large values"), Scene("many keys")
 FULL = Effort(rounds=5, seconds=5, trials=20)
-QUICK = Effort(rounds=3, seconds=1, trials=3)
+QUICK = Effort(rounds=3, seconds=1, trials=3, scale=1 / 20)
 
 
 def connections_of(count: int) -> str:
@@ -42,6 +43,8 @@ def full_plan() -> Sequence[Step]:
         *(GoClient(name, clients, "zones", ZONES) for name, clients, _ in ZONE_RATIOS),
         *(GoClient(name, clients, "single", SINGLE) for name, clients, _ in SINGLE_RATIOS),
         Kubernetes(),
+        Pauses(),
+        Capacity(),
         *_puts_and_gets(),
         *map(PythonClient, CALLS),
         *(PythonClient(name, tasks=64) for name in ("put", "get")),

@@ -25,8 +25,16 @@ def processor_s(pid: int) -> float:
 
 
 def resident_mib(pid: int) -> float:
+    return _memory_mib(pid, "VmRSS")
+
+
+def peak_resident_mib(pid: int) -> float:
+    return _memory_mib(pid, "VmHWM")
+
+
+def _memory_mib(pid: int, field: str) -> float:
     status = Path(f"/proc/{pid}/status").read_text()
-    return int(status.split("VmRSS:")[1].split()[0]) / 1024
+    return int(status.split(f"{field}:")[1].split()[0]) / 1024
 
 
 class Cluster(ABC):

@@ -30,8 +30,8 @@ def etcd_program(name: str = "etcd") -> Path:
     return pinned_program({"etcd": ETCD, "etcdctl": ETCDCTL}[name], name)
 
 
-def go_program(source: Path) -> Path:
-    """Build a single-file Go program against Debian's etcd client library."""
+def go_program(source: Path, *others: Path) -> Path:
+    """Build a Go program, named after its first file, against Debian's etcd client library."""
     library = GO_LIBRARIES / "src/go.etcd.io/etcd/clientv3"
     ensure_packages({"go": "golang-go", str(library): "golang-etcd-server-dev"})
     program = CACHE / "go" / source.stem
@@ -42,7 +42,7 @@ def go_program(source: Path) -> Path:
         "GOCACHE": str(CACHE / "go" / "cache"),
         "CGO_ENABLED": "0",
     }
-    subprocess.run(["go", "build", "-o", str(program), str(source)], env=environ, check=True)
+    subprocess.run(["go", "build", "-o", program, source, *others], env=environ, check=True)
     return program
 
 

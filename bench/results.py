@@ -9,7 +9,7 @@ import msgspec
 from msgspec import Struct, field
 from msgspec.structs import replace
 
-Measure = Literal["per second", "p50 ms", "p99 ms", "longest ms", "s", "ms", "MiB", "µs"]
+Measure = Literal["per second", "p50 ms", "p99 ms", "longest ms", "s", "ms", "MiB", "µs", "count"]
 
 
 class Row(Struct, frozen=True):

@@ -31,6 +31,8 @@ class Effort(Struct, frozen=True):
     seconds: int
     trials: int
     """The repetitions of one-off events, such as killing the leader."""
+    scale: float = 1.0
+    """The fraction of their keys that the steps with a full store use."""
 
 
 class Scene(Struct, frozen=True):
@@ -48,6 +50,8 @@ class Scene(Struct, frozen=True):
     """Whether messages between the nodes are delayed, as between zones."""
     has_own_core: bool = False
     """Whether the nodes run on one core, and the load generators on the others."""
+    etcd_quota_bytes: int | None = None
+    """The size limit of etcd's database, if it is not the default."""
 
     @property
     def start_s(self) -> float:
@@ -137,7 +141,9 @@ def open_stage(scene: Scene, program: Path, effort: Effort, progress: Progress) 
         delayed(peer_ports) if is_delayed else nullcontext(),
         _on_cores(node_cores),
         local_cluster(nodes, settings(files) if files else {}, is_delayed=is_delayed) as ours,
-        etcd_cluster(program, nodes, files, is_delayed=is_delayed) as theirs,
+        etcd_cluster(
+            program, nodes, files, is_delayed=is_delayed, quota_bytes=scene.etcd_quota_bytes
+        ) as theirs,
         _on_cores(cores - node_cores or cores),
     ):
         stage = Stage(Kvorum(ours), Etcd(theirs), effort, Path(scratch), progress)

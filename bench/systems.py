@@ -2,6 +2,7 @@
 
 import http.client
 import json
+import signal
 import time
 from base64 import b64decode
 from collections.abc import Iterable, Iterator, Sequence
@@ -66,13 +67,13 @@ class System:
         """Return the CPU seconds that a node's process has used."""
         return processor_s(self.cluster.pid(node))
 
-    def rest(self) -> None:
+    def rest(self, cpu_max: float = _IDLE_CPU_MAX) -> None:
         """Wait until the nodes are idle, so that background work does not affect the next run."""
         used_s = self.total_processor_s()
         while True:
             Event().wait(_POLL_S)
             before_s, used_s = used_s, self.total_processor_s()
-            if used_s - before_s <= _IDLE_CPU_MAX * _POLL_S:
+            if used_s - before_s <= cpu_max * _POLL_S:
                 return
 
     def total_processor_s(self) -> float:
@@ -90,6 +91,12 @@ class System:
         """Write all keys in batches of at most 1 MiB."""
         size = max(1, min(128, 2**20 // (2 * keys.value_bytes)))
         self.send(self.cluster.leader(), each_batch(self.dialect, keys, size))
+
+    def kill_and_restart(self, node: int) -> float:
+        """Kill a node, start it again and return the seconds until it is ready."""
+        self.cluster.stop(node, signal.SIGKILL)
+        self.cluster.start(node)
+        return self.await_healthy(node)
 
     def await_healthy(self, node: int, *, within_s: float = 120.0) -> float:
         """Wait until a node is ready, and return the seconds waited."""

@@ -9,6 +9,8 @@ from bench.systems import ETCD, KVORUM
 from bench.targets import (
     BEFORE,
     DURING,
+    FULL_STORE,
+    FULL_STORE_RATIOS,
     KUBERNETES,
     KUBERNETES_MEASURES,
     MILLION,
@@ -39,6 +41,7 @@ SUMMARY: Line = ("load", "unit", "kvorum", "etcd", "kvorum / etcd")
 SUMMARY_ROWS = (
     *((load, at, "per second") for load, at, _ in go_rows()),
     *((KUBERNETES, at, measure) for at, measure in KUBERNETES_MEASURES),
+    *((FULL_STORE, row.at(), measure) for row, measure, _ in FULL_STORE_RATIOS),
     (PAUSE, "kill -9 of the leader, 3 nodes", "s"),
     (RESIDENT, MILLION, "MiB"),
     (SERVING, SERVING_AT, "s"),

@@ -69,6 +69,39 @@ ACROSS_ZONES, OWN_CORE = "across zones", "one node on its own core"
 KUBERNETES = "Kubernetes with 5,000 nodes"
 KUBERNETES_MEASURES = (("write", "p99 ms"), ("watch delay", "p99 ms"), ("memory of a node", "MiB"))
 
+
+class Sized(Struct, frozen=True):
+    """The variant of a row with a full store. Its title has a field for the number of keys."""
+
+    title: str
+    keys: int
+
+    def count(self, scale: float) -> int:
+        return round(self.keys * scale)
+
+    def at(self, scale: float = 1.0) -> str:
+        return self.title.format(self.count(scale))
+
+
+FULL_STORE = "Full store"
+PEAK_MEMORY = Sized("peak memory of a node with {:,} keys", 800_000)
+FOLLOWER_RESTART = Sized("restart of a follower with {:,} keys", PEAK_MEMORY.keys)
+FULL_DELETE = Sized("pause while all {:,} keys are deleted", 400_000)
+ANY_SCAN = Sized(
+    "longest pause in a list, sort, backup, hash or compaction of {:,} keys", FULL_DELETE.keys
+)
+WATCHED_DELETE = Sized("pause while {:,} watched keys are deleted", 20_000)
+LEASE_REVOCATION = Sized("pause while a lease with {:,} keys is revoked", 100_000)
+FULL_STORE_RATIOS = (
+    (PEAK_MEMORY, "MiB", 1.0),
+    (FOLLOWER_RESTART, "s", 1.0),
+    (ANY_SCAN, "s", 1.0),
+    (WATCHED_DELETE, "s", 0.75),
+    (LEASE_REVOCATION, "s", 0.5),
+    (FULL_DELETE, "s", 0.5),
+)
+"""The variant, measure and maximum ratio to etcd's result of each row with a full store."""
+
 Statistic = Callable[[Sequence[float]], float]
 
 
@@ -134,6 +167,11 @@ def _go_client() -> Iterator[Target]:
         yield Target(f"{KUBERNETES}, {at}: {measure}", KUBERNETES, at, measure, 1.0, ETCD)
 
 
+def _full_store() -> Iterator[Target]:
+    for row, measure, most in FULL_STORE_RATIOS:
+        yield Target(f"{FULL_STORE}, {row.at()}", FULL_STORE, row.at(), measure, most, ETCD)
+
+
 def _secured() -> Iterator[Target]:
     """Yield the TLS targets, relative to unsecured kvorum."""
     for load, title, least in (("put", "put", 0.75), ("get", "linearizable get", 0.6)):
@@ -152,6 +190,7 @@ def _pauses() -> Iterator[Target]:
 
 TARGETS = (
     *_go_client(),
+    *_full_store(),
     *_secured(),
     Target(
         "put with 1 M keys against 1 k keys",

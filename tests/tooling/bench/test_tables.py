@@ -8,6 +8,7 @@ from bench.go_client import GoClient
 from bench.plan import full_plan
 from bench.results import Results, Row, from_json, to_json, updated
 from bench.tables import SUMMARY_ROWS, for_document, for_report, name_of, replace_figures
+from bench.targets import FULL_STORE, FULL_STORE_RATIOS
 from tests.tooling.bench.samples import RESULTS
 
 RIVALS = {"kvorum": [8000.0, 9000.0], "etcd": [4000.0, 3000.0], "etcd gRPC": [4000.0, 6000.0]}
@@ -38,6 +39,7 @@ def test_the_published_pages_can_take_new_figures() -> None:
 def test_every_summary_row_names_a_published_or_planned_load() -> None:
     report = REPORT.read_text(encoding="utf-8")
     planned = {(step.load, step.at) for step in full_plan() if isinstance(step, GoClient)}
+    planned |= {(FULL_STORE, row.at()) for row, _, _ in FULL_STORE_RATIOS}
     for load, at, measure in SUMMARY_ROWS:
         assert (load, at) in planned or f"| {name_of(Row(load, at, measure, {}))} |" in report
 
