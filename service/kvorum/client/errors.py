@@ -32,6 +32,7 @@ All of them can be pickled, so they propagate out of process pools.
 
 from collections.abc import Mapping
 from types import MappingProxyType
+from typing import Any
 
 from msgspec import Struct
 
@@ -85,6 +86,7 @@ class ClientError(KvorumError):
         self.problem = problem
         self.reasons: Mapping[str, str] = {}
         """After a timeout, the last failure at each endpoint, keyed by endpoint URL."""
+        self._causes: Mapping[str, Any] = {}  # Read it with retry.causes_of.
 
     @property
     def status(self) -> int | None:

@@ -367,17 +367,9 @@ class Cause(Enum):
     OTHER = "any other failure"
 
 
-class _Reasons(dict[str, str]):
-    """The ``reasons`` of an error, together with their causes, which are not public."""
-
-    def __init__(self, reasons: Mapping[str, str], causes: Mapping[str, Cause]) -> None:
-        super().__init__(reasons)
-        self.causes = dict(causes)
-
-
 def causes_of(error: ClientError) -> Mapping[str, Cause]:
     """Return the kind of each failure in ``error.reasons``."""
-    return error.reasons.causes if isinstance(error.reasons, _Reasons) else {}
+    return error._causes  # noqa: SLF001  # not part of the public API
 
 
 @dataclass(frozen=True, slots=True)
@@ -482,7 +474,8 @@ class _RetryState(Generic[T]):
     def timed_out(self) -> ClientError:
         took_s = self.clock() - self.started_s
         error = self._error(f"gave up after {took_s:.2g} s ({self._summary() or 'not tried'})")
-        error.reasons = _Reasons(self.reasons, self.causes)
+        error.reasons = dict(self.reasons)
+        error._causes = dict(self.causes)  # noqa: SLF001  # not part of the public API
         return error
 
     def cut_off(self, closed: errors.ClientClosed) -> ClientError:

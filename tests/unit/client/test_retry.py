@@ -124,6 +124,14 @@ def test_the_cause_of_each_failure_is_kept() -> None:
     assert causes_of(caught.value) == {"a": Cause.UNREACHABLE, "b": Cause.BUSY, "c": Cause.OTHER}
 
 
+def test_the_reasons_of_a_timeout_are_a_plain_dictionary() -> None:
+    """Programs pass them to `dataclasses.asdict` and `yaml.safe_dump`, which fail on a subclass."""
+    with pytest.raises(ClientError) as caught:
+        Course().run(calls.get("k"), by_endpoint(a=REFUSED, b=NO_LEADER, c=BROKEN))
+    assert type(caught.value.reasons) is dict
+    assert caught.value.reasons.keys() == {"a", "b", "c"}
+
+
 def test_the_endpoint_that_worked_is_kept(course: Course) -> None:
     plain = json_response(value=1, revision=1)
     course.run(calls.get("k"), by_endpoint(a=REFUSED, b=plain, c=plain))
