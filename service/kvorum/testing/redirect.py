@@ -33,10 +33,10 @@ def redirect(client: ClientState, endpoints: Sequence[str]) -> None:
 @contextmanager
 def paused(clients: Collection[Any]) -> Iterator[None]:
     """Stop the started recipes of these clients, and start them again afterwards."""
-    runners = stop_recipes(clients)
+    recipes = stop_recipes(clients)
     yield
-    for runner in runners:
-        runner.start()
+    for recipe in recipes:
+        recipe.start()
 
 
 def stop_recipes(clients: Collection[Any]) -> list[Any]:
