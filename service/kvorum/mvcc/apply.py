@@ -329,7 +329,7 @@ class Writes:
         if count <= self.thresholds.delete_keys_max:
             return self.end(lease, count)
         self._leases.kill(lease, self._store.time_ms)  # Readers must not see it lose its keys.
-        yield from self._store.hide_changes()
+        self._store.hide_changes()
         revision = self._store.next_revision()
         while lease.key_count:
             self._delete_all(revision, lease.keys(self.thresholds.step_keys))
@@ -351,7 +351,7 @@ class Writes:
             if isinstance(op, DeleteOp) and op.end is not None and most <= keys_max:
                 most += store.count(KeyRange(op.key, op.end or None))
         if most > keys_max:
-            yield from store.hide_changes()
+            store.hide_changes()
         revision, changed, paused_at = store.revision + 1, 0, 0
         for op in ops:
             count = step_keys
@@ -385,12 +385,14 @@ class Writes:
         return len(keys)
 
     def _delete_all(self, revision: int, keys: Sequence[bytes]) -> None:
-        for key, lease_id in self._store.delete_all(revision, keys):
-            self._detach(lease_id, key)
+        for lease_id, attached in self._store.delete_all(revision, keys).items():
+            self._note_if_emptied(self._leases.detach_all(lease_id, attached))
 
     def _detach(self, lease_id: str, key: bytes) -> None:
-        lease = self._leases.detach(lease_id, key)
-        if not lease.key_count and is_implicit(lease_id):
+        self._note_if_emptied(self._leases.detach(lease_id, key))
+
+    def _note_if_emptied(self, lease: Lease) -> None:
+        if not lease.key_count and is_implicit(lease.id):
             self._emptied.append(lease)
 
 

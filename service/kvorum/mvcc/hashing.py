@@ -52,17 +52,25 @@ def record_digest(key_crc: int, record: Record) -> int:
     )
 
 
-def records_digest(key_crcs: Sequence[int], records: Sequence[Record]) -> int:
-    """Return the sum of :func:`record_digest` over many records."""
-    digest = 0
+def record_digests(key_crcs: list[int], records: Sequence[Record]) -> list[int]:
+    """Return the :func:`record_digest` of each of many records, at about half the cost."""
+    digests = []
+    lease, content_type, attributes = "", "", b""  # Neighbouring records often have the same.
     for key_crc, record in zip(key_crcs, records, strict=True):
         contents = _checksum(key_crc ^ _BOUNDARY, record.value)
-        if record.lease or record.content_type:
-            contents = crc32(_attributes(record.lease, record.content_type), contents ^ _BOUNDARY)
-        digest += (contents + 1) * (
-            record.create_revision * _CREATED + record.version * _VERSION + record.mod_revision
-        )
-    return digest
+        if record.lease != lease or record.content_type != content_type:
+            lease, content_type = record.lease, record.content_type
+            attributes = _attributes(lease, content_type) if lease or content_type else b""
+        if attributes:
+            contents = crc32(attributes, contents ^ _BOUNDARY)
+        counters = record.create_revision * _CREATED + record.version * _VERSION
+        digests.append((contents + 1) * (counters + record.mod_revision))
+    return digests
+
+
+def records_digest(key_crcs: list[int], records: Sequence[Record]) -> int:
+    """Return the sum of :func:`record_digest` over many records."""
+    return sum(record_digests(key_crcs, records))
 
 
 def overwrite_digest(key_crc: int, old: Record, new: Record) -> int:

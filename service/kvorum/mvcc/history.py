@@ -12,10 +12,10 @@ event loop never stalls.
 
 from array import array
 from bisect import bisect_left, bisect_right
-from collections.abc import Callable, Generator, Iterable, Iterator, MutableSequence
-from itertools import chain, islice
+from collections.abc import Callable, Iterable, Iterator, MutableSequence, Sequence
+from itertools import chain, islice, repeat
 from operator import attrgetter, itemgetter, methodcaller, mul
-from typing import Final, cast
+from typing import Any, Final, cast
 from zlib import crc32
 
 from kvorum.mvcc.hashing import PRIME, event_factor, event_factors, event_places
@@ -28,7 +28,13 @@ FEW_EVENTS: Final = 16
 Entry = Event | list[Event]
 """The events of one revision: a single event, or a list if there are several or none."""
 _key_of: Final = attrgetter("key")
-_replaced_value_of: Final = attrgetter("previous.value")
+_value_of: Final = attrgetter("value")
+
+Boxed = Any
+"""An ``int`` that stays one object in compiled code.
+
+mypyc allocates a new object of 32 bytes each time it stores an ``int`` in a record or a dict.
+"""
 
 
 class Segment:
@@ -82,6 +88,16 @@ class Segment:
         last.append(event)
         return len(last) - 1
 
+    def add_deletions(self, events: list[Event]) -> int:
+        """Append delete events to the last revision, and return the first one's position there."""
+        last = self.entries[-1]
+        if isinstance(last, Event):
+            last = self.entries[-1] = [last]
+        place = len(last)
+        last += events
+        self.deleted += events
+        return place
+
     def complete(self) -> None:
         """Convert a full segment's lists to tuples and arrays, to reduce garbage collection."""
         self.event_count = sum(
@@ -105,9 +121,9 @@ class Segment:
         if event.key == key and event.previous and event.previous.mod_revision < revision:
             return event
         length, index = self._indexes.get(revision, (0, {}))
-        if length != len(entry):
-            index = {event.key: event for event in reversed(entry)}
-            self._indexes[revision] = len(entry), index
+        for event in entry[length:]:  # The revision may still be growing.
+            index.setdefault(event.key, event)
+        self._indexes[revision] = len(entry), index
         return index[key]
 
     def before(self, key: bytes, revision: int) -> tuple[Record | None, int]:
@@ -143,10 +159,6 @@ class Deletions:
         self._shards: list[dict[bytes, int]] = [{} for _ in range(shards)]
         self.keys: OrderedKeys[bytes] = OrderedKeys()
 
-    @property
-    def shards(self) -> int:
-        return len(self._shards)
-
     def find(self, key: bytes) -> int:
         """Return the revision that deleted ``key``, or 0."""
         return self._shards[crc32(key) & self._mask].get(key, 0)
@@ -156,19 +168,12 @@ class Deletions:
         self._shards[crc32(key) & self._mask][key] = revision
         self.keys.add(key)
 
-    def add_all(self, keys: list[bytes], revision: int) -> None:
-        """Record the deletion of many keys that have no tombstones."""
+    def add_all(self, keys: Sequence[bytes], crcs: list[int], revision: Boxed) -> None:
+        """Record the deletion of many keys that have no tombstones, given their checksums."""
         shards, mask = self._shards, self._mask
-        for key in keys:
-            shards[crc32(key) & mask][key] = revision
+        for key, crc in zip(keys, crcs, strict=True):
+            shards[crc & mask][key] = revision
         self.keys.add_all(keys)
-
-    def copy_from(self, other: "Deletions") -> Iterator[None]:
-        """Copy the tombstones of a table with as many shards, in steps."""
-        self.keys.copy_from(other.keys)
-        for number, shard in enumerate(other._shards):  # noqa: SLF001 - same class
-            self._shards[number] = shard.copy()
-            yield
 
     def take(self, key: bytes) -> int:
         """Remove the tombstone of ``key`` and return its deletion revision, or 0 if it has none."""
@@ -294,11 +299,7 @@ class History:
         if revision == self.newest:
             place = segment.add_more(event)
         else:
-            assert revision == self.newest + 1, "a revision without a change"
-            self.newest = revision
-            if self._size >= self._full_size:
-                segment = self._next_segment(revision)
-            segment.add_revision(event, time_ms, self._size, self._digest)
+            segment = self._start_revision(revision, event, time_ms)
         self._added += 1
         self._digest += change * event_factor(revision, place, time_ms)
         if previous is None:
@@ -345,33 +346,33 @@ class History:
                 if event.previous is None:
                     self._link(event.key, event.revision, segment)
 
-    def add_deletions(self, events: list[Event], changes: list[int], time_ms: int) -> None:
-        """Append delete events of one revision, like :meth:`add` but faster.
+    def add_deletions(
+        self,
+        keys: Sequence[bytes],
+        crcs: list[int],
+        records: list[Record],
+        digests: list[int],
+        *,
+        revision: int,
+        time_ms: int,
+    ) -> None:
+        """Append the delete events of many keys, like :meth:`add` but faster.
 
-        They do not raise the budget of :meth:`sweep`, which they could make arbitrarily large.
+        The lists have each key's checksum, its last record, and that record's digest. The events do
+        not raise the budget of :meth:`sweep`, which they could make arbitrarily large.
         """
-        self.add(events[0], time_ms, changes[0])
-        rest, segment = events[1:], self._segments[-1]
-        if not rest:
+        events = list(map(Event, repeat(revision), keys, repeat(None), records))
+        if len(events) == 1:  # A revision with one event needs no list.
+            self.add(events[0], time_ms, -digests[0])
             return
-        place = segment.add_more(rest[0])
-        cast("list[Event]", segment.entries[-1]).extend(rest[1:])
-        factors = event_places(self.newest, place + len(rest), time_ms)[place:]
-        self._digest += sum(map(mul, changes[1:], factors))
-        keys = list(map(_key_of, rest))
-        self._size += sum(
-            map(len, chain(keys, map(_replaced_value_of, rest))), EVENT_BYTES * len(rest)
-        )
-        segment.deleted += rest
-        self._deletions.add_all(keys, self.newest)
-
-    def copy(self) -> Generator[None, None, "History"]:
-        """Return a read-only copy, made in steps. The append-only segments are shared."""
-        copy = History(self._deletions.shards, compacted_revision=self.compacted_revision)
-        copy._segments, copy._starts = self._segments[:], self._starts[:]
-        copy._size, copy._first_size, copy.newest = self._size, self._first_size, self.newest
-        yield from copy._deletions.copy_from(self._deletions)
-        return copy
+        if revision != self.newest:
+            self._start_revision(revision, [], time_ms)
+        place = self._segments[-1].add_deletions(events)
+        factors = event_places(revision, place + len(events), time_ms)[place:]
+        self._digest -= sum(map(mul, digests, factors))
+        self._size += EVENT_BYTES * len(events) + sum(map(len, keys))
+        self._size += sum(map(len, map(_value_of, records)))
+        self._deletions.add_all(keys, crcs, revision)
 
     # --- Reading --------------------------------------------------------------------------
 
@@ -414,13 +415,13 @@ class History:
             yield Change(at, record, segment.times[at - segment.start])
             record, at = segment.before(key, at)
 
-    def after(self, revision: int, limit: int) -> list[Event]:
-        """Return about ``limit`` events after ``revision``, never splitting a revision."""
+    def after(self, revision: int, until: int, limit: int) -> list[Event]:
+        """Return about ``limit`` events in (``revision``, ``until``], in whole revisions."""
         events: list[Event] = []
-        while revision < self.newest and len(events) < limit:
+        while revision < until and len(events) < limit:
             segment = self._segment_of(revision + 1)
             first = revision + 1 - segment.start
-            for entry in segment.entries[first : first + min(limit, self.newest - revision)]:
+            for entry in segment.entries[first : first + min(limit, until - revision)]:
                 revision += 1
                 if isinstance(entry, Event):
                     events.append(entry)
@@ -432,7 +433,11 @@ class History:
 
     def later(self, revision: int) -> Iterator[Event]:
         """Iterate over all events after ``revision``."""
-        return map(_event_of, self.read(revision, self.newest))
+        return self.between(revision, self.newest)
+
+    def between(self, after: int, until: int) -> Iterator[Event]:
+        """Iterate over the events of the revisions in (``after``, ``until``]."""
+        return map(_event_of, self.read(after, until))
 
     # --- Compaction -----------------------------------------------------------------------
 
@@ -499,6 +504,16 @@ class History:
         yield from self._deletions.drain()
 
     # --- Segments -------------------------------------------------------------------------
+
+    def _start_revision(self, revision: int, entry: Entry, time_ms: int) -> Segment:
+        """Append the next revision, and return its segment."""
+        assert revision == self.newest + 1, "a revision without a change"
+        self.newest = revision
+        segment = self._segments[-1]
+        if self._size >= self._full_size:
+            segment = self._next_segment(revision)
+        segment.add_revision(entry, time_ms, self._size, self._digest)
+        return segment
 
     def _next_segment(self, revision: int) -> Segment:
         """Start a new history segment at ``revision``, replacing the last one if it is empty."""

@@ -8,7 +8,7 @@ the event loop. Sorted input is appended directly, and memory can be freed incre
 
 from bisect import bisect_left, bisect_right, insort
 from collections.abc import Callable, Iterable, Iterator, Sequence
-from itertools import chain, islice
+from itertools import chain, filterfalse, islice
 from operator import lt
 from typing import Any, Final, Generic, Protocol, TypeVar
 
@@ -120,20 +120,23 @@ class OrderedKeys(Generic[K]):
         self._len -= len(keys)
         while start < len(keys):
             number = bisect_right(firsts, keys[start]) - 1
-            chunk = chunks[number]
-            end = bisect_right(keys, chunk[-1], start)
-            if end - start == len(chunk):
-                del chunks[number], firsts[number]
+            after, end = _whole_chunks(chunks, number, keys, start)
+            if after > number:
+                del chunks[number:after], firsts[number:after]
             else:
-                _replace(chunks, firsts, number, sorted(set(chunk).difference(keys[start:end])))
+                chunk = chunks[number]
+                end = bisect_right(keys, chunk[-1], start)
+                removed = set(keys[start:end])
+                _replace(chunks, firsts, number, list(filterfalse(removed.__contains__, chunk)))
                 if len(chunks[number]) < _SHORT_KEYS and len(chunks) > 1:
                     self._merge(number)
             start = end
 
-    def copy_from(self, other: "OrderedKeys[K]") -> None:
-        """Replace the keys with those of ``other``, in time linear in the number of chunks."""
-        self._chunks, self._firsts = other._chunks[:], other._firsts[:]  # noqa: SLF001 - same class
-        self._len = len(other)
+    def copy(self) -> "OrderedKeys[K]":
+        """Return a copy that shares the immutable chunks, in time linear in their number."""
+        copy: OrderedKeys[K] = OrderedKeys()
+        copy._chunks, copy._firsts, copy._len = self._chunks[:], self._firsts[:], self._len
+        return copy
 
     def extend(self, keys: Sequence[K]) -> None:
         """Append sorted keys that are greater than all present ones, or raise ``ValueError``."""
@@ -271,6 +274,22 @@ def _replace(chunks: list[tuple[K, ...]], firsts: list[K], number: int, keys: Se
     firsts[number : number + 1] = [piece[0] for piece in pieces]
 
 
+def _whole_chunks(
+    chunks: list[tuple[K, ...]], number: int, keys: Sequence[K], start: int
+) -> tuple[int, int]:
+    """Skip the chunks from ``number`` that consist of the next of ``keys``, from ``start``.
+
+    ``keys`` must be sorted and present. Returns the positions of the next chunk and the next key.
+    """
+    while number < len(chunks):
+        chunk = chunks[number]
+        end = start + len(chunk)
+        if end > len(keys) or keys[start] != chunk[0] or keys[end - 1] != chunk[-1]:
+            break
+        number, start = number + 1, end
+    return number, start
+
+
 def _part(chunk: tuple[K, ...], start: K, end: K | None) -> tuple[int, int]:
     """Return the slice bounds of the keys in [``start``, ``end``) within a chunk."""
     low = 0 if chunk[0] >= start else bisect_left(chunk, start)
@@ -313,6 +332,21 @@ class FrozenMap(Generic[K, V]):
         self.keep(key, old)
         if self._former.get(key) is not None and key not in self._lost:
             self._lost.add(key)
+
+    def lose_all(self, keys: Sequence[K], olds: Sequence[V]) -> None:
+        """Save the old values of sorted keys before they are removed, faster than one by one."""
+        last, after, former = self._last, self._after, self._former
+        if last is None:
+            return
+        unread = slice(0 if after is None else bisect_right(keys, after), bisect_right(keys, last))
+        lost = []
+        for key, old in zip(keys[unread], olds[unread], strict=True):
+            if key not in former:
+                former[key] = old
+                lost.append(key)
+            elif former[key] is not None and key not in self._lost:
+                lost.append(key)
+        self._lost.add_all(lost)
 
     def read(self) -> list[tuple[K, V]]:
         """Return the next ``READ_ITEMS`` or so (key, value) pairs of the view, or [] at the end."""

@@ -8,7 +8,7 @@ once. Each record names its lease, so snapshots store leases without their keys.
 
 from bisect import bisect_left, insort
 from collections import deque
-from collections.abc import Iterator
+from collections.abc import Iterator, Sequence
 from itertools import islice
 from typing import Final
 from zlib import crc32
@@ -75,6 +75,17 @@ class Lease:
             place = bisect_left(keys, key)
             assert keys[place] == key, "the key must be attached"
             del keys[place]
+
+    def detach_all(self, keys: Sequence[bytes]) -> None:
+        """Detach sorted keys, which must be attached."""
+        attached = self._keys
+        if isinstance(attached, OrderedKeys):
+            attached.remove_all(keys)
+        elif len(keys) == len(attached):
+            attached.clear()
+        else:
+            for key in keys:
+                self.detach(key)
 
 
 _TTL: Final = 0x1F83D9AB  # a multiplier like those in kvorum.mvcc.hashing
@@ -227,6 +238,12 @@ class Leases:
         """Detach a key from a lease, and return the lease."""
         lease = self._at(lease_id)
         lease.detach(key)
+        return lease
+
+    def detach_all(self, lease_id: str, keys: Sequence[bytes]) -> Lease:
+        """Detach sorted keys from a lease, and return the lease."""
+        lease = self._at(lease_id)
+        lease.detach_all(keys)
         return lease
 
     def add(self, lease: Lease) -> None:

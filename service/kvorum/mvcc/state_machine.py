@@ -67,7 +67,7 @@ class StateReads:
     _outcomes: OutcomeTable
     _quota: Quota
     _store: Store
-    _visible: Store  # the store, or its shadow while it is in the middle of a revision
+    _visible: StoreReads  # the store, or its shadow while it is in the middle of a revision
     users: UsersTable
     """The auth table, for reading only. Installing a snapshot replaces it, so do not keep it."""
 
@@ -596,7 +596,7 @@ class StateMachine(StateReads):
         )
         self._puts = PlainPuts(store, quota, self._outcomes, self._writes)
 
-    def _show(self, store: Store) -> None:
+    def _show(self, store: StoreReads) -> None:
         self._visible = store
         self.get, self.get_at = store.get, store.get_at
         self.range, self.count, self.events = store.range, store.count, store.events

@@ -12,14 +12,13 @@ from bisect import bisect_left
 from collections.abc import Callable, Iterable, Iterator, Sequence
 from heapq import merge
 from itertools import chain, filterfalse, islice, repeat
-from operator import neg
-from typing import Any, Final
+from typing import Final
 from zlib import crc32
 
 from kvorum.errors import Compacted, FutureRevision
 from kvorum.mvcc.commands import Put, PutOp
-from kvorum.mvcc.hashing import PRIME, combine, overwrite_digest, record_digest, records_digest
-from kvorum.mvcc.history import History
+from kvorum.mvcc.hashing import PRIME, combine, overwrite_digest, record_digest, record_digests
+from kvorum.mvcc.history import Boxed, History
 from kvorum.mvcc.keys import FrozenMap, OrderedKeys
 from kvorum.mvcc.thresholds import THRESHOLDS, Thresholds
 from kvorum.mvcc.types import (
@@ -187,15 +186,21 @@ class StoreReads:
     def __iter__(self) -> Iterator[tuple[bytes, Record]]:
         """Yield all keys and records in order. The store must not change meanwhile."""
         for key in self._keys:
-            yield key, self._shards[crc32(key) & MASK][key]
+            record = self.get(key)
+            assert record is not None, "every key in order has a record"
+            yield key, record
 
     def get(self, key: bytes) -> Record | None:
+        return self._shards[crc32(key) & MASK].get(key)
+
+    def _newest(self, key: bytes) -> Record | None:
+        """Return the record from which the history is searched. A shadow's ``get`` may differ."""
         return self._shards[crc32(key) & MASK].get(key)
 
     def get_at(self, key: bytes, revision: int) -> Record | None:
         """Return a key's record at ``revision``. Raises Compacted or FutureRevision."""
         self._check(revision)
-        return self._history.record_at(key, self.get(key), revision)[0]
+        return self._history.record_at(key, self._newest(key), revision)[0]
 
     def range(
         self,
@@ -268,7 +273,7 @@ class StoreReads:
         if revision in (0, self.revision):
             return iter((count,))
         self._check(revision)
-        return _count_back(count, keys, self._history.later(revision))
+        return _count_back(count, keys, self._history.between(revision, self.revision))
 
     def range_after_offset(
         self, keys: KeyRange, offset: int, *, reverse: bool = False
@@ -309,7 +314,7 @@ class StoreReads:
         """
         before = before or self.revision + 1
         self._check(before - 1)
-        return list(islice(self._history.changes(key, self.get(key), before), limit))
+        return list(islice(self._history.changes(key, self._newest(key), before), limit))
 
     def events(self, after_revision: int, limit: int) -> Sequence[Event]:
         """Return about ``limit`` events after a revision, in order, never splitting a revision.
@@ -319,7 +324,7 @@ class StoreReads:
         if after_revision >= self.revision:
             return ()
         self._check(after_revision)
-        return self._history.after(after_revision, max(1, limit))
+        return self._history.after(after_revision, self.revision, max(1, limit))
 
     def timed_events(self, after_revision: int) -> Iterator[tuple[Event, int]]:
         """Iterate over all events after a revision, with their log times, despite later writes.
@@ -354,7 +359,7 @@ class StoreReads:
 
         The limits are a number of revisions, a minimum log time and a size.
         """
-        limit = self._history.limit(oldest_allowed_ms, bytes_max)
+        limit = min(self._history.limit(oldest_allowed_ms, bytes_max), self.revision)
         return max(self.revision - revisions_max, limit)
 
     @property
@@ -370,7 +375,7 @@ class StoreReads:
     @property
     def newest_event_ms(self) -> int | None:
         """The log time of the newest retained event, or None."""
-        return self._history.time_ms(self._history.newest)
+        return self._history.time_ms(self.revision)
 
     def _items(
         self, keys: KeyRange, revision: int, *, reverse: bool
@@ -416,6 +421,36 @@ class StoreReads:
             raise FutureRevision(
                 f"revision {revision} is in the future; the current revision is {self.revision}"
             )
+
+
+class Shadow(StoreReads):
+    """A store as it was before the revision that is being written in steps.
+
+    It copies only the sorted set of keys, which takes a few microseconds per thousand. It shares
+    the records and the history, in which it finds the records that the revision has replaced. The
+    history must not be compacted meanwhile.
+    """
+
+    __slots__ = ("_store",)
+
+    def __init__(self, store: StoreReads) -> None:
+        self._store = store
+        self._shards, self._history = store._shards, store._history  # noqa: SLF001 - base class
+        self._keys = store._keys.copy()  # noqa: SLF001 - base class
+        self.revision = store.revision
+        self.thresholds = store.thresholds
+
+    def get(self, key: bytes) -> Record | None:
+        return self._history.record_at(key, self._newest(key), self.revision)[0]
+
+    def _items(
+        self, keys: KeyRange, revision: int, *, reverse: bool
+    ) -> Iterator[tuple[bytes, Record | None]]:
+        if revision != self.revision:
+            yield from self._store._items(keys, revision, reverse=reverse)  # noqa: SLF001 - base class
+            return
+        for key in self._keys.between(keys.start, keys.end, reverse=reverse):
+            yield key, self.get(key)
 
 
 def _folded(text: bytes) -> bytes:
@@ -488,12 +523,6 @@ def charge_of_put(put: Put | PutOp) -> int:
 ALL: Final = 1 << 63
 """The initial ``compactable_revision``: before the first batch, any revision may be compacted."""
 
-_Boxed = Any
-"""An ``int`` that stays one object in compiled code.
-
-mypyc allocates a new object of 32 bytes each time it stores an ``int`` in a record or an event.
-"""
-
 
 class Store(StoreReads):
     """The current record of every key, and the history since the last compaction.
@@ -510,7 +539,7 @@ class Store(StoreReads):
         self._keys = OrderedKeys()
         self._history = History(SHARDS, compacted_revision=compacted_revision)
         self._view: StoreView | None = None
-        self.shadow: Store | None = None
+        self.shadow: Shadow | None = None
         self._sum = 0
         self.thresholds = THRESHOLDS
         self.revision = compacted_revision
@@ -580,7 +609,7 @@ class Store(StoreReads):
         self.revision = first if together else self.revision + len(puts)
         shards, view, size_bytes = self._shards, self._view, self.size_bytes
         events, changes, new = [], [], []
-        revisions: Iterable[_Boxed] = repeat(first) if together else range(first, self.revision + 1)
+        revisions: Iterable[Boxed] = repeat(first) if together else range(first, self.revision + 1)
         for revision, put in zip(revisions, puts, strict=False):
             key, value, content_type = put.key, put.value, put.content_type
             crc = crc32(key)
@@ -640,55 +669,45 @@ class Store(StoreReads):
         """Return the first ``limit`` current keys of a range."""
         return list(islice(self._keys.between(keys.start, keys.end), limit))
 
-    def delete_all(self, revision: int, keys: Sequence[bytes]) -> list[tuple[bytes, str]]:
+    def delete_all(self, revision: int, keys: Sequence[bytes]) -> dict[str, list[bytes]]:
         """Delete sorted, existing keys at the newest revision, faster than one by one.
 
-        Returns the keys that had a lease, with its ID, for the caller to detach.
+        Returns the keys that had a lease, by its ID, for the caller to detach.
         """
-        shards, crcs = self._shards, list(map(crc32, keys))
-        olds = [shards[crc & MASK].pop(key) for crc, key in zip(crcs, keys, strict=True)]
-        for crc in crcs:
-            if not shards[crc & MASK]:
-                shards[crc & MASK] = {}  # An emptied dict does not shrink.
+        crcs = list(map(crc32, keys))
+        records = self._pop_records(keys, crcs)
         if self._view is not None:
-            for key, old in zip(keys, olds, strict=True):
-                self._view.records.lose(key, old)
-        events = list(map(Event, repeat(revision), keys, repeat(None), olds))
-        changes = list(map(neg, map(record_digest, crcs, olds)))
-        self.size_bytes -= charge_of_all(keys, olds)
-        self._sum += sum(changes)
+            self._view.records.lose_all(keys, records)
+        digests = record_digests(crcs, records)
+        self._sum -= sum(digests)
+        self.size_bytes -= charge_of_all(keys, records)
         self._keys.remove_all(keys)
-        self._history.add_deletions(events, changes, self.time_ms)
-        return _released(events)
+        self._history.add_deletions(
+            keys, crcs, records, digests, revision=revision, time_ms=self.time_ms
+        )
+        return _keys_by_lease(keys, records)
 
-    def hide_changes(self) -> Iterator[None]:
-        """Make ``shadow`` a read-only copy of the store, in steps. Records are not copied."""
-        return self._in_steps(self._copy_shards())
+    def _pop_records(self, keys: Sequence[bytes], crcs: list[int]) -> list[Record]:
+        """Remove and return the records of existing keys, given the keys' checksums."""
+        shards, records = self._shards, []
+        for key, crc in zip(keys, crcs, strict=True):
+            shard = shards[crc & MASK]
+            records.append(shard.pop(key))
+            if not shard:
+                shards[crc & MASK] = {}  # An emptied dict does not shrink.
+        return records
 
-    def _copy_shards(self) -> Iterator[None]:
-        shadow = Store()
-        shadow.revision, shadow.thresholds = self.revision, self.thresholds
-        shadow._keys.copy_from(self._keys)
-        for number, shard in enumerate(self._shards):
-            shadow._shards[number] = shard.copy()
-            yield
-        shadow._history = yield from self._history.copy()
-        self.shadow = shadow
+    def hide_changes(self) -> None:
+        """Set ``shadow`` to the present state, which the next revision's writes do not affect."""
+        self.shadow = Shadow(self)
 
     def show_changes(self) -> Iterator[None]:
-        """Discard ``shadow`` in steps. Readers must stop using it at the first pause."""
-        shadow, self.shadow = self.shadow, None
-        if shadow is not None:
-            yield
-            yield from self._in_steps(shadow.drain())
-
-    def _in_steps(self, shards: Iterator[None]) -> Iterator[None]:
-        """Group work that pauses after each shard into steps of ``step_shards``."""
-        count = self.thresholds.step_shards
-        return islice(shards, count - 1, None, count)
+        """Discard ``shadow``, and pause so that readers return to the store."""
+        self.shadow = None
+        yield
 
     def _set(
-        self, revision: _Boxed, key: bytes, value: bytes, lease: str, content_type: str
+        self, revision: Boxed, key: bytes, value: bytes, lease: str, content_type: str
     ) -> tuple[Event, int]:
         """Store a key's new record. Return the event and the change in the sum of record hashes."""
         crc = crc32(key)
@@ -761,7 +780,7 @@ class Store(StoreReads):
         shards = self._shards
         for crc, key, record in zip(crcs, keys, records, strict=True):
             shards[crc & MASK][key] = record
-        self._sum += records_digest(crcs, records)
+        self._sum += sum(record_digests(crcs, records))
         self.size_bytes += charge_of_all(keys, records)
 
     def load_event(self, event: Event, time_ms: int) -> None:
@@ -807,3 +826,15 @@ def _released(events: Iterable[Event]) -> list[tuple[bytes, str]]:
         for event in events
         if event.previous is not None and event.previous.lease
     ]
+
+
+def _keys_by_lease(keys: Sequence[bytes], records: list[Record]) -> dict[str, list[bytes]]:
+    """Group the keys whose records have a lease by its ID, keeping their order."""
+    groups: dict[str, list[bytes]] = {}
+    for key, record in zip(keys, records, strict=True):
+        lease = record.lease
+        if lease in groups:
+            groups[lease].append(key)
+        elif lease:
+            groups[lease] = [key]
+    return groups

@@ -23,8 +23,6 @@ class Thresholds(Struct, frozen=True, kw_only=True):
     # These decide only how the work is done.
     step_keys: int = 1024
     """The keys that are compared or written in one step, which takes about 2 ms. At least 2."""
-    step_shards: int = 1
-    """The number of shards that are copied or freed in one step."""
     puts_min: int = 8
     """The shortest run of puts for which the fast path is faster."""
 

@@ -33,8 +33,7 @@ from tests.support.virtual_time import in_virtual_time
 KEYS = 30
 ROUNDS = 6
 INCREMENTS = 60
-STEPS_PER_SLICE = 200
-SMALL = Thresholds(delete_keys_max=KEYS // 3, step_keys=KEYS // 4)
+SMALL = Thresholds(delete_keys_max=KEYS // 3, step_keys=2)
 
 
 async def write(cluster: NodeCluster, random: Random, request: WriteRequest) -> Outcome:
@@ -84,11 +83,10 @@ async def test_sliced_entries_are_atomic_and_applied_once_despite_crashes(
     resume = StateMachine.resume
 
     def checked_resume(machine: StateMachine) -> list[Outcome] | None:
-        for _ in range(STEPS_PER_SLICE):
-            outcomes = resume(machine)
-            assert machine.count(prefix_range(b"k/")) in (0, KEYS)
-            if outcomes is not None:
-                return outcomes
+        outcomes = resume(machine)
+        assert machine.count(prefix_range(b"k/")) in (0, KEYS)
+        if outcomes is not None:
+            return outcomes
         if victims.empty() and len(cluster.running) == 3 and random.random() < 0.05:
             victims.put_nowait(next(n.id for n in cluster.running.values() if n.machine is machine))
         return None

@@ -23,7 +23,6 @@ def with_small_thresholds(options: ClusterOptions, random: Random) -> ClusterOpt
         expire_keys_max=draw(THRESHOLDS.expire_keys_max, 1, 5),
         leases_max=draw(THRESHOLDS.leases_max, 100, 12),
         step_keys=draw(THRESHOLDS.step_keys, 2, 3, 7),
-        step_shards=random.choice((256, 1024)),  # 1 would take thousands of steps for each delete.
         puts_min=draw(THRESHOLDS.puts_min, 2, 3),
     )
     node = options.node
