@@ -1,12 +1,17 @@
-"""A ``DeleteRange`` of a million keys on three real nodes."""
+"""A ``DeleteRange`` of a million keys, or of a full store, on three real nodes."""
 
-from collections.abc import Callable
+import time
+from collections.abc import Callable, Iterator
+from concurrent.futures import ThreadPoolExecutor
+from contextlib import ExitStack, contextmanager
 from pathlib import Path
+from threading import Event
 from typing import Any
 
 import grpc
 import pytest
 
+from kvorum.client import Client
 from kvorum.etcd.pb import etcd_pb2 as pb
 from tests.support.nodes import LocalCluster
 from tests.support.ports import free_port
@@ -28,22 +33,27 @@ def method(channel: grpc.Channel, name: str, response: Any) -> Callable[..., Any
     )
 
 
+def start(cluster: LocalCluster) -> str:
+    """Start the nodes, wait for the newest format level, and return the leader's etcd address."""
+    for node in cluster.nodes:
+        node.environ["ETCD_ADDRESS"] = f"localhost:{free_port()}"
+    cluster.start_all()
+    eventually(
+        "the cluster is upgraded",
+        lambda: cluster.leader().request("POST", "/increment/n").status_code == 200,
+    )
+    return cluster.leader().environ["ETCD_ADDRESS"]
+
+
 @pytest.mark.long
 @pytest.mark.timeout(600)
 def test_a_million_keys_are_deleted_at_one_revision_without_an_election(tmp_path: Path) -> None:
     with LocalCluster(tmp_path, 3, **SETTINGS) as cluster:
-        for node in cluster.nodes:
-            node.environ["ETCD_ADDRESS"] = f"localhost:{free_port()}"
-        cluster.start_all()
-        address = cluster.leader().environ["ETCD_ADDRESS"]
+        address = start(cluster)
         with grpc.insecure_channel(address, [("grpc.max_receive_message_length", -1)]) as channel:
             txn = method(channel, "KV/Txn", pb.TxnResponse)
             read: Any = method(channel, "KV/Range", pb.RangeResponse)
             delete: Any = method(channel, "KV/DeleteRange", pb.DeleteRangeResponse)
-            eventually(
-                "the cluster is upgraded",
-                lambda: cluster.leader().request("POST", "/increment/n").status_code == 200,
-            )
             for first in range(0, KEYS, BATCH):
                 puts = (pb.PutRequest(key=b"k%07d" % n) for n in range(first, first + BATCH))
                 ops = [pb.RequestOp(request_put=put) for put in puts]
@@ -58,9 +68,9 @@ def test_a_million_keys_are_deleted_at_one_revision_without_an_election(tmp_path
 
             logs = {node: node.log for node in cluster.nodes}
             deleting = delete.future(pb.DeleteRangeRequest(**EVERY_KEY), timeout=300)
-            count = pb.RangeRequest(**EVERY_KEY, count_only=True, serializable=True)
+            counting = pb.RangeRequest(**EVERY_KEY, count_only=True, serializable=True)
             while not deleting.done():
-                assert read(count, timeout=60).count in (0, KEYS)
+                assert read(counting, timeout=60).count in (0, KEYS)
             deleted = deleting.result()
             assert (deleted.deleted, deleted.header.revision) == (KEYS, before.revision + 1)
             assert len(next(watch).events) == KEYS
@@ -76,3 +86,67 @@ def test_a_million_keys_are_deleted_at_one_revision_without_an_election(tmp_path
                 == before.raft_term
             )
             assert "clients should use other nodes" not in node.log[len(logs[node]) :]
+
+
+TTL_S = 3
+VALUE, VALUES_PER_TXN = bytes(2048), 500
+
+
+def fill_to_quota(channel: grpc.Channel) -> int:
+    """Write until the store is full, and return the number of keys."""
+    txn, written = method(channel, "KV/Txn", pb.TxnResponse), 0
+    while True:
+        keys = (b"k%07d" % number for number in range(written, written + VALUES_PER_TXN))
+        ops = [pb.RequestOp(request_put=pb.PutRequest(key=key, value=VALUE)) for key in keys]
+        try:
+            txn(pb.TxnRequest(success=ops), timeout=60)
+        except grpc.RpcError as error:
+            if "database space exceeded" not in error.details():
+                raise
+            return written
+        written += VALUES_PER_TXN
+
+
+@contextmanager
+def renewed_lease(client: Client) -> Iterator[str]:
+    """Grant a lease, and renew it a third of its TTL after each response, however late that is."""
+    lease, is_done = client.leases.grant(TTL_S).id, Event()
+
+    def renew() -> None:
+        while not is_done.wait(TTL_S / 3):
+            client.leases.keep_alive(lease)
+
+    with ThreadPoolExecutor(1) as pool:
+        renewing = pool.submit(renew)
+        try:
+            yield lease
+        finally:
+            is_done.set()
+        renewing.result()
+
+
+@pytest.mark.long
+@pytest.mark.timeout(900)
+def test_leases_and_locks_survive_the_deletion_of_a_full_store(tmp_path: Path) -> None:
+    """The store has the default quota of 2 GiB. Each node serves one client's renewals."""
+    with LocalCluster(tmp_path, 3, **SETTINGS) as cluster, ExitStack() as stack:
+        channel = stack.enter_context(grpc.insecure_channel(start(cluster)))
+        holders = []
+        for number, node in enumerate(cluster.nodes):
+            client = stack.enter_context(Client(node.url))
+            lease = stack.enter_context(renewed_lease(client))
+            client.put(f"alive/{number}", "yes", lease=lease)
+            lock = stack.enter_context(client.lock(f"job/{number}", lease=lease))
+            holders.append((client, lease, lock))
+        written = fill_to_quota(channel)
+        assert written > 900_000
+
+        delete = method(channel, "KV/DeleteRange", pb.DeleteRangeResponse)
+        start_s = time.monotonic()
+        assert delete(pb.DeleteRangeRequest(**EVERY_KEY), timeout=300).deleted == written
+        print(f"deleted {written:,} keys in {time.monotonic() - start_s:.1f} s")
+
+        for client, lease, lock in holders:
+            assert client.leases.keep_alive(lease).ttl_s == TTL_S
+            assert client.txn(when=lock.still_held).succeeded
+            assert client.count(prefix="alive/") == 3
