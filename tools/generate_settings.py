@@ -43,14 +43,19 @@ _SECTIONS = {
 _INTRODUCTION = """\
 # Settings
 
-A node reads its settings from environment variables and from an env file. A single node needs no
-settings. A member of a cluster needs `SELF_ID`, `SELF_ADDRESS` and `OTHER_NODES`:
+A node reads its settings from environment variables, and from the file in
+`kvorum serve --env-file node.env`. A single node needs none. For one of three machines:
 
 ```sh
-kvorum variables > node.env     # every setting, with its description and default
-$EDITOR node.env
-kvorum serve --env-file node.env
+SELF_ID=node1
+SELF_ADDRESS=node1:8001
+OTHER_NODES=node2:8001,node3:8001
+WAIT_FOR_ALL_NODES=true
+REST_ADDRESS=0.0.0.0:8081
+DATA_DIR=/var/lib/kvorum
 ```
+
+`kvorum variables` prints a file with every setting.
 
 ## Common settings
 
@@ -58,7 +63,7 @@ Most clusters need only these, and [TLS and users](../how-to/secure-a-cluster.md
 """
 
 _DETAILS = """
-### Details
+## Syntax and precedence
 
 - The environment overrides the file, and the node logs each override. The container image sets
   `DATA_DIR`, `REST_ADDRESS` and `LISTEN_ADDRESS` in the environment, so change those with
