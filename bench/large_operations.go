@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"go.etcd.io/etcd/clientv3"
+	"go.etcd.io/etcd/etcdserver/api/v3rpc/rpctypes"
 )
 
 const (
@@ -130,14 +131,19 @@ func compact() func() {
 	}
 }
 
+// deletePrefix accepts a timeout if the keys are gone afterwards. On a slow machine, a server stops
+// waiting for a large delete before it has applied it.
 func deletePrefix(prefix string) {
 	response, err := client.Delete(ctx, prefix, clientv3.WithPrefix())
-	must(err)
-	check(response.Deleted == int64(*keyCount), "deleted %d keys", response.Deleted)
+	if err != rpctypes.ErrTimeout {
+		must(err)
+		check(response.Deleted == int64(*keyCount), "deleted %d keys", response.Deleted)
+	}
 	expectKeys(prefix, 0)
 }
 
 func deleteAll() func() {
+	expectKeys(pods, *keyCount)
 	return func() { deletePrefix(pods) }
 }
 
