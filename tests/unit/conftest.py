@@ -7,7 +7,7 @@ from pathlib import Path
 
 import pytest
 
-from kvorum.cli import output
+from kvorum.cli import progress
 from tests.support.client.virtual_clock import virtual_time
 
 IN_VIRTUAL_TIME = ("etcd", "migration", "node", "rest")
@@ -38,7 +38,7 @@ def virtual_clock(monkeypatch: pytest.MonkeyPatch) -> Iterator[None]:
 def _no_progress_lines() -> Iterator[None]:
     """Keep a slow command from adding progress lines to its output."""
     with pytest.MonkeyPatch.context() as patch:
-        patch.setattr(output, "LINES_EVERY_S", float("inf"))
+        patch.setattr(progress, "LINES_EVERY_S", float("inf"))
         yield
 
 

@@ -23,8 +23,8 @@ from msgspec import UNSET, Raw, Struct, UnsetType
 
 from kvorum.client.model import JSON_TYPE
 from kvorum.client.request import RAW_TYPE
+from kvorum.util.env_files import assignments
 from kvorum.util.reporting import ToolError
-from kvorum.util.saved_text import assignments
 from kvorum.util.text import json_text
 
 LOCK_PREFIXES = ("_locks/", "_elections/")

@@ -12,7 +12,7 @@ from collections.abc import Iterator, Mapping, Sequence
 
 from kvorum.cli.console import EXIT_CODES, Console, Exit
 from kvorum.cli.credentials import add_credentials, admin_socket, use_admin_socket
-from kvorum.cli.parsers import cluster, data, node
+from kvorum.cli.parsers import keys
 from kvorum.cli.parsers.common import (
     Arguments,
     CommandParser,
@@ -92,8 +92,10 @@ class _TopicFormatter(RawDescriptionHelpFormatter):
 
 def make_parser(kind: type[CommandParser] = CommandParser) -> ArgumentParser:
     """Build the parser for the whole command line."""
+    from kvorum.cli.parsers import cluster, data, node  # noqa: PLC0415  # key commands skip these
+
     parser, commands = _top_level_parser(kind)
-    for topic in (data, cluster, node):
+    for topic in (keys, data, cluster, node):
         topic.add_commands(commands)
     shown = commands.local("help", "show help for a command", HELP, ".arguments:run_help")
     shown.add("COMMAND", dest="words", nargs="*")
@@ -101,13 +103,13 @@ def make_parser(kind: type[CommandParser] = CommandParser) -> ArgumentParser:
     return parser
 
 
-def _key_parser(kind: type[CommandParser]) -> ArgumentParser:
-    """Build a parser that has only the key commands, which scripts run in loops.
+def _key_parser(command: str, kind: type[CommandParser]) -> ArgumentParser:
+    """Build a parser that has only one key command, because scripts run these in loops.
 
     Building all commands takes longer than the request.
     """
     parser, commands = _top_level_parser(kind)
-    data.add_key_commands(commands)
+    keys.COMMANDS[command](commands)
     return parser
 
 
@@ -137,8 +139,9 @@ def parse(argv: Sequence[str] | None, environ: Mapping[str, str]) -> Namespace:
     The ``run`` attribute names the command's function (see :func:`kvorum.cli.parsers.common.load`).
     """
     words = sys.argv[1:] if argv is None else argv
-    is_key_command = bool(words) and words[0] in TOPICS["Keys"]
-    parser = (_key_parser if is_key_command else make_parser)(parser_class(words))
+    is_key_command = bool(words) and words[0] in keys.COMMANDS
+    kind = parser_class(words)
+    parser = _key_parser(words[0], kind) if is_key_command else make_parser(kind)
     arguments = parser.parse_args(argv)
     if arguments.version:
         arguments.run = RUN_VERSION

@@ -9,7 +9,6 @@ from argparse import Namespace
 from collections.abc import Mapping, Sequence
 from contextlib import suppress
 from functools import partial
-from getpass import getpass
 from pathlib import Path
 from urllib.parse import urlsplit
 
@@ -113,6 +112,8 @@ def password_of(user: str, arguments: Namespace) -> str:
 
 def prompt_password(question: str) -> str:
     """Prompt for a password without echo. Raise ToolError if there is no terminal."""
+    from getpass import getpass  # noqa: PLC0415  # slow import
+
     try:
         with Path("/dev/tty").open(encoding="utf-8"):
             return getpass(question)

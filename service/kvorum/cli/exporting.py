@@ -9,9 +9,10 @@ from kvorum.bulk.exporting import FileExport, Listing, list_prefix, list_ranges,
 from kvorum.bulk.readers import UNSUPPORTED, format_of
 from kvorum.cli.console import Console, Exit
 from kvorum.cli.keys import own_ranges
-from kvorum.cli.output import ConsoleReporter, counted, json_block, printable
+from kvorum.cli.output import counted, json_block, printable
 from kvorum.cli.parsers.common import load
 from kvorum.cli.parsers.data import Everything
+from kvorum.cli.progress import ConsoleReporter
 from kvorum.cli.session import with_client
 from kvorum.cli.signals import graceful_termination
 from kvorum.client.errors import PermissionDenied

@@ -10,8 +10,9 @@ from kvorum.bulk.replacing import PartlyApplied
 from kvorum.bulk.source import Source, SourceOptions
 from kvorum.cli.console import Console, Exit
 from kvorum.cli.errors import partial_failure
-from kvorum.cli.output import ConsoleReporter, counted, json_block, printable
+from kvorum.cli.output import counted, json_block, printable
 from kvorum.cli.parsers.common import load
+from kvorum.cli.progress import ConsoleReporter
 from kvorum.cli.session import options_of, reports_errors
 from kvorum.cli.signals import graceful_termination
 from kvorum.client import Client

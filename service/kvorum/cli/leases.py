@@ -17,9 +17,10 @@ from kvorum.cli import signals
 from kvorum.cli.console import Console, Exit
 from kvorum.cli.errors import CommandFailed
 from kvorum.cli.keys import own_ranges
-from kvorum.cli.output import InterruptibleEvent, columns, counted, json_block, json_line, printable
+from kvorum.cli.output import columns, counted, json_block, json_line, printable
 from kvorum.cli.session import with_client
 from kvorum.cli.values import from_word
+from kvorum.cli.waiting import InterruptibleEvent
 from kvorum.client.calls import Kind, queue_key
 from kvorum.client.errors import ClientError, DeadlineExceeded, LeaseNotFound, PermissionDenied
 from kvorum.client.leasing import Keeper, is_transient, lease_clock, process_name, semaphore_queue

@@ -3,10 +3,11 @@
 from argparse import Namespace
 from collections.abc import Callable, Iterator
 from contextlib import contextmanager, suppress
-from dataclasses import dataclass, replace
+from dataclasses import dataclass
 from typing import TypeVar
 
 import msgspec
+from msgspec.structs import replace
 
 from kvorum.cli.console import Console
 from kvorum.cli.errors import CACERT_HINT, endpoint_failure, has_unknown_ca, hint_of
@@ -96,7 +97,7 @@ class Cluster:
 
 def _with_body(call: Call[T]) -> Call[tuple[bytes, T]]:
     """Make a call without ``on_error`` also return the raw response."""
-    return replace(call, read=lambda response: (response.body, call.read(response)))  # type: ignore[arg-type, return-value]  # it changes T
+    return replace(call, read=lambda response: (response.body, call.read(response)))  # type: ignore[arg-type]  # it changes T
 
 
 def _failure(error: ClientError) -> ToolError:

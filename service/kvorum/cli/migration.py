@@ -8,11 +8,12 @@ from typing import Final
 from kvorum.cli.console import Console, Exit
 from kvorum.cli.credentials import first_line, prompt_password
 from kvorum.cli.errors import CommandFailed
-from kvorum.cli.output import ConsoleReporter, counted, json_block
+from kvorum.cli.output import counted, json_block
+from kvorum.cli.progress import ConsoleReporter
 from kvorum.cli.session import options_of, timeout_of
 from kvorum.cli.signals import ENDING, Interrupted, handling
 from kvorum.client import AsyncClient
-from kvorum.client.http import tls_context
+from kvorum.client.state import tls_context
 from kvorum.etcd.remote import StoreFailed, Unreachable, WriteRejected
 from kvorum.migration.migrator import Migrator
 from kvorum.migration.session import Migration, MigrationOptions, key_text

@@ -22,7 +22,8 @@ from kvorum.backup.files import time_text
 from kvorum.backup.location import S3Location
 from kvorum.backup.source import is_target, open_target
 from kvorum.cli.console import Console, Exit
-from kvorum.cli.output import ConsoleReporter, columns, counted, json_block
+from kvorum.cli.output import columns, counted, json_block
+from kvorum.cli.progress import ConsoleReporter
 from kvorum.cli.session import reports_errors
 from kvorum.cli.snapshot import load_single, show_status
 from kvorum.client.model import JSON_TYPE, KeyValue

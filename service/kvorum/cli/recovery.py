@@ -13,9 +13,10 @@ from msgspec import to_builtins
 from kvorum.backup.archive import Users
 from kvorum.cli.console import Console, Exit
 from kvorum.cli.node_setup import node_settings
-from kvorum.cli.output import counted, json_block, progress
+from kvorum.cli.output import counted, json_block
 from kvorum.cli.parsers.node import BUMP
 from kvorum.cli.point_in_time import Loaded, load
+from kvorum.cli.progress import progress
 from kvorum.cli.session import reports_errors
 from kvorum.errors import KvorumError
 from kvorum.mvcc.commands import Mode

@@ -13,8 +13,8 @@ from msgspec.structs import replace
 from kvorum.cli.cluster_view import status_call
 from kvorum.cli.console import Console
 from kvorum.cli.members import Cluster
-from kvorum.cli.output import InterruptibleEvent
 from kvorum.cli.session import options_of, reports_errors
+from kvorum.cli.waiting import InterruptibleEvent
 from kvorum.client import calls
 from kvorum.client.environment import ClientOptions
 from kvorum.client.model import Members

@@ -4,10 +4,10 @@ import os
 from argparse import Namespace
 from collections.abc import Iterable, Iterator, Mapping
 from contextlib import ExitStack, closing, contextmanager
-from dataclasses import replace
 from pathlib import Path
 
-from msgspec import Struct, structs
+from msgspec import Struct
+from msgspec.structs import astuple, replace
 
 from kvorum.backup.age import identities_of, recipients_of
 from kvorum.backup.files import SUFFIX
@@ -15,7 +15,8 @@ from kvorum.backup.source import load_file
 from kvorum.backup.targets import Directory, store_download
 from kvorum.cli.console import Console, Exit
 from kvorum.cli.errors import CommandFailed, is_unreachable
-from kvorum.cli.output import ConsoleReporter, columns, json_block, progress
+from kvorum.cli.output import columns, json_block
+from kvorum.cli.progress import ConsoleReporter, progress
 from kvorum.cli.session import with_client
 from kvorum.cli.signals import graceful_termination
 from kvorum.client import calls
@@ -72,7 +73,7 @@ def run_save(client: ToolClient, arguments: Namespace, console: Console) -> None
                 _, got = store_download(
                     backup, directory, lambda _: file.name, recipients, reporter
                 )
-                saved = Saved(str(file), got.size_bytes, *structs.astuple(got)[2:])
+                saved = Saved(str(file), got.size_bytes, *astuple(got)[2:])
             else:
                 with progress(console, "downloading", backup.head.size_bytes) as on_progress:
                     saved = save(OsFileSystem(), file, backup, on_progress)
@@ -136,7 +137,7 @@ def _avoid_unresponsive(client: ToolClient, timeout_s: float) -> None:
         return False
 
     usual, endpoints = executor.limits, executor.router.endpoints
-    executor.limits = structs.replace(usual, one_round=True)
+    executor.limits = replace(usual, one_round=True)
     probes = zip(endpoints, executor.query_each(is_silent, endpoints), strict=True)
     executor.limits = usual
     silent = [endpoint for endpoint, timed_out in probes if timed_out]

@@ -2,10 +2,10 @@
 
 import json
 from argparse import Namespace
-from dataclasses import replace
 from typing import NoReturn
 
 from msgspec import Struct, to_builtins
+from msgspec.structs import replace
 
 from kvorum.cli.console import Console
 from kvorum.cli.keys import end_of_prefix, own_ranges

@@ -5,14 +5,14 @@ semantics of each operation. Nothing here performs I/O.
 """
 
 from collections.abc import Callable, Iterable, Mapping
-from dataclasses import replace
 from enum import Enum
 from functools import cache
 from types import GenericAlias
 from typing import Any, NoReturn, TypedDict, TypeVar
 from urllib.parse import quote
 
-from msgspec import NODEFAULT, UNSET, Raw, Struct, UnsetType, defstruct, structs
+from msgspec import NODEFAULT, UNSET, Raw, Struct, UnsetType, defstruct
+from msgspec.structs import replace
 
 from kvorum.client.errors import (
     ClientError,
@@ -562,7 +562,7 @@ def show_queue(kind: Kind, name: str) -> Call[ClaimQueue]:
     def read(response: Response) -> ClaimQueue:
         parsed = decoded(response, _Queue)
         first = parsed.holder or parsed.leader
-        holder = structs.replace(first, held=True) if first else None
+        holder = replace(first, held=True) if first else None
         return ClaimQueue(name, holder, parsed.queue, parsed.more)
 
     return Call(f"{kind.noun}_show", "GET", claim_path(kind, name), read, (("limit", "1000"),))

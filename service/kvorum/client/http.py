@@ -1,28 +1,26 @@
 """HTTP building blocks that the sync and async clients share.
 
-This module covers TLS contexts, descriptions of connection errors, credentials, tracing, and
-HTTP/1.1 encoding and parsing. Ordinary calls use this HTTP/1.1 code instead of httpx, whose
-overhead per call exceeds a node's response time. httpx carries only watches, backups, and calls
-through a transport that the user supplied.
+This module covers descriptions of connection errors, credentials, tracing, and HTTP/1.1 encoding
+and parsing. Ordinary calls use this HTTP/1.1 code instead of httpx, whose overhead per call exceeds
+a node's response time. httpx carries only watches, backups, and calls through a transport that the
+user supplied.
 """
 
-import logging
 import os
 import re
 import select
 import socket
-import ssl
 import struct
 import sys
 import time
 from base64 import b64encode, urlsafe_b64decode
-from collections.abc import Callable, Iterable, Iterator, Sequence
+from collections.abc import Callable, Iterator, Sequence
 from contextlib import AbstractContextManager, contextmanager, nullcontext, suppress
 from functools import lru_cache, partial
 from math import inf
 from pathlib import Path
 from random import SystemRandom
-from typing import TYPE_CHECKING, Any, NamedTuple, Self
+from typing import TYPE_CHECKING, Any, NamedTuple
 from urllib.parse import urlsplit
 
 import msgspec
@@ -45,7 +43,7 @@ if TYPE_CHECKING:
     from opentelemetry.trace import Tracer, TracerProvider
 
 
-# --- Connection errors and TLS ---------------------------------------------------------------
+# --- Connection errors -----------------------------------------------------------------------
 
 RESPONSE_BYTES_MAX = 256 << 20
 """Larger than any page or value, so a longer response cannot be from a node."""
@@ -68,8 +66,6 @@ _CERTIFICATE_ERRORS = (
 """Fragments of OpenSSL's certificate errors, each with the message to report instead."""
 
 _NO_TLS = re.compile("WRONG_VERSION_NUMBER|RECORD_LAYER_FAILURE")  # The second is OpenSSL 3.2+.
-
-_log = logging.getLogger("kvorum.client")
 
 
 def connection_failure(error: Exception, *, was_sent: bool, no_server: bool = False) -> NoResponse:
@@ -125,129 +121,6 @@ def check_response_size(size_bytes: int) -> None:
 
 
 FileName = str | Path | None
-
-
-def tls_context(
-    endpoints: Sequence[str], ca_file: FileName, cert_file: FileName, key_file: FileName
-) -> "FileContext | None":
-    """Return the TLS context, or None if no endpoint uses https, since loading CAs is slow.
-
-    Servers are verified against ``ca_file``, else ``SSL_CERT_FILE`` and ``SSL_CERT_DIR``, else
-    certifi. ``cert_file`` is the client certificate, and may also contain the key.
-    """
-    if not any(endpoint.startswith("https:") for endpoint in endpoints):
-        return None
-    return FileContext(ca_file, cert_file, key_file)
-
-
-class FileContext(ssl.SSLContext):
-    """A TLS context that reloads its certificate files for each new connection if they changed.
-
-    If the files cannot be loaded, for example in the middle of a rotation, the previous ones stay
-    in use.
-    """
-
-    def __new__(cls, *_files: FileName) -> Self:
-        return super().__new__(cls, ssl.PROTOCOL_TLS_CLIENT)
-
-    def __init__(self, *files: FileName) -> None:
-        self._files = files
-        self._protocols: list[str] = []
-        self._loaded = self._versions(), _load_context(*files)
-        self._last_warning = ""
-        self._uses_ssl_cert_file = _can_load_ssl_cert_file(ssl.SSLContext(ssl.PROTOCOL_TLS_CLIENT))
-
-    @property
-    def latest(self) -> ssl.SSLContext:
-        """The TLS context, reloaded first if the certificate files have changed."""
-        if (present := self._versions()) != self._loaded[0]:
-            try:
-                self._loaded = present, self._reload()
-                self._last_warning = ""
-            except InvalidRequest as error:
-                if self._last_warning != str(error):
-                    self._last_warning = str(error)
-                    _log.warning("%s. Continuing with the previous certificates", error)
-        context = self._loaded[1]
-        if self._protocols:
-            context.set_alpn_protocols(self._protocols)
-        return context
-
-    def _reload(self) -> ssl.SSLContext:
-        context = _load_context(*self._files)
-        named = os.environ.get("SSL_CERT_FILE")
-        if named and not self._files[0] and self._uses_ssl_cert_file:
-            try:
-                context.load_verify_locations(named)  # The default load ignores errors.
-            except OSError as error:
-                raise InvalidRequest(f"SSL_CERT_FILE {named} cannot be read: {error}") from error
-        return context
-
-    def _versions(self) -> list[object]:
-        """Return what the context was built from. gevent's patch replaces its class."""
-        ca_file, *own = self._files
-        return [ssl.SSLContext, *map(_version, (ca_file or os.environ.get("SSL_CERT_FILE"), *own))]
-
-    # --- SSLContext overrides ----------------------------------------------------------------
-
-    def set_alpn_protocols(self, alpn_protocols: Iterable[str]) -> None:
-        self._protocols = list(alpn_protocols)
-
-    def wrap_socket(self, *arguments: Any, **options: Any) -> ssl.SSLSocket:
-        return self.latest.wrap_socket(*arguments, **options)
-
-    def wrap_bio(self, *arguments: Any, **options: Any) -> ssl.SSLObject:
-        return self.latest.wrap_bio(*arguments, **options)
-
-
-def _can_load_ssl_cert_file(context: ssl.SSLContext) -> bool:
-    """Return whether ``SSL_CERT_FILE`` contains CAs. They may all be in ``SSL_CERT_DIR``."""
-    try:
-        context.load_verify_locations(os.environ.get("SSL_CERT_FILE") or "")
-    except OSError:
-        return False
-    return True
-
-
-def _version(name: FileName) -> tuple[int, int, int] | None:
-    """Return a value that changes whenever the file does, or None if there is no such file."""
-    if not name:
-        return None
-    try:
-        found = Path(name).stat()
-    except OSError:
-        return None
-    return found.st_ino, found.st_size, found.st_mtime_ns
-
-
-def _public_cas() -> str:
-    import certifi  # noqa: PLC0415  # slow import
-
-    return certifi.where()
-
-
-def _load_context(ca_file: FileName, cert_file: FileName, key_file: FileName) -> ssl.SSLContext:
-    """Build a TLS context from the files. Raise ``InvalidRequest`` if one cannot be used."""
-    paths = (os.environ.get(name, "") for name in ("SSL_CERT_FILE", "SSL_CERT_DIR"))
-    named = any(map(os.path.exists, paths))  # With missing paths, OpenSSL silently trusts no CA.
-    try:
-        context = ssl.create_default_context(cafile=ca_file or (None if named else _public_cas()))
-    except ssl.SSLError as error:
-        raise InvalidRequest(f"{ca_file} contains no PEM certificates: {error}") from error
-    except OSError as error:
-        raise InvalidRequest(f"{ca_file} cannot be read: {error.strerror}") from error
-    context.verify_flags &= ~ssl.VERIFY_X509_STRICT  # Python 3.13 rejects common certificates.
-    context.verify_flags |= ssl.VERIFY_X509_PARTIAL_CHAIN  # An intermediate CA is enough.
-    if cert_file:
-        try:
-            context.load_cert_chain(cert_file, key_file or None)
-        except OSError as error:
-            pair = f"{cert_file} and its key {key_file or 'in the same file'}"
-            raise InvalidRequest(f"{pair} cannot be used: {error}") from error
-    elif key_file:
-        raise InvalidRequest(f"the key {key_file} was given without a certificate")
-    return context
-
 
 # --- Tracing ---------------------------------------------------------------------------------
 

@@ -19,7 +19,6 @@ import platform
 import time
 from collections.abc import Callable, Generator, Iterable, Iterator
 from contextlib import suppress
-from dataclasses import replace
 from functools import partial
 from threading import RLock
 from typing import Any, ClassVar, Generic, NamedTuple, Protocol, TypeVar
@@ -27,6 +26,7 @@ from uuid import uuid4
 from weakref import WeakValueDictionary
 
 from msgspec import Struct
+from msgspec.structs import replace
 
 from kvorum.client import calls, errors
 from kvorum.client.calls import Kind

@@ -12,7 +12,6 @@ from collections.abc import Callable, Iterable
 from contextlib import suppress
 from contextvars import ContextVar
 from copy import copy, deepcopy
-from dataclasses import replace
 from datetime import UTC, date, datetime, timedelta
 from functools import partial
 from inspect import signature
@@ -22,6 +21,7 @@ from typing import Any, Generic, TypeVar
 from uuid import uuid4
 
 from msgspec import Struct
+from msgspec.structs import replace
 
 from kvorum.client import calls
 from kvorum.client.errors import (

@@ -11,7 +11,6 @@ import re
 import threading
 from base64 import b64decode, b64encode
 from collections.abc import Callable, Mapping
-from dataclasses import dataclass
 from datetime import timedelta
 from typing import Any, Generic, TypeVar, overload
 from urllib.parse import quote, urlencode
@@ -33,8 +32,7 @@ _REQUEST_ID = re.compile(r"[!#-\[\]-~]{1,128}")  # Excludes " and \, which need 
 Query = tuple[tuple[str, str], ...]
 
 
-@dataclass(frozen=True, slots=True)
-class Response:
+class Response(Struct, frozen=True):
     """An HTTP response. Header names are lower case."""
 
     status: int
@@ -48,8 +46,7 @@ class Response:
         return self.headers.get("idempotent-replayed") == "true"
 
 
-@dataclass(frozen=True, slots=True)
-class Call(Generic[T]):
+class Call(Struct, Generic[T], frozen=True):
     """A request, with the function that parses its response and its retry properties.
 
     Attributes:

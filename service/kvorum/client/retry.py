@@ -25,14 +25,14 @@ import re
 from collections import Counter
 from collections.abc import Callable, Generator, Mapping, Sequence
 from contextlib import suppress
-from dataclasses import dataclass, field, replace
 from enum import Enum
 from types import MappingProxyType
 from typing import Any, Generic, TypeVar
 from urllib.parse import urlsplit
 
 import msgspec
-from msgspec import Struct
+from msgspec import Struct, field
+from msgspec.structs import replace
 
 from kvorum.client import errors
 from kvorum.client.cluster_tag import KnownCluster, cluster_id_of
@@ -335,8 +335,7 @@ class Limits(Struct, frozen=True):
     one_round: bool = False
 
 
-@dataclass(frozen=True, slots=True)
-class Send:
+class Send(Struct, frozen=True):
     """A step: send the call to ``endpoint``, and reply with ``Response`` or ``NoResponse``.
 
     ``read_timeout_s`` limits the wait for the first byte and between reads. ``total_s`` limits the
@@ -351,8 +350,7 @@ class Send:
     headers: Query = ()
 
 
-@dataclass(frozen=True, slots=True)
-class Pause:
+class Pause(Struct, frozen=True):
     """A step: sleep, and reply with None."""
 
     seconds: float
@@ -372,8 +370,7 @@ def causes_of(error: ClientError) -> Mapping[str, Cause]:
     return error._causes  # noqa: SLF001  # not part of the public API
 
 
-@dataclass(frozen=True, slots=True)
-class NoResponse:
+class NoResponse(Struct, frozen=True):
     """An attempt that failed without an HTTP response.
 
     Attributes:
@@ -399,8 +396,7 @@ class _Leadership(Struct, rename="camel"):
     leader_id: str = ""
 
 
-@dataclass(slots=True)
-class _RetryState(Generic[T]):
+class _RetryState(Struct, Generic[T]):
     """The progress of one call across its attempts."""
 
     call: Call[T]

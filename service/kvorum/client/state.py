@@ -2,18 +2,19 @@
 
 import logging
 import time
+from collections.abc import Sequence
 from contextlib import suppress
 from random import SystemRandom
 from typing import TYPE_CHECKING, Any, NamedTuple, TypeVar
 
 from kvorum.client.cluster_tag import KnownCluster
 from kvorum.client.errors import ClientClosed, InvalidRequest
-from kvorum.client.http import FileContext, FileName, Identity, parse_origin, span_maker
+from kvorum.client.http import FileName, Identity, parse_origin, span_maker
 from kvorum.client.leasing import RecentOutage, lease_clock
 from kvorum.client.mirror_cache import Origin
 from kvorum.client.model import Duration
 from kvorum.client.outage_log import OutageLog
-from kvorum.client.request import Call, to_seconds
+from kvorum.client.request import Call, fork_lock, to_seconds
 from kvorum.client.retry import (
     Limits,
     NoResponse,
@@ -30,9 +31,29 @@ from kvorum.util.dns import AddressBook, Name
 if TYPE_CHECKING:
     from opentelemetry.trace import TracerProvider
 
+    from kvorum.client.tls import FileContext
+
 T = TypeVar("T")
 
 _log = logging.getLogger("kvorum.client")
+
+_importing = fork_lock()
+"""Held while ssl is imported, because a child forked during an import would wait for it forever."""
+
+
+def tls_context(
+    endpoints: Sequence[str], ca_file: FileName, cert_file: FileName, key_file: FileName
+) -> "FileContext | None":
+    """Return the TLS context, or None if no endpoint uses https, since loading CAs is slow.
+
+    Servers are verified against ``ca_file``, else ``SSL_CERT_FILE`` and ``SSL_CERT_DIR``, else
+    certifi. ``cert_file`` is the client certificate, and may also contain the key.
+    """
+    if not any(endpoint.startswith("https:") for endpoint in endpoints):
+        return None
+    with _importing:
+        from kvorum.client.tls import FileContext  # noqa: PLC0415  # slow import
+    return FileContext(ca_file, cert_file, key_file)
 
 
 class Config(NamedTuple):
@@ -41,7 +62,7 @@ class Config(NamedTuple):
     endpoints: tuple[str, ...]
     limits: Limits
     identity: Identity
-    tls: FileContext | None
+    tls: "FileContext | None"
     transport: Any
     socket_file: FileName
     tracer_provider: "TracerProvider | None"

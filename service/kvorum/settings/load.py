@@ -14,7 +14,8 @@ from kvorum.errors import ConfigurationError
 from kvorum.settings.model import FIELDS, Settings
 from kvorum.settings.tracing import ENDPOINT, take_tracing
 from kvorum.util.addresses import collide
-from kvorum.util.saved_text import assignments, decoded, expand_path
+from kvorum.util.env_files import assignments
+from kvorum.util.saved_text import decoded, expand_path
 
 # --- Error reports ---------------------------------------------------------------------------
 

@@ -6,9 +6,7 @@ import time
 
 import pytest
 
-from kvorum.cli.output import (
-    InterruptibleEvent,
-)
+from kvorum.cli.waiting import InterruptibleEvent
 
 pytestmark = pytest.mark.system
 

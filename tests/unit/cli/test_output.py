@@ -13,16 +13,9 @@ from hypothesis import strategies as st
 
 from kvorum.cli.console import Console, Exit
 from kvorum.cli.errors import CommandFailed, exit_of, report
-from kvorum.cli.output import (
-    InterruptibleEvent,
-    as_fields,
-    columns,
-    json_line,
-    printable,
-    progress,
-    shortened,
-    value_text,
-)
+from kvorum.cli.output import as_fields, columns, json_line, printable, shortened, value_text
+from kvorum.cli.progress import progress
+from kvorum.cli.waiting import InterruptibleEvent
 from kvorum.client.errors import (
     ClientError,
     Compacted,
@@ -208,8 +201,8 @@ def test_progress_without_a_terminal_is_a_line_now_and_then(
     monkeypatch: pytest.MonkeyPatch,
 ) -> None:
     now_s, err = 0.0, io.StringIO()
-    monkeypatch.setattr("kvorum.cli.output.monotonic", lambda: now_s)
-    monkeypatch.setattr("kvorum.cli.output.LINES_EVERY_S", 5)
+    monkeypatch.setattr("kvorum.cli.progress.monotonic", lambda: now_s)
+    monkeypatch.setattr("kvorum.cli.progress.LINES_EVERY_S", 5)
     with progress(Console(io.StringIO(), io.StringIO(), err), "importing", 100) as lines:
         lines(10)
         now_s = 5

@@ -14,7 +14,9 @@ from kvorum.cli.main import main
 del arguments.make_parser
 keys.run_get = lambda _arguments, _console: print(gc.isenabled(), gc.get_freeze_count() > 0) or 0
 code = main()
-print(code, *sorted({"asyncio", "certifi", "ctypes", "httpx", "subprocess"} & sys.modules.keys()))
+slow = {"asyncio", "certifi", "ctypes", "fractions", "getpass", "httpx", "ssl", "subprocess"}
+slow |= {"kvorum.cli.parsers.node", "kvorum.cli.progress", "kvorum.util.env_files"}
+print(code, *sorted(slow & sys.modules.keys()))
 """
 
 

@@ -11,7 +11,7 @@ import anyio.to_thread
 import pytest
 
 from kvorum.client import AsyncClient
-from kvorum.client.http import tls_context
+from kvorum.client.state import tls_context
 from tests.support.certificates import Authority, PairFiles, check_strictly
 from tests.support.client.http_node import EchoServer
 from tests.support.client.scripted import client_of, entered, first_of, settled

@@ -1,9 +1,7 @@
 """When and where a call is retried, and which error it raises when it gives up."""
 
-from dataclasses import replace
-
 import pytest
-from msgspec.structs import replace as replace_limits
+from msgspec.structs import replace
 
 from kvorum.client import calls
 from kvorum.client.calls import Kind, write_call
@@ -402,7 +400,7 @@ def test_machines_that_are_switched_off_do_not_hide_the_others(silent: int) -> N
 
 
 class TestUnreachableEndpoints:
-    LIMITS = replace_limits(LIMITS, unreached_s=3.0)
+    LIMITS = replace(LIMITS, unreached_s=3.0)
 
     def test_unreachable_endpoints_fail_early(self) -> None:
         course = Course(limits=self.LIMITS)
@@ -445,14 +443,14 @@ class TestOneRound:
 
     @pytest.mark.parametrize("failure", [REFUSED, NO_LEADER, BROKEN])
     def test_each_endpoint_is_asked_once(self, failure: Reply) -> None:
-        course = Course(limits=replace_limits(LIMITS, one_round=True))
+        course = Course(limits=replace(LIMITS, one_round=True))
         course.latency_s = 3.0
         with pytest.raises(DeadlineExceeded) as caught:
             course.run(calls.get("k"), in_turn(failure))
         assert course.asked == list(caught.value.reasons) == ["a", "b", "c"]
 
     def test_the_last_one_may_serve(self) -> None:
-        course = Course(limits=replace_limits(LIMITS, one_round=True))
+        course = Course(limits=replace(LIMITS, one_round=True))
         assert course.run(calls.get("k"), in_turn(REFUSED, NO_LEADER, FOUND)).value == 1
 
 

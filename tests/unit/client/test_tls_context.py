@@ -6,7 +6,7 @@ import certifi
 import pytest
 
 from kvorum.client.errors import InvalidRequest
-from kvorum.client.http import tls_context
+from kvorum.client.state import tls_context
 from tests.support.certificates import Authority
 
 HTTPS = ("http://a:1", "https://b:2")

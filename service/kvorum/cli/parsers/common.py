@@ -30,7 +30,6 @@ from kvorum.client.environment import DEFAULT_ENDPOINT, endpoints_with_ports
 from kvorum.client.errors import InvalidRequest
 from kvorum.util.reporting import InvalidOption
 from kvorum.util.saved_text import with_home
-from kvorum.util.sizes import parse_duration_ms
 
 
 class Arguments(NamedTuple):
@@ -141,6 +140,8 @@ def endpoints(text: str) -> tuple[str, ...]:
 
 def duration_s(text: str) -> float:
     """Parse a duration such as ``500ms``, ``30s``, ``1h30m``, ``1d`` or ``30`` to seconds."""
+    from kvorum.util.sizes import parse_duration_ms  # noqa: PLC0415  # slow import
+
     ms = parse_duration_ms(text)
     try:
         value = float(text.removesuffix("s") if ms is None else ms / 1000)

@@ -14,7 +14,7 @@ from kvorum.client.calls import Range
 from kvorum.client.environment import DEFAULT_ENDPOINT, ClientOptions, Environment
 from kvorum.client.errors import NotFound, TypeMismatch
 from kvorum.client.feeds import HEARTBEAT_S, PAGE_SIZE, Pager, WatchFeed, WatchOptions
-from kvorum.client.http import Identity, RenewToken, authorization, tls_context
+from kvorum.client.http import Identity, RenewToken, authorization
 from kvorum.client.model import (
     MISSING,
     BatchResult,
@@ -30,7 +30,7 @@ from kvorum.client.old_names import OldClientNames
 from kvorum.client.recipes import AlreadyDecided, MirrorState, Once, Tick, Ticks, Update
 from kvorum.client.request import to_seconds, whole_seconds
 from kvorum.client.retry import Limits, parse_endpoints
-from kvorum.client.state import Config
+from kvorum.client.state import Config, tls_context
 from kvorum.client.sync.claims import Elections, Leadership, Lock, Locks, Semaphore
 from kvorum.client.sync.cluster import Cluster
 from kvorum.client.sync.connections import Job, leader_job, resolve

@@ -4,12 +4,11 @@ A signal handler may close the pool at any point in this code, so its lock is re
 """
 
 import socket
-import ssl
 import threading
 from collections.abc import Callable, Iterator
 from contextlib import suppress
 from time import monotonic
-from typing import Any
+from typing import TYPE_CHECKING, Any
 
 from kvorum.client import http
 from kvorum.client.errors import UnexpectedAnswer
@@ -25,6 +24,9 @@ from kvorum.client.http import (
 from kvorum.client.request import Query, Response
 from kvorum.client.retry import NoResponse, Send
 from kvorum.util.dns import AddrInfo, Resolver
+
+if TYPE_CHECKING:
+    from kvorum.client.tls import FileContext
 
 _READ_BYTES = 64 << 10
 
@@ -77,7 +79,7 @@ class ConnectionPool:
 
     def __init__(
         self,
-        tls: ssl.SSLContext | None,
+        tls: "FileContext | None",
         socket_file: FileName,
         resolver: Resolver,
         cluster_uid: Callable[[], str],
@@ -234,11 +236,14 @@ class ConnectionPool:
             try:
                 connection = connect_to(family, address)
             except OSError as error:  # Creating the socket fails too if IPv6 is disabled.
-                failure = failure if isinstance(failure, ssl.SSLError) else error
+                failure = failure if self._is_tls_error(failure) else error
             else:
                 self._families[origin.host] = family
                 return connection
         raise failure
+
+    def _is_tls_error(self, error: OSError) -> bool:
+        return self._tls is not None and self._tls.is_tls_error(error)
 
     def _secure(self, connection: socket.socket, origin: Origin, within_s: float) -> socket.socket:
         assert self._tls is not None, "an https endpoint has a TLS context"

@@ -1,0 +1,73 @@
+"""Reports of progress and failures on stderr."""
+
+from collections.abc import Iterator
+from contextlib import AbstractContextManager, contextmanager
+from dataclasses import dataclass
+from importlib.util import find_spec
+from time import monotonic
+
+from kvorum.cli.console import Console
+from kvorum.util.reporting import Progress
+from kvorum.util.text import json_line, printable, shortened
+
+LINES_EVERY_S = 5.0
+FAILURES_SHOWN_MAX = 100
+
+
+@contextmanager
+def progress(console: Console, what: str, total: int | None) -> Iterator[Progress]:
+    """Show a progress bar on a terminal, or periodic lines elsewhere. ``total`` may be unknown."""
+    if not console.stderr.isatty() or find_spec("rich") is None:  # kvorum-client lacks rich
+        yield _progress_lines(console, what, total)
+        return
+    from rich.console import Console as RichConsole  # noqa: PLC0415  # slow to import
+    from rich.progress import Progress as RichProgress  # noqa: PLC0415
+
+    with RichProgress(console=RichConsole(file=console.stderr), transient=True) as bar:
+        task = bar.add_task(what, total=total)
+        yield lambda done: bar.update(task, completed=done)
+
+
+def _progress_lines(console: Console, what: str, total: int | None) -> Progress:
+    of_total, reported_s = "" if total is None else f" of {total}", monotonic()
+
+    def report(done: int) -> None:
+        nonlocal reported_s
+        if monotonic() - reported_s >= LINES_EVERY_S:
+            reported_s = monotonic()
+            console.warn(f"kvorum: {what}: {done}{of_total}")
+
+    return report
+
+
+@dataclass
+class ConsoleReporter:
+    """The reporter that prints to stderr. It prints one line per failure, up to a limit."""
+
+    console: Console
+    as_json: bool = False
+    _count = 0
+
+    def warn(self, text: str) -> None:
+        self.console.warn(f"kvorum: {printable(text)}")
+
+    def progress(self, what: str, total: int | None) -> AbstractContextManager[Progress]:
+        return progress(self.console, what, total)
+
+    def failure(self, key: str, reason: str, line: int = 0) -> None:
+        fields = {"line": line, "key": key, "error": reason}
+        parts = (f"line {line}" if line else "", shortened(printable(key), 80), printable(reason))
+        self.add(
+            {name: value for name, value in fields.items() if value}, ": ".join(filter(None, parts))
+        )
+
+    def add(self, fields: object, text: str) -> None:
+        """Print a failure: ``fields`` in JSON mode, otherwise ``text``."""
+        self._count += 1
+        if self._count <= FAILURES_SHOWN_MAX:
+            self.console.warn(json_line(fields) if self.as_json else f"kvorum: {text}")
+
+    def finish(self) -> None:
+        """Print how many failures were not shown."""
+        if self._count > FAILURES_SHOWN_MAX and not self.as_json:
+            self.warn(f"and {self._count - FAILURES_SHOWN_MAX} more")
