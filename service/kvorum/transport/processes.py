@@ -30,7 +30,7 @@ from kvorum.node.integrity.history import (
 )
 from kvorum.node.integrity.peers import Condition
 from kvorum.node.integrity.quarantine import Reporter
-from kvorum.node.restrictions import Cause
+from kvorum.node.restrictions import RUNBOOK, Cause
 from kvorum.node.transport_view import LocalNodeState
 from kvorum.raft.membership import address_of
 from kvorum.raft.types import ORIGIN, NodeId
@@ -41,6 +41,8 @@ from kvorum.transport.options import TransportOptions
 
 _UNCHECKED = (RejectionKind.BAD_CERTIFICATE, RejectionKind.BAD_SECRET)
 """The replies of a peer that has presented no records, because it does not trust the caller."""
+_RELEASED_ADVICE = "It is repaired once a majority of the voters confirms"
+"""How releases up to 0.7.0 continue after the reason for a quarantine, whatever its cause."""
 
 # --- Reading a handshake --------------------------------------------------------------------------
 
@@ -52,9 +54,23 @@ def condition_of(peer: Identification, quarantine: str) -> Condition:
     return Condition(
         name=shown(peer.node_id),
         causes=tuple(shown(cause) for cause in causes[: len(Cause)]),
-        quarantine=shown(quarantine, REASON_CHARACTERS_MAX),
+        quarantine=shown(_with_current_advice(peer, quarantine), REASON_CHARACTERS_MAX),
         last_entry=ORIGIN if is_empty else peer.last_entry,
         has_quorum=bool(peer.confirmed_round),
+    )
+
+
+def _with_current_advice(peer: Identification, quarantine: str) -> str:
+    """Correct an older release that expects a repair which :func:`asks_for_repair` denies.
+
+    Release 0.6.0 states no cause, so that is every repair of its nodes.
+    """
+    reason, advice, _ = quarantine.partition(_RELEASED_ADVICE)
+    if not advice or peer.quarantine_cause in REPAIRABLE:
+        return quarantine
+    return (
+        f"{reason}It runs an older release, and an upgraded leader does not repair it. If the "
+        f"other voters serve, upgrade it; see {RUNBOOK}"
     )
 
 

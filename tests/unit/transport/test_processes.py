@@ -197,6 +197,19 @@ def test_only_useless_data_is_repaired_whatever_an_older_release_asks_for(cause)
     assert bool(one.own_node.repairs) == (cause in (Cause.LOG_DAMAGED, Cause.OUTDATED))
 
 
+@pytest.mark.parametrize("cause", ["", *(cause for cause in Cause if not ALLOWED[cause].vote)])
+def test_an_older_release_is_reported_to_expect_a_repair_only_if_it_gets_one(cause):
+    one, two = member_one(), member_two()
+    released = "why. It is repaired once a majority of the voters confirms that without it"
+    two.own_node.quarantined, two.own_node.cause = released, cause
+    dial(one, two)
+    reported = one.own_node.conditions[TWO].quarantine
+    if one.own_node.repairs:
+        assert reported == released
+    else:
+        assert reported.startswith("why. It runs an older release, and an upgraded leader does not")
+
+
 @pytest.mark.parametrize("registered", [{}, {TWO: "uid-of-another-directory"}])
 @pytest.mark.parametrize("has_quorum", [False, True])
 def test_a_directory_that_the_cluster_does_not_know_is_not_repaired(registered, has_quorum):
