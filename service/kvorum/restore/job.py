@@ -14,6 +14,7 @@ from typing import BinaryIO
 import httpx
 import msgspec
 from msgspec import Struct
+from msgspec.structs import replace
 
 from kvorum.errors import KvorumError
 from kvorum.mvcc.auth import AuthChangeRejected
@@ -128,7 +129,10 @@ class _Agents:
 
     def state(self, node: str) -> NodeState:
         with self._call(node, "GET", "/state") as response:
-            return msgspec.json.decode(response.read(), type=NodeState)
+            state = msgspec.json.decode(response.read(), type=NodeState)
+        # A node of release 0.6.0 closes no request, and reports a failure for later requests too.
+        is_closed = self._options.attempt.request.closed in state.history
+        return state if is_closed else replace(state, failure="")
 
     def claim(self, node: str) -> None:
         self._post(node, "/claim", {})
