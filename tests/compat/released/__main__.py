@@ -20,13 +20,17 @@ def main() -> int:
     parser = argparse.ArgumentParser(prog="python -m tests.compat.released", description=__doc__)
     parser.add_argument("--time", type=float, default=300.0, help="seconds in which one may begin")
     parser.add_argument("--seed", type=int, default=int(time.time()), help="of the first cluster")
+    parser.add_argument(
+        "--from", dest="releases", nargs="+", choices=LEVELS, default=LEVELS, help="commits"
+    )
     arguments = parser.parse_args()
     rows: list[Row] = []
     ends_s = time.monotonic() + arguments.time
     with tempfile.TemporaryDirectory() as directory:
+        programs = [unpack_program(name, Path(directory) / name) for name in arguments.releases]
         scenarios = [
             (released, make(released))
-            for released in [unpack_program(name, Path(directory) / name) for name in LEVELS]
+            for released in programs
             for make in (upgrade, upgrade_at_random)
         ]
         while time.monotonic() < ends_s or len(rows) < len(scenarios):
