@@ -11,6 +11,7 @@ import pytest
 from msgspec.structs import replace
 
 from kvorum.errors import Stopped
+from kvorum.mvcc.commands import DeleteOp, PutOp
 from kvorum.node.restrictions import Cause
 from kvorum.storage.inspection import Damage, read_log
 from kvorum.testing.memory_faults import flip_value, flipped
@@ -235,3 +236,24 @@ async def test_a_scrub_is_paced_and_gives_way_to_a_backup_that_completes_its_pas
         (await voter.node.service.open_backup()).close()
         await voter.cluster.until(lambda: "memory" in completed, 1, "a complete pass")
         assert loop.time() - start_s < 1
+
+
+@in_virtual_time
+async def test_a_scrub_does_not_keep_the_values_of_a_large_delete(
+    monkeypatch: pytest.MonkeyPatch,
+) -> None:
+    async with sole_voter(snapshot_bytes=100_000, snapshot_entries=10_000) as voter:
+        member, service = voter.node.member, voter.node.service
+        scrub, lock, completed = member.integrity.scrubber._memory, member.driver.state_lock, []
+        for first in range(0, 2000, 500):
+            puts = [PutOp(b"many/%04d" % number, b"1") for number in range(first, first + 500)]
+            await service.write(f"fill {first}", (), puts)
+        await asyncio.sleep(5)  # The snapshots end.
+        monkeypatch.setattr(member.context.metrics.scrub, "completed", completed.append)
+        monkeypatch.setattr(scrub, "_end_step", lambda: 1.0)
+        await voter.cluster.until(lock.locked, TIMEOUT_S, "a frozen state")
+        completed.clear()
+        await service.write("delete", (), (DeleteOp(b"many/", b"many0"),))
+        await voter.cluster.until(lambda: not lock.locked(), TIMEOUT_S, "a released state")
+        assert "memory" not in completed, "the scrub has read the deleted values"
+        await voter.cluster.until(lambda: "memory" in completed, TIMEOUT_S, "a new pass")

@@ -39,7 +39,7 @@ PAUSE_S_MAX: Final = 30.0
 DISK_INTERVALS: Final = 6
 """The disk is scrubbed once in this many intervals, because a pass costs I/O."""
 COPIED_SHARE: Final = 8
-"""A pass is abandoned once 1/``COPIED_SHARE`` of the store has been rewritten during it."""
+"""A pass is abandoned once 1/``COPIED_SHARE`` of the store has been rewritten or deleted."""
 DIRECTORY_INTERVAL_S: Final = 1.0
 HEAL_RETRY_S: Final = 10.0
 _LOST: Final = "its data directory was deleted, replaced or unmounted"
@@ -108,7 +108,8 @@ class MemoryScrub(_Scrub):
 
     The current data is read from a frozen view. There can be only one, and writes copy what they
     change while it is open. The scrub therefore gives way to a snapshot or a backup, which verifies
-    the same data, and to heavy writes, which soon cause a snapshot.
+    the same data, to heavy writes, which soon cause a snapshot, and to large deletes, whose values
+    it would keep in memory.
     """
 
     target = "memory"
@@ -144,11 +145,15 @@ class MemoryScrub(_Scrub):
         options, machine = self._context.options, self._context.machine
         copied_bytes_max = max(options.snapshot_bytes, machine.size_bytes // COPIED_SHARE)
         log_bytes_max = self._taker.log_bytes + copied_bytes_max
+        size_bytes_min = machine.size_bytes - copied_bytes_max
         for _ in steps:
             with suppress(TimeoutError):
                 async with asyncio.timeout(self._end_step()):
                     await lock.is_wanted.wait()
-            if lock.is_wanted.is_set() or self._taker.log_bytes > log_bytes_max:
+            keeps_too_much = (
+                self._taker.log_bytes > log_bytes_max or machine.size_bytes < size_bytes_min
+            )
+            if lock.is_wanted.is_set() or keeps_too_much:
                 return False
             self._start_step()
         return True
