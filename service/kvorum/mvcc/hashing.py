@@ -53,7 +53,7 @@ def record_digest(key_crc: int, record: Record) -> int:
 
 
 def record_digests(key_crcs: list[int], records: Sequence[Record]) -> list[int]:
-    """Return the :func:`record_digest` of each of many records, at about half the cost."""
+    """Return the :func:`record_digest` of each of many records, faster than one by one."""
     digests = []
     lease, content_type, attributes = "", "", b""  # Neighbouring records often have the same.
     for key_crc, record in zip(key_crcs, records, strict=True):

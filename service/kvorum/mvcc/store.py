@@ -501,11 +501,10 @@ def charge_of_all(keys: Sequence[bytes], records: Sequence[Record]) -> int:
     """Return the total bytes that these keys and records count toward the storage quota."""
     size_bytes = KEY_BYTES * len(keys) + sum(map(len, keys))
     for record in records:
-        size_bytes += len(record.value)
-        if record.lease or record.content_type:
-            size_bytes += len(record.content_type)
-            if record.lease and is_implicit(record.lease):
-                size_bytes += IMPLICIT_LEASE_BYTES
+        size_bytes += len(record.value) + len(record.content_type)
+        lease = record.lease
+        if lease and is_implicit(lease):
+            size_bytes += IMPLICIT_LEASE_BYTES
     return size_bytes
 
 
