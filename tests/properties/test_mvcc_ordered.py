@@ -50,6 +50,7 @@ def test_agrees_with_a_sorted_list(keys: list[str], start: str, end: str, limit:
     assert len(ours) == len(model)
     assert [key in ours for key in (start, end)] == [key in model for key in (start, end)]
     assert ours.rank(start) == sum(key < start for key in model)
+    assert ours.ceiling(start) == next((key for key in model if key >= start), None)
     assert list(ours.after(start)) == [key for key in model if key > start]
     assert ours.following(start, limit) == [key for key in model if key > start][:limit]
     assert ours.following(None, limit) == model[:limit]
@@ -87,6 +88,17 @@ def test_many_come_at_once(keys: list[str], more: list[str]) -> None:
     ours.add_all(new)
     assert_sound(ours)
     assert list(ours) == sorted([*model, *new])
+
+
+@given(SEQUENCES, KEYS, KEYS, st.sets(KEYS))
+def test_many_are_removed_at_once(keys: list[str], start: str, end: str, spared: set[str]) -> None:
+    ours, model = toggled(keys)
+    copy = ours.copy()
+    removed = [key for key in model if start <= key < end and key not in spared]
+    ours.remove_all(removed)
+    assert_sound(ours)
+    assert list(ours) == [key for key in model if key not in removed]
+    assert list(copy) == model
 
 
 @given(st.lists(KEYS, min_size=1, unique=True), st.lists(KEYS, min_size=1))

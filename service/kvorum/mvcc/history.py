@@ -15,12 +15,11 @@ from bisect import bisect_left, bisect_right
 from collections.abc import Callable, Iterable, Iterator, MutableSequence, Sequence
 from itertools import chain, islice, repeat
 from operator import attrgetter, itemgetter, methodcaller, mul
-from typing import Any, Final, cast
-from zlib import crc32
+from typing import Final, cast
 
 from kvorum.mvcc.hashing import PRIME, event_factor, event_factors, event_places
 from kvorum.mvcc.keys import OrderedKeys
-from kvorum.mvcc.types import Change, Event, Record
+from kvorum.mvcc.types import Change, Event, KeyRange, Record
 
 FEW_EVENTS: Final = 16
 """The number of a revision's events that are searched linearly before an index is built."""
@@ -29,12 +28,7 @@ Entry = Event | list[Event]
 """The events of one revision: a single event, or a list if there are several or none."""
 _key_of: Final = attrgetter("key")
 _value_of: Final = attrgetter("value")
-
-Boxed = Any
-"""An ``int`` that stays one object in compiled code.
-
-mypyc allocates a new object of 32 bytes each time it stores an ``int`` in a record or a dict.
-"""
+_first: Final = itemgetter(0)
 
 
 class Segment:
@@ -144,61 +138,54 @@ class Segment:
                     yield event, time_ms
 
 
-class Deletions:
-    """Tombstones: the revision at which each key was deleted, if it has not been re-created.
+class Tombstones:
+    """The revision at which each key was deleted, if it has not been re-created.
 
-    They are sharded like the records, because resizing a dict of a million keys would stall the
-    event loop.
+    They are kept as sorted pairs. A dict would find a key sooner, but would cost a large delete two
+    cache misses per key.
     """
 
-    __slots__ = ("_mask", "_shards", "keys")
+    __slots__ = ("_pairs",)
 
-    def __init__(self, shards: int) -> None:
-        """Create an empty tombstone table. ``shards`` must be a power of two."""
-        self._mask = shards - 1
-        self._shards: list[dict[bytes, int]] = [{} for _ in range(shards)]
-        self.keys: OrderedKeys[bytes] = OrderedKeys()
+    def __init__(self) -> None:
+        self._pairs: OrderedKeys[tuple[bytes, int]] = OrderedKeys()
+
+    def __len__(self) -> int:
+        return len(self._pairs)
 
     def find(self, key: bytes) -> int:
         """Return the revision that deleted ``key``, or 0."""
-        return self._shards[crc32(key) & self._mask].get(key, 0)
+        pair = self._pairs.ceiling((key, 0))
+        return pair[1] if pair is not None and pair[0] == key else 0
+
+    def keys_in(self, keys: KeyRange, *, reverse: bool) -> Iterator[bytes]:
+        """Iterate over the deleted keys of a range."""
+        end = None if keys.end is None else (keys.end, 0)
+        return map(_first, self._pairs.between((keys.start, 0), end, reverse=reverse))
 
     def add(self, key: bytes, revision: int) -> None:
         """Record the deletion of a key that has no tombstone."""
-        self._shards[crc32(key) & self._mask][key] = revision
-        self.keys.add(key)
+        self._pairs.add((key, revision))
 
-    def add_all(self, keys: Sequence[bytes], crcs: list[int], revision: Boxed) -> None:
-        """Record the deletion of many keys that have no tombstones, given their checksums."""
-        shards, mask = self._shards, self._mask
-        for key, crc in zip(keys, crcs, strict=True):
-            shards[crc & mask][key] = revision
-        self.keys.add_all(keys)
+    def add_all(self, keys: Sequence[bytes], revision: int) -> None:
+        """Record the deletion of sorted keys that have no tombstones."""
+        self._pairs.add_sorted(list(zip(keys, repeat(revision))))
 
     def take(self, key: bytes) -> int:
         """Remove the tombstone of ``key`` and return its deletion revision, or 0 if it has none."""
-        if not self.keys:
-            return 0
-        number = crc32(key) & self._mask
-        shard = self._shards[number]
-        revision = shard.pop(key, 0)
+        revision = self.find(key) if self._pairs else 0
         if revision:
-            self.keys.remove(key)
-            if not shard:
-                self._shards[number] = {}  # An emptied dict does not shrink.
+            self._pairs.remove((key, revision))
         return revision
 
     def forget(self, key: bytes, revision: int) -> None:
         """Remove the tombstone of ``key`` only if it is for this revision."""
-        if self.find(key) == revision:
-            self.take(key)
+        if (key, revision) in self._pairs:
+            self._pairs.remove((key, revision))
 
     def drain(self) -> Iterator[None]:
         """Discard all tombstones in small steps, yielding after each to avoid a long pause."""
-        for shard in self._shards:
-            shard.clear()
-            yield
-        yield from self.keys.drain()
+        return self._pairs.drain()
 
 
 EVENT_BYTES: Final = 288
@@ -211,19 +198,16 @@ NOT_HELD: Final = 1 << 63
 _STRIDE: Final = 64
 """The number of backward steps that ``record_at`` takes before it searches forward for a while."""
 
-_event_of: Final = itemgetter(0)
-
 
 class History:
     """The events of the revisions after ``compacted_revision``, up to ``newest``.
 
-    ``gone`` holds the deleted keys that still have tombstones. The events after the revision
-    ``held`` stay in memory for :meth:`read` even if they are compacted. That is not replicated.
+    The events after the revision ``held`` stay in memory for :meth:`read` even if they are
+    compacted. That is not replicated.
     """
 
     __slots__ = (
         "_added",
-        "_deletions",
         "_digest",
         "_first_digest",
         "_first_size",
@@ -233,23 +217,21 @@ class History:
         "_starts",
         "_unswept",
         "compacted_revision",
-        "gone",
         "held",
         "newest",
         "steps",
+        "tombstones",
     )
 
-    def __init__(self, shards: int, *, compacted_revision: int = 0) -> None:
-        """Create an empty history. ``shards`` must be a power of two."""
+    def __init__(self, *, compacted_revision: int = 0) -> None:
         self._segments = [Segment(compacted_revision + 1)]
         self._starts = [compacted_revision + 1]  # each segment's first revision
         self._size = self._first_size = 0  # running totals: overall, and of compacted events
         self._digest = self._first_digest = 0
         self._full_size = SEGMENT_BYTES  # the total at which the last segment is full
         self._added = 0  # events since the last sweep
-        self._deletions = Deletions(shards)
+        self.tombstones = Tombstones()
         self._unswept: list[Event] = []  # the remaining deletions of the last freed segment
-        self.gone: OrderedKeys[bytes] = self._deletions.keys
         self.compacted_revision = self.newest = compacted_revision
         self.held = NOT_HELD
         self.steps = 0  # backward steps taken by all reads, to bound the work of each
@@ -309,7 +291,7 @@ class History:
             self._size += EVENT_BYTES + len(event.key) + len(previous.value)
             if event.record is None:
                 segment.deleted.append(event)
-                self._deletions.add(event.key, revision)
+                self.tombstones.add(event.key, revision)
 
     def add_all(self, events: list[Event], changes: Iterable[int], time_ms: int) -> None:
         """Append many put events to the history, either one per revision or all at the next.
@@ -341,7 +323,7 @@ class History:
             size += EVENT_BYTES + len(event.key) + (len(previous.value) if previous else 0)
             digest += change * factor
         self._size, self._digest = size, digest
-        if self._deletions.keys:
+        if self.tombstones:
             for event in events:
                 if event.previous is None:
                     self._link(event.key, event.revision, segment)
@@ -349,7 +331,6 @@ class History:
     def add_deletions(
         self,
         keys: Sequence[bytes],
-        crcs: list[int],
         records: list[Record],
         digests: list[int],
         *,
@@ -358,8 +339,8 @@ class History:
     ) -> None:
         """Append the delete events of many keys, like :meth:`add` but faster.
 
-        The lists have each key's checksum, its last record, and that record's digest. The events do
-        not raise the budget of :meth:`sweep`, which they could make arbitrarily large.
+        The lists have each key's last record, and that record's digest. The events do not
+        raise the budget of :meth:`sweep`, which they could make arbitrarily large.
         """
         events = list(map(Event, repeat(revision), keys, repeat(None), records))
         if len(events) == 1:  # A revision with one event needs no list.
@@ -372,7 +353,7 @@ class History:
         self._digest -= sum(map(mul, digests, factors))
         self._size += EVENT_BYTES * len(events) + sum(map(len, keys))
         self._size += sum(map(len, map(_value_of, records)))
-        self._deletions.add_all(keys, crcs, revision)
+        self.tombstones.add_all(keys, revision)
 
     # --- Reading --------------------------------------------------------------------------
 
@@ -386,7 +367,7 @@ class History:
         forward from ``revision``, which is faster for a key that changes very often.
         """
         record = present
-        at = self._deletions.find(key) if record is None else record.mod_revision
+        at = self.tombstones.find(key) if record is None else record.mod_revision
         if at <= revision:
             return record, at
         ahead = self.later(revision)
@@ -437,7 +418,7 @@ class History:
 
     def between(self, after: int, until: int) -> Iterator[Event]:
         """Iterate over the events of the revisions in (``after``, ``until``]."""
-        return map(_event_of, self.read(after, until))
+        return map(_first, self.read(after, until))
 
     # --- Compaction -----------------------------------------------------------------------
 
@@ -493,7 +474,7 @@ class History:
                 budget -= segment.event_count - len(segment.deleted)
             for _ in range(min(len(self._unswept), max(budget, SWEEP_EVENTS // 4))):
                 event = self._unswept.pop()
-                self._deletions.forget(event.key, event.revision)
+                self.tombstones.forget(event.key, event.revision)
                 budget -= 1
 
     def drain(self) -> Iterator[None]:
@@ -501,7 +482,7 @@ class History:
         while self._segments:
             self._segments.pop()
             yield
-        yield from self._deletions.drain()
+        yield from self.tombstones.drain()
 
     # --- Segments -------------------------------------------------------------------------
 
@@ -534,7 +515,7 @@ class History:
 
         A deletion at the same revision is not recorded.
         """
-        deleted_at = self._deletions.take(key)
+        deleted_at = self.tombstones.take(key)
         if 0 < deleted_at < revision:
             segment.links[revision, key] = deleted_at
 

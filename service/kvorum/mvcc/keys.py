@@ -83,7 +83,11 @@ class OrderedKeys(Generic[K]):
 
     def add_all(self, keys: Iterable[K]) -> None:
         """Insert keys that are not present, in any order. Adjacent keys are inserted together."""
-        new, firsts = sorted(keys), self._firsts
+        self.add_sorted(sorted(keys))
+
+    def add_sorted(self, new: list[K]) -> None:
+        """Insert sorted keys that are not present."""
+        firsts = self._firsts
         if not firsts:
             self.extend(new)
             return
@@ -93,8 +97,7 @@ class OrderedKeys(Generic[K]):
             number = max(0, bisect_right(firsts, new[start]) - 1)
             is_last = number + 1 == len(firsts)
             end = len(new) if is_last else bisect_left(new, firsts[number + 1], start)
-            chunk = sorted((*self._chunks[number], *new[start:end]))
-            _replace(self._chunks, firsts, number, chunk)
+            _replace(self._chunks, firsts, number, _merged(self._chunks[number], new[start:end]))
             start = end
 
     def remove(self, key: K) -> None:
@@ -161,6 +164,15 @@ class OrderedKeys(Generic[K]):
     def last(self) -> K:
         """Return the greatest key. The set must not be empty."""
         return self._chunks[-1][-1]
+
+    def ceiling(self, key: K) -> K | None:
+        """Return the smallest key that is not less than ``key``, or None."""
+        firsts = self._firsts
+        number = bisect_left(firsts, key)
+        if number and key <= self._chunks[number - 1][-1]:
+            chunk = self._chunks[number - 1]
+            return chunk[bisect_left(chunk, key)]
+        return firsts[number] if number < len(firsts) else None
 
     def rank(self, key: K) -> int:
         """Count the keys smaller than ``key``, in time linear in the number of chunks."""
@@ -274,6 +286,14 @@ def _replace(chunks: list[tuple[K, ...]], firsts: list[K], number: int, keys: Se
     firsts[number : number + 1] = [piece[0] for piece in pieces]
 
 
+def _merged(chunk: tuple[K, ...], keys: list[K]) -> list[K]:
+    """Merge sorted keys with a chunk. If they fit into one gap, that takes few comparisons."""
+    gap = bisect_left(chunk, keys[0])
+    if gap == len(chunk) or keys[-1] < chunk[gap]:
+        return [*chunk[:gap], *keys, *chunk[gap:]]
+    return sorted((*chunk, *keys))
+
+
 def _whole_chunks(
     chunks: list[tuple[K, ...]], number: int, keys: Sequence[K], start: int
 ) -> tuple[int, int]:
@@ -346,7 +366,7 @@ class FrozenMap(Generic[K, V]):
                 lost.append(key)
             elif former[key] is not None and key not in self._lost:
                 lost.append(key)
-        self._lost.add_all(lost)
+        self._lost.add_sorted(lost)
 
     def read(self) -> list[tuple[K, V]]:
         """Return the next ``READ_ITEMS`` or so (key, value) pairs of the view, or [] at the end."""

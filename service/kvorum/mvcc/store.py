@@ -12,13 +12,13 @@ from bisect import bisect_left
 from collections.abc import Callable, Iterable, Iterator, Sequence
 from heapq import merge
 from itertools import chain, filterfalse, islice, repeat
-from typing import Final
+from typing import Any, Final
 from zlib import crc32
 
 from kvorum.errors import Compacted, FutureRevision
 from kvorum.mvcc.commands import Put, PutOp
 from kvorum.mvcc.hashing import PRIME, combine, overwrite_digest, record_digest, record_digests
-from kvorum.mvcc.history import Boxed, History
+from kvorum.mvcc.history import History
 from kvorum.mvcc.keys import FrozenMap, OrderedKeys
 from kvorum.mvcc.thresholds import THRESHOLDS, Thresholds
 from kvorum.mvcc.types import (
@@ -407,7 +407,7 @@ class StoreReads:
                     event.key for event in later if event.record is None and event.key in keys
                 }
                 return iter(sorted(filterfalse(self.get, deleted), reverse=reverse))
-        return self._history.gone.between(keys.start, keys.end, reverse=reverse)
+        return self._history.tombstones.keys_in(keys, reverse=reverse)
 
     def _check(self, revision: int) -> None:
         """Raise Compacted or FutureRevision if ``revision`` cannot be read."""
@@ -522,6 +522,12 @@ def charge_of_put(put: Put | PutOp) -> int:
 ALL: Final = 1 << 63
 """The initial ``compactable_revision``: before the first batch, any revision may be compacted."""
 
+_Boxed = Any
+"""An ``int`` that stays one object in compiled code.
+
+mypyc allocates a new object of 32 bytes each time it stores an ``int`` in a record or an event.
+"""
+
 
 class Store(StoreReads):
     """The current record of every key, and the history since the last compaction.
@@ -536,7 +542,7 @@ class Store(StoreReads):
     def __init__(self, *, compacted_revision: int = 0) -> None:
         self._shards = [{} for _ in range(SHARDS)]
         self._keys = OrderedKeys()
-        self._history = History(SHARDS, compacted_revision=compacted_revision)
+        self._history = History(compacted_revision=compacted_revision)
         self._view: StoreView | None = None
         self.shadow: Shadow | None = None
         self._sum = 0
@@ -608,7 +614,7 @@ class Store(StoreReads):
         self.revision = first if together else self.revision + len(puts)
         shards, view, size_bytes = self._shards, self._view, self.size_bytes
         events, changes, new = [], [], []
-        revisions: Iterable[Boxed] = repeat(first) if together else range(first, self.revision + 1)
+        revisions: Iterable[_Boxed] = repeat(first) if together else range(first, self.revision + 1)
         for revision, put in zip(revisions, puts, strict=False):
             key, value, content_type = put.key, put.value, put.content_type
             crc = crc32(key)
@@ -681,9 +687,7 @@ class Store(StoreReads):
         self._sum -= sum(digests)
         self.size_bytes -= charge_of_all(keys, records)
         self._keys.remove_all(keys)
-        self._history.add_deletions(
-            keys, crcs, records, digests, revision=revision, time_ms=self.time_ms
-        )
+        self._history.add_deletions(keys, records, digests, revision=revision, time_ms=self.time_ms)
         return _keys_by_lease(keys, records)
 
     def _pop_records(self, keys: Sequence[bytes], crcs: list[int]) -> list[Record]:
@@ -706,7 +710,7 @@ class Store(StoreReads):
         yield
 
     def _set(
-        self, revision: Boxed, key: bytes, value: bytes, lease: str, content_type: str
+        self, revision: _Boxed, key: bytes, value: bytes, lease: str, content_type: str
     ) -> tuple[Event, int]:
         """Store a key's new record. Return the event and the change in the sum of record hashes."""
         crc = crc32(key)

@@ -127,7 +127,7 @@ def test_the_tombstones_of_a_large_revision_are_freed_by_several_batches() -> No
         run(machine)
     run(machine, DELETE_ALL)
     run(machine, revisions=0)
-    tombstones = machine._store._history.gone
+    tombstones = machine._store._history.tombstones
     assert len(tombstones) >= SWEEP_EVENTS
     while machine.store.needs_sweep:
         run(machine)

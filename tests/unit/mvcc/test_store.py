@@ -65,7 +65,8 @@ def test_garbage_collector_does_not_see_records(store: Store) -> None:
     assert not gc.is_tracked(store.get(b"1"))
     if sys.version_info < (3, 14):  # Later versions track every dict. A node freezes them.
         assert not any(gc.is_tracked(shard) for shard in store._shards)
-        assert not any(gc.is_tracked(deleted) for deleted in store._history._deletions._shards)
+    [[tombstone]] = store._history.tombstones._pairs._chunks
+    assert not gc.is_tracked(tombstone)
     assert not any(gc.is_tracked(event) for event in store.events(0, 1000))
     [whole, *_] = store._history._segments
     assert not gc.is_tracked(whole.entries)
@@ -363,13 +364,13 @@ def test_tombstones_are_dropped_with_their_events(store: Store) -> None:
     for number in range(100):
         store.put(b"%d" % number, b"1")
         store.delete(b"%d" % number)
-    assert len(store._history.gone) == 100
+    assert len(store._history.tombstones) == 100
     store.put(b"7", b"again")
-    assert len(store._history.gone) == 99
+    assert len(store._history.tombstones) == 99
     assert values(store, 15) == {b"7": b"1"}
     forgetting(store).compact(store.revision)
     forgetting(store).evict(0, 0, 0)
-    assert len(store._history.gone) == sum(map(len, store._history._deletions._shards)) == 0
+    assert len(store._history.tombstones) == 0
 
 
 def test_deleting_everything_gives_all_memory_back() -> None:
