@@ -173,7 +173,7 @@ class RecordingPeers:
         return taken
 
 
-SLICING = replace(OPTIONS, thresholds=Thresholds(delete_keys_max=1), long_slice_s=0)
+SLICING = replace(OPTIONS, thresholds=Thresholds(delete_keys_max=1, step_keys=2), long_slice_s=0)
 """Options with which deleting two keys takes many slices of one step."""
 
 
@@ -250,6 +250,12 @@ def introduced() -> StateMachine:
 
 def put_command(request_id: str, value: bytes = b"1") -> bytes:
     return encode_command(Put(request_id, b"k", value))
+
+
+def batch_of_keys(count: int) -> bytes:
+    """Encode a batch that creates ``count`` keys."""
+    puts = (Put(f"put {number}", b"%d" % number, b"1") for number in range(count))
+    return encode_batch(list(map(encode_command, puts)), STAMP)
 
 
 def batch(*request_ids: str) -> bytes:

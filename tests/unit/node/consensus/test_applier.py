@@ -12,6 +12,7 @@ from tests.support.node.fakes import (
     Bench,
     FakeClock,
     batch,
+    batch_of_keys,
     eid,
     entry,
     node_context,
@@ -61,7 +62,7 @@ async def test_a_large_delete_takes_many_calls_and_does_not_time_out() -> None:
     log.applied = log.commit = Index(2)  # as if the core had handed out both entries
     delete = encode_command(EtcdTxn("d", (), (DeleteOp(b"", b""),)))
     future = bench.submit("d", delete)
-    applier.apply([entry(1, 1, batch("a", "b")), entry(1, 2, encode_batch([delete], STAMP))])
+    applier.apply([entry(1, 1, batch_of_keys(20)), entry(1, 2, encode_batch([delete], STAMP))])
     calls = 0
     while applier.paused:
         assert (applier.applied, log.applied, future.done()) == (1, 1, False)
@@ -73,6 +74,6 @@ async def test_a_large_delete_takes_many_calls_and_does_not_time_out() -> None:
     assert calls > bench.options.request_timeout_s
     assert (applier.applied, future.result().changed) == (
         2,
-        len(bench.context.machine.events(2, 1)),
+        len(bench.context.machine.events(20, 1)),
     )
     assert bench.context.machine.key_count == 0

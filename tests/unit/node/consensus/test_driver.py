@@ -51,6 +51,7 @@ from tests.support.node.fakes import (
     THIRD,
     FakeClock,
     batch,
+    batch_of_keys,
     eid,
     entry,
     options,
@@ -219,7 +220,7 @@ async def test_a_stale_read_reports_the_age_of_a_partly_applied_entry() -> None:
     delete = encode_batch([encode_command(EtcdTxn("d", (), (DeleteOp(b"", b""),)))], STAMP)
     async with DriverBench(node_options=SLICING) as bench:
         await bench.follow()
-        await bench.deliver(append_from(OTHER, entry(1, 1, batch("a", "b")), term=1, commit=1))
+        await bench.deliver(append_from(OTHER, entry(1, 1, batch_of_keys(20)), term=1, commit=1))
         await bench.saved()
         await bench.deliver(append_from(OTHER, entry(1, 2, delete), term=1, prev=eid(1, 1)))
         await bench.saved()
