@@ -14,7 +14,7 @@ from kvorum.errors import Stopped
 from kvorum.mvcc.commands import DeleteOp, PutOp
 from kvorum.node.restrictions import Cause
 from kvorum.storage.inspection import Damage, read_log
-from kvorum.testing.memory_faults import flip_value, flipped
+from kvorum.testing.memory_faults import flip_entry, flip_value, flipped
 from kvorum.testing.sim_boot import SNAPSHOTS, WAL
 from kvorum.testing.sim_clock import LoopClock
 from kvorum.testing.sim_cluster import NODE_OPTIONS, ClusterOptions, SimulatedCluster
@@ -257,3 +257,22 @@ async def test_a_scrub_does_not_keep_the_values_of_a_large_delete(
         await voter.cluster.until(lambda: not lock.locked(), TIMEOUT_S, "a released state")
         assert "memory" not in completed, "the scrub has read the deleted values"
         await voter.cluster.until(lambda: "memory" in completed, TIMEOUT_S, "a new pass")
+
+
+@in_virtual_time
+async def test_a_damaged_entry_in_memory_is_not_reported_as_a_fork() -> None:
+    """Handshakes compare the checksum of the newest committed entry."""
+    options = ClusterOptions(nodes=3, node=replace(NODE_OPTIONS, scrub_interval_s=1.0))
+    cluster = SimulatedCluster(options, Random(1), Trace(LoopClock(asyncio.get_running_loop())))
+    with closing(cluster):
+        for machine in cluster.machines[:3]:
+            cluster.start(machine)
+        await cluster.until(lambda: cluster.leader, TIMEOUT_S, "a leader")
+        await cluster.leader.node.service.put("put", b"key", b"1")
+        await asyncio.sleep(10)  # The members' progress is recorded, and the log stops growing.
+        victim = next(node for node in cluster.running if node is not cluster.leader.node)
+        cluster.invariants.entry_damaged(victim.id, flip_entry(victim.core.state.log))
+        restrictions = victim.member.restrictions
+        await cluster.until(lambda: restrictions.reason, TIMEOUT_S, "detection")
+        await asyncio.sleep(20)
+        assert restrictions.causes == (Cause.MEMORY_DAMAGED,)

@@ -237,8 +237,12 @@ class Quarantine:
     # --- Evidence from handshakes ------------------------------------------------------
 
     def on_compared(self, peer: Reporter, comparison: Comparison) -> None:
-        """Act on the comparison of this node's history with a peer's."""
-        if not self._restrictions.has(Cause.LOG_DAMAGED):  # Its empty stand-in has no history.
+        """Act on the comparison of this node's history with a peer's.
+
+        A damaged log proves nothing: its empty stand-in has no history, and an entry that has
+        changed in memory would look like a fork. The node compares again after its restart.
+        """
+        if not self._restrictions.has(Cause.LOG_DAMAGED, Cause.MEMORY_DAMAGED):
             self.reports.add(peer, comparison)
             self._review()
 
