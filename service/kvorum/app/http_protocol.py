@@ -8,7 +8,7 @@ import asyncio
 import socket
 from collections.abc import Callable, Sequence, Sized
 from http import HTTPStatus
-from typing import Any, cast
+from typing import Any, ClassVar, cast
 
 from msgspec.structs import replace
 from uvicorn.protocols.http.flow_control import FlowControl
@@ -108,8 +108,8 @@ class HttpProtocol(DetailedErrorProtocol):
     - A request is cancelled when its client disconnects.
     """
 
-    REQUEST_TIMEOUT_S = 30.0
-    UNREAD_S = 60.0
+    REQUEST_TIMEOUT_S: ClassVar[float] = 30.0
+    UNREAD_S: ClassVar[float] = 60.0
 
     def __init__(
         self,
