@@ -18,8 +18,11 @@ CHECK_WIDTH = 90
 def verdicts(names: Sequence[str]) -> Iterator[Verdict]:
     """Hunt the mutants in parallel and yield their verdicts in order of completion."""
     with ProcessPoolExecutor(PROCESSES, initializer=_quiet) as pool:
-        for future in as_completed([pool.submit(hunt_named, name) for name in names]):
-            yield future.result()
+        try:
+            for future in as_completed([pool.submit(hunt_named, name) for name in names]):
+                yield future.result()
+        finally:  # Otherwise an error would appear only after all other hunts.
+            pool.shutdown(cancel_futures=True)
 
 
 def _quiet() -> None:
