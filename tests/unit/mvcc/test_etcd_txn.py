@@ -37,7 +37,7 @@ DELETE_ALL = EtcdTxn("all", (), (DeleteOp(b"k", b"l"),))
 
 @pytest.fixture
 def small_steps(monkeypatch: pytest.MonkeyPatch) -> None:
-    small = Thresholds(delete_keys_max=100, step_keys=70, expire_keys_max=50)
+    small = Thresholds(delete_keys_max=100, step_keys=55, expire_keys_max=50)
     monkeypatch.setattr("kvorum.mvcc.store.THRESHOLDS", small)
 
 
@@ -84,7 +84,7 @@ def test_readers_and_snapshots_never_see_part_of_a_large_revision(data: bytes) -
             assert machine.count(EVERYTHING) == machine.key_count == KEYS
             assert machine.get(b"k00000") == before[b"k00000"]
             assert machine.events(revision - 1, 1000)[-1].key == b"gone"
-    assert hidden >= KEYS // 70
+    assert hidden > KEYS // 70
     assert machine.revision == revision + 1
     assert machine.key_count <= 1
     assert len(machine.events(revision, 1)) >= KEYS
