@@ -248,7 +248,10 @@ async def test_a_scrub_does_not_keep_the_values_of_a_large_delete(
         for first in range(0, 2000, 500):
             puts = [PutOp(b"many/%04d" % number, b"1") for number in range(first, first + 500)]
             await service.write(f"fill {first}", (), puts)
-        await asyncio.sleep(5)  # The snapshots end.
+        taker = member.driver.taker
+        await voter.cluster.until(
+            lambda: not (taker._is_due() or lock.locked()), TIMEOUT_S, "the end of the snapshots"
+        )
         monkeypatch.setattr(member.context.metrics.scrub, "completed", completed.append)
         monkeypatch.setattr(scrub, "_end_step", lambda: 1.0)
         await voter.cluster.until(lock.locked, TIMEOUT_S, "a frozen state")
