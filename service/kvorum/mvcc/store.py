@@ -17,7 +17,14 @@ from zlib import crc32
 
 from kvorum.errors import Compacted, FutureRevision
 from kvorum.mvcc.commands import Put, PutOp
-from kvorum.mvcc.hashing import PRIME, combine, overwrite_digest, record_digest, record_digests
+from kvorum.mvcc.hashing import (
+    PRIME,
+    combine,
+    overwrite_digest,
+    record_digest,
+    record_digests,
+    records_digest,
+)
 from kvorum.mvcc.history import History
 from kvorum.mvcc.keys import FrozenMap, OrderedKeys
 from kvorum.mvcc.thresholds import THRESHOLDS, Thresholds
@@ -194,7 +201,7 @@ class StoreReads:
         return self._shards[crc32(key) & MASK].get(key)
 
     def _newest(self, key: bytes) -> Record | None:
-        """Return the record from which the history is searched. A shadow's ``get`` may differ."""
+        """Return a key's newest record, even if it belongs to a partly written revision."""
         return self._shards[crc32(key) & MASK].get(key)
 
     def get_at(self, key: bytes, revision: int) -> Record | None:
@@ -426,9 +433,9 @@ class StoreReads:
 class Shadow(StoreReads):
     """A store as it was before the revision that is being written in steps.
 
-    It copies only the sorted set of keys, which takes a few microseconds per thousand. It shares
-    the records and the history, in which it finds the records that the revision has replaced. The
-    history must not be compacted meanwhile.
+    It has its own copy of the sorted keys, and shares the store's records and history. If the new
+    revision has changed a key, its earlier record is read from the history. The history must not
+    be compacted while the shadow is in use.
     """
 
     __slots__ = ("_store",)
@@ -783,7 +790,7 @@ class Store(StoreReads):
         shards = self._shards
         for crc, key, record in zip(crcs, keys, records, strict=True):
             shards[crc & MASK][key] = record
-        self._sum += sum(record_digests(crcs, records))
+        self._sum += records_digest(crcs, records)
         self.size_bytes += charge_of_all(keys, records)
 
     def load_event(self, event: Event, time_ms: int) -> None:
