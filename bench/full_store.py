@@ -2,7 +2,7 @@
 
 A pause is the slowest put of a client that writes to the leader every 20 ms, during an operation
 and the work that follows it. ``large_operations.go`` runs the operations and checks their results.
-The systems are measured one after the other, because both together would not fit in memory.
+The systems are measured one at a time, because both together would not fit in memory.
 
 ``python -m bench.full_store`` measures only kvorum's deletes, to compare two builds.
 """

@@ -29,7 +29,7 @@ class MixedCluster(Release):
         for number in PODS:
             pods[number].environ["PYTHONPATH"] = str(released.path)
 
-    def begin_upgrade(self, upgraded: Collection[int], *, leader: int) -> None:
+    def start_upgrade(self, upgraded: Collection[int], *, leader: int) -> None:
         """Form a cluster of the release, write to it, upgrade some pods and choose the leader."""
         self.start(*PODS)
         self.pods.await_ready(PODS)

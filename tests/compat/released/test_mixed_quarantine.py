@@ -160,7 +160,7 @@ def assert_waits(mixed: MixedCluster, versions: Versions, *parts: str) -> str:
     after_0_7=(OLD_BESIDE_NEW, NEW_BESIDE_OLD),
 )
 def test_a_damaged_log_is_repaired(mixed: MixedCluster, versions: Versions) -> None:
-    mixed.begin_upgrade(versions.upgraded, leader=LEADER)
+    mixed.start_upgrade(versions.upgraded, leader=LEADER)
     segment, damaged = mixed.pods[VICTIM].wal.name, damage_log(mixed)
     assert_repaired(mixed)
     assert (archives(mixed)[0] / WAL / segment).read_bytes() == damaged
@@ -176,7 +176,7 @@ def test_a_new_leader_repairs_a_pod_of_0_6_once_that_is_upgraded(
     mixed: MixedCluster, versions: Versions, accident, cause: str
 ) -> None:
     """That release reports no cause, so the leader cannot know that the data is useless."""
-    mixed.begin_upgrade(versions.upgraded, leader=LEADER)
+    mixed.start_upgrade(versions.upgraded, leader=LEADER)
     accident(mixed)
     assert PROMISE not in assert_waits(mixed, versions, cause, OLDER_RELEASE)
     mixed.upgrade(VICTIM)
@@ -191,7 +191,7 @@ def test_a_new_leader_repairs_a_pod_of_0_6_once_that_is_upgraded(
     after_0_7=(OLD_BESIDE_NEW, NEW_UNDER_OLD, NEW_UNDER_NEW),
 )
 def test_an_old_image_is_repaired(mixed: MixedCluster, versions: Versions) -> None:
-    mixed.begin_upgrade(versions.upgraded, leader=LEADER)
+    mixed.start_upgrade(versions.upgraded, leader=LEADER)
     return_to_old_image(mixed)
     assert_repaired(mixed)
 
@@ -200,7 +200,7 @@ def test_an_old_image_is_repaired(mixed: MixedCluster, versions: Versions) -> No
 def test_an_upgraded_pod_on_an_old_image_waits_for_an_upgraded_peer(
     mixed: MixedCluster, versions: Versions
 ) -> None:
-    mixed.begin_upgrade(versions.upgraded, leader=LEADER)
+    mixed.start_upgrade(versions.upgraded, leader=LEADER)
     return_to_old_image(mixed)
     assert_waits(mixed, versions, "old or cloned copy")
     mixed.upgrade(THIRD)
@@ -215,7 +215,7 @@ def test_an_upgraded_pod_on_an_old_image_waits_for_an_upgraded_peer(
     after_0_7=(NEW_BESIDE_OLD, OLD_BESIDE_NEW),
 )
 def test_a_pod_waits_for_its_directory(mixed: MixedCluster, versions: Versions) -> None:
-    mixed.begin_upgrade(versions.upgraded, leader=LEADER)
+    mixed.start_upgrade(versions.upgraded, leader=LEADER)
     mixed.pods.data(VICTIM).rename(mixed.directory / "away")
     assert PROMISE not in assert_waits(mixed, versions, "data directory")
     (mixed.directory / "away").rename(mixed.pods.data(VICTIM))
@@ -231,7 +231,7 @@ def test_a_pod_whose_state_differs_waits_for_an_operator(
     mixed: MixedCluster, versions: Versions
 ) -> None:
     mixed.settings["STATE_CHECK_INTERVAL_S"] = "1"
-    mixed.begin_upgrade(versions.upgraded, leader=LEADER)
+    mixed.start_upgrade(versions.upgraded, leader=LEADER)
     change_state(mixed)
     await_state_check(mixed)
     assert PROMISE not in assert_waits(mixed, versions, "differ")
@@ -245,7 +245,7 @@ def test_an_old_leader_still_repairs_an_old_pod_whose_state_differs(
     mixed: MixedCluster, versions: Versions
 ) -> None:
     mixed.settings["STATE_CHECK_INTERVAL_S"] = "1"
-    mixed.begin_upgrade(versions.upgraded, leader=LEADER)
+    mixed.start_upgrade(versions.upgraded, leader=LEADER)
     change_state(mixed)
     await_state_check(mixed)
     assert_repaired(mixed)

@@ -90,7 +90,7 @@ def test_only_a_token_of_this_cluster_restores_it(
     mixed: MixedCluster, upgraded: tuple[int, ...], leader: int
 ) -> None:
     """The token comes from an old pod, and each request follows one that has failed."""
-    mixed.begin_upgrade(upgraded, leader=leader)
+    mixed.start_upgrade(upgraded, leader=leader)
     backup, token = Backup(mixed), mixed.token(min(set(PODS) - set(upgraded)))
     own, now_s = ReplaceToken.parse(token), time.time()
     assert own is not None
@@ -113,7 +113,7 @@ def test_only_a_token_of_this_cluster_restores_it(
 @pytest.mark.long
 @each_release
 def test_a_bare_cluster_id_still_names_the_cluster(mixed: MixedCluster) -> None:
-    mixed.begin_upgrade((2,), leader=2)
+    mixed.start_upgrade((2,), leader=2)
     backup, cluster_id = Backup(mixed), mixed.status(0)["clusterId"]
     backup.assert_rejected(f"1@{OTHER}/a", f"but this is cluster {cluster_id}")
     assert "do not expire" in backup.assert_restored(f"2@{cluster_id}/a")
@@ -122,7 +122,7 @@ def test_a_bare_cluster_id_still_names_the_cluster(mixed: MixedCluster) -> None:
 @pytest.mark.long
 @each_release
 def test_without_an_upgraded_pod_the_job_names_a_value_that_works(mixed: MixedCluster) -> None:
-    mixed.begin_upgrade((), leader=0)
+    mixed.start_upgrade((), leader=0)
     backup = Backup(mixed)
     output = backup.assert_rejected(f"1@{mixed.token(0)}/a", "no node reports the cluster's UID")
     advised = output.partition("restore.replaces=")[2].partition(";")[0]
@@ -134,7 +134,7 @@ def test_without_an_upgraded_pod_the_job_names_a_value_that_works(mixed: MixedCl
 def test_a_pod_that_is_upgraded_after_the_commit_point_uses_its_staged_data(
     mixed: MixedCluster,
 ) -> None:
-    mixed.begin_upgrade((2,), leader=0)
+    mixed.start_upgrade((2,), leader=0)
     backup, switch = Backup(mixed), job._Agents.switch
 
     def switch_and_upgrade(agents: job._Agents, node: str, cluster_id: str) -> None:
@@ -150,7 +150,7 @@ def test_a_pod_that_is_upgraded_after_the_commit_point_uses_its_staged_data(
 @each_release
 def test_the_job_of_the_release_fails_without_changing_data(mixed: MixedCluster) -> None:
     """It stages data on the old pods, and the upgraded one does not accept it."""
-    mixed.begin_upgrade((2,), leader=0)
+    mixed.start_upgrade((2,), leader=0)
     backup = Backup(mixed)
     words = (*mixed.place("1/a"), "--from", backup.file, "--attempt", "1", "--timeout", "10s")
     own = {"DATA_DIR": str(mixed.directory), "PYTHONPATH": str(mixed.released.path)}
