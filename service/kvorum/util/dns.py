@@ -24,7 +24,6 @@ extra lookup or log line. This module imports no asyncio, which would slow the s
 see :mod:`kvorum.util.dns_async`.
 """
 
-import _thread
 import encodings.idna  # noqa: F401  # a lazy import could be interrupted by a fork
 import socket
 import threading
@@ -36,6 +35,8 @@ from logging import Logger
 from math import inf
 from time import monotonic
 from typing import Any, Generic, NamedTuple, Protocol, TypeVar
+
+from kvorum.util.threads import start_thread
 
 SLOW_S = 0.25
 """How long a caller waits for a lookup before it tries the remembered addresses."""
@@ -187,7 +188,7 @@ class BaseResolver(ABC, Generic[E]):
     def _start_thread(self, work: Callable[[Callable[..., Any]], None]) -> None:
         """Call ``work`` with the blocking ``getaddrinfo``, on a thread that does not delay exit."""
         try:
-            _thread.start_new_thread(work, (socket.getaddrinfo,))
+            start_thread(partial(work, socket.getaddrinfo))
         except RuntimeError:  # The interpreter is exiting, or the process is at its thread limit.
             work(socket.getaddrinfo)
 

@@ -14,7 +14,6 @@ Threads are never preempted, so it cannot expose data races. A thread must not w
 ``threading.Lock`` that another one needs; pytest-timeout reports that as a hang.
 """
 
-import _thread
 import math
 import queue
 import select
@@ -34,6 +33,8 @@ from typing import Any
 import pytest
 
 from kvorum.client import leasing
+from kvorum.util import dns
+from kvorum.util.threads import start_thread
 
 _LIMIT_S = 120.0
 """The virtual time after which a test fails, as it would through pytest-timeout in real time."""
@@ -185,7 +186,6 @@ class _ConditionLock:
 
 def _patch_threads(clock: VirtualClock, patch: pytest.MonkeyPatch) -> None:
     real_start, real_join = threading.Thread.start, threading.Thread.join
-    real_start_new_thread = _thread.start_new_thread
     running: set[threading.Thread] = set()
 
     def start(thread: threading.Thread) -> None:
@@ -209,12 +209,9 @@ def _patch_threads(clock: VirtualClock, patch: pytest.MonkeyPatch) -> None:
         if clock.wait(lambda: thread not in running, timeout):
             real_join(thread, timeout)
 
-    def start_new_thread(work: Callable[..., object], arguments: tuple[object, ...]) -> int:
-        return real_start_new_thread(clock.scheduled(work), arguments)
-
     patch.setattr(threading.Thread, "start", start)
     patch.setattr(threading.Thread, "join", join)
-    patch.setattr(_thread, "start_new_thread", start_new_thread)
+    patch.setattr(dns, "start_thread", lambda work: start_thread(clock.scheduled(work)))
     patch.setattr(threading, "_allocate_lock", partial(_ConditionLock, clock))
     patch.setattr(queue, "SimpleQueue", queue.Queue)  # Executors use it, and it blocks in C.
 

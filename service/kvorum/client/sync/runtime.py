@@ -14,7 +14,6 @@ therefore starts none, and the recipes start in uWSGI's own hook.
 The interface mirrors ``aio.runtime``, because the generated modules use both.
 """
 
-import _thread
 import atexit
 import logging
 import os
@@ -28,6 +27,7 @@ from typing import Any
 
 from kvorum.client.leasing import lease_clock
 from kvorum.client.recipes import current_worker
+from kvorum.util.threads import start_thread
 
 _RESUME_DELAY_S = 0.1
 _PATCH_WAIT_S = 2.0
@@ -155,7 +155,7 @@ class _Resumption:
     def start(self) -> None:
         if "gevent.monkey" in sys.modules:
             import_module("gevent.events").subscribers.append(self._on_gevent_event)
-        _thread.start_new_thread(self._run, ())  # threading would lose track of it in the patch.
+        start_thread(self._run)  # threading would lose track of it in the patch.
 
     def _on_gevent_event(self, event: object) -> None:
         if type(event).__name__ == "GeventWillPatchAllEvent":
