@@ -2,16 +2,17 @@
 
 import _thread
 from collections.abc import Callable
-from functools import partial
 from typing import Any
 
 _START_TIMEOUT_S = 1.0
 """Ends the wait in a child that a signal handler forks meanwhile, since it lacks the new thread."""
 
 
-def start_thread(
-    work: Callable[[], object], primitive: Callable[[str], Any] = partial(getattr, _thread)
-) -> None:
+def _current(name: str) -> Any:
+    return getattr(_thread, name)
+
+
+def start_thread(work: Callable[[], object], primitive: Callable[[str], Any] = _current) -> None:
     """Run ``work`` on a new thread, and return once the thread is running.
 
     Python before 3.11.6 aborts if a thread first runs while the interpreter exits (gh-108987).
