@@ -38,6 +38,7 @@ SAMPLE = {
     "damage_log:bc image_before_scale_up:a": Outcome.NO_COPY_LEFT,
     "old_image:abc": Outcome.NO_COPY_LEFT,
     "crash:a old_image:bc compact:abc restart:bc": Outcome.EVIDENCE_COMPACTED,
+    "damage_memory:a old_image:b damage_memory:b": Outcome.OPERATOR,
 }
 NO_SUSPECT_LEADS = {"delete:abc restart:ab": 0.3, "image_before_scale_up:a": 0.75}
 """Sequences in which peers must keep empty or outdated nodes from leading, and how late they call.

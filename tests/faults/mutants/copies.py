@@ -29,7 +29,6 @@ COPIES = (
         "lost-directory-repaired",
         "a node whose data directory is unavailable requests a repair, and loses its vote",
         Edit(decisions, "_operator_advice", "if Cause.DIRECTORY_LOST in causes:", "if False:"),
-        Edit(decisions, "_operator_advice", "if REPAIRABLE.isdisjoint(causes):", "if False:"),
         Edit(decisions, "plan_repair", "is_confirmed or", "True or"),
         Edit(processes, "asks_for_repair", " and reply.quarantine_cause in REPAIRABLE", ""),
     ),

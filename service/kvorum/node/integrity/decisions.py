@@ -228,8 +228,12 @@ def plan_repair(causes: Collection[Cause], *, is_confirmed: bool, blocked_by: st
 
 
 def _operator_advice(causes: Collection[Cause]) -> str:
-    """Say what to do with a node whose data is not useless, or return ""."""
-    if Cause.FORK_SUSPECTED in causes:
+    """Say what to do with a node whose data is not known to be useless, or return "".
+
+    A node with damaged memory compares no histories, so only a restart can settle its other causes.
+    """
+    needs_restart = Cause.MEMORY_DAMAGED in causes
+    if Cause.FORK_SUSPECTED in causes and not needs_restart:
         return "It resumes when that report is withdrawn, or a majority accepts it"
     if Cause.DIRECTORY_LOST in causes:
         return _advice_without_directory(causes)
@@ -239,7 +243,7 @@ def _operator_advice(causes: Collection[Cause]) -> str:
             f"its data directory and look for such writes there. If the other voters serve, then "
             f"{_REPLACE}"
         )
-    if REPAIRABLE.isdisjoint(causes):
+    if needs_restart:
         return "Restart it, so that it loads its data from disk, and test the machine's memory"
     return ""
 

@@ -101,13 +101,20 @@ QUARANTINES = [cause for cause in Cause if not ALLOWED[cause].vote]
 
 @pytest.mark.parametrize("causes", [*combinations(QUARANTINES, 1), *combinations(QUARANTINES, 2)])
 def test_only_useless_data_is_repaired(causes):
-    is_useless = set(causes) - {Cause.MEMORY_DAMAGED} in (
+    is_useless = set(causes) in (
         {Cause.LOG_DAMAGED},
         {Cause.OUTDATED},
         {Cause.LOG_DAMAGED, Cause.OUTDATED},
     )
     assert plan_repair(causes, is_confirmed=True, blocked_by="").wants_repair == is_useless
     assert not plan_repair(causes, is_confirmed=True, blocked_by="a limit").wants_repair
+
+
+@pytest.mark.parametrize("other", [Cause.OUTDATED, Cause.FORK_SUSPECTED])
+@pytest.mark.parametrize("blocked_by", ["", "a limit"])
+def test_damaged_memory_needs_a_restart_before_peers_can_settle_another_cause(other, blocked_by):
+    plan = plan_repair([other, Cause.MEMORY_DAMAGED], is_confirmed=False, blocked_by=blocked_by)
+    assert plan.advice.startswith("Restart it")
 
 
 def test_an_old_copy_is_repaired_only_once_that_is_confirmed():
