@@ -7,7 +7,7 @@ import signal
 from collections.abc import Sequence
 from pathlib import Path
 
-from tests.deploy.pods.sandbox import Box, Security, enter_command, start_command
+from tests.deploy.pods.sandbox import Box, enter_command, start_command
 from tests.faults.chaos.waiting import eventually
 
 
@@ -17,9 +17,9 @@ class Container:
     ``pid`` is the host PID of the container's PID 1.
     """
 
-    def __init__(self, process: asyncio.subprocess.Process, security: Security) -> None:
+    def __init__(self, process: asyncio.subprocess.Process, box: Box) -> None:
         self._process = process
-        self._security = security
+        self._box = box
         self.pid = 0
 
     @classmethod
@@ -31,7 +31,7 @@ class Container:
             process = await asyncio.create_subprocess_exec(
                 *command, stdin=asyncio.subprocess.DEVNULL, stdout=output, stderr=output
             )
-        container = cls(process, box.security)
+        container = cls(process, box)
         await eventually(f"{box.hostname} has a first process", container._found)
         await eventually(f"{box.hostname} has its own root", container._is_set_up)
         return container
@@ -47,7 +47,7 @@ class Container:
 
         A command that enters the container earlier can be left in the host's detached root.
         """
-        return _user(self.pid) == self._security.user or not self.is_running
+        return _user(self.pid) == self._box.security.user or not self.is_running
 
     @property
     def is_running(self) -> bool:
@@ -74,8 +74,7 @@ class Container:
 
     async def told(self, command: Sequence[str]) -> tuple[int, str]:
         """Run a command like `kubectl exec` and return its exit code and output."""
-        given = ["env", "-i", *_environment(self.pid)]
-        words = enter_command(self.pid, [*given, *command], self._security)
+        words = enter_command(self._box, self.pid, command)
         process = await asyncio.create_subprocess_exec(
             *words,
             stdin=asyncio.subprocess.DEVNULL,
@@ -90,10 +89,6 @@ class Container:
             raise
         assert process.returncode is not None, "it has ended"
         return process.returncode, output.decode()
-
-
-def _environment(pid: int) -> list[str]:
-    return Path(f"/proc/{pid}/environ").read_text().rstrip("\0").split("\0")
 
 
 def _user(pid: int) -> int | None:

@@ -76,10 +76,10 @@ def start_command(box: Box, workplace: Path) -> list[str]:
     ]
 
 
-def enter_command(pid: int, command: Sequence[str], security: Security) -> list[str]:
+def enter_command(box: Box, pid: int, command: Sequence[str]) -> list[str]:
     """Wrap ``command`` to run in the container whose init is ``pid``, like `kubectl exec`."""
     spaces = ("--mount", "--pid", "--net", "--uts", "--ipc", "--root", "--wd")
-    return ["nsenter", "--target", str(pid), *spaces, *_privileges(security), *command]
+    return ["nsenter", "--target", str(pid), *spaces, *_as_program(box, command)]
 
 
 def _script(box: Box, root: Path, etc: Path) -> Iterator[str]:
@@ -95,9 +95,13 @@ def _script(box: Box, root: Path, etc: Path) -> Iterator[str]:
     yield f"cd {_q(root)} && pivot_root . .old && cd / && umount -l /.old && rmdir /.old"
     if box.security.read_only_root:
         yield "mount -o remount,bind,ro /"
-    # The program must see only the variables that Kubernetes sets, and none of the host's.
+    yield shlex.join(["exec", *_as_program(box, box.command)])
+
+
+def _as_program(box: Box, command: Sequence[str]) -> list[str]:
+    """Wrap ``command`` to run as the container's user, with only the container's variables."""
     given = [f"{name}={value}" for name, value in box.environment.items()]
-    yield shlex.join(["exec", "env", "-i", *given, *_privileges(box.security), *box.command])
+    return ["env", "-i", *given, *_privileges(box.security), *command]
 
 
 def _system(root: Path) -> Iterator[str]:
