@@ -45,6 +45,7 @@ from kvorum.app.repair import (
     why_disk_blocks_repair,
 )
 from kvorum.app.security import (
+    AdminSocketNeed,
     NodeTls,
     serve_admin_socket,
     set_up_users,
@@ -503,10 +504,9 @@ class _Process:
             yield "systemd", notify_systemd(address, lambda: web.started, node.service.is_ready)
         yield "loop lag", self._metrics.loop_lag.run()
         protocol = partial(web.protocol, is_admin_socket=True)
-        admin = serve_admin_socket(
-            settings.data_dir, protocol, lambda: requires_certificate or auth.has_users
-        )
-        yield "admin socket", admin
+        need = AdminSocketNeed(auth, requires_certificate=requires_certificate)
+        node.member.driver.applier.add_listeners(need)
+        yield "admin socket", serve_admin_socket(settings.data_dir, protocol, need.event)
         if settings.auth_setup_dir is not None:
             yield "auth set-up", set_up_users(auth, partial(read_users, settings.auth_setup_dir))
         if self._oidc is not None:

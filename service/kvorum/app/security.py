@@ -34,6 +34,7 @@ from kvorum.net.tls.connection import Gate, Handshakes, Rules
 from kvorum.node.auth.admin import NewUser
 from kvorum.node.auth.security import PASSWORD_CHARACTERS_MIN
 from kvorum.node.authenticator import Authenticator
+from kvorum.raft.types import Index
 from kvorum.schemas.health_issues import ANONYMOUS_ACCESS
 from kvorum.settings import Settings
 from kvorum.settings.credentials import (
@@ -240,15 +241,32 @@ def _log_set_up(auth: Authenticator, users: Sequence[NewUser]) -> None:
 
 # --- Admin socket ---------------------------------------------------------------------------------
 
-_ADMIN_SOCKET_POLL_S = 0.5
+
+class AdminSocketNeed:
+    """An apply listener that sets ``event`` once there are users, or certificates are required.
+
+    Polling would let a restarted node report that it is ready before its socket exists.
+    """
+
+    def __init__(self, auth: Authenticator, *, requires_certificate: bool) -> None:
+        self._auth = auth
+        self.event = asyncio.Event()
+        if requires_certificate or auth.has_users:
+            self.event.set()
+
+    def applied(self, _index: Index, _size_bytes: int, /) -> None:
+        if self._auth.has_users:
+            self.event.set()
+
+    def restored(self) -> None:
+        self.applied(Index(0), 0)
 
 
 async def serve_admin_socket(
-    directory: Path, protocol: Callable[[], asyncio.Protocol], is_needed: Callable[[], bool]
+    directory: Path, protocol: Callable[[], asyncio.Protocol], is_needed: asyncio.Event
 ) -> None:
-    """Serve the admin socket once ``is_needed`` returns true. Warn if it cannot be created."""
-    while not is_needed():  # noqa: ASYNC110 - changes once in a cluster's lifetime
-        await asyncio.sleep(_ADMIN_SOCKET_POLL_S)
+    """Serve the admin socket once ``is_needed`` is set. Warn if it cannot be created."""
+    await is_needed.wait()
     path = directory / ADMIN_SOCKET
     try:
         listening = _bind(path)

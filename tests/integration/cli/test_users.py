@@ -346,9 +346,21 @@ def test_the_admin_socket_works_when_tls_is_required(node: NodeProcess, tmp_path
     node.start(AUTH_SETUP_DIR=str(users), **files)
     owner = CommandLine(f"https://{node.environ['REST_ADDRESS']}")
     owner.environ |= {"DATA_DIR": node.environ["DATA_DIR"], "KVORUM_CACERT": str(authority.ca)}
-    eventually("the socket is there", (Path(node.environ["DATA_DIR"]) / "kvorum.sock").exists)
     assert "Node-1" in owner("status", "--once").out
     owner("user", "passwd", "root", stdin=b"a wholly new password")
+
+
+def test_the_admin_socket_exists_as_soon_as_the_node_is_ready(
+    node: NodeProcess, tmp_path: Path
+) -> None:
+    """The users come from the set-up directory at first, and from the log after a restart."""
+    users = tmp_path / "users"
+    users.mkdir()
+    secret(users, "root", ROOT)
+    for _ in range(2):
+        node.start(AUTH_SETUP_DIR=str(users))
+        assert (Path(node.environ["DATA_DIR"]) / "kvorum.sock").is_socket()
+        node.stop()
 
 
 def test_the_admin_socket_works_with_a_long_data_directory_path(
@@ -359,7 +371,6 @@ def test_the_admin_socket_works_with_a_long_data_directory_path(
     secret(users, "root", ROOT)
     node.environ["DATA_DIR"] = str(tmp_path / ("x" * 100))
     node.start(AUTH_SETUP_DIR=str(users))
-    eventually("the socket is there", (Path(node.environ["DATA_DIR"]) / "kvorum.sock").exists)
     owner = command_line(node, DATA_DIR=node.environ["DATA_DIR"])
     owner("user", "passwd", "root", stdin=b"a wholly new password")
 
