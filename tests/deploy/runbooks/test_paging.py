@@ -181,7 +181,7 @@ def test_a_disk_stalls(site: Site) -> None:
         disk.make(delay_s=3600)
         leader("kvorum put stalls a-disk")
         eventually("the stall is noticed", lambda: not stalling.node.is_ready())
-        assert f"ISSUE {stalling.name}" in leader("kvorum status", codes=(4,))
+        assert f"the disk of {stalling.name} is stalled" in leader("kvorum status", codes=(4,))
         check(stalling, "slow-disk", "sync")  # Only the node's own syncs are stalled.
         disk.make()
         leader(runbook("slow-disk").command("kvorum transfer"))
