@@ -43,7 +43,8 @@ class Compose:
 def compose(tmp_path: Path) -> Iterator[Compose]:
     assert shutil.which("docker-compose"), "this test needs docker-compose 2 or newer on the PATH"
     socket = tmp_path / "podman.sock"
-    with subprocess.Popen(["podman", "system", "service", "--time=0", f"unix://{socket}"]) as api:
+    service = ["podman", "system", "service", "--time=0", f"unix://{socket}"]
+    with subprocess.Popen(service, process_group=0) as api:  # The cleanup needs it after Ctrl-C.
         compose = Compose(socket)
         try:
             eventually("Podman listens", socket.exists)
