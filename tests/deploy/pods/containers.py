@@ -5,6 +5,7 @@ import os
 import shutil
 import signal
 from collections.abc import Sequence
+from contextlib import suppress
 from pathlib import Path
 
 from tests.deploy.pods.sandbox import Box, enter_command, start_command
@@ -56,7 +57,8 @@ class Container:
     def send(self, number: signal.Signals) -> None:
         """Send a signal to the container's PID 1, which forwards it if it is an init."""
         if self.is_running:
-            os.kill(self.pid, number)
+            with suppress(ProcessLookupError):  # It exits before `unshare` does.
+                os.kill(self.pid, number)
 
     def send_to_program(self, number: signal.Signals) -> None:
         """Send a signal to the children of the container's init process."""
@@ -83,8 +85,9 @@ class Container:
         )
         try:
             output, _ = await process.communicate()
-        except asyncio.CancelledError:  # The caller timed out.
-            process.kill()
+        except asyncio.CancelledError:  # The caller timed out, or the container has ended.
+            with suppress(ProcessLookupError):  # It would replace the cancellation.
+                process.kill()
             await process.wait()
             raise
         assert process.returncode is not None, "it has ended"
