@@ -29,6 +29,8 @@ HASTY: Values = {
     },
 }
 """Chart values with shorter delays for tests."""
+_ROLLOUT_S = 300.0
+"""Helm's default timeout. With the chart's own delays, five pods take about 100 s."""
 
 
 class Row(Struct, frozen=True):
@@ -63,12 +65,12 @@ class Stage:
     async def upgrade(self, *, wait: bool = True, **values: object) -> None:
         """Upgrade the release with changed values, and remember them if the upgrade succeeds."""
         wanted = {**self.values, **values}
-        await self.release.upgrade(wanted, within_s=120.0, wait=wait)
+        await self.release.upgrade(wanted, within_s=_ROLLOUT_S, wait=wait)
         self.values = wanted
 
     async def roll_back(self) -> None:
         """Roll back to the values of the last completed upgrade."""
-        await self.release.upgrade(self.values, within_s=120.0, event="rollback")
+        await self.release.upgrade(self.values, within_s=_ROLLOUT_S, event="rollback")
 
     async def let_write(self) -> None:
         """Start the writers and wait for their first writes."""
