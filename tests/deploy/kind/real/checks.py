@@ -308,7 +308,8 @@ def late_restore(image):
         assert not get("jobs", "--selector=kvorum/hook=await-restore")["items"]
     wait_for("the restore Job", are_restore_jobs_done)
     error = helm_error("upgrade", "kvorum", CHART, *VALUES, TIMEOUT)
-    assert "No data was changed" in error, error
+    # Each kubelet updates the request in its own time, and a pod with the old one reports nothing.
+    assert "No data was changed" in error or "It is unknown whether the data" in error, error
     assert wait_until_healthy()["clusterId"] in restore["replaces"]
     yield f"the restore ran neither after the timeout nor in the next upgrade; {shop.verify()}"
 
