@@ -80,7 +80,6 @@ class Release:
         self.deployed: Rendering | None = None
         self.values: list[Values] = []  # all that were ever used
         self.current = Values()
-        self.delivered_s: dict[str, float] = {}  # when each request was first applied
         self.done: set[str] = set()
         self.introductions = 0
         self.troubles = 0
@@ -189,7 +188,6 @@ class Release:
                 world.config_maps[resource.name] = dict(resource.data)
             elif resource.name not in world.jobs:
                 world.start_job(resource)
-        self.delivered_s.setdefault(rendering.request, world.now_s)
         if self._trouble is not Trouble.TIMEOUT_UNSEEN:
             world.tick()
         if self._trouble in (Trouble.TIMEOUT_UNSEEN, Trouble.TIMEOUT_SEEN):
@@ -299,7 +297,7 @@ class Release:
         if not was_seen:
             rule = "a later operation ran an unseen request without a token"
             return None if RestoreRequest(commit.request).token else _Broken(rule, is_limit=True)
-        age_s = self.world.now_s - self.delivered_s[commit.request]
+        age_s = self.world.now_s - self.world.seen[commit.request]
         if self.setup.tool is Tool.ARGO and age_s <= 2 * CLAIM_WITHIN_S:
             rule = "a sync took over the request of one that was terminated just before"
             return _Broken(rule, is_limit=True)

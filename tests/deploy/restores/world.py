@@ -188,7 +188,7 @@ class World:
         self.jobs: dict[str, Job] = {}
         self.started_jobs = 0
         self.is_backup_readable = True
-        self.seen: set[str] = set()  # the requests that any node has read
+        self.seen: dict[str, float] = {}  # when a node first read each request
         self.forgotten: set[str] = set()  # those that were seen before all volumes were lost
         self.commits: list[Commit] = []  # since they were last judged
         self.faults: list[str] = []
@@ -240,7 +240,7 @@ class World:
         if was_up:
             self.start_pod(voter)
         if not self.has_data:
-            self.forgotten |= self.seen
+            self.forgotten.update(self.seen)
 
     def tick(self, seconds: float = SETTLE_S) -> None:
         """Let time pass. The nodes read their request, restart, and talk to each other."""
@@ -256,7 +256,7 @@ class World:
                 pod.participant.recover(pod.saved, pod.cluster_id)
                 pod.is_restarting = False
             pod.participant.see(request, desired.get("restore-operation", ""), self.now_s)
-            self.seen.add(desired["restore"])
+            self.seen.setdefault(desired["restore"], self.now_s)
         if request is None and len(running) == len(VOTERS) and not self.has_data:
             self._form()
         serving = self.serving
