@@ -128,16 +128,12 @@ def renewed_lease(client: Client) -> Iterator[str]:
 @pytest.mark.long
 @pytest.mark.timeout(900)
 def test_leases_and_locks_survive_the_deletion_of_a_full_store(tmp_path: Path) -> None:
-    """The store has the default quota of 2 GiB. Each node serves one client's renewals.
-
-    Leases gain at most one request timeout, which must cover the delete on a busy machine too.
-    """
-    settings = SETTINGS | {"REQUEST_TIMEOUT_MS": "120000"}
-    with LocalCluster(tmp_path, 3, **settings) as cluster, ExitStack() as stack:
+    """The store has the default quota of 2 GiB. Each node serves one client's renewals."""
+    with LocalCluster(tmp_path, 3, **SETTINGS) as cluster, ExitStack() as stack:
         channel = stack.enter_context(grpc.insecure_channel(start(cluster)))
         holders = []
         for number, node in enumerate(cluster.nodes):
-            client = stack.enter_context(Client(node.url, timeout_s=120))
+            client = stack.enter_context(Client(node.url))
             lease = stack.enter_context(renewed_lease(client))
             client.put(f"alive/{number}", "yes", lease=lease)
             lock = stack.enter_context(client.lock(f"job/{number}", lease=lease))
