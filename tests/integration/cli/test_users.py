@@ -334,16 +334,21 @@ def test_a_new_cluster_can_start_with_authentication_enabled(
     assert copy.json["users"] == 0
 
 
-def test_the_admin_socket_works_when_tls_is_required(node: NodeProcess, tmp_path: Path) -> None:
-    """Under `kubectl exec` in a secured cluster, the pod's variables point to the TLS port."""
-    users = tmp_path / "users"
+def root_setup_dir(parent: Path) -> str:
+    """Create an ``AUTH_SETUP_DIR`` whose only user is root."""
+    users = parent / "users"
     users.mkdir()
     secret(users, "root", ROOT)
+    return str(users)
+
+
+def test_the_admin_socket_works_when_tls_is_required(node: NodeProcess, tmp_path: Path) -> None:
+    """Under `kubectl exec` in a secured cluster, the pod's variables point to the TLS port."""
     authority = Authority(tmp_path)
     pair = authority.node()
     node.tls = ssl.create_default_context(cafile=authority.ca)
     files = {"TLS_CERT_FILE": str(pair.certificate), "TLS_KEY_FILE": str(pair.key)}
-    node.start(AUTH_SETUP_DIR=str(users), **files)
+    node.start(AUTH_SETUP_DIR=root_setup_dir(tmp_path), **files)
     owner = CommandLine(f"https://{node.environ['REST_ADDRESS']}")
     owner.environ |= {"DATA_DIR": node.environ["DATA_DIR"], "KVORUM_CACERT": str(authority.ca)}
     assert "Node-1" in owner("status", "--once").out
@@ -354,11 +359,9 @@ def test_the_admin_socket_exists_as_soon_as_the_node_is_ready(
     node: NodeProcess, tmp_path: Path
 ) -> None:
     """The users come from the set-up directory at first, and from the log after a restart."""
-    users = tmp_path / "users"
-    users.mkdir()
-    secret(users, "root", ROOT)
+    users = root_setup_dir(tmp_path)
     for _ in range(2):
-        node.start(AUTH_SETUP_DIR=str(users))
+        node.start(AUTH_SETUP_DIR=users)
         assert (Path(node.environ["DATA_DIR"]) / "kvorum.sock").is_socket()
         node.stop()
 
@@ -366,11 +369,8 @@ def test_the_admin_socket_exists_as_soon_as_the_node_is_ready(
 def test_the_admin_socket_works_with_a_long_data_directory_path(
     node: NodeProcess, tmp_path: Path
 ) -> None:
-    users = tmp_path / "users"
-    users.mkdir()
-    secret(users, "root", ROOT)
     node.environ["DATA_DIR"] = str(tmp_path / ("x" * 100))
-    node.start(AUTH_SETUP_DIR=str(users))
+    node.start(AUTH_SETUP_DIR=root_setup_dir(tmp_path))
     owner = command_line(node, DATA_DIR=node.environ["DATA_DIR"])
     owner("user", "passwd", "root", stdin=b"a wholly new password")
 
