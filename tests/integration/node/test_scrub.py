@@ -277,5 +277,5 @@ async def test_a_damaged_entry_in_memory_is_not_reported_as_a_fork() -> None:
         cluster.invariants.entry_damaged(victim.id, flip_entry(victim.core.state.log))
         restrictions = victim.member.restrictions
         await cluster.until(lambda: restrictions.reason, TIMEOUT_S, "detection")
-        await asyncio.sleep(20)
+        await asyncio.sleep(20)  # Virtual time for the handshakes that must not report a fork.
         assert restrictions.causes == (Cause.MEMORY_DAMAGED,)
