@@ -12,6 +12,7 @@ from hypothesis import HealthCheck, settings
 
 from kvorum.cli import arguments
 from tests.support.compiled import skip_if_compiled
+from tests.support.net.late_accepts import close_late_accepts
 from tools.run_tests import TIERS, files_of, possible_tiers, tier_of
 
 # Hypothesis generates the same examples in every run; `--hypothesis-profile=random` tries new
@@ -33,6 +34,8 @@ if signal.getsignal(signal.SIGHUP) == signal.SIG_IGN:  # as with nohup
 
 # Building the parser takes longer than most commands that tests run in this process.
 arguments.make_parser = cache(arguments.make_parser)
+
+close_late_accepts()
 
 gc.disable()  # Objects created during collection live until the end, so scanning them is wasted.
 

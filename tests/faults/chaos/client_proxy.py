@@ -34,6 +34,7 @@ class Proxy:
         self.is_holding = False
         self.held: dict[bytes, tuple[Address, bytes]] = {}
         self._random = random
+        self._is_closed = False
         self._servers: list[asyncio.Server] = []
         self._relays: set[asyncio.Task[None]] = set()
 
@@ -55,6 +56,7 @@ class Proxy:
         return len(held)
 
     async def close(self) -> None:
+        self._is_closed = True
         for server in self._servers:
             server.close()
         await self.disconnect()
@@ -66,12 +68,16 @@ class Proxy:
         await asyncio.gather(*self._relays, return_exceptions=True)
 
     def _accept(self, node: Address, reader: StreamReader, writer: StreamWriter) -> None:
+        if self._is_closed:
+            writer.close()
+            return
         relay = asyncio.create_task(self._relay(node, reader, writer))
         self._relays.add(relay)
         relay.add_done_callback(self._relays.discard)
+        relay.add_done_callback(lambda _: writer.close())  # It may be cancelled before it starts.
 
     async def _relay(self, node: Address, requests: StreamReader, client: StreamWriter) -> None:
-        with closing(client), suppress(*_DISCONNECTED):
+        with suppress(*_DISCONNECTED):
             responses, upstream = await asyncio.open_connection(*node)
             back = asyncio.create_task(self._relay_responses(node, responses, client))
             try:

@@ -1,6 +1,7 @@
 """A TCP proxy that can go silent, to simulate a paused process or a partition."""
 
 import asyncio
+from contextlib import closing
 from types import TracebackType
 from typing import Self
 
@@ -38,20 +39,25 @@ class Proxy:
     def resume(self) -> None:
         self._flowing.set()
 
-    async def _accept(self, reader: asyncio.StreamReader, writer: asyncio.StreamWriter) -> None:
-        task = asyncio.current_task()
-        assert task is not None
+    def _accept(self, reader: asyncio.StreamReader, writer: asyncio.StreamWriter) -> None:
+        if not self._server.is_serving():
+            writer.close()
+            return
+        task = asyncio.create_task(self._forward(reader, writer))
         self._tasks.add(task)
+        task.add_done_callback(self._tasks.discard)
+        task.add_done_callback(lambda _: writer.close())  # It may be cancelled before it starts.
+
+    async def _forward(self, reader: asyncio.StreamReader, writer: asyncio.StreamWriter) -> None:
         await self._flowing.wait()
-        there_reader, there_writer = await asyncio.open_connection(self._host, self._port)
         try:
+            there_reader, there_writer = await asyncio.open_connection(self._host, self._port)
+        except OSError:  # The target is not listening, and the caller sees its connection close.
+            return
+        with closing(there_writer):
             async with asyncio.TaskGroup() as tasks:
                 tasks.create_task(self._pipe(reader, there_writer))
                 tasks.create_task(self._pipe(there_reader, writer))
-        finally:
-            writer.close()
-            there_writer.close()
-            self._tasks.discard(task)
 
     async def _pipe(self, source: asyncio.StreamReader, sink: asyncio.StreamWriter) -> None:
         try:
