@@ -34,7 +34,6 @@ class Proxy:
         self.is_holding = False
         self.held: dict[bytes, tuple[Address, bytes]] = {}
         self._random = random
-        self._is_closed = False
         self._servers: list[asyncio.Server] = []
         self._relays: set[asyncio.Task[None]] = set()
 
@@ -56,7 +55,6 @@ class Proxy:
         return len(held)
 
     async def close(self) -> None:
-        self._is_closed = True
         for server in self._servers:
             server.close()
         await self.disconnect()
@@ -68,7 +66,7 @@ class Proxy:
         await asyncio.gather(*self._relays, return_exceptions=True)
 
     def _accept(self, node: Address, reader: StreamReader, writer: StreamWriter) -> None:
-        if self._is_closed:
+        if not all(server.is_serving() for server in self._servers):
             writer.close()
             return
         relay = asyncio.create_task(self._relay(node, reader, writer))
