@@ -54,12 +54,12 @@ async def test_a_new_connection_is_closed_with_its_server(serve, iterations):
         async with serve(target.getsockname()[1]) as port:
             client.connect((HOST, port))
             for _ in range(iterations):
-                await asyncio.sleep(0)
+                await asyncio.sleep(0)  # Each iteration of the loop advances the set-up by a step.
         await wait_until_closed(client)
 
 
 @pytest.mark.parametrize("serve", [http_proxy, tcp_proxy])
-async def test_a_connection_is_closed_if_the_target_refuses(serve):
+async def test_a_connection_is_closed_if_the_target_is_not_listening(serve):
     async with serve(free_port()) as port:
         with socket.create_connection((HOST, port)) as client:
             await wait_until_closed(client)
