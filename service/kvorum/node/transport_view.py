@@ -82,9 +82,12 @@ class LocalNodeState:
         return self.member.machine.cluster_uid
 
     def has_replaced(self, cluster_id: str) -> bool:
-        """Return whether this cluster has a leader, and was restored in place of that one."""
-        is_working = not self.member.leadership.is_leaderless()
-        return is_working and cluster_id in self.member.machine.restore_history
+        """Return whether this cluster has a quorum, and was restored in place of that one.
+
+        A voter that a failed restore has left alone with the restored data has replaced nothing.
+        """
+        has_quorum = self.integrity.quarantine.has_quorum()
+        return has_quorum and cluster_id in self.member.machine.restore_history
 
     def commit_index(self) -> Index:
         return self.member.raft.log.commit

@@ -9,7 +9,8 @@ Rejections drive membership changes:
   the leader replaces the member. The empty node gets LOST_DISK and stays silent until it is
   assigned the replacement's id.
 - A node that gets REMOVED stops serving, or starts over if its address was added again.
-- A node that missed a restore gets OTHER_CLUSTER with an assigned id, and starts over.
+- A node that missed a restore gets OTHER_CLUSTER with an assigned id, and starts over if the
+  restored cluster has a quorum.
 - An empty node that finds an existing cluster among its initial members excludes itself, so that
   several empty nodes cannot form a second cluster.
 
@@ -123,11 +124,20 @@ def effects_of_reply(
         yield from _effects_on_empty_node(own, peer, reply)
     elif reply.refusal == RejectionKind.REMOVED and is_ours:
         yield from _effects_of_removal(own, reply)
-    elif (
-        reply.refusal == RejectionKind.OTHER_CLUSTER and reply.assigned and not reply.has_empty_log
-    ):
+    elif _shows_missed_restore(reply):
         member = own.options.member_id
         yield Assignment(member, reply.cluster_id, discards_data=True, replaces_cluster=True)
+
+
+def _shows_missed_restore(reply: HelloReply) -> bool:
+    """Return whether a working cluster has replaced this node's cluster.
+
+    Release 0.8.0 also claims that just after its start, without a leader. Earlier releases report
+    no quorum rounds.
+    """
+    is_claimed = reply.refusal == RejectionKind.OTHER_CLUSTER and bool(reply.assigned)
+    lacks_quorum = bool(reply.started_round) and not reply.confirmed_round
+    return is_claimed and not (reply.has_empty_log or lacks_quorum)
 
 
 def _shows_lost_disk(own: OwnState, peer: NodeId, reply: HelloReply) -> bool:

@@ -377,10 +377,19 @@ def test_a_replica_with_another_clusters_data_cannot_join() -> None:
 def test_only_a_node_whose_cluster_was_replaced_starts_over(replaced: str) -> None:
     one, two = member(), Party(TWO, cluster_id="cluster-b")
     one.own_node.replaced.add(replaced)
+    one.own_node.has_leader = True
 
     assert kind_of(dial(two, one)) == RejectionKind.OTHER_CLUSTER
     expected = Assignment(TWO, "cluster-a", discards_data=True, replaces_cluster=True)
     assert two.own_node.assigned == [expected] * (replaced == "cluster-b")
+
+
+def test_a_restored_node_without_a_quorum_makes_no_node_start_over() -> None:
+    one, two = member(), Party(TWO, cluster_id="cluster-b")
+    one.own_node.replaced.add("cluster-b")  # as release 0.8.0 claims just after its start
+
+    assert kind_of(dial(two, one)) == RejectionKind.OTHER_CLUSTER
+    assert two.own_node.assigned == []
 
 
 def with_replica() -> Party:
