@@ -11,7 +11,6 @@ import gc
 import logging
 import os
 import secrets
-import shutil
 import signal
 import socket
 import sys
@@ -20,7 +19,6 @@ from asyncio import Event, Task, TaskGroup
 from collections.abc import Callable, Coroutine, Iterator
 from contextlib import ExitStack, closing, contextmanager, suppress
 from functools import partial
-from pathlib import Path
 from typing import TYPE_CHECKING, Any, NamedTuple
 
 import uvloop
@@ -42,7 +40,6 @@ from kvorum.app.repair import (
     open_or_stand_in,
     open_repair_files,
     scratch_directory,
-    why_disk_blocks_repair,
 )
 from kvorum.app.security import (
     AdminSocketNeed,
@@ -97,11 +94,12 @@ if TYPE_CHECKING:
 
 def disk_sample(directory: DataDirectory, storage: Storage[StateMachine]) -> DiskSample:
     """Read the disk metrics from the file system. Unavailable values are None."""
-    free_bytes, size_bytes = _space(directory.path)
+    free_bytes, size_bytes = _space(directory)
     newest, modified_s = storage.snapshots.newest, None
     if newest is not None:
         with suppress(OSError):  # a newer snapshot may have just replaced it
-            modified_s = snapshot_path(directory.snapshots_path, newest).stat().st_mtime
+            path = snapshot_path(directory.snapshots_path, newest)
+            modified_s = directory.fs.status(path).modified_s
     return DiskSample(
         wal_size_bytes=storage.log.size_bytes,
         data_free_bytes=free_bytes,
@@ -111,13 +109,12 @@ def disk_sample(directory: DataDirectory, storage: Storage[StateMachine]) -> Dis
     )
 
 
-def _space(path: Path) -> tuple[int, int] | tuple[None, None]:
+def _space(directory: DataDirectory) -> tuple[int, int] | tuple[None, None]:
     """Return the file system's free bytes for unprivileged users, and its total bytes."""
     try:
-        usage = shutil.disk_usage(path)
+        return directory.fs.space(directory.path)
     except OSError:
         return None, None  # the WAL reports disk failures
-    return usage.free, usage.total
 
 
 def host_sample(settings: Settings, directory: DataDirectory, metrics: DiskMetrics) -> HostSample:
@@ -130,7 +127,7 @@ def host_sample(settings: Settings, directory: DataDirectory, metrics: DiskMetri
         zone=settings.self_zone,
         sync_ms=None if sync_s is None else round(sync_s * 1000, 3),
         memory_bytes=resident_bytes(),
-        disk_free_bytes=_space(directory.path)[0],
+        disk_free_bytes=_space(directory)[0],
     )
 
 
@@ -300,13 +297,11 @@ class _Process:
                 )
                 try:
                     repairs = open_repair_files(
-                        OsFileSystem(),
                         self._directory,
                         log_worker,
                         self._damage,
                         auto_repair=auto_repair,
                         now_s=time.time,
-                        check_disk=why_disk_blocks_repair,
                     )
                     return await self._run_node(storage, repairs)
                 finally:
@@ -327,7 +322,7 @@ class _Process:
         self, log_worker: ThreadWorker, snapshot_worker: ThreadWorker, directory: DataDirectory
     ) -> Storage[StateMachine]:
         return await open_storage(
-            OsFileSystem(),
+            directory.fs,
             directory,
             load_state,
             log_worker=log_worker,

@@ -9,8 +9,6 @@ The simulator calls the same functions, with its own file system and clock.
 
 import asyncio
 import logging
-import os
-import shutil
 from collections.abc import Awaitable, Callable, Iterator
 from contextlib import AbstractContextManager, ExitStack, closing, contextmanager
 from pathlib import Path
@@ -22,7 +20,7 @@ from kvorum.node.integrity.quarantine import Quarantine
 from kvorum.node.restrictions import RUNBOOK
 from kvorum.node.transport_view import Assignment
 from kvorum.storage.datadir import DataDirectory, Storage, open_scratch_directory
-from kvorum.storage.fs import FileSystem, OsFileSystem
+from kvorum.storage.fs import describe_error, used_bytes
 from kvorum.storage.repair import RepairFiles
 from kvorum.storage.worker import Worker
 from kvorum.util.sizes import size_text
@@ -63,7 +61,7 @@ def scratch_directory(directory: DataDirectory, damage: CorruptLog) -> Iterator[
     with ExitStack() as stack:
         try:
             path = Path(stack.enter_context(TemporaryDirectory(prefix="kvorum-")))
-            scratch = open_scratch_directory(OsFileSystem(), path, directory.identity)
+            scratch = open_scratch_directory(directory.fs, path, directory.identity)
         except (OSError, DataDirectoryError) as error:
             _log.error("cannot repair this node without a temporary directory: %s", error)
             raise damage from error
@@ -71,25 +69,23 @@ def scratch_directory(directory: DataDirectory, damage: CorruptLog) -> Iterator[
 
 
 def open_repair_files(
-    fs: FileSystem,
     directory: DataDirectory,
     worker: Worker,
     damage: CorruptLog | None,
     *,
     auto_repair: bool,
     now_s: Callable[[], float],
-    check_disk: Callable[[DataDirectory], str],
 ) -> RepairFiles:
     """Read the directory's records of repairs. Raises DataDirectoryError."""
     try:
         return RepairFiles(
-            fs,
+            directory.fs,
             directory.path,
             directory.identity.member_id,
             worker,
             is_enabled=auto_repair,
             now_s=now_s,
-            check_disk=lambda: check_disk(directory),
+            check_disk=DiskCheck(directory).why_blocked,
             is_log_damaged=damage is not None,
         )
     except OSError as error:
@@ -99,22 +95,38 @@ def open_repair_files(
         ) from error
 
 
-def why_disk_blocks_repair(directory: DataDirectory) -> str:
-    """Return why the disk cannot take a new copy of the data, or "" if it can or is unreadable.
+class DiskCheck:
+    """Checks whether the disk of a quarantined node can take a new copy of the data."""
 
-    Files on another disk are copied to the archive, so they need the same space there.
-    """
-    parts = [part for part in (directory.wal_path, directory.snapshots_path) if part.is_dir()]
-    try:
-        used_bytes = sum(file.stat().st_size for part in parts for file in part.iterdir())
-        free_bytes = shutil.disk_usage(directory.path).free
-    except OSError:
-        return ""
-    if not all(os.access(path, os.W_OK) for path in (directory.path, *parts)):
+    def __init__(self, directory: DataDirectory) -> None:
+        self._directory = directory
+        self._logged = ""
+
+    def why_blocked(self) -> str:
+        """Return why the disk allows no repair, or "". A file error is a reason, and not raised."""
+        try:
+            reason = _why_no_room(self._directory)
+        except OSError as error:
+            if (failure := describe_error(error, self._directory.path)) != self._logged:
+                _log.error("cannot check the data directory: %s", failure)
+                self._logged = failure
+            # Unauthenticated clients see this text, so only the log names the file.
+            return f"its data directory cannot be read ({error.strerror})"
+        self._logged = ""
+        return reason
+
+
+def _why_no_room(directory: DataDirectory) -> str:
+    """Return why the disk cannot take a second copy of the data, or "". Raises OSError."""
+    fs = directory.fs
+    parts = [part for part in (directory.wal_path, directory.snapshots_path) if fs.exists(part)]
+    needed_bytes = sum(used_bytes(fs, part) for part in parts)
+    free_bytes = fs.space(directory.path).free_bytes
+    if not all(map(fs.is_writable, (directory.path, *parts))):
         return "it cannot write to its data directory"
-    if free_bytes >= used_bytes:
+    if free_bytes >= needed_bytes:
         return ""
-    free, needed = size_text(free_bytes), size_text(used_bytes)
+    free, needed = size_text(free_bytes), size_text(needed_bytes)
     return f"its disk has {free} free, but needs {needed} for a new copy beside the old data"
 
 

@@ -29,7 +29,7 @@ from kvorum.storage.fs import (
     file_names,
     make_directory_synced,
     make_empty,
-    move_file,
+    move_files,
 )
 from kvorum.storage.layout import (
     FORMAT_VERSION,
@@ -89,7 +89,7 @@ def finish_reinitialize(
     archive = archive_path(path, pending)
     if not pending.is_done:
         for part in (WAL, SNAPSHOTS):
-            _move(fs, path / part, archive / part)
+            move_files(fs, path / part, archive / part, salvages=True)
         for mark in (MISMATCH, OUTDATED):
             if fs.exists(path / mark):
                 fs.rename(path / mark, archive / mark)
@@ -103,20 +103,6 @@ def finish_reinitialize(
     finished = replace(identity, putting_aside=None)
     write_identity(fs, path, finished)
     return finished
-
-
-def _move(fs: FileSystem, source: Path, target: Path) -> None:
-    """Move a directory's files one at a time, so that an interrupted move can be resumed.
-
-    The directory itself stays, because it may be a mount point or a link to another disk.
-    """
-    if not fs.exists(source):
-        return
-    make_directory_synced(fs, target)
-    for name in file_names(fs, source):
-        move_file(fs, source / name, target / name)
-    fs.sync_directory(target)
-    fs.sync_directory(source)
 
 
 def _remove_others(fs: FileSystem, path: Path, kept: Path) -> None:
@@ -155,7 +141,7 @@ class DataDirectory:
         self.wal_path = path / WAL
         self.snapshots_path = path / SNAPSHOTS
         self.identity = identity
-        self._fs = fs
+        self.fs = fs
         self._lock = lock
 
     @classmethod
@@ -197,7 +183,7 @@ class DataDirectory:
                 f"{self.path} belongs to {self.identity.member_id}, it cannot become {member_id}"
             )
         with _explain_errors(self.path):
-            if recover(self._fs, self.wal_path).entries:
+            if recover(self.fs, self.wal_path).entries:
                 raise DataDirectoryError(
                     f"{self.path} already has a log, so it cannot be used for {member_id} in "
                     f"cluster {cluster_id}. Give a node that joins a new DATA_DIR."
@@ -205,7 +191,7 @@ class DataDirectory:
             identity = replace(
                 self.identity, member_id=member_id, cluster_id=cluster_id, members=()
             )
-            write_identity(self._fs, self.path, identity)
+            write_identity(self.fs, self.path, identity)
         self.identity = identity
 
     def reinitialize(
@@ -226,7 +212,7 @@ class DataDirectory:
         replaces it. With ``is_repair`` it stays in ``damaged-<member>`` permanently. Return
         that path. Raises DataDirectoryError.
         """
-        fs, path, former = self._fs, self.path, self.identity.member_id
+        fs, path, former = self.fs, self.path, self.identity.member_id
         # A member id recurs after a restore, or if an old image returns.
         names = (f"{former}.{number}" if number > 1 else former for number in count(1))
         archives = (PendingArchive(name, is_repair=is_repair) for name in names)
@@ -244,7 +230,7 @@ class DataDirectory:
     def record_repair(self, reason: str, now_s: float) -> None:
         """Count a repair that is about to begin, at Unix time ``now_s``. Raises as ``open``."""
         with _explain_errors(self.path):
-            record_repair(self._fs, self.path, self.identity.member_id, reason, now_s)
+            record_repair(self.fs, self.path, self.identity.member_id, reason, now_s)
 
     def use_level(self, level: int) -> None:
         """Durably record that the directory may hold data of this format level.
@@ -254,7 +240,7 @@ class DataDirectory:
         version = format_at(level)
         if version > self.identity.format_version:
             identity = replace(self.identity, format_version=version)
-            write_identity(self._fs, self.path, identity)
+            write_identity(self.fs, self.path, identity)
             self.identity = identity
 
     def close(self) -> None:

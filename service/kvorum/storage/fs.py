@@ -1,7 +1,8 @@
 """The file system port, through which all storage code accesses the disk.
 
 ``OsFileSystem`` is the real implementation; the simulator has its own, which loses, tears and fails
-writes. Every call may raise ``OSError``, and a failed write or sync is never retried.
+writes. Every call may raise an ``OSError`` that names the path, and a failed write or sync is never
+retried.
 
 **Reads bypass the page cache.** When Linux fails to write a page back, it reports the error once
 and marks the page clean. The page stays readable and later syncs succeed, but it is gone after a
@@ -18,11 +19,13 @@ import errno
 import fcntl
 import mmap
 import os
+import stat
 from collections.abc import Callable, Iterator, Sequence
-from contextlib import closing, suppress
+from contextlib import closing, contextmanager, suppress
+from itertools import count
 from pathlib import Path
 from struct import Struct as Layout
-from typing import Final, Protocol
+from typing import Final, NamedTuple, Protocol
 
 # --- Linux: file system type and failed writes --------------------------------------------
 
@@ -39,16 +42,24 @@ _PROBE_BYTES: Final = 4096
 
 def file_system_type(descriptor: int) -> str:
     """Return the type of the file's mount, such as "ext4", or "" if /proc does not say."""
+    mount_id = _mount_id(descriptor)
     try:
-        details = Path(f"/proc/self/fdinfo/{descriptor}").read_bytes().splitlines()
         mounts = Path("/proc/self/mountinfo").read_bytes().splitlines()
     except OSError:
         return ""
-    mount_ids = [line.split()[1] for line in details if line.startswith(b"mnt_id:")]
     for mount in mounts:
-        if mount.partition(b" ")[0] in mount_ids:
+        if mount.partition(b" ")[0] == mount_id:
             return os.fsdecode(mount.partition(b" - ")[2].partition(b" ")[0])
     return ""
+
+
+def _mount_id(descriptor: int) -> bytes:
+    """Return the ID of the file's mount, or b"" if /proc does not say."""
+    try:
+        details = Path(f"/proc/self/fdinfo/{descriptor}").read_bytes().splitlines()
+    except OSError:
+        return b""
+    return next((line.split()[1] for line in details if line.startswith(b"mnt_id:")), b"")
 
 
 def failed_writes(descriptor: int) -> list[range]:
@@ -74,12 +85,12 @@ def _unwritten(descriptor: int) -> Iterator[range]:
             fcntl.ioctl(descriptor, _FS_IOC_FIEMAP, buffer)
         except OSError:  # Without proof, unreadable blocks stay read errors.
             return
-        count = _FIEMAP.unpack_from(buffer)[3]
-        for offset, length, flags in list(_EXTENT.iter_unpack(buffer[_FIEMAP.size :]))[:count]:
+        found = _FIEMAP.unpack_from(buffer)[3]
+        for offset, length, flags in list(_EXTENT.iter_unpack(buffer[_FIEMAP.size :]))[:found]:
             start = offset + length
             if flags & (_EXTENT_DELALLOC | _EXTENT_UNWRITTEN):
                 yield range(offset, start)
-        if count < _EXTENTS_PER_CALL:
+        if found < _EXTENTS_PER_CALL:
             return
 
 
@@ -121,7 +132,8 @@ class OsReader:
         self._windows = [_Window(self._window_bytes)]  # least recently used first
 
     def size_bytes(self) -> int:
-        return os.fstat(self._descriptor).st_size
+        with _naming(self._path):
+            return os.fstat(self._descriptor).st_size
 
     def read(self, offset: int, size_bytes: int) -> bytes:
         parts = []
@@ -178,9 +190,9 @@ class OsReader:
         end = -(-wanted // _ALIGNMENT) * _ALIGNMENT
         while filled < end:
             with memoryview(memory)[filled:end] as buffer:
-                count = self._read_into(buffer, offset + filled)
-            filled += count
-            if not count or count % _ALIGNMENT:
+                read_bytes = self._read_into(buffer, offset + filled)
+            filled += read_bytes
+            if not read_bytes or read_bytes % _ALIGNMENT:
                 break
         return filled
 
@@ -216,7 +228,8 @@ class OsReader:
     def close(self) -> None:
         for window in self._windows:
             window.memory.close()
-        os.close(self._descriptor)
+        with suppress(OSError):  # The descriptor is released anyway, and nothing was written.
+            os.close(self._descriptor)
 
 
 class _Window:
@@ -244,12 +257,27 @@ TEMPORARY_SUFFIX = ".tmp"
 """The suffix of files that are still being written."""
 LOST_AND_FOUND = "lost+found"
 """The directory at the root of every ext4 volume."""
+UNREADABLE_SUFFIX = ".unreadable"
+"""The suffix of files that stay on their disk, because they could be copied only in part."""
 
 _NOTHING_TO_SYNC = (errno.EINVAL, errno.EROFS)
 """The errors that fsync returns on read-only or special file systems."""
 
 _HONOUR_RWF_DSYNC = frozenset({"ext4", "xfs", "btrfs"})
 """Other file systems may accept the flag and not sync, as FUSE does with direct I/O."""
+
+
+class FileStatus(NamedTuple):
+    size_bytes: int
+    modified_s: float
+    is_directory: bool
+
+
+class Space(NamedTuple):
+    """The size of a file system, and how much of it unprivileged users can still fill."""
+
+    free_bytes: int
+    total_bytes: int
 
 
 class Content(Protocol):
@@ -331,7 +359,20 @@ class FileSystem(Opener, Protocol):
     def names(self, directory: Path) -> list[str]:
         """List the names of the files and subdirectories in a directory."""
 
-    def exists(self, path: Path) -> bool: ...
+    def exists(self, path: Path) -> bool:
+        """Return whether ``path`` leads to a file or directory. Raises OSError if unknown."""
+
+    def status(self, path: Path) -> FileStatus:
+        """Describe a file or directory. A symbolic link is not followed."""
+
+    def space(self, directory: Path) -> Space:
+        """Return the space of the file system that holds a directory."""
+
+    def is_writable(self, directory: Path) -> bool:
+        """Return whether this process is known to be allowed to create files in a directory."""
+
+    def is_same_mount(self, first: Path, second: Path) -> bool:
+        """Return whether files can be renamed from one of these directories to the other."""
 
     def rename(self, old: Path, new: Path) -> None:
         """Replace ``new`` atomically. The change is durable after ``sync_directory``."""
@@ -352,10 +393,11 @@ class FileSystem(Opener, Protocol):
 
 
 class OsFile:
-    """A ``File`` backed by a file descriptor."""
+    """A ``File`` backed by a file descriptor. Its errors name ``path``, at which it was opened."""
 
-    def __init__(self, descriptor: int) -> None:
+    def __init__(self, descriptor: int, path: Path) -> None:
         self._descriptor = descriptor
+        self._path = path
         # A Python built for old systems, such as conda-forge's, lacks the flag.
         can_combine = hasattr(os, "RWF_DSYNC") and file_system_type(descriptor) in _HONOUR_RWF_DSYNC
         self._write = _write_and_sync if can_combine else _write_then_sync
@@ -364,10 +406,11 @@ class OsFile:
         self._write_all(os.pwritev, buffers, offset)
 
     def allocate(self, size_bytes: int) -> None:
-        if hasattr(os, "posix_fallocate"):
-            os.posix_fallocate(self._descriptor, 0, size_bytes)
-        else:  # macOS, where nodes run only in tests
-            os.ftruncate(self._descriptor, max(size_bytes, os.fstat(self._descriptor).st_size))
+        with _naming(self._path):
+            if hasattr(os, "posix_fallocate"):
+                os.posix_fallocate(self._descriptor, 0, size_bytes)
+            else:  # macOS, where nodes run only in tests
+                os.ftruncate(self._descriptor, max(size_bytes, os.fstat(self._descriptor).st_size))
 
     def write_durably(self, buffers: Sequence[bytes], offset: int) -> None:
         try:
@@ -380,19 +423,26 @@ class OsFile:
 
     def _write_all(self, write: _Write, buffers: Sequence[bytes], offset: int) -> None:
         """Call ``write`` until all bytes are written, continuing after short writes."""
-        written = write(self._descriptor, buffers, offset)
-        if written == sum(map(len, buffers)):
-            return
-        content = memoryview(b"".join(buffers))
-        while written < len(content):
-            written += write(self._descriptor, [content[written:]], offset + written)
+        try:
+            written = write(self._descriptor, buffers, offset)
+            if written == sum(map(len, buffers)):
+                return
+            content = memoryview(b"".join(buffers))
+            while written < len(content):
+                written += write(self._descriptor, [content[written:]], offset + written)
+        except OSError as cause:  # ``_naming`` would cost every append a generator.
+            cause.filename = str(self._path)
+            raise
 
     def sync(self) -> None:
-        os.fsync(self._descriptor)
+        with _naming(self._path):
+            os.fsync(self._descriptor)
 
     def clear_failed_writes(self) -> int:
-        size_bytes, cleared = os.fstat(self._descriptor).st_size, 0
-        for extent in failed_writes(self._descriptor):
+        with _naming(self._path):
+            size_bytes, cleared = os.fstat(self._descriptor).st_size, 0
+            failed = failed_writes(self._descriptor)
+        for extent in failed:
             end = min(extent.stop, size_bytes)
             for start in range(extent.start, end, WINDOW_BYTES):
                 self.write_durably([bytes(min(WINDOW_BYTES, end - start))], start)
@@ -402,46 +452,51 @@ class OsFile:
     def shows(self, content: Content) -> bool:
         starts = range(0, len(content), WINDOW_BYTES)
         parts = ((start, content[start : start + WINDOW_BYTES]) for start in starts)
-        return all(os.pread(self._descriptor, len(part), start) == part for start, part in parts)
+        with _naming(self._path):
+            return all(os.pread(self._descriptor, len(part), at) == part for at, part in parts)
 
     def is_at(self, path: Path) -> bool:
         try:
-            return os.path.samestat(os.fstat(self._descriptor), path.stat())
+            with _naming(path):
+                return os.path.samestat(os.fstat(self._descriptor), os.stat(path))
         except (FileNotFoundError, NotADirectoryError):
             return False
 
     def close(self) -> None:
-        os.close(self._descriptor)
+        with _naming(self._path):
+            os.close(self._descriptor)
 
 
 class OsFileSystem:
     """The operating system's file system."""
 
     def create(self, path: Path) -> OsFile:
-        return OsFile(_open(path, os.O_RDWR | os.O_CREAT | os.O_TRUNC))
+        return OsFile(_open(path, os.O_RDWR | os.O_CREAT | os.O_TRUNC), path)
 
     def open(self, path: Path) -> OsFile:
-        return OsFile(_open(path, os.O_RDWR))
+        return OsFile(_open(path, os.O_RDWR), path)
 
     def open_to_read(self, path: Path) -> OsReader:
         descriptor = _open(path, os.O_RDONLY)
-        try:
-            _bypass_page_cache(descriptor, path)
-        except BaseException:
-            os.close(descriptor)
-            raise
-        return OsReader(descriptor, path)
+        with _naming(path):
+            try:
+                _bypass_page_cache(descriptor, path)
+                return OsReader(descriptor, path)
+            except BaseException:
+                os.close(descriptor)
+                raise
 
     def lock(self, path: Path) -> OsFile | None:
         descriptor = _open(path, os.O_RDWR | os.O_CREAT)
-        try:
-            fcntl.flock(descriptor, fcntl.LOCK_EX | fcntl.LOCK_NB)
-        except OSError as cause:
-            os.close(descriptor)
-            if isinstance(cause, BlockingIOError):
-                return None
-            raise
-        return OsFile(descriptor)
+        with _naming(path):
+            try:
+                fcntl.flock(descriptor, fcntl.LOCK_EX | fcntl.LOCK_NB)
+            except OSError as cause:
+                os.close(descriptor)
+                if isinstance(cause, BlockingIOError):
+                    return None
+                raise
+        return OsFile(descriptor, path)
 
     def read(self, path: Path) -> bytes:
         with closing(self.open_to_read(path)) as reader:
@@ -451,18 +506,33 @@ class OsFileSystem:
         return os.listdir(directory)
 
     def exists(self, path: Path) -> bool:
-        return path.exists()
+        try:
+            os.stat(path)  # From Python 3.14 on, ``Path.exists`` takes any error for absence.
+        except (FileNotFoundError, NotADirectoryError):
+            return False
+        return True
+
+    def status(self, path: Path) -> FileStatus:
+        found = os.lstat(path)
+        return FileStatus(found.st_size, found.st_mtime, stat.S_ISDIR(found.st_mode))
+
+    def space(self, directory: Path) -> Space:
+        found = os.statvfs(directory)
+        return Space(found.f_bavail * found.f_frsize, found.f_blocks * found.f_frsize)
+
+    def is_writable(self, directory: Path) -> bool:
+        return os.access(directory, os.W_OK)
+
+    def is_same_mount(self, first: Path, second: Path) -> bool:
+        return _mount_of(first) == _mount_of(second)
 
     def rename(self, old: Path, new: Path) -> None:
         os.rename(old, new)
 
     def rename_durably(self, old: Path, new: Path) -> None:
-        directory = _open(new.parent, os.O_RDONLY | os.O_DIRECTORY)
-        try:
+        with _open_directory(new.parent) as directory:
             os.rename(old.name, new.name, src_dir_fd=directory, dst_dir_fd=directory)
             os.fsync(directory)
-        finally:
-            os.close(directory)
 
     def remove(self, path: Path) -> None:
         os.unlink(path)
@@ -474,11 +544,13 @@ class OsFileSystem:
         os.rmdir(path)
 
     def sync_directory(self, path: Path) -> None:
-        descriptor = _open(path, os.O_RDONLY | os.O_DIRECTORY)
-        try:
+        with _open_directory(path) as descriptor:
             os.fsync(descriptor)
-        finally:
-            os.close(descriptor)
+
+
+def describe_error(error: OSError, path: Path) -> str:
+    """Return the path and the reason of an error. ``path`` is used if the error names none."""
+    return f"{error.filename or path}: {error.strerror or error}"
 
 
 def write_file(fs: FileSystem, path: Path, content: bytes) -> None:
@@ -509,45 +581,111 @@ def make_empty(fs: FileSystem, directory: Path) -> None:
 
 
 def file_names(fs: FileSystem, directory: Path) -> list[str]:
-    """List a directory that may be a mount point, without the file system's own entry."""
-    return [name for name in fs.names(directory) if name != LOST_AND_FOUND]
+    """List a directory that may be a mount point, without the entries that belong to its disk."""
+    names = sorted(fs.names(directory))
+    return [name for name in names if not name.endswith((LOST_AND_FOUND, UNREADABLE_SUFFIX))]
 
 
-def move_file(fs: FileSystem, source: Path, target: Path) -> None:
-    """Rename a file, or copy it if ``target`` is on another file system.
+def used_bytes(fs: FileSystem, directory: Path) -> int:
+    """Return the total size of a directory's files, which a running node may be removing."""
+    total_bytes = 0
+    for name in file_names(fs, directory):
+        with suppress(FileNotFoundError):
+            total_bytes += fs.status(directory / name).size_bytes
+    return total_bytes
 
-    The caller must sync both directories. An interrupted move can be repeated.
+
+def remove_tree(fs: FileSystem, path: Path) -> None:
+    """Remove a file, or a directory and all that it contains. Symbolic links are not followed."""
+    if not fs.status(path).is_directory:
+        fs.remove(path)
+        return
+    for name in fs.names(path):
+        remove_tree(fs, path / name)
+    fs.remove_directory(path)
+
+
+def move_files(fs: FileSystem, source: Path, target: Path, *, salvages: bool = False) -> None:
+    """Durably move the files of ``source``, if it exists. An interrupted move can be repeated.
+
+    Both directories stay, because either may be a mount point or a link to another disk. Files are
+    then copied. With ``salvages``, bad sectors become zeros in the copy, and the original is kept.
     """
-    try:
-        fs.rename(source, target)
-    except OSError as error:
-        if error.errno != errno.EXDEV:
-            raise
-        _copy_file(fs, source, target)
-        fs.remove(source)
+    if not fs.exists(source):
+        return
+    make_directory_synced(fs, target)
+    for name in file_names(fs, source):
+        try:
+            fs.rename(source / name, target / name)
+        except OSError as error:
+            if error.errno != errno.EXDEV:
+                raise
+            if _copy_file(fs, source / name, target / name, salvages=salvages):
+                fs.remove(source / name)
+            else:
+                kept = (source / f"{name}.{number}{UNREADABLE_SUFFIX}" for number in count(1))
+                fs.rename(source / name, next(path for path in kept if not fs.exists(path)))
+    fs.sync_directory(target)
+    fs.sync_directory(source)
 
 
-def _copy_file(fs: FileSystem, source: Path, target: Path) -> None:
-    """Copy a file durably. A part that the disk cannot read becomes zeros."""
-    temporary = target.with_name(target.name + TEMPORARY_SUFFIX)
+def _copy_file(fs: FileSystem, source: Path, target: Path, *, salvages: bool) -> bool:
+    """Copy a file durably, and return whether all of it could be read."""
+    temporary, is_complete = target.with_name(target.name + TEMPORARY_SUFFIX), True
     with closing(fs.open_to_read(source)) as reader, closing(fs.create(temporary)) as file:
         size_bytes = reader.size_bytes()
         if size_bytes:
             file.allocate(size_bytes)
         for offset in range(0, size_bytes, _ALIGNMENT):
-            try:
-                part = reader.read(offset, _ALIGNMENT)
-            except OSError as error:
-                if error.errno != errno.EIO:
-                    raise
+            part = _read_unless_bad(reader, offset) if salvages else reader.read(offset, _ALIGNMENT)
+            if part is None:
+                is_complete = False
             else:
                 file.write([part], offset)
         file.sync()
     fs.rename_durably(temporary, target)
+    return is_complete
+
+
+def _read_unless_bad(reader: Reader, offset: int) -> bytes | None:
+    """Read a part of a file, or return None if two attempts fail as on a bad sector."""
+    for _ in range(2):
+        try:
+            return reader.read(offset, _ALIGNMENT)
+        except OSError as error:
+            if error.errno != errno.EIO:
+                raise
+    return None
 
 
 def _open(path: Path, flags: int) -> int:
     return os.open(path, flags | os.O_CLOEXEC, 0o600)
+
+
+@contextmanager
+def _naming(path: Path) -> Iterator[None]:
+    """Make errors name ``path``. Those of calls on a descriptor name no file."""
+    try:
+        yield
+    except OSError as cause:
+        cause.filename = str(path)
+        raise
+
+
+@contextmanager
+def _open_directory(path: Path) -> Iterator[int]:
+    descriptor = _open(path, os.O_RDONLY | os.O_DIRECTORY)
+    with _naming(path):
+        try:
+            yield descriptor
+        finally:
+            os.close(descriptor)
+
+
+def _mount_of(directory: Path) -> tuple[int, bytes]:
+    """Identify a directory's mount. The device alone would miss a bind mount."""
+    with _open_directory(directory) as descriptor:
+        return os.fstat(descriptor).st_dev, _mount_id(descriptor)
 
 
 def _bypass_page_cache(descriptor: int, path: Path) -> None:
@@ -651,7 +789,7 @@ def _chown_to_owner(path: Path, flags: int) -> None:
 
     Symbolic links are not followed, because the directory's owner could have planted one.
     """
-    if os.geteuid() != 0 or (owner := path.parent.stat()).st_uid == 0:
+    if os.geteuid() != 0 or (owner := os.stat(path.parent)).st_uid == 0:
         return
     descriptor = _open(path, os.O_RDONLY | os.O_NOFOLLOW | flags)
     try:
@@ -705,6 +843,18 @@ class DryRun:
 
     def exists(self, path: Path) -> bool:
         return self._fs.exists(path)
+
+    def status(self, path: Path) -> FileStatus:
+        return self._fs.status(path)
+
+    def space(self, directory: Path) -> Space:
+        return self._fs.space(directory)
+
+    def is_writable(self, directory: Path) -> bool:
+        return self._fs.is_writable(directory)
+
+    def is_same_mount(self, first: Path, second: Path) -> bool:
+        return self._fs.is_same_mount(first, second)
 
     def create(self, path: Path) -> DryRunFile:
         del path

@@ -17,7 +17,7 @@ from pathlib import Path
 
 from msgspec import Struct
 
-from kvorum.storage.fs import Content, File, Reader
+from kvorum.storage.fs import Content, File, FileStatus, Reader, Space
 from kvorum.storage.segment import SECTOR_BYTES
 
 Fault = Callable[[str, Path], None]
@@ -27,6 +27,8 @@ The operations are allocate, write, read, sync, create, open, lock, rename, remo
 sync_directory. A durable write calls the hook twice, with "write" and "sync". "read" applies only
 to reads through a ``Reader``, not to whole-file reads.
 """
+
+DISK_BYTES = 1 << 40
 
 Keep = Callable[[], bool]
 """A function that decides whether an unsynced sector, file size or name reached the disk."""
@@ -234,11 +236,13 @@ class MemoryFileSystem:
 
     ``fault`` is the fault hook, and ``half_done`` decides which sectors a failing sync writes. Both
     may be replaced at any time. ``in_use`` lists files whose cached pages cannot be evicted.
+    ``free_bytes`` is the free space that it reports. Only ``fault`` makes a write fail.
     """
 
     def __init__(self, fault: Fault = no_fault) -> None:
         self.fault = fault
         self.half_done: Keep = nothing
+        self.free_bytes = DISK_BYTES
         self.locked: set[Path] = set()
         self.in_use: set[Path] = set()
         self._files: dict[Path, _Content] = {}
@@ -325,6 +329,23 @@ class MemoryFileSystem:
 
     def exists(self, path: Path) -> bool:
         return path in self._files or path in self._directories
+
+    def status(self, path: Path) -> FileStatus:
+        if path in self._directories:
+            return FileStatus(0, 0.0, is_directory=True)
+        return FileStatus(len(self._existing(path).data), 0.0, is_directory=False)
+
+    def space(self, directory: Path) -> Space:
+        if directory not in self._directories:
+            raise FileNotFoundError(errno.ENOENT, "No such file or directory", str(directory))
+        return Space(self.free_bytes, DISK_BYTES)
+
+    def is_writable(self, directory: Path) -> bool:
+        return directory in self._directories
+
+    def is_same_mount(self, first: Path, second: Path) -> bool:
+        del first, second
+        return True
 
     def rename(self, old: Path, new: Path) -> None:
         self.fault("rename", old)

@@ -98,13 +98,11 @@ async def boot(disk: SimulatedDisk, gate: Gate, tenant: Tenant) -> Booted:
         auto_repair=tenant.auto_repair,
     )
     repairs = open_repair_files(
-        fs,
         directory,
         disk.worker(gate),
         damage,
         auto_repair=tenant.auto_repair,
         now_s=partial(_wall_clock_s, 0 if tenant.limits_repairs else REPAIR_INTERVAL_S),
-        check_disk=lambda _directory: "",  # A simulated disk has no size.
     )
     recovered, members = storage.recovered, () if damage else identity.members
     origin = origin_of(

@@ -58,7 +58,7 @@ class SmallDisk(OsFileSystem):
 
 class _SmallFile(OsFile):
     def __init__(self, disk: SmallDisk, file: OsFile) -> None:
-        super().__init__(file._descriptor)
+        super().__init__(file._descriptor, file._path)
         self._disk = disk
 
     def write(self, buffers: Sequence[bytes], offset: int) -> None:

@@ -1,13 +1,14 @@
 """The limits on automatic repairs, their records, and the archive of a repaired member."""
 
 import errno
-from types import SimpleNamespace
+import os
 
 import pytest
 
-from kvorum.app.repair import why_disk_blocks_repair
+from kvorum.app.repair import DiskCheck
 from kvorum.node.ports import OutdatedMark, Repair
 from kvorum.storage.datadir import DataDirectory
+from kvorum.storage.fs import OsFileSystem, Space
 from kvorum.storage.repair import (
     OUTDATED,
     REPAIR_INTERVAL_S,
@@ -72,14 +73,26 @@ async def test_a_clock_that_stepped_back_does_not_allow_a_second_repair():
 async def test_a_repair_needs_a_writable_disk_with_space_for_a_second_copy(
     tmp_path, monkeypatch, free_bytes, is_writable, expected
 ):
-    data = DataDirectory(None, tmp_path, None, None)
+    data = DataDirectory(OsFileSystem(), tmp_path, None, None)
     for part in (data.wal_path, data.snapshots_path):
         part.mkdir()
         (part / "file").write_bytes(bytes(1024))
-    monkeypatch.setattr("shutil.disk_usage", lambda _: SimpleNamespace(free=free_bytes))
+    monkeypatch.setattr(data.fs, "space", lambda _: Space(free_bytes, 1 << 20))
     monkeypatch.setattr("os.access", lambda *_: is_writable)
-    found = await why_blocked(check_disk=lambda: why_disk_blocks_repair(data))
+    found = await why_blocked(check_disk=DiskCheck(data).why_blocked)
     assert expected in found if expected else not found
+
+
+def test_an_unreadable_directory_blocks_a_repair_and_is_logged_once(tmp_path, caplog):
+    (tmp_path / "wal").symlink_to("wal")
+    check = DiskCheck(DataDirectory(OsFileSystem(), tmp_path, None, None))
+    reason = os.strerror(errno.ELOOP)
+    for _ in range(2):
+        assert check.why_blocked() == f"its data directory cannot be read ({reason})"
+    assert caplog.messages == [f"cannot check the data directory: {tmp_path / 'wal'}: {reason}"]
+
+    (tmp_path / "wal").unlink()
+    assert not check.why_blocked()
 
 
 async def test_repairs_can_be_disabled():
