@@ -10,27 +10,41 @@ records the progress, so :func:`finish_switch` can continue after a crash at any
 ``restore.installing``  the old data is gone; the new data moves up
 ======================  ======================================================================
 
+``wal`` and ``snapshots`` may be mount points or links to other disks. They stay in place, and their
+files are copied. Data is staged only if those copies can be expected to succeed. Other
+subdirectories are archives, or do not belong to kvorum, and are not touched.
+
 ``clusters`` has the node's history (:mod:`kvorum.restore.request`), and survives a switch.
 Functions raise OSError or DataDirectoryError.
 """
 
-import shutil
 from collections.abc import Iterable, Iterator
-from contextlib import closing, contextmanager
-from itertools import count
+from contextlib import closing, contextmanager, suppress
 from pathlib import Path
 
 from kvorum.errors import DataDirectoryError
-from kvorum.storage.datadir import DAMAGED, FORMER
-from kvorum.storage.fs import FileSystem, make_directory_synced, write_file
-from kvorum.storage.layout import LOCK, lock_directory, read_identity
+from kvorum.storage.fs import (
+    WINDOW_BYTES,
+    FileSystem,
+    describe_error,
+    file_names,
+    make_directory_synced,
+    move_files,
+    remove_tree,
+    used_bytes,
+    write_file,
+)
+from kvorum.storage.layout import LOCK, SNAPSHOTS, WAL, lock_directory, read_identity
+from kvorum.util.sizes import size_text
 
 BEFORE_RESTORE = "before-restore-"
 """The name prefix of the old data, a complete data directory that is never deleted."""
 _PARTIAL, _STAGED = "restore.partial", "restore.staged"
 _COMMITTED, _INSTALLING = "restore.committed", "restore.installing"
 _HISTORY = "clusters"
-_NOT_MOVED = (LOCK, "lost+found", _HISTORY, "restore.", BEFORE_RESTORE, FORMER, DAMAGED)
+_PARTS = (WAL, SNAPSHOTS)
+_NOT_MOVED = (LOCK, _HISTORY, "restore.")
+"""The name prefixes of the files that stay in the data directory."""
 
 
 def cluster_of(fs: FileSystem, path: Path) -> str:
@@ -66,16 +80,61 @@ def scratch_in(fs: FileSystem, path: Path) -> Iterator[Path]:
 
 @contextmanager
 def staging(fs: FileSystem, path: Path) -> Iterator[Path]:
-    """Provide a directory for the new data. It replaces what was staged before."""
+    """Provide a directory for the new data. It replaces what was staged before.
+
+    Raises DataDirectoryError, and stages nothing, if the switch to that data would fail.
+    """
     discard_staged(fs, path)
     with scratch_in(fs, path) as partial:
         yield partial
+        if reason := _why_switch_would_fail(fs, path, partial):
+            raise DataDirectoryError(
+                f"{path} cannot be switched to the restored data: {reason}. Its data is unchanged."
+            )
         _rename(fs, partial, path / _STAGED)
 
 
+def _why_switch_would_fail(fs: FileSystem, path: Path, staged: Path) -> str:
+    """Return what keeps the old files from moving out of ``path`` or the new ones in, or ""."""
+    names, copied_bytes = fs.names(path), 0
+    for part in (path / name for name in _PARTS if name in names):
+        if not fs.exists(part):
+            return f"{part} is a link to a missing directory"
+        if not fs.is_writable(part):
+            return f"{part} is not writable"
+        if fs.is_same_mount(path, part):
+            continue
+        try:
+            _read_files(fs, part)
+        except OSError as error:
+            return f"a file on another disk cannot be copied: {describe_error(error, part)}"
+        old_bytes, new = used_bytes(fs, part), staged / part.name
+        new_bytes = used_bytes(fs, new) if fs.exists(new) else 0
+        copied_bytes += old_bytes
+        for disk, needed_bytes in ((path, copied_bytes), (part, new_bytes - old_bytes)):
+            if (free_bytes := fs.space(disk).free_bytes) < needed_bytes:
+                free, needed = size_text(free_bytes), size_text(needed_bytes)
+                return f"{disk} has {free} free, but needs {needed} for files from another disk"
+    return ""
+
+
+def _read_files(fs: FileSystem, directory: Path) -> None:
+    """Read every file of a directory, except those that the running node removes meanwhile."""
+    for name in file_names(fs, directory):
+        with suppress(FileNotFoundError), closing(fs.open_to_read(directory / name)) as reader:
+            for offset in range(0, reader.size_bytes(), WINDOW_BYTES):
+                reader.read(offset, WINDOW_BYTES)
+
+
 def staged_cluster(fs: FileSystem, path: Path) -> str:
-    """Return the cluster ID of the staged data, or ""."""
-    return cluster_of(fs, path / _STAGED)
+    """Return the cluster ID of the staged data, or "" if there is none.
+
+    Unreadable data raises an error, because callers would discard data that they take for missing.
+    """
+    try:
+        return read_identity(fs, path / _STAGED).cluster_id
+    except FileNotFoundError:
+        return ""
 
 
 def discard_staged(fs: FileSystem, path: Path) -> None:
@@ -86,8 +145,16 @@ def discard_staged(fs: FileSystem, path: Path) -> None:
 
 
 def commit_staged(fs: FileSystem, path: Path) -> None:
-    """Decide durably that the staged data replaces the current data when the node next starts."""
-    _rename(fs, path / _STAGED, path / _COMMITTED)
+    """Decide durably that the staged data replaces the current data when the node next starts.
+
+    After an error the data is still only staged, unless the disk also fails to undo the rename.
+    """
+    fs.rename(path / _STAGED, path / _COMMITTED)
+    try:
+        fs.sync_directory(path)
+    except OSError:
+        _rename(fs, path / _COMMITTED, path / _STAGED)
+        raise
 
 
 def finish_switch(fs: FileSystem, path: Path) -> Path | None:
@@ -96,24 +163,33 @@ def finish_switch(fs: FileSystem, path: Path) -> Path | None:
     if not (fs.exists(committed) or fs.exists(installing)):
         return None
     with closing(lock_directory(fs, path)):
+        fs.sync_directory(path)  # An earlier attempt may have failed between a rename and its sync.
         moving = path / f"{BEFORE_RESTORE}unfinished"
         if fs.exists(committed):
             make_directory_synced(fs, moving)
             _move_contents(fs, path, moving)
             _rename(fs, committed, installing)
         _move_contents(fs, installing, path)
-        names = (path / f"{BEFORE_RESTORE}{number}" for number in count(1))
-        aside = next(name for name in names if not fs.exists(name))
         if fs.exists(moving):
-            _rename(fs, moving, aside)
+            _rename(fs, moving, path / f"{BEFORE_RESTORE}{_last_number(fs, path) + 1}")
+        aside = path / f"{BEFORE_RESTORE}{_last_number(fs, path)}"
         _remove(fs, installing)
         fs.sync_directory(path)
     return aside
 
 
+def _last_number(fs: FileSystem, path: Path) -> int:
+    """Return the number of the newest ``before-restore-N``, or 0."""
+    names = (name for name in fs.names(path) if name.startswith(BEFORE_RESTORE))
+    ends = (name.removeprefix(BEFORE_RESTORE) for name in names)
+    return max((int(end) for end in ends if end.isdecimal()), default=0)
+
+
 def _move_contents(fs: FileSystem, source: Path, target: Path) -> None:
-    for name in fs.names(source):
-        if not name.startswith(_NOT_MOVED):
+    for name in sorted(fs.names(source)):
+        if name in _PARTS:
+            move_files(fs, source / name, target / name)
+        elif not name.startswith(_NOT_MOVED) and not fs.status(source / name).is_directory:
             fs.rename(source / name, target / name)
     fs.sync_directory(target)
     fs.sync_directory(source)
@@ -126,4 +202,4 @@ def _rename(fs: FileSystem, old: Path, new: Path) -> None:
 
 def _remove(fs: FileSystem, directory: Path) -> None:
     if fs.exists(directory):
-        shutil.rmtree(directory)
+        remove_tree(fs, directory)
