@@ -1,7 +1,7 @@
 """Taking, storing and reading backups. The `kvorum` command only parses options and prints.
 
-A single backup is one snapshot file (``single``, ``source``). A continuous backup adds the stream
-of changes, and its decisions are functions of the target's file names, without I/O:
+A single backup is one snapshot file (``single``, ``source``, ``keys``). A continuous backup adds
+the stream of changes, and its decisions are functions of the target's file names, without I/O:
 
 - ``files``: the names and contents of the files.
 - ``timelines``: which files belong to one history, and how histories are related.

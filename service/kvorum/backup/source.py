@@ -1,16 +1,19 @@
-"""Opening a target, and reading a single backup from a file or from S3."""
+"""Opening a target, and reading a single backup from a file, a data directory or S3."""
 
 from collections.abc import Iterator, Mapping
 from contextlib import closing
 from pathlib import Path
-from typing import TYPE_CHECKING
+from typing import TYPE_CHECKING, TypeGuard
 
 from kvorum.backup.age import MAGIC, Keys, decrypted
+from kvorum.backup.files import files_of
 from kvorum.backup.location import S3Location
 from kvorum.backup.targets import Directory, Target
 from kvorum.errors import DataDirectoryError, SnapshotDamaged
-from kvorum.restore.load import Backup, Download, chunks_of, load_backup
+from kvorum.restore.checks import log_warnings, survivor_warnings
+from kvorum.restore.load import Backup, Download, chunks_of, load_backup, load_directory
 from kvorum.storage.fs import Opener, OsFileSystem
+from kvorum.storage.layout import IDENTITY, WAL
 from kvorum.util.reporting import InvalidOption, Reporter, ToolError
 
 if TYPE_CHECKING:
@@ -56,10 +59,23 @@ def open_target(
     return Directory(OsFileSystem(), where, unfinished)
 
 
+def is_data_directory(where: Path | S3Location) -> TypeGuard[Path]:
+    """Return whether a location has a node's files, and no continuous backup. Raises ToolError."""
+    if not isinstance(where, Path):
+        return False
+    try:
+        names = OsFileSystem().names(where)
+    except (FileNotFoundError, NotADirectoryError):
+        return False
+    except OSError as error:
+        raise ToolError(f"{where} cannot be read: {error.strerror}") from error
+    return (IDENTITY in names or WAL in names) and not files_of(names)
+
+
 def is_target(where: Path | S3Location, environ: Mapping[str, str]) -> bool:
-    """Return whether a location is a directory or an S3 path, as opposed to a single file."""
+    """Return whether a location is a directory or an S3 path of backups, and not a single one."""
     if isinstance(where, Path):
-        return where.is_dir()
+        return not is_data_directory(where) and where.is_dir()
     bucket = open_bucket(S3Location(where.bucket), environ)
     from kvorum.backup.s3 import ObjectStoreError  # noqa: PLC0415  # needs the s3 extra
 
@@ -100,6 +116,27 @@ def load_file(
     except OSError as error:
         raise ToolError(f"{where} cannot be read: {error.strerror}") from error
     for warning in backup.warnings:
+        reporter.warn(warning)
+    return backup
+
+
+def load_data_directory(path: Path, reporter: Reporter) -> Backup:
+    """Load a data directory, and warn about all that makes its state doubtful. Raises ToolError."""
+    fs = OsFileSystem()
+    try:
+        if not fs.exists(path / IDENTITY):
+            raise ToolError(
+                f"{path} has no {IDENTITY}",
+                hint="Copy that file into it from any node of the same cluster.",
+            )
+        with reporter.progress("loading", 100) as on_progress:
+            backup = load_directory(fs, path, lambda done, total: on_progress(done * 100 // total))
+        marks = [warning.strip() for warning in survivor_warnings(fs, path)]
+    except (DataDirectoryError, SnapshotDamaged) as error:
+        raise ToolError(str(error)) from error
+    except OSError as error:
+        raise ToolError(f"{error.filename or path} cannot be read: {error.strerror}") from error
+    for warning in (*marks, *backup.warnings, *log_warnings(backup, path)):
         reporter.warn(warning)
     return backup
 

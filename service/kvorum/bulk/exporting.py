@@ -73,13 +73,23 @@ class FileExport:
             write(map(str.encode, lines_of(selected, self.form)))
         return getattr(listing.items, "revision", 0) or listing.revision
 
+    def covers(self, item: KeyValue) -> bool:
+        """Return whether a key is of a kind that this export includes."""
+        return not (self._is_temporary(item) or self._is_internal(item))
+
+    def _is_temporary(self, item: KeyValue) -> bool:
+        return _is_lock_key(item) or (bool(item.lease) and not self.leased)
+
+    def _is_internal(self, item: KeyValue) -> bool:
+        is_asked_for = self.prefix.startswith(INTERNAL_PREFIXES)
+        return item.key.startswith(INTERNAL_PREFIXES) and not is_asked_for
+
     def _selected(self, items: Iterable[KeyValue], on_progress: Progress) -> Iterator[KeyValue]:
         strip = len(self.prefix) if self.strip else 0
-        internal = () if self.prefix.startswith(INTERNAL_PREFIXES) else INTERNAL_PREFIXES
         for number, item in enumerate(items, 1):
-            if _is_lock_key(item) or (item.lease and not self.leased):
+            if self._is_temporary(item):
                 self.skipped.leased += 1
-            elif item.key.startswith(internal):
+            elif self._is_internal(item):
                 self.skipped.records += 1
             elif item.key_bytes is not None:
                 self.skipped.not_utf8 += 1

@@ -1,10 +1,13 @@
 """The `kvorum export` command."""
 
 from argparse import Namespace
-from collections.abc import Iterable
+from collections.abc import Iterable, Iterator
 from functools import partial
 from pathlib import Path
 
+from msgspec import to_builtins
+
+from kvorum.bulk.comparing import Difference, KeysToReview, compare
 from kvorum.bulk.exporting import FileExport, Listing, list_prefix, list_ranges, write_file
 from kvorum.bulk.readers import UNSUPPORTED, format_of
 from kvorum.cli.console import Console, Exit
@@ -13,7 +16,7 @@ from kvorum.cli.output import counted, json_block, printable
 from kvorum.cli.parsers.common import load
 from kvorum.cli.parsers.data import Everything
 from kvorum.cli.progress import ConsoleReporter
-from kvorum.cli.session import with_client
+from kvorum.cli.session import connect, options_of, reports_errors
 from kvorum.cli.signals import graceful_termination
 from kvorum.client.errors import PermissionDenied
 from kvorum.client.tool_client import ToolClient
@@ -28,12 +31,14 @@ PAGE_S = 60.0
 """The default timeout per page. It is long enough for a node restart and an election."""
 
 
-@with_client
-def run_export(client: ToolClient, arguments: Namespace, console: Console) -> int:
-    """Export keys. Exit with code 1 if any were skipped because they are not valid UTF-8."""
+@reports_errors
+def run_export(arguments: Namespace, console: Console) -> int:
+    """Export keys. Exit with code 1 if some are not valid UTF-8, or the source is incomplete."""
     chosen = arguments.until, arguments.until_revision, arguments.chain, *arguments.identity
     if arguments.source is None and any(option is not None for option in chosen):
         raise InvalidOption("--until, --until-revision, --chain and --identity require --from")
+    if arguments.source is None and arguments.diff:
+        raise InvalidOption("--diff requires --from")
     if arguments.source is not None and (arguments.etcd or arguments.revision):
         raise InvalidOption("--from takes --until-revision instead of --revision, and no --to-etcd")
     if arguments.etcd:
@@ -54,20 +59,46 @@ def run_export(client: ToolClient, arguments: Namespace, console: Console) -> in
     export = FileExport(
         reporter, form, arguments.prefix, strip=arguments.strip, leased=arguments.leased
     )
-    listing = _listing(client, arguments, console)
+    if arguments.source is None:
+        with connect(arguments, options_of(arguments)) as client:
+            return _export(export, _listing(client, arguments, console), arguments, console)
+    return _export_backup(export, arguments, console)
+
+
+def _export_backup(export: FileExport, arguments: Namespace, console: Console) -> int:
+    from kvorum.cli.point_in_time import keys_of  # noqa: PLC0415  # not in kvorum-client
+
+    keys, difference = keys_of(arguments, console), None
+    if arguments.diff:
+        with connect(arguments, options_of(arguments)) as client:
+            served = client.range(prefix=arguments.prefix, timeout_s=_page_timeout_s(arguments))
+            difference = compare(keys, served, export.covers)
+    items = list(keys) if difference is None else difference.items
+    listing = Listing(keys.revision, len(items), items)
+    code = _export(export, listing, arguments, console, difference)
+    return code if keys.is_complete else Exit.FAILED
+
+
+def _export(
+    export: FileExport,
+    listing: Listing,
+    arguments: Namespace,
+    console: Console,
+    difference: Difference | None = None,
+) -> int:
     with graceful_termination():
         revision = export.run(listing, partial(_write, arguments.file, console))
-    _print_result(export, revision, arguments, console)
+    _print_result(export, revision, difference, arguments, console)
     return Exit.FAILED if export.skipped.not_utf8 else Exit.DONE
 
 
-def _listing(client: ToolClient, arguments: Namespace, console: Console) -> Listing:
-    if arguments.source is not None:
-        from kvorum.cli.point_in_time import keys_of  # noqa: PLC0415  # not in kvorum-client
+def _page_timeout_s(arguments: Namespace) -> float:
+    return PAGE_S if arguments.timeout is None else float(arguments.timeout)
 
-        return Listing(*keys_of(arguments, console))
+
+def _listing(client: ToolClient, arguments: Namespace, console: Console) -> Listing:
     prefix, revision = arguments.prefix, arguments.revision or 0
-    timeout_s = PAGE_S if arguments.timeout is None else arguments.timeout
+    timeout_s = _page_timeout_s(arguments)
     try:
         return list_prefix(client, prefix, revision, timeout_s)
     except PermissionDenied as denied:
@@ -86,14 +117,33 @@ def _write(file: str, console: Console, parts: Iterable[bytes]) -> None:
 
 
 def _print_result(
-    export: FileExport, revision: int, arguments: Namespace, console: Console
+    export: FileExport,
+    revision: int,
+    difference: Difference | None,
+    arguments: Namespace,
+    console: Console,
 ) -> None:
     """Print how many keys were exported and skipped, to stderr if the keys went to stdout."""
     say = console.warn if arguments.file in STANDARD_OUTPUTS else console.say
     if arguments.output == "json":
         counts = {"exported": export.exported, "leftOut": export.skipped.count}
-        say(json_block({**counts, "revision": revision}))
+        named = {} if difference is None else to_builtins(difference.named)
+        say(json_block({**counts, "revision": revision, **named}))
         return
-    keys = counted(export.exported, "key")
+    keys = counted(export.exported, "key" if difference is None else "differing key")
     where = "" if arguments.file in STANDARD_OUTPUTS else f" to {printable(arguments.file)}"
     say(f"exported {keys} at revision {revision}{where}{export.skipped.summary}")
+    if difference is not None:
+        for line in _review_lines(difference.named):
+            say(line)
+
+
+def _review_lines(named: KeysToReview) -> Iterator[str]:
+    for heading, keys in (
+        ("An import overwrites these, whose value in the cluster may be newer:", named.conflicts),
+        ("The source has deleted these. An import does not delete them:", named.deleted),
+        ("The source has deleted these, or the cluster wrote them later:", named.possibly_deleted),
+    ):
+        if keys:
+            yield heading
+            yield from (f"  {printable(key)}" for key in keys)

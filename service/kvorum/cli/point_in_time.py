@@ -2,7 +2,7 @@
 
 import os
 from argparse import Namespace
-from collections.abc import Iterator, Sequence
+from collections.abc import Sequence
 from pathlib import Path
 
 from msgspec import Struct
@@ -19,6 +19,7 @@ from kvorum.backup.choice import (
     selected,
 )
 from kvorum.backup.files import time_text
+from kvorum.backup.keys import BackupKeys
 from kvorum.backup.location import S3Location
 from kvorum.backup.source import is_target, open_target
 from kvorum.cli.console import Console, Exit
@@ -26,7 +27,6 @@ from kvorum.cli.output import columns, counted, json_block
 from kvorum.cli.progress import ConsoleReporter
 from kvorum.cli.session import reports_errors
 from kvorum.cli.snapshot import load_single, show_status
-from kvorum.client.model import JSON_TYPE, KeyValue
 from kvorum.mvcc.changes import UNKNOWN_TTL_MS
 from kvorum.restore.load import Backup
 from kvorum.util.reporting import InvalidOption, ToolError
@@ -63,8 +63,9 @@ def load(
     *,
     scratch: Path | None = None,
     default_revision: int | None = None,
+    allow_incomplete: bool = False,
 ) -> Loaded:
-    """Load a backup file, or the requested point of a continuous backup. Raises ToolError."""
+    """Load a backup file, a data directory or a point of a continuous backup. Raises ToolError."""
     where, revision, time_ms = arguments.source, arguments.until_revision, arguments.until
     if is_target(where, os.environ):
         if time_ms is None and revision is None:
@@ -78,7 +79,15 @@ def load(
             f"{where} is not a directory or S3 path of `kvorum backup --follow`, which --until, "
             "--until-revision, --chain and --latest-users require"
         )
-    return Loaded(load_single(arguments, console, scratch))
+    backup = load_single(arguments, console, scratch)
+    if backup.damage and not allow_incomplete:
+        raise ToolError(
+            f"{where} is damaged, and may lack acknowledged writes. Nothing was restored",
+            hint="Use another node's directory or a backup if one is newer than revision "
+            f"{backup.machine.revision}. Otherwise, run `kvorum snapshot restore` with "
+            "--allow-incomplete.",
+        )
+    return Loaded(backup, options=["--allow-incomplete"] if backup.damage else [])
 
 
 def _load_point(arguments: Namespace, console: Console, request: Request, users: Users) -> Loaded:
@@ -114,20 +123,10 @@ def _load_point(arguments: Namespace, console: Console, request: Request, users:
     return Loaded(point.backup, fields, options, (revision, archive.highest_revision))
 
 
-def keys_of(arguments: Namespace, console: Console) -> tuple[int, int, Iterator[KeyValue]]:
-    """Return the revision, the count and the keys that `kvorum export --from` selects."""
-    machine = load(arguments, console, Users.NONE).backup.machine
-    prefix = arguments.prefix.encode()
-    found = [(key, record) for key, record in machine.store if key.startswith(prefix)]
-
-    def items() -> Iterator[KeyValue]:
-        for key, record in found:
-            text = key.decode(errors="backslashreplace")
-            numbers = record.create_revision, record.mod_revision, record.version
-            kind, exact = record.content_type or JSON_TYPE, None if text.encode() == key else key
-            yield KeyValue(text, record.value, *numbers, record.lease, kind, exact)
-
-    return machine.revision, len(found), items()
+def keys_of(arguments: Namespace, console: Console) -> BackupKeys:
+    """Load the keys that `kvorum export --from` selects."""
+    backup = load(arguments, console, Users.NONE, allow_incomplete=True).backup
+    return BackupKeys(backup, arguments.prefix)
 
 
 # --- snapshot status -------------------------------------------------------------------------

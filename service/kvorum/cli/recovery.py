@@ -53,7 +53,14 @@ def run_restore(arguments: Namespace, console: Console) -> None:
     scratch = checks.check_data_dir(settings.data_dir)
     users = Users.LATEST if arguments.latest_users else Users.AT_POINT
     users = Users.NONE if arguments.without_users else users
-    loaded = load(arguments, console, users, scratch=scratch, default_revision=restore_id.revision)
+    loaded = load(
+        arguments,
+        console,
+        users,
+        scratch=scratch,
+        default_revision=restore_id.revision,
+        allow_incomplete=arguments.allow_incomplete,
+    )
     backup, bump = loaded.backup, arguments.bump_revision
     fingerprint = fingerprint_of(backup, bump_revision=bump, with_users=users is not Users.NONE)
     if arguments.restore_id is None:
@@ -158,11 +165,18 @@ _AFTERWARDS = """\
 Start this node as usual: it will lead a single-node cluster. Keep the others stopped for now,
 because with empty data directories they could form a separate cluster. Then add each of them:
   kvorum member add HOST:PORT       (its SELF_ADDRESS)
-  empty its data directory, and only then start it
+  move its data directory away, and only then start it
   kvorum member promote HOST:PORT
 If clients rely on revisions (ETags, fencing tokens, watches), keep them disconnected for now. Start
 this node, run `kvorum snapshot save`, stop it, and run `kvorum snapshot restore` for all nodes.
 The restored cluster's revisions are higher than any earlier ones."""
+
+_AFTER_QUARANTINE = """\
+This data differed from a majority's. If those nodes or their disks still exist, keep them as they
+are, and do not start this node. Save the keys that differ from theirs, and import those you need:
+  {rescue}
+Only if they are permanently lost, continue with "Recover from quorum loss" in
+docs/how-to/restore.md."""
 
 
 def run_recover(arguments: Namespace, console: Console) -> int:
@@ -177,6 +191,9 @@ def recover(fs: FileSystem, data_dir: Path, *, confirmed: bool, console: Console
             _WARNING.format(node=identity.node_id, directory=data_dir, cluster=identity.cluster_id)
         )
         _warn(console, checks.survivor_warnings(fs, data_dir))
+        afterwards = _AFTERWARDS
+        if checks.was_quarantined(fs, data_dir):
+            afterwards = _AFTER_QUARANTINE.format(rescue=checks.rescue_command(data_dir))
         if not confirmed and not _confirms(identity.node_id, console):
             return Exit.USAGE
         report = force_new_cluster(
@@ -192,7 +209,7 @@ def recover(fs: FileSystem, data_dir: Path, *, confirmed: bool, console: Console
         )
         return Exit.FAILED
     _warn(console, report.warnings)
-    console.say(f"{_described(identity.node_id, report)}\n{_AFTERWARDS}")
+    console.say(f"{_described(identity.node_id, report)}\n{afterwards}")
     return Exit.DONE
 
 

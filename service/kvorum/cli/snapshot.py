@@ -11,7 +11,7 @@ from msgspec.structs import astuple, replace
 
 from kvorum.backup.age import identities_of, recipients_of
 from kvorum.backup.files import SUFFIX
-from kvorum.backup.source import load_file
+from kvorum.backup.source import is_data_directory, load_data_directory, load_file
 from kvorum.backup.targets import Directory, store_download
 from kvorum.cli.console import Console, Exit
 from kvorum.cli.errors import CommandFailed, is_unreachable
@@ -188,6 +188,8 @@ def save(fs: FileSystem, path: Path, parts: Iterable[bytes], on_progress: Progre
 
 def load_single(arguments: Namespace, console: Console, scratch: Path | None = None) -> Backup:
     identities, reporter = identities_of(arguments.identity), ConsoleReporter(console)
+    if is_data_directory(arguments.source):
+        return load_data_directory(arguments.source, reporter)
     check_hash = not arguments.skip_hash_check
     return load_file(
         arguments.source, os.environ, identities, reporter, scratch=scratch, check_hash=check_hash
@@ -195,15 +197,24 @@ def load_single(arguments: Namespace, console: Console, scratch: Path | None = N
 
 
 def show_status(arguments: Namespace, console: Console) -> int:
-    fields = contents(str(arguments.source), load_single(arguments, console))
+    backup = load_single(arguments, console)
+    fields = contents(str(arguments.source), backup)
     if arguments.output == "json":
         console.say(json_block(fields))
     else:
         console.say(
             "\n".join(columns((_label(name), _text(name, fields[name])) for name in fields))
         )
-        console.say("verified: every block was read and loaded")
-    return Exit.DONE
+        console.say(_verdict(backup))
+    return Exit.FAILED if backup.damage else Exit.DONE
+
+
+def _verdict(backup: Backup) -> str:
+    if backup.log_end is None:
+        return "verified: every block was read and loaded"
+    if backup.damage:
+        return f"incomplete: the log can be read only up to entry {backup.head.last.index}"
+    return "verified: the log was replayed to its end"
 
 
 def contents(file: str, backup: Backup) -> Mapping[str, object]:
@@ -216,9 +227,13 @@ def contents(file: str, backup: Backup) -> Mapping[str, object]:
         "voters": list(head.membership.voters),
         "learners": list(head.membership.learners),
     }
+    form = "etcd" if backup.is_from_etcd else "kvorum"
+    if (end := backup.log_end) is not None:
+        form = "data directory"
+        origin |= {"committedIndex": end.committed_index, "damage": end.damage or None}
     return {
         "file": file,
-        "format": "etcd" if backup.is_from_etcd else "kvorum",
+        "format": form,
         "sizeBytes": backup.size_bytes,
         "fingerprint": backup.digest,
         **({} if backup.is_from_etcd else origin),
@@ -241,8 +256,8 @@ def _label(name: str) -> str:
 
 
 def _text(name: str, value: object) -> str:
-    if isinstance(value, list):
-        return ", ".join(value) or "none"
+    if value is None or isinstance(value, list):
+        return ", ".join(value or ()) or "none"
     if name.endswith("Bytes") and isinstance(value, int):
         return size_text(value)
     return {True: "yes", False: "no"}[value] if isinstance(value, bool) else str(value)

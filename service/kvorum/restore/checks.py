@@ -1,5 +1,6 @@
 """The checks before a restore or a recovery, and the warnings that an operator must see."""
 
+import shlex
 from collections.abc import Iterator
 from pathlib import Path
 
@@ -79,12 +80,39 @@ def survivor_warnings(fs: FileSystem, data_dir: Path) -> Iterator[str]:
     if mark is not None and mark.has_lost_writes:
         yield (
             f"FORKED DATA: {identity.node_id} was quarantined, because {mark.reason}. It lacks "
-            "the cluster's later writes. Recover a copy of it to read the lost ones.\n"
+            f"the cluster's later writes. `{rescue_command(data_dir)}` saves the lost ones.\n"
         )
     elif mark is not None:
         yield (
             f"OUTDATED DATA: {identity.node_id} was quarantined, because {mark.reason}. It may "
             "lack acknowledged writes. Use it only if no other node has a newer log.\n"
+        )
+
+
+def was_quarantined(fs: FileSystem, data_dir: Path) -> bool:
+    """Return whether a data directory is marked as differing from a majority's data."""
+    return any(survivor_warnings(fs, data_dir))
+
+
+def rescue_command(data_dir: Path) -> str:
+    """Return the command that saves the keys that differ between a directory and the cluster."""
+    return f"kvorum export lost.jsonl --from {shlex.quote(str(data_dir))} --diff"
+
+
+def log_warnings(backup: Backup, data_dir: Path) -> Iterator[str]:
+    """Say where the log of a data directory ends early, and which entries may be uncommitted."""
+    end, last = backup.log_end, backup.head.last.index
+    assert end is not None, "the backup is a data directory"
+    if end.damage:
+        yield (
+            f"INCOMPLETE: reading stopped after entry {last}, at revision "
+            f"{backup.machine.revision}, so later writes may be missing: {end.damage}"
+        )
+    if (first := end.committed_index + 1) <= last:
+        entries = f"entry {last} was" if first == last else f"entries {first} to {last} were"
+        yield (
+            f"{entries} included, although not known to be committed; see "
+            f"`kvorum wal-dump {shlex.quote(str(data_dir))} --from {first}`"
         )
 
 

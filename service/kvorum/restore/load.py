@@ -1,7 +1,8 @@
 """Loading a backup, and restoring it into the data directory of one member of a new cluster.
 
 :func:`load_backup` recognises a file by its content: kvorum's or etcd's format, either plain or
-compressed with gzip or zip. :func:`restore_backup` writes the loaded state.
+compressed with gzip or zip. :func:`load_directory` reads a data directory as a backup.
+:func:`restore_backup` writes the loaded state.
 
 Each member restores the same file independently. The result is deterministic given the file, the
 members, the revision bump and the restore id, so the members agree without communicating. Every
@@ -32,11 +33,11 @@ from kvorum.mvcc.format_level import decode_level
 from kvorum.mvcc.restore import Restore
 from kvorum.mvcc.state_machine import StateMachine
 from kvorum.raft.membership import Membership, decode_membership
-from kvorum.raft.types import EntryId, EntryKind, Index, NodeId, Term
+from kvorum.raft.types import ORIGIN, Entry, EntryId, EntryKind, Index, NodeId, Term
 from kvorum.storage.datadir import restore_directory
 from kvorum.storage.fs import FileSystem, Opener, OsReader, Reader
 from kvorum.storage.layout import Identity, bootstrap_cluster_id, format_at
-from kvorum.storage.recover_cluster import surviving_data
+from kvorum.storage.recover_cluster import SurvivingData, surviving_data
 from kvorum.storage.snapshot_file import BackupScan, Head, SnapshotWriter
 
 Progress = Callable[[int, int], None]
@@ -112,6 +113,17 @@ def parse_restore_id(text: str) -> RestoreId:
 # --- Loading ---------------------------------------------------------------------------------
 
 
+class LogEnd(Struct, frozen=True):
+    """How the log of a data directory ends.
+
+    Entries after ``committed_index`` were not known to be committed. ``damage`` says why later
+    entries may be missing, and is "" if the log was read to its end.
+    """
+
+    committed_index: int
+    damage: str
+
+
 class Backup(Struct, frozen=True):
     """A backup that has been fully read, verified and loaded.
 
@@ -123,13 +135,19 @@ class Backup(Struct, frozen=True):
     machine: StateMachine
     size_bytes: int
     digest: str  # hexadecimal SHA-256 of the contents
-    warnings: tuple[str, ...] = ()  # what could not be carried over from etcd
+    warnings: tuple[str, ...] = ()  # what was not carried over from etcd, or is damaged
     cluster_uid: str = ""
     history: frozenset[str] = frozenset()  # see kvorum.restore.request
+    log_end: LogEnd | None = None  # set for a data directory
 
     @property
     def is_from_etcd(self) -> bool:
         return self.head is _ETCD_HEAD
+
+    @property
+    def damage(self) -> str:
+        """Why the last writes of a data directory may be missing, or ""."""
+        return "" if self.log_end is None else self.log_end.damage
 
 
 _ETCD_HEAD = Head("etcd", EntryId(Term(1), Index(INDEX)), Membership(()))
@@ -367,28 +385,101 @@ def _spooled(chunks: Iterable[bytes], directory: Path | None) -> Iterator[Binary
         yield file
 
 
+# --- Data directories ------------------------------------------------------------------------
+
+_ATTEMPTS_MAX = 10
+
+
+def load_directory(
+    fs: FileSystem, path: Path, progress: Progress, *, is_last_copy: bool = False
+) -> Backup:
+    """Load the state after all readable entries in a data directory, which is not modified.
+
+    As in ``kvorum recover``, entries count even if they are not known to be committed. The caller
+    must check ``damage``. Raises DataDirectoryError, SnapshotDamaged or OSError.
+    """
+    # The files of a running node change, so a fault counts only if the next attempt finds it too.
+    last_fault = ""
+    for _ in range(_ATTEMPTS_MAX):
+        try:
+            data = surviving_data(fs, path, is_last_copy=is_last_copy)
+            if data.log.damage in ("", last_fault):
+                return _replayed(fs, path, data, progress)
+            last_fault = data.log.damage
+        except FileNotFoundError as gone:
+            if str(gone) == last_fault:
+                raise
+            last_fault = str(gone)
+    raise DataDirectoryError(f"{path} changes too fast to be read. Stop its node, and try again.")
+
+
+def _replayed(fs: FileSystem, path: Path, data: SurvivingData, progress: Progress) -> Backup:
+    identity, log = data.identity, data.log
+    if data.last == ORIGIN:
+        reasons = " ".join([f"{log.damage or 'its log is empty'}.", *data.warnings])
+        raise DataDirectoryError(f"{path} has no readable data: {reasons}")
+    if data.snapshot is None:
+        machine, membership, size_bytes = StateMachine(), _membership_of(identity.members), 0
+    else:
+        base = load_backup(fs, data.snapshot, progress)
+        machine, membership, size_bytes = base.machine, base.head.membership, base.size_bytes
+    for entry in log.entries:
+        try:
+            membership = _apply(machine, entry) or membership
+        except ValueError as error:
+            raise DataDirectoryError(
+                f"{path}: entry {entry.index} cannot be applied: {error}"
+            ) from error
+        size_bytes += len(entry.data)
+    # Members whose logs end with the same entry get the same digest, whatever their snapshots.
+    state = f"{identity.cluster_id} {data.last.term}.{data.last.index} {machine.state_hash}"
+    inherited = identity.inherited_uid if isinstance(identity, Identity) else ""
+    return Backup(
+        Head(identity.cluster_id, data.last, membership),
+        machine,
+        size_bytes,
+        hashlib.sha256(state.encode()).hexdigest(),
+        warnings=tuple(data.warnings),
+        cluster_uid=machine.cluster_uid or inherited,
+        history=machine.restore_history | {identity.cluster_id},
+        log_end=LogEnd(log.commit, log.damage),
+    )
+
+
+def _apply(machine: StateMachine, entry: Entry) -> Membership | None:
+    """Apply a log entry, and return its membership if it has one. Raises ValueError."""
+    if entry.kind is EntryKind.MEMBERSHIP:
+        membership = decode_membership(entry.data)
+        machine.apply_membership(entry.index, membership.members)
+        return membership
+    if entry.kind is EntryKind.COMMANDS:
+        machine.apply(entry.index, entry.data)
+    elif entry.kind is EntryKind.LEVEL:
+        machine.apply_level(entry.index, decode_level(entry.data))
+    else:
+        machine.apply_noop(entry.index)
+    return None
+
+
+def _membership_of(voters: Iterable[str]) -> Membership:
+    return Membership(tuple(map(NodeId, sorted(voters))))
+
+
 def load_survivor(
     fs: FileSystem, path: Path, members: Sequence[str]
 ) -> tuple[Head, StateMachine, Sequence[str]]:
-    """Return the state after all entries in a data directory, and warnings about its damage.
+    """Return the state that ``kvorum recover`` would keep, and warnings about the data's damage.
 
-    As in ``kvorum recover``, entries count even if they are not known to be committed. The header
-    lists ``members``. Nothing is modified. Raises DataDirectoryError, SnapshotDamaged or OSError.
+    The header lists ``members``. Raises as :func:`load_directory`, and also if damage hides the end
+    of the log.
     """
-    data, machine = surviving_data(fs, path), StateMachine()
-    if data.snapshot is not None:
-        machine = load_backup(fs, data.snapshot, lambda _done, _total: None).machine
-    for entry in data.entries:
-        if entry.kind is EntryKind.COMMANDS:
-            machine.apply(entry.index, entry.data)
-        elif entry.kind is EntryKind.MEMBERSHIP:
-            machine.apply_membership(entry.index, decode_membership(entry.data).members)
-        elif entry.kind is EntryKind.LEVEL:
-            machine.apply_level(entry.index, decode_level(entry.data))
-        else:
-            machine.apply_noop(entry.index)
-    membership = Membership(tuple(map(NodeId, sorted(members))))
-    return Head(data.cluster_id, data.last, membership), machine, data.warnings
+    backup = load_directory(fs, path, lambda _done, _total: None, is_last_copy=True)
+    if backup.damage:
+        raise DataDirectoryError(
+            f"{backup.damage}. Use another node's data. `kvorum export --from {path}` "
+            "reads the keys from before the damage."
+        )
+    return replace(backup.head, membership=_membership_of(members)), backup.machine, backup.warnings
 
 
 def write_snapshot(

@@ -7,6 +7,7 @@ whether a node would start.
 The node may be running, so files can change, appear and disappear while they are read.
 """
 
+import errno
 from collections.abc import Iterator
 from contextlib import closing, suppress
 from pathlib import Path
@@ -275,7 +276,7 @@ def _predict_once(
                 if not damage[file]:
                     base = kept.last
         is_last_copy = is_last_copy or rescue is not None
-        return Verdict(recover(_FrozenLog(fs), log, base, is_last_copy=is_last_copy), base)
+        return Verdict(recover(FrozenLog(fs), log, base, is_last_copy=is_last_copy), base)
     except FileNotFoundError as gone:
         return Verdict(None, base, f"{gone.filename} is missing")
     except ForeignFile as foreign:
@@ -285,7 +286,7 @@ def _predict_once(
         return Verdict(None, base, reason)
 
 
-class _FrozenLog(DryRun):
+class FrozenLog(DryRun):
     """A dry-run file system that freezes the newest segment when the directory is listed."""
 
     def __init__(self, fs: FileSystem) -> None:
@@ -295,7 +296,11 @@ class _FrozenLog(DryRun):
     def names(self, directory: Path) -> list[str]:
         names = super().names(directory)
         for newest in sorted(filter(first_sequence, names))[-1:]:
-            self._frozen[directory / newest] = _FrozenFile(self.read(directory / newest))
+            try:
+                self._frozen[directory / newest] = _FrozenFile(self.read(directory / newest))
+            except OSError as error:
+                if error.errno != errno.EIO:  # The scan reports a bad sector when it gets there.
+                    raise
         return names
 
     def open_to_read(self, path: Path) -> Reader:

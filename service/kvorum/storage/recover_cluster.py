@@ -20,10 +20,12 @@ from kvorum.raft.membership import Membership, address_of, encode_membership, ne
 from kvorum.raft.messages import Snapshot
 from kvorum.raft.types import ORIGIN, Entry, EntryId, EntryKind, HardState, Index, NodeId, Term
 from kvorum.storage.fs import DryRun, FileSystem
+from kvorum.storage.inspection import FrozenLog
 from kvorum.storage.layout import (
     IDENTITY,
     SNAPSHOTS,
     WAL,
+    FormerIdentity,
     Identity,
     PendingRecovery,
     check_not_restoring,
@@ -32,7 +34,7 @@ from kvorum.storage.layout import (
     remove_leftover,
     write_identity,
 )
-from kvorum.storage.recovery import Recovered, recover, with_damage
+from kvorum.storage.recovery import Recovered, Salvaged, recover, salvage, with_damage
 from kvorum.storage.segment import SEGMENT_BYTES
 from kvorum.storage.snapshot_file import ForeignFile, verify
 from kvorum.storage.snapshot_store import SnapshotFiles
@@ -55,21 +57,33 @@ class RecoveryReport(Struct, frozen=True):
 
 
 class SurvivingData(Struct, frozen=True):
-    """A node's newest valid snapshot file, and the entries after it up to ``last``."""
+    """A node's newest valid snapshot file, and the entries after it up to ``last``.
 
-    cluster_id: str
+    ``warnings`` name damage that cost no data, unless ``log.damage`` is set too.
+    """
+
+    identity: Identity | FormerIdentity
     snapshot: Path | None
-    entries: list[Entry]
+    log: Salvaged
     last: EntryId
     warnings: list[str]
 
 
-def surviving_data(fs: FileSystem, path: Path) -> SurvivingData:
-    """Read what a recovery would keep, without modifying it. Raises DataDirectoryError, OSError."""
+def surviving_data(fs: FileSystem, path: Path, *, is_last_copy: bool) -> SurvivingData:
+    """Read a data directory up to any damage, without locking or modifying it.
+
+    With ``is_last_copy``, a truncated log causes only a warning, as in a recovery. If the node is
+    running, a file that changes can look damaged or missing. Raises DataDirectoryError,
+    ForeignFile or OSError.
+    """
     identity = read_identity(fs, path)
-    if not isinstance(identity, Identity) or identity.restoring or identity.putting_aside:
-        raise DataDirectoryError(f"{path} has no complete data that this release has opened")
-    return _SurvivingData(DryRun(fs), path, identity).contents()
+    if isinstance(identity, Identity):
+        _check_complete(path, identity)
+    snapshots = _SurvivingSnapshots(DryRun(fs), path, identity)
+    base = snapshots.last or ORIGIN
+    log = salvage(FrozenLog(fs), path / WAL, base, is_last_copy=is_last_copy)
+    last = log.entries[-1].id if log.entries else base
+    return SurvivingData(identity, snapshots.path, log, last, snapshots.warnings + log.warnings)
 
 
 def force_new_cluster(fs: FileSystem, path: Path, *, cluster_id: str, uid: str) -> RecoveryReport:
@@ -117,12 +131,7 @@ def _recover_locked(fs: FileSystem, path: Path, cluster_id: str, uid: str) -> Re
             f"{path} was written by an older release: start its node with this one, stop it "
             "again, and then try again"
         )
-    check_not_restoring(path, identity)
-    if identity.putting_aside is not None:
-        raise DataDirectoryError(
-            f"{path} was being reinitialized as {identity.member_id}. Start its node to finish "
-            f"that; its previous data is in former-{identity.putting_aside.member_id}"
-        )
+    _check_complete(path, identity)
     # Repair nothing before the commit point: the node may still restart in the old cluster.
     survey = _SurvivingData(DryRun(fs), path, identity)
     if identity.rescue is None and identity.cluster_id != cluster_id:
@@ -134,6 +143,47 @@ def _recover_locked(fs: FileSystem, path: Path, cluster_id: str, uid: str) -> Re
     return report
 
 
+def _check_complete(path: Path, identity: Identity) -> None:
+    """Raise DataDirectoryError if an interrupted operation has left only a part of the data."""
+    check_not_restoring(path, identity)
+    if (pending := identity.putting_aside) is not None:
+        raise DataDirectoryError(
+            f"{path} was being reinitialized as {identity.member_id}. Start its node to finish "
+            f"that; its previous data is in {'damaged' if pending.is_repair else 'former'}-"
+            f"{pending.member_id}"
+        )
+
+
+class _SurvivingSnapshots:
+    """A data directory's snapshot files. ``last`` and ``path`` describe the newest valid one."""
+
+    def __init__(self, fs: FileSystem, path: Path, identity: Identity | FormerIdentity) -> None:
+        self.files: SnapshotFiles | None = None
+        self.last: EntryId | None = None
+        self.path: Path | None = None
+        self.warnings: list[str] = []
+        directory = path / SNAPSHOTS
+        if not fs.exists(directory):
+            return
+        fs.sync_directory(directory)  # Make the snapshots' names durable before use.
+        rescue = identity.rescue if isinstance(identity, Identity) else None
+        former = () if rescue is None else (rescue.former_cluster_id,)
+        self.files = SnapshotFiles(fs, directory, identity.cluster_id, former)
+        self.warnings += self.files.warnings
+        self._find_newest(self.files)
+
+    def _find_newest(self, files: SnapshotFiles) -> None:
+        for snapshot in reversed(files.kept):
+            try:
+                verify(files.fs, files.path_of(snapshot), snapshot, files.cluster_ids)
+            except (SnapshotDamaged, OSError) as damage:
+                self.warnings.append(f"{damage}. It is not used.")
+                files.mark_corrupt(snapshot)
+            else:
+                self.last, self.path = snapshot.last, files.path_of(snapshot)
+                return
+
+
 class _SurvivingData:
     """The newest valid snapshot and the log of the node that ``kvorum recover`` runs on."""
 
@@ -141,16 +191,14 @@ class _SurvivingData:
         self._fs = fs
         self._path = path
         self._identity = identity
-        self._warnings: list[str] = []
-        self._files = self._snapshot_files()
-        snapshot = self._newest()
-        self._snapshot = None if snapshot is None else snapshot.last
+        snapshots = _SurvivingSnapshots(fs, path, identity)
+        self._files, self._snapshot = snapshots.files, snapshots.last
         base = self._snapshot or ORIGIN
         try:
             self._log: Recovered = recover(fs, path / WAL, base, is_last_copy=True)
         except CorruptLog as corrupt:
-            raise with_damage(corrupt, self._warnings) from corrupt
-        self._warnings += self._log.warnings
+            raise with_damage(corrupt, snapshots.warnings) from corrupt
+        self._warnings = snapshots.warnings + self._log.warnings
 
     def new_identity(self, cluster_id: str, uid: str) -> Identity:
         """Build this node's identity in the new single-member cluster, with a new member ID.
@@ -176,12 +224,6 @@ class _SurvivingData:
         unconfirmed = max(0, last.index - self._log.hard_state.commit)
         ids = identity.cluster_id, identity.member_id
         return RecoveryReport(*ids, last, self._snapshot, unconfirmed, self._warnings)
-
-    def contents(self) -> SurvivingData:
-        files, log, identity, warnings = self._files, self._log, self._identity, self._warnings
-        snapshot = files.path_of(files.kept[-1]) if files and files.kept else None
-        last = log.entries[-1].id if log.entries else log.base
-        return SurvivingData(identity.cluster_id, snapshot, log.entries, last, warnings)
 
     def append_membership(self, segment_bytes: int) -> None:
         """Append the single-voter membership entry to the log, unless it is already there."""
@@ -218,29 +260,6 @@ class _SurvivingData:
         files.remove_stale_files()
         files.drop_others()
         self._fs.sync_directory(files.directory)
-
-    def _snapshot_files(self) -> SnapshotFiles | None:
-        directory, identity = self._path / SNAPSHOTS, self._identity
-        if not self._fs.exists(directory):
-            return None
-        self._fs.sync_directory(directory)  # Make the snapshots' names durable before use.
-        former = () if identity.rescue is None else (identity.rescue.former_cluster_id,)
-        files = SnapshotFiles(self._fs, directory, identity.cluster_id, former)
-        self._warnings += files.warnings
-        return files
-
-    def _newest(self) -> Snapshot | None:
-        files = self._files
-        while files is not None and files.kept:
-            snapshot = files.kept[-1]
-            try:
-                verify(self._fs, files.path_of(snapshot), snapshot, files.cluster_ids)
-            except (SnapshotDamaged, OSError) as damage:
-                self._warnings.append(f"{damage}. It is not used.")
-                files.mark_corrupt(snapshot)
-            else:
-                return snapshot
-        return None
 
     def _last_id(self) -> EntryId:
         """Return the ID of the last log entry, except the one that ``kvorum recover`` appends."""

@@ -597,10 +597,65 @@ def recover(
     return Recovered(base, replay.hard_state, replay.entries, warnings, tail, void, replay.usage)
 
 
+class Salvaged(Struct, frozen=True):
+    """The entries after a snapshot, as far as the log can be read.
+
+    ``commit`` is the last index that is known to be committed. ``damage`` says why later entries
+    may be missing, and is "" if the log was read to its end.
+    """
+
+    entries: list[Entry]
+    commit: Index
+    warnings: list[str]
+    damage: str
+
+
+def salvage(fs: FileSystem, directory: Path, base: EntryId, *, is_last_copy: bool) -> Salvaged:
+    """Read the WAL like :func:`recover`, but stop where that would fail, and write nothing.
+
+    The records before the damage are the log as it once was. A node must not start from them,
+    because it would forget its later votes. Raises OSError, except for a bad sector.
+    """
+    names = fs.names(directory) if fs.exists(directory) else []
+    firsts = sorted(first for name in names if (first := first_sequence(name)) is not None)
+    if not firsts:
+        missing = f"{directory}: the log is missing. If it is on another disk, mount that disk"
+        return Salvaged([], base.index, [], missing)
+    replay = Replay(base, whole=firsts[0] == FIRST_SEQUENCE)
+    checksum = CHAIN_START if firsts[0] == FIRST_SEQUENCE else None
+    path, offset, warnings, damage = directory, 0, [], ""
+    try:
+        for first, following in pairwise(firsts):
+            path = segment_path(directory, first)
+            checksum, _ = _replay_full(fs, path, checksum, following, replay)
+        path = segment_path(directory, firsts[-1])
+        with closing(fs.open_to_read(path)) as reader:
+            scan = SegmentScan(path, FileContent(reader), checksum)
+            _replay_segment(scan, None, replay, partial(scan.check_tail, is_last_copy=is_last_copy))
+            scan.check_unsealed()
+        offset, warnings = scan.offset, scan.warnings
+    except CorruptLog as corrupt:
+        damage = _describe(corrupt)
+    except OSError as error:
+        if error.errno != errno.EIO:
+            raise
+        damage = f"{path}: it cannot be read: {error.strerror}"
+    try:
+        replay.settle(path, offset)
+    except CorruptLog as corrupt:  # The records that were read do not continue the snapshot.
+        return Salvaged([], base.index, [], damage or _describe(corrupt))
+    warnings = [*map(_describe_skipped, replay.skipped), *warnings]
+    return Salvaged(replay.entries, replay.hard_state.commit, warnings, damage)
+
+
+def _describe(damage: CorruptLog) -> str:
+    return f"{damage.file}: damaged at byte {damage.offset}: {damage.reason}"
+
+
 def _describe_skipped(damage: CorruptLog) -> str:
     return (
-        f"{damage.file}: damaged at byte {damage.offset}: {damage.reason}. The snapshot covers "
-        "that part of the log, so nothing is lost. Check the disk."
+        f"{_describe(damage)}. The snapshot covers that part of the log, so nothing is lost. "
+        "Check the disk."
     )
 
 

@@ -229,6 +229,13 @@ fails if no node responds for that long, or if its revision is compacted. If tha
 export smaller prefixes, raise the nodes' HISTORY_* settings, or use `kvorum snapshot save` or
 `kvorum backup`, which do not need the history.
 
+With --from, read a backup or a data directory, which is not modified. If damage hides the end of
+the directory's log, the keys from before it are exported, and the exit code is 1.
+
+With --diff, export only the keys of that source that the cluster lacks or has with another value.
+The command names the keys whose value in the cluster may be newer, which an import would overwrite,
+and those that were deleted in the source, which an import does not delete.
+
 With --to-etcd, copy the keys to a running etcd cluster and then mirror changes until Ctrl-C.
 Without --prefix, add the users and roles that etcd lacks. At the end, list what was not copied,
 such as passwords and revisions.
@@ -239,6 +246,7 @@ examples:
   kvorum export app.env --prefix app/ --strip
   kvorum export --revision 120 | wc -l
   kvorum export acct.jsonl --prefix acct/ --from /var/backups/kvorum --until '15m ago'
+  kvorum export lost.jsonl --from /var/lib/kvorum/before-restore-1 --diff
   kvorum export --to-etcd localhost:2379            # copy, then mirror changes
 """
 
@@ -293,8 +301,9 @@ def _add_export(commands: Commands) -> None:
     save.flag("--strip", "remove PREFIX from the keys")
     save.flag("--leased", "include keys with a lease")
     save.add("--revision N", "export the data at revision N", type=REVISION)
-    summary = "read a backup file, or the DEST of `kvorum backup --follow`, instead of the cluster"
+    summary = "read a backup file, the DEST of `kvorum backup --follow`, or a data directory"
     save.add("--from BACKUP", summary, dest="source", type=backup_source)
+    save.flag("--diff", "with --from: export only the keys that differ from the cluster's")
     add_point_options(save)
 
 

@@ -138,6 +138,9 @@ STATUS = """\
 Verify a backup by loading it as a node would, and show a summary. The exit code is 1 if the backup
 is damaged.
 
+For a data directory, replay its log, and report the entries that were not known to be committed.
+Nothing is modified, and its node may be running. The exit code is 1 if damage hides the log's end.
+
 For a continuous backup, list the periods that can be restored and the gaps between them, then
 verify every file. The exit code is 1 if one is damaged or missing, or if a restore of the newest
 state would fail.
@@ -145,6 +148,7 @@ state would fail.
 examples:
   kvorum snapshot status kvorum.snapshot
   kvorum snapshot status /var/backups/kvorum --no-verify
+  kvorum snapshot status /var/lib/kvorum/before-restore-1
   kvorum snapshot status kvorum.snapshot -o json
   kvorum snapshot status s3://backups/kvorum-20261123T030000Z-r1234.snapshot
 """
@@ -162,6 +166,7 @@ join the new one.
 examples:
   kvorum snapshot restore kvorum.snapshot --env-file 1.env
   kvorum snapshot restore kvorum.snapshot --env-file 2.env --restore-id ID
+  kvorum snapshot restore /var/lib/kvorum.old --env-file 1.env
   kvorum snapshot restore etcd.db.gz                 (a snapshot of etcd, with its users)
   kvorum snapshot restore s3://backups/kvorum --until '15m ago' --identity key.txt --env-file 1.env
   kvorum snapshot restore kvorum.snapshot            (a single node, for `kvorum serve`)
@@ -171,7 +176,8 @@ examples:
 
 _FILE = (
     "kvorum backup or etcd snapshot (plain, .gz or .zip): a file, or s3://bucket/path/NAME (see "
-    "`kvorum backup --help` for S3 settings); or the DEST of `kvorum backup --follow`"
+    "`kvorum backup --help` for S3 settings); the DEST of `kvorum backup --follow`; or a data "
+    "directory"
 )
 
 BUMP = 1_000_000_000
@@ -224,6 +230,7 @@ def _add_restore(ones: Commands) -> None:
     summary = "ID printed by the first node's restore; without it, a separate cluster is created"
     restore.add("--restore-id ID", summary, type=_restore_id)
     add_point_options(restore)
+    restore.flag("--allow-incomplete", "restore a data directory up to the damage in its log")
     users = restore.one_of()
     users.flag(
         "--latest-users",

@@ -1,0 +1,32 @@
+"""The keys of a loaded backup, in the form in which a client receives them."""
+
+from collections.abc import Iterator
+
+from kvorum.client.model import JSON_TYPE, KeyValue
+from kvorum.mvcc.types import Record
+from kvorum.restore.load import Backup
+
+
+class BackupKeys:
+    """A backup's keys with a prefix. It implements ``kvorum.bulk.comparing.SourceKeys``."""
+
+    def __init__(self, backup: Backup, prefix: str) -> None:
+        self._store = backup.machine.store
+        self._prefix = prefix.encode()
+        self.revision = backup.machine.revision
+        self.oldest_revision = backup.machine.compacted_revision
+        self.is_complete = not backup.damage
+
+    def __iter__(self) -> Iterator[KeyValue]:
+        return (_item(key, record) for key, record in self._store if key.startswith(self._prefix))
+
+    def get(self, key: bytes, revision: int) -> KeyValue | None:
+        record = self._store.get_at(key, revision)
+        return None if record is None else _item(key, record)
+
+
+def _item(key: bytes, record: Record) -> KeyValue:
+    text = key.decode(errors="backslashreplace")
+    numbers = record.create_revision, record.mod_revision, record.version
+    kind, exact = record.content_type or JSON_TYPE, None if text.encode() == key else key
+    return KeyValue(text, record.value, *numbers, record.lease, kind, exact)
