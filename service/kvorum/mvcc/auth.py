@@ -149,17 +149,25 @@ EXPIRE_TOKENS_MAX: Final = 512
 """The most expired tokens removed per batch. The following batches remove the rest."""
 
 
+_LoginRank = tuple[int, int, int, str]
+"""A login token's ``used_ms``, ``made_ms``, position and ID. The lowest is evicted first."""
+
+
 class Tokens:
-    """Tokens indexed by ID, user and expiry.
+    """Tokens indexed by ID, user and expiry, logins by last use, and service tokens by name.
 
     Modify them only through ``UsersTable``, which hashes them.
     """
 
-    __slots__ = ("_by_user", "_due", "by_id")
+    __slots__ = ("_added", "_by_user", "_due", "_logins", "_names", "by_id")
 
     def __init__(self) -> None:
         self.by_id: dict[str, Token] = {}
-        self._by_user: dict[int, dict[str, None]] = {}
+        # Positions differ between nodes, but their order is that of ``by_id`` on all of them.
+        self._by_user: dict[int, dict[str, int]] = {}  # the position of each token
+        self._added = 0
+        self._logins: dict[int, OrderedKeys[_LoginRank]] = {}
+        self._names: set[tuple[int, str]] = set()
         self._due: OrderedKeys[tuple[int, str]] = OrderedKeys()
 
     def __len__(self) -> int:
@@ -172,6 +180,18 @@ class Tokens:
     def of_user(self, number: int) -> Iterator[Token]:
         """Iterate over a user's tokens, oldest first. They must not change meanwhile."""
         return map(self.by_id.__getitem__, self._by_user.get(number, ()))
+
+    def login_count_of(self, number: int) -> int:
+        """Return how many login tokens a user has."""
+        return len(self._logins.get(number, ()))
+
+    def logins_of(self, number: int) -> Iterator[Token]:
+        """Iterate over a user's login tokens, least recently used first, then oldest first."""
+        return (self.by_id[rank[-1]] for rank in self._logins.get(number, ()))
+
+    def has_name(self, number: int, name: str) -> bool:
+        """Return whether a user has a service token with this name."""
+        return (number, name) in self._names
 
     @property
     def due_ms(self) -> int | None:
@@ -186,22 +206,43 @@ class Tokens:
         """Add a token, or replace the one with the same ID."""
         old = self.by_id.get(token.id)
         if old is None:
-            self._by_user.setdefault(token.user, {})[token.id] = None
-        elif old.due_ms:
-            self._due.remove((old.due_ms, old.id))
+            self._added += 1
+            self._by_user.setdefault(token.user, {})[token.id] = self._added
+        else:
+            self._unindex(old)
         self.by_id[token.id] = token
-        if token.due_ms:
-            self._due.add((token.due_ms, token.id))
+        self._index(token)
 
     def remove(self, token: Token) -> None:
         """Remove a token, which must be present."""
+        self._unindex(token)
         del self.by_id[token.id]
         ids = self._by_user[token.user]
         del ids[token.id]
         if not ids:
             del self._by_user[token.user]
-        if token.due_ms:
-            self._due.remove((token.due_ms, token.id))
+            self._logins.pop(token.user, None)
+
+    def _index(self, token: Token) -> None:
+        if due_ms := token.due_ms:
+            self._due.add((due_ms, token.id))
+        if token.is_login:
+            if token.user not in self._logins:
+                self._logins[token.user] = OrderedKeys()
+            self._logins[token.user].add(self._rank(token))
+        else:
+            self._names.add((token.user, token.name))
+
+    def _unindex(self, token: Token) -> None:
+        if due_ms := token.due_ms:
+            self._due.remove((due_ms, token.id))
+        if token.is_login:
+            self._logins[token.user].remove(self._rank(token))
+        else:
+            self._names.discard((token.user, token.name))
+
+    def _rank(self, token: Token) -> _LoginRank:
+        return token.used_ms, token.made_ms, self._by_user[token.user][token.id], token.id
 
 
 # --- The table ----------------------------------------------------------------------------
@@ -669,14 +710,13 @@ def _add_token(table: UsersTable, change: AddToken, index: int, now_ms: int) -> 
         raise AuthChangeRejected(AuthReason.AUTH_FAILED)
     if change.id in table.tokens.by_id:
         raise AuthChangeRejected(AuthReason.TOKEN_EXISTS)
-    is_login = bool(change.idle_ms)
-    others = [held for held in table.tokens.of_user(user.number) if held.is_login == is_login]
-    if is_login:
-        if len(others) >= LOGINS_MAX:  # Evict one, so that old logins cannot lock a user out.
-            table.remove_tokens((min(others, key=lambda held: (held.used_ms, held.made_ms)),))
-    elif any(held.name == change.name for held in others):
+    logins = table.tokens.login_count_of(user.number)
+    if change.idle_ms:
+        if logins >= LOGINS_MAX:  # Evict one, so that old logins cannot lock a user out.
+            table.remove_tokens((next(table.tokens.logins_of(user.number)),))
+    elif table.tokens.has_name(user.number, change.name):
         raise AuthChangeRejected(AuthReason.TOKEN_EXISTS)
-    elif len(others) >= SERVICE_TOKENS_MAX:
+    elif table.tokens.count_of(user.number) - logins >= SERVICE_TOKENS_MAX:
         raise AuthChangeRejected(AuthReason.FULL)
     if len(table.tokens) >= TOKENS_MAX or table.size_bytes >= BYTES_MAX:
         raise AuthChangeRejected(AuthReason.FULL)

@@ -199,12 +199,11 @@ class LoginLimitWarning:
 
     def check(self, user: User) -> None:
         """Log a warning if the user's next login will evict a login token that is in use."""
-        if not self._warnings.is_due():
+        tokens = self._machine.users.tokens
+        if tokens.login_count_of(user.number) < LOGINS_MAX:
             return
-        tokens = self._machine.users.tokens.of_user(user.number)
-        used_ms = [token.used_ms for token in tokens if token.is_login]
-        if len(used_ms) >= LOGINS_MAX and self._now_ms() - min(used_ms) < _IN_USE_MS:
-            self._warnings.restart()
+        next_evicted = next(tokens.logins_of(user.number))
+        if self._now_ms() - next_evicted.used_ms < _IN_USE_MS and self._warnings.allows():
             _log.warning(
                 "user %r has reached the limit of %d active logins, so each new login revokes an "
                 "older one. Reuse login tokens, or spread the clients over several users",

@@ -1,6 +1,7 @@
 """Login tokens expire when idle, and service tokens at the end of their lifetime."""
 
 import sys
+from random import Random
 
 import pytest
 
@@ -18,7 +19,7 @@ from kvorum.mvcc.commands import (
     Stamp,
     UseTokens,
 )
-from tests.unit.mvcc.users_bench import UsersBench, full_bench
+from tests.unit.mvcc.users_bench import UsersBench, full_bench, restored
 
 
 @pytest.fixture
@@ -163,6 +164,46 @@ def test_one_login_too_many_ends_the_one_unused_for_the_longest(
     bench.do(UseTokens(("t1",)))
     bench.login("t3", "ann")
     assert names(bench) == {"s", "t1", "t3"}
+
+
+@pytest.mark.parametrize("seed", range(5))
+def test_logins_are_evicted_in_the_same_order_as_in_earlier_releases(
+    bench: UsersBench, seed: int, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    """They take the first of the least recently used. Ties are frequent here, and IDs random."""
+    monkeypatch.setattr(auth, "LOGINS_MAX", 8)
+    random = Random(seed)
+    for step in range(300):
+        bench.now_ms += random.random() < 0.2
+        if step % 50 == 49:
+            bench = restored(bench.blocks())
+        if ids := list(bench.table.tokens.by_id):
+            bench.do(UseTokens(tuple(random.choices(ids, k=2))))
+            if random.random() < 0.1:
+                bench.do(RevokeTokens((random.choice(ids),)))
+        user = bench.table.users[random.choice(("ann", "bob"))]
+        logins, before = list(bench.table.tokens.of_user(user.number)), names(bench)
+        bench.login(random.randbytes(8).hex(), user.name)
+        if len(logins) == auth.LOGINS_MAX:
+            first = min(logins, key=lambda token: (token.used_ms, token.made_ms))
+            assert before - names(bench) == {first.id}
+        else:
+            assert before < names(bench)
+
+
+@pytest.mark.parametrize("idle_ms", [0, 5000])
+def test_the_cost_of_a_token_does_not_grow_with_the_users_tokens(
+    bench: UsersBench, idle_ms: int
+) -> None:
+    for number in range(auth.LOGINS_MAX):
+        bench.login(f"t{number}", "ann")
+    calls = []
+    sys.setprofile(lambda _frame, event, _argument: calls.append(event))
+    try:
+        bench.do(AddToken("last", "ann", b"d", "ci", idle_ms=idle_ms))
+    finally:
+        sys.setprofile(None)
+    assert calls.count("call") < auth.LOGINS_MAX / 4
 
 
 def test_many_tokens_expire_over_several_batches(

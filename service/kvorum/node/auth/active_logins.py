@@ -9,6 +9,7 @@ the tokens that are next to be evicted, and records a use for those that its own
 """
 
 from collections.abc import Callable, Mapping
+from itertools import islice
 from typing import Final
 
 from kvorum.mvcc.auth import LOGINS_MAX, Token
@@ -49,9 +50,9 @@ class ActiveLogins:
     def at_risk(self, user: int) -> list[str]:
         """Return the ids of a user's login tokens that are in use, but will soon be evicted."""
         used_ms = self._used_ms[user] = self._recent(user)
-        logins = [token for token in self._machine.users.tokens.of_user(user) if token.is_login]
-        logins.sort(key=lambda token: (token.used_ms, token.made_ms))
-        next_evicted = logins[: max(0, len(logins) + AT_RISK_LOGINS - LOGINS_MAX)]
+        tokens = self._machine.users.tokens
+        count = max(0, tokens.login_count_of(user) + AT_RISK_LOGINS - LOGINS_MAX)
+        next_evicted = islice(tokens.logins_of(user), count)
         return [
             token.id
             for token in next_evicted

@@ -355,8 +355,7 @@ class AuthAdmin:
         await self.change(AddToken(token_id, user, digest, name, lasts_ms), request_id)
         table = self._context.machine.users
         owner = table.users.get(user)
-        tokens = table.tokens.of_user(owner.number) if owner else ()
-        exists = any(token.name == name for token in tokens)
+        exists = owner is not None and table.tokens.has_name(owner.number, name)
         return _new_token(self._context, token_id, secret, exists, _TOKEN_ALREADY_CREATED)
 
     async def rotate_token(
