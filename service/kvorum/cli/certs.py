@@ -7,7 +7,7 @@ import shlex
 import socket
 import stat
 from argparse import Namespace
-from collections.abc import Sequence
+from collections.abc import Callable, Sequence
 from contextlib import suppress
 from datetime import UTC, datetime, timedelta
 from ipaddress import ip_address
@@ -94,13 +94,15 @@ def for_user(ca: Pair, user: str, days: int) -> Pair:
 
 
 def _issue(ca: Pair, name: str, days: int, extensions: Sequence[Extension]) -> Pair:
+    """Issue a certificate that is valid for ``days``, or until its CA expires if that is sooner."""
     key = generate_private_key(SECP256R1())
     constraints = [
         (x509.BasicConstraints(ca=False, path_length=None), True),
         (_key_usage(signs_others=False), True),
     ]
     issuer = ca.certificate.subject, ca.key
-    return Pair(_signed(_name(name), key, issuer, days, [*constraints, *extensions]), key)
+    every, latest = [*constraints, *extensions], ca.certificate.not_valid_after_utc
+    return Pair(_signed(_name(name), key, issuer, days, every, latest=latest), key)
 
 
 def _signed(
@@ -109,14 +111,17 @@ def _signed(
     issuer: tuple[x509.Name, EllipticCurvePrivateKey],
     days: int,
     extensions: Sequence[Extension],
+    *,
+    latest: datetime | None = None,
 ) -> x509.Certificate:
     now = datetime.now(UTC)
+    end = now + timedelta(days=days)
     public = key.public_key()
     name, signer = issuer
     builder = (
         x509.CertificateBuilder(name, subject, public, x509.random_serial_number())
         .not_valid_before(now - _BACKDATED)
-        .not_valid_after(now + timedelta(days=days))
+        .not_valid_after(min(end, latest or end))
         .add_extension(x509.SubjectKeyIdentifier.from_public_key(public), critical=False)
         .add_extension(
             x509.AuthorityKeyIdentifier.from_issuer_public_key(signer.public_key()), critical=False
@@ -160,6 +165,13 @@ NODES, USERS, NODE = "ca", "users-ca", "tls"
 _USER: Final = re.compile(r"[^/\0]{1,60}")
 _HOST: Final = re.compile(r"(\*\.)?[A-Za-z0-9_-]+(\.[A-Za-z0-9_-]+)*|[0-9a-fA-F:.]+")
 _PUBLIC, _SECRET = 0o644, 0o600
+_SPARE: Final = timedelta(minutes=1)
+"""How much a CA may shorten a certificate without a warning. Even a new one has aged a moment."""
+_DATE: Final = "%Y-%m-%d %H:%M UTC"
+_CHANGE_CA: Final = (
+    "Create a new CA by running this command with another directory, then follow "
+    "docs/how-to/secure-a-cluster.md#renew-certificates."
+)
 
 
 @reports_errors
@@ -169,16 +181,18 @@ def run_certs(arguments: Namespace, console: Console) -> None:
     directory: Path = arguments.directory
     try:
         if arguments.user:
-            made = _make_users(directory, arguments.user, arguments.days)
+            made = _make_users(directory, arguments.user, arguments.days, console.warn)
         else:
-            made = [make_node(directory, _split(arguments.host), arguments.days)]
+            made = [make_node(directory, _split(arguments.host), arguments.days, console.warn)]
     except OSError as error:
         where = error.filename or directory
         raise ToolError(f"{where} cannot be written: {error.strerror}") from error
     console.say("\n".join(made))
 
 
-def make_node(directory: Path, hosts: Sequence[str], days: int) -> str:
+def make_node(
+    directory: Path, hosts: Sequence[str], days: int, warn: Callable[[str], None] = lambda _: None
+) -> str:
     """Write a node certificate, creating the CA if necessary, and return a summary line.
 
     Raises OSError or ToolError.
@@ -187,8 +201,9 @@ def make_node(directory: Path, hosts: Sequence[str], days: int) -> str:
     names = tuple(hosts) or former or tuple(dict.fromkeys((*LOCAL, socket.gethostname().lower())))
     _require_former_hosts(directory / f"{NODE}.crt", former, names)
     ca = _load_or_create_ca(directory, NODES, "kvorum authority")
+    validity = _check_validity(ca, directory / f"{NODES}.crt", days, warn)
     certificate = _write(directory, NODE, for_node(ca, names, days))
-    return f"{printable(str(certificate))}: for {', '.join(names)}, {days} days"
+    return f"{printable(str(certificate))}: for {', '.join(names)}, {validity}"
 
 
 def _require_former_hosts(certificate: Path, former: Sequence[str], hosts: Sequence[str]) -> None:
@@ -203,11 +218,14 @@ def _require_former_hosts(certificate: Path, former: Sequence[str], hosts: Seque
         )
 
 
-def _make_users(directory: Path, users: Sequence[str], days: int) -> list[str]:
+def _make_users(
+    directory: Path, users: Sequence[str], days: int, warn: Callable[[str], None]
+) -> list[str]:
     for user in users:
         if not _USER.fullmatch(user) or user in (NODES, USERS, NODE, ".", ".."):
             raise InvalidOption(f"{user!r} cannot be used as a certificate file name")
     ca = _load_or_create_ca(directory, USERS, "kvorum users")
+    _check_validity(ca, directory / f"{USERS}.crt", days, warn)
     made = [(user, _write(directory, user, for_user(ca, user, days))) for user in users]
     return [f"{printable(str(path))}: for the user {printable(user)}" for user, path in made]
 
@@ -248,6 +266,28 @@ def _load_or_create_ca(directory: Path, name: str, title: str) -> Pair:
     except (ValueError, TypeError) as error:
         what = f"{certificate} and {key} are not a CA created by `kvorum certs`"
         raise ToolError(what, hint="Use another directory, or restore both files.") from error
+
+
+def _check_validity(ca: Pair, path: Path, days: int, warn: Callable[[str], None]) -> str:
+    """Describe how long a new certificate will be valid, and warn if its CA shortens that.
+
+    Raises ToolError if the CA is not valid now.
+    """
+    start, end = ca.certificate.not_valid_before_utc, ca.certificate.not_valid_after_utc
+    now = datetime.now(UTC)
+    if start > now:
+        what = f"the CA {path} is not valid before {start:{_DATE}}"
+        raise ToolError(what, hint="Check this machine's clock.")
+    if end <= now:
+        what = f"the CA {path} expired on {end:{_DATE}}, so its certificates would be rejected"
+        raise ToolError(what, hint=_CHANGE_CA)
+    if end + _SPARE >= now + timedelta(days=days):
+        return f"{days} days"
+    warn(
+        f"kvorum: the CA {printable(str(path))} expires on {end:{_DATE}}, and so do its "
+        f"certificates. {_CHANGE_CA}"
+    )
+    return f"until {end:{_DATE}}"
 
 
 def _write(directory: Path, name: str, pair: Pair) -> Path:

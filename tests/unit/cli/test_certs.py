@@ -3,10 +3,14 @@
 import os
 import ssl
 import stat
+from datetime import UTC, datetime, timedelta
 from pathlib import Path
 
 import pytest
+from cryptography import x509
+from cryptography.hazmat.primitives import hashes
 
+from kvorum.cli.certs import Pair, read_pair
 from kvorum.net.tls.certificates import Certificates, Files
 from tests.support.cli.command_line import CommandLine, Ran
 
@@ -54,6 +58,53 @@ def test_a_renewal_keeps_the_ca_and_the_hosts(tmp_path: Path) -> None:
     assert "for kv.example, 30 days" in certs(tmp_path, "--days", "30").out
     assert (tmp_path / "ca.crt").read_bytes() == authority
     assert (tmp_path / "tls.crt").read_bytes() != before
+
+
+def redate_ca(path: Path, start_days: float, end_days: float) -> None:
+    """Give a CA another period of validity, in days from now."""
+    old, key = read_pair(path.read_bytes(), path.with_suffix(".key").read_bytes())
+    start, end = (datetime.now(UTC) + timedelta(days) for days in (start_days, end_days))
+    builder = x509.CertificateBuilder(
+        old.issuer, old.subject, key.public_key(), 1, start, end, list(old.extensions)
+    )
+    path.write_bytes(Pair(builder.sign(key, hashes.SHA256()), key).certificate_pem)
+
+
+def expiry(path: Path) -> datetime:
+    return x509.load_pem_x509_certificate(path.read_bytes()).not_valid_after_utc
+
+
+BOTH_CAS = pytest.mark.parametrize(
+    ("ca", "leaf", "words"),
+    [("ca.crt", "tls.crt", ()), ("users-ca.crt", "ann.crt", ("--user", "ann"))],
+)
+
+
+@BOTH_CAS
+@pytest.mark.parametrize("left_days", [0.01, 100, 364])
+def test_a_certificate_expires_with_its_ca(
+    tmp_path: Path, ca: str, leaf: str, words: tuple[str, ...], left_days: float
+) -> None:
+    assert not certs(tmp_path, *words, "--days", "3650").err
+    redate_ca(tmp_path / ca, -3000, left_days)
+    ran = certs(tmp_path, *words)
+    assert f"{ca} expires on {expiry(tmp_path / ca):%Y-%m-%d}" in ran.err
+    assert "365 days" not in ran.out
+    assert expiry(tmp_path / leaf) == expiry(tmp_path / ca)
+
+
+@BOTH_CAS
+@pytest.mark.parametrize(
+    ("days", "error"), [((-3000, -1), "expired on"), ((1, 3000), "is not valid before")]
+)
+def test_a_ca_that_is_not_valid_signs_nothing(
+    tmp_path: Path, *, ca: str, leaf: str, words: tuple[str, ...], days: tuple[int, int], error: str
+) -> None:
+    certs(tmp_path, *words)
+    before = (tmp_path / leaf).read_bytes()
+    redate_ca(tmp_path / ca, *days)
+    assert f"{ca} {error}" in certs(tmp_path, *words, code=1).err
+    assert (tmp_path / leaf).read_bytes() == before
 
 
 def test_a_new_host_does_not_replace_the_others(tmp_path: Path) -> None:
