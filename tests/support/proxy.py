@@ -1,6 +1,7 @@
 """An HTTP proxy on loopback that records requests and rejects them."""
 
 import os
+import socket
 from collections.abc import Iterator
 from contextlib import contextmanager
 from http.server import BaseHTTPRequestHandler, HTTPServer
@@ -18,7 +19,7 @@ def set_proxy_variables(monkeypatch: pytest.MonkeyPatch, **variables: str) -> No
 
 
 @contextmanager
-def rejecting_proxy() -> Iterator[tuple[str, list[tuple[str, str | None]]]]:
+def rejecting_proxy(host: str = "127.0.0.1") -> Iterator[tuple[str, list[tuple[str, str | None]]]]:
     """Yield the proxy's address, and the target and Proxy-Authorization of each request."""
     requests: list[tuple[str, str | None]] = []
 
@@ -32,11 +33,15 @@ def rejecting_proxy() -> Iterator[tuple[str, list[tuple[str, str | None]]]]:
         def log_message(self, *_: object) -> None:
             pass
 
-    with HTTPServer(("127.0.0.1", 0), Handler) as server:
+    class Server(HTTPServer):
+        address_family = socket.AF_INET6 if ":" in host else socket.AF_INET
+
+    with Server((host, 0), Handler) as server:
         thread = Thread(target=server.serve_forever, args=(0.02,))
         thread.start()
         try:
-            yield f"127.0.0.1:{server.server_port}", requests
+            shown = f"[{host}]" if ":" in host else host
+            yield f"{shown}:{server.server_port}", requests
         finally:
             server.shutdown()
             thread.join()

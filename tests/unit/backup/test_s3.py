@@ -201,6 +201,19 @@ def test_requests_use_the_proxy_unless_the_store_is_exempt(monkeypatch: pytest.M
         assert list(bucket.read("name")) == [b"x"]
 
 
+@pytest.mark.parametrize(("scheme", "is_proxy"), [("http", False), ("http", True), ("https", True)])
+def test_a_proxy_or_a_store_can_have_an_ipv6_address(
+    scheme: str, is_proxy: bool, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    monkeypatch.setattr(s3, "_RETRIES", s3._RETRIES.new(total=0))
+    with rejecting_proxy("::1") as (address, requests):
+        set_proxy_variables(monkeypatch, ALL_PROXY=address if is_proxy else "")
+        endpoint = f"{scheme}://{'localhost:1' if is_proxy else address}"
+        with pytest.raises(s3.ObjectStoreError):
+            list(open_bucket(S3Location("bucket"), KEYS | {"S3_ENDPOINT": endpoint}).read("name"))
+    assert len(requests) == 1
+
+
 @pytest.mark.parametrize("is_sts", [False, True])
 def test_role_credentials_use_the_proxy_only_for_sts(
     is_sts: bool, monkeypatch: pytest.MonkeyPatch, tmp_path: Path
