@@ -20,7 +20,12 @@ from kvorum.errors import SnapshotDamaged
 from kvorum.mvcc.snapshot import decode_head
 from kvorum.restore.load import Backup, BackupLoader, Download, chunks_of
 from kvorum.storage.fs import FileSystem
-from kvorum.storage.new_file import unfinished_name, write_advice, written
+from kvorum.storage.new_file import (
+    sync_directory_if_supported,
+    unfinished_name,
+    write_advice,
+    written,
+)
 from kvorum.util.reporting import InProgress, Progress, Reporter, ToolError
 
 _CHUNK_BYTES = 1 << 20
@@ -236,7 +241,7 @@ class Directory:
         with self._translate_errors("changed"):
             with suppress(FileNotFoundError):  # Another process may have deleted it.
                 self.fs.remove(self.path / name)
-            self.fs.sync_directory(self.path)
+            sync_directory_if_supported(self.fs, self.path)
 
     def shown(self, name: str) -> str:
         return str(self.path / name)

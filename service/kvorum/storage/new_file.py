@@ -53,8 +53,13 @@ def written(
             if fs.exists(unfinished):
                 fs.remove(unfinished)
         raise
+    sync_directory_if_supported(fs, path.parent)
+
+
+def sync_directory_if_supported(fs: FileSystem, directory: Path) -> None:
+    """Sync a directory that may be on a network share. Do not use this for a data directory."""
     try:
-        fs.sync_directory(path.parent)
+        fs.sync_directory(directory)
     except OSError as error:
         if error.errno != errno.EINVAL:  # some network file systems cannot sync a directory
             raise

@@ -138,6 +138,28 @@ def test_abandoned_files_are_removed_before_a_backup(fs: MemoryFileSystem) -> No
     assert fs.names(PLACE) == ["kvorum-29990101T000000Z.unfinished"]
 
 
+def fail_directory_syncs(fs: MemoryFileSystem, number: int) -> None:
+    def fail(operation: str, _path: Path) -> None:
+        if operation == "sync_directory":
+            raise OSError(number, "cannot sync")
+
+    fs.fault = fail
+
+
+def test_a_share_need_not_sync_directories(fs: MemoryFileSystem, backup: bytes) -> None:
+    fail_directory_syncs(fs, errno.EINVAL)
+    keep(fs, backup)
+    Directory(fs, PLACE).remove(NAME)
+    assert fs.names(PLACE) == []
+
+
+def test_a_removal_that_may_not_be_durable_fails(fs: MemoryFileSystem, backup: bytes) -> None:
+    keep(fs, backup)
+    fail_directory_syncs(fs, errno.EIO)
+    with pytest.raises(ToolError, match="cannot be changed: cannot sync"):
+        Directory(fs, PLACE).remove(NAME)
+
+
 # --- Streaming verification ------------------------------------------------------------------
 
 
