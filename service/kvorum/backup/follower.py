@@ -11,6 +11,7 @@ A node's history can be shorter than one upload, so the steps must not wait for 
 All state is in the target and the cluster, so a process can be killed at any time.
 """
 
+import shlex
 from collections.abc import Callable, Iterable
 
 from msgspec import Struct
@@ -198,9 +199,9 @@ class Follower:
             self._coverage, self._record_due_ms = coverage, 0
             for other in others:
                 self._reporter.warn(
-                    f"this cluster does not continue {described(other)}. Restores need --chain, "
-                    "and the backup is reported as behind, until you restore that history or "
-                    f"delete the files *-{other.end.timeline}*"
+                    f"this cluster does not continue {described(other)}. {self._rescue(other)} "
+                    "Restores need --chain, and the backup is reported as behind, until you "
+                    f"restore that history or move the files *-{other.end.timeline}* elsewhere"
                 )
         return runs[-1].fulls[-1]
 
@@ -259,8 +260,16 @@ class Follower:
             if own.supersedes(other):
                 self._reporter.warn(
                     f"--keep does not delete {described(other)}, which is from before a restore. "
-                    f"When you no longer need it, delete the files *-{other.end.timeline}*"
+                    f"{self._rescue(other)} Its files are *-{other.end.timeline}*"
                 )
+
+    def _rescue(self, other: Timeline) -> str:
+        """Say how to read the writes that only another timeline has."""
+        source = shlex.join(["--from", self._target.shown(""), "--chain", other.label])
+        return (
+            "It may be the only copy of writes that this cluster lacks; "
+            f"`kvorum export lost.jsonl {source} --diff` saves them."
+        )
 
     def _position(self) -> Position:
         assert self._feed.position is not None, "the follower has started"

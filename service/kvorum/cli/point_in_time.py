@@ -31,6 +31,11 @@ from kvorum.mvcc.changes import UNKNOWN_TTL_MS
 from kvorum.restore.load import Backup
 from kvorum.util.reporting import InvalidOption, ToolError
 
+_OUTDATED_COPY = (
+    "The first node restored revision {revision}. Copy the backup from its machine again, and "
+    "repeat the command that it printed."
+)
+
 
 class Loaded(Struct, frozen=True):
     """A backup. The other fields describe the point that was chosen from a continuous one."""
@@ -41,7 +46,7 @@ class Loaded(Struct, frozen=True):
     revisions: tuple[int, int] | None = None  # its own, and the highest in the target
 
 
-def _archive(arguments: Namespace, console: Console) -> Archive:
+def _archive(arguments: Namespace, console: Console, hint: str = "") -> Archive:
     where, chain = arguments.source, arguments.chain or ""
     identities = identities_of(arguments.identity)
     archive = Archive(open_target(where, os.environ), identities, ConsoleReporter(console))
@@ -51,7 +56,7 @@ def _archive(arguments: Namespace, console: Console) -> Archive:
         which = f" whose name starts with {chain}" if chain else ""
         raise ToolError(
             f"{where} has no full backup of `kvorum backup --follow`{which}",
-            hint="To use a single backup, give the path of its file.",
+            hint=hint or "To use a single backup, give the path of its file.",
         )
     return archive
 
@@ -71,7 +76,7 @@ def load(
         if time_ms is None and revision is None:
             revision = default_revision
         request = Request(revision, time_ms, arguments.chain or "")
-        return _load_point(arguments, console, request, users)
+        return _load_point(arguments, console, request, users, default_revision)
     if (revision, time_ms) != (None, None) or arguments.chain or users is Users.LATEST:
         if isinstance(where, Path) and not where.exists():
             raise ToolError(f"{where} does not exist")
@@ -90,14 +95,20 @@ def load(
     return Loaded(backup, options=["--allow-incomplete"] if backup.damage else [])
 
 
-def _load_point(arguments: Namespace, console: Console, request: Request, users: Users) -> Loaded:
-    archive = _archive(arguments, console)
+def _load_point(
+    arguments: Namespace, console: Console, request: Request, users: Users, pinned: int | None
+) -> Loaded:
+    """Load a point of a continuous backup. ``pinned`` is the revision in the restore ID."""
+    outdated_copy = "" if pinned is None else _OUTDATED_COPY.format(revision=pinned)
+    archive = _archive(arguments, console, hint=outdated_copy)
     try:
         point = archive.restore(request, users)
     except OutOfRange as error:
         timelines = selected(archive.timelines, request.chain)
         lines = _table(ranges_of(timelines)) + (missing := missing_files(timelines))
-        if error.is_later and not missing:
+        if outdated_copy:
+            lines.append(outdated_copy)
+        elif error.is_later and not missing:
             lines.append("For the newest state, omit --until and --until-revision.")
         text = f"{error} from {arguments.source}, which has:"
         raise ToolError(text, hint="\n  ".join(lines)) from error
