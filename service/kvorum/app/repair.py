@@ -21,6 +21,7 @@ from kvorum.node.restrictions import RUNBOOK
 from kvorum.node.transport_view import Assignment
 from kvorum.storage.datadir import DataDirectory, Storage, open_scratch_directory
 from kvorum.storage.fs import describe_error, used_bytes
+from kvorum.storage.recovery import MissingLog
 from kvorum.storage.repair import RepairFiles
 from kvorum.storage.worker import Worker
 from kvorum.util.sizes import size_text
@@ -51,7 +52,8 @@ async def open_or_stand_in(
         if not auto_repair:
             raise
         extra = {"file": damage.file, "offset": damage.offset, "why": damage.reason}
-        _log.error("the log is damaged", extra=extra)
+        is_missing = isinstance(damage, MissingLog)
+        _log.error("the log is missing" if is_missing else "the log is damaged", extra=extra)
         return await open_in(stack.enter_context(stand_in(directory, damage))), damage
 
 
@@ -86,12 +88,13 @@ def open_repair_files(
             is_enabled=auto_repair,
             now_s=now_s,
             check_disk=DiskCheck(directory).why_blocked,
-            is_log_damaged=damage is not None,
+            damage=damage,
         )
     except OSError as error:
         raise DataDirectoryError(
-            f"{error.filename or directory.path} cannot be read: {error.strerror}. Fix the error, "
-            "or start with an empty directory to replace this member."
+            f"{error.filename or directory.path} cannot be read: {error.strerror}. Fix the error "
+            "or, if a majority of the members is healthy, keep the directory and start with an "
+            "empty one to replace this member."
         ) from error
 
 

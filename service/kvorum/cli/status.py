@@ -267,7 +267,8 @@ def headline(overview: Overview) -> str:
     if view is None:
         is_running = any(row.state is Health.NOT_SERVING for row in overview.rows)
         return "the cluster is not serving" if is_running else "no cluster"
-    leader = f"leader {view.leader}" if view.leader else "no leader"
+    without_leader = "no leader" if view.knows_others else "leader unknown"
+    leader = f"leader {view.leader}" if view.leader else without_leader
     start = f"cluster {view.cluster_id}: {leader}, term {view.term}"
     if any(row.state is Health.UNKNOWN for row in overview.rows):
         return f"{start}, {counted(voters, 'voter')}"

@@ -140,6 +140,9 @@ class DataFiles(Protocol):
     def is_in_place(self) -> "Future[bool]":
         """Check that the directory has not been deleted, replaced or unmounted."""
 
+    def is_replaced(self) -> "Future[bool]":
+        """Check whether another data directory is at the path. Raises ``OSError``."""
+
     def is_snapshot_missing(self) -> "Future[bool]":
         """Check whether the newest snapshot has been deleted, or cannot be reached."""
 

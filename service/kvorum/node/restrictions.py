@@ -126,6 +126,12 @@ class Restrictions:
             self._causes[cause] = text
             self._update()
 
+    def explain(self, cause: Cause, text: str) -> None:
+        """Start a cause, or replace its explanation because something else is observed now."""
+        if self._causes.get(cause) != text:
+            self._causes[cause] = text
+            self._update()
+
     def clear(self, cause: Cause) -> None:
         """End a cause, if it has started."""
         if self._causes.pop(cause, None) is not None:
@@ -139,7 +145,7 @@ class Restrictions:
             self.add(otherwise)
 
     def _update(self) -> None:
-        before = self.cause
+        before = self.cause, self.text
         active = [cause for cause in Cause if cause in self._causes]
         allowed = [ALLOWED[cause] for cause in active]
         self.causes = tuple(cause for cause in active if not ALLOWED[cause].serve)
@@ -150,9 +156,10 @@ class Restrictions:
         self.reason = None if cause is None else self.text
         if self.is_quarantined:
             self.reason = f"{self.text}; see {RUNBOOK}"
-        if cause is not before and cause is None:
+        has_changed = (cause, self.text) != before
+        if has_changed and cause is None:
             _log.warning("this node is serving again")
-        elif cause is not before:
+        elif has_changed:
             _log.critical("this node stopped serving: %s", self.reason)
         for action in self._on_changed:
             action()

@@ -50,7 +50,7 @@ _DRAINED_FOR_S = 60.0
 
 UNAVAILABLE = """\
 A leader needs a majority of the voters. Find out why pods are not ready, and restore a majority \
-first. If most volumes are lost, recover with restore.fromPod instead (docs/how-to/restore.md).
+first. Only if most volumes are lost, see docs/how-to/restore-on-kubernetes.md.
 If a name cannot be resolved, the pod is missing, or the release name or namespace is wrong."""
 
 Plan = Callable[[View], Step]

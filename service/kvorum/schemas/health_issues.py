@@ -152,15 +152,27 @@ def check_cluster(
 
     ``margin`` is how many voters can fail. Without it, all links are assumed to work.
     """
-    if not has_leader:
-        text = "no leader is known: writes fail until a majority of the voters is healthy"
-        yield HealthIssue(Kind.NO_LEADER, text)
     voters = [member for member in members if member.role == "voter"]
+    if not has_leader:
+        yield _no_leader(voters)
     yield from check_stores([member.store for member in members if member.store is not None])
     yield from check_members(members)
     yield from check_links(members)
     yield from check_margin(voters, margin)
     yield from check_placement(voters, margin)
+
+
+def _no_leader(voters: Sequence[MemberStatusItem]) -> HealthIssue:
+    """Say that writes fail only if the voters that are out of sight cannot be a majority."""
+    unseen = sum(not (voter.answers or voter.refusal) for voter in voters)
+    if voters and unseen <= len(voters) // 2:
+        text = "no leader is known: writes fail until a majority of the voters is healthy"
+    else:
+        text = (
+            "no leader is known to this node, which cannot tell whether the other voters have one: "
+            "check that they run, and ask them"
+        )
+    return HealthIssue(Kind.NO_LEADER, text)
 
 
 def check_releases(releases: Collection[str]) -> Iterator[HealthIssue]:

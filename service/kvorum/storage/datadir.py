@@ -243,6 +243,10 @@ class DataDirectory:
             write_identity(self.fs, self.path, identity)
             self.identity = identity
 
+    def is_replaced(self) -> bool:
+        """Return whether the path now leads to another data directory. Raises ``OSError``."""
+        return self.fs.exists(self.path / IDENTITY) and not self._lock.is_at(self.path / LOCK)
+
     def close(self) -> None:
         """Release the lock on the data directory."""
         self._lock.close()
@@ -506,10 +510,13 @@ async def open_storage(
         raise DataDirectoryError(
             f"the data in {directory.path} cannot be opened: {error.strerror} "
             f"({error.filename or directory.path}). Fix the error or, if a majority of the "
-            "members is healthy, start with an empty directory to replace this member."
+            "members is healthy, keep the directory and start with an empty one to replace this "
+            "member."
         ) from error
     warnings = [*damage, *recovered.warnings]
-    files = StoredFiles(fs, directory.path, log, snapshots, snapshot_worker)
+    files = StoredFiles(
+        fs, directory.path, log, snapshots, snapshot_worker, is_replaced=directory.is_replaced
+    )
     return Storage(log, snapshots, files, snapshot, state, recovered, warnings)
 
 

@@ -34,7 +34,7 @@ from pathlib import Path
 from msgspec import Struct
 from msgspec.structs import replace
 
-from kvorum.errors import CorruptLog
+from kvorum.errors import CorruptLog, DataDirectoryError
 from kvorum.raft.types import ORIGIN, Entry, EntryId, HardState, Index, Term
 from kvorum.storage.fs import TEMPORARY_SUFFIX, Content, File, FileSystem, Reader
 from kvorum.storage.segment import (
@@ -149,6 +149,18 @@ _READS = 8
 
 The limit is needed because a stored value can look like the headers of many large records.
 """
+
+
+class MissingLog(CorruptLog):
+    """The log's directory has no segment. Its disk may just not be mounted."""
+
+    def __init__(self, directory: Path) -> None:
+        self.file, self.offset, self.reason = str(directory), 0, "it is empty or missing"
+        DataDirectoryError.__init__(
+            self,
+            f"{directory} is empty or missing. Nothing was changed. If the log has its own disk, "
+            "mount it and try again. Otherwise, see docs/runbooks/quarantined.md.",
+        )
 
 
 class UnreadableLog(CorruptLog):
@@ -702,7 +714,7 @@ def _replay_segment(
 
 def with_damage(error: CorruptLog, damage: list[str]) -> CorruptLog:
     """Add snapshot warnings to a log error, because a lost snapshot may be its real cause."""
-    if not damage:
+    if not damage or isinstance(error, MissingLog):
         return error
     reason = " ".join([error.reason + ".", *damage]).removesuffix(".")
     return CorruptLog(error.file, error.offset, reason)
@@ -713,8 +725,10 @@ def _is_whole(directory: Path, firsts: list[int], base: EntryId) -> bool:
 
     Raises CorruptLog if there are no segments, or if the first is missing and there is no snapshot.
     """
-    whole = bool(firsts) and firsts[0] == FIRST_SEQUENCE
-    if not firsts or not (whole or base.index):
+    if not firsts:
+        raise MissingLog(directory)
+    whole = firsts[0] == FIRST_SEQUENCE
+    if not (whole or base.index):
         reason = "the first segment of the log is missing, and there is no snapshot in its place"
         raise CorruptLog(str(segment_path(directory, FIRST_SEQUENCE)), 0, reason)
     return whole

@@ -13,6 +13,7 @@ from typing import Final
 
 from msgspec.structs import replace
 
+from kvorum.errors import CorruptLog
 from kvorum.node.ports import OutdatedMark, Repair
 from kvorum.raft.types import Index
 from kvorum.storage.fs import FileSystem
@@ -22,6 +23,7 @@ from kvorum.storage.layout import (
     write_diverged_index,
     write_record,
 )
+from kvorum.storage.recovery import MissingLog
 from kvorum.storage.worker import Worker
 from kvorum.util.sizes import duration_text
 
@@ -59,6 +61,13 @@ def record_repair(fs: FileSystem, path: Path, member_id: str, reason: str, now_s
     write_record(fs, path / REPAIRS, Repair(count, now_s, member_id, reason))
 
 
+def _describe(damage: CorruptLog) -> str:
+    """Say what is wrong with the log. Unauthenticated clients see this, so it names no path."""
+    if isinstance(damage, MissingLog):
+        return "its wal/ is empty or missing. If that is a volume, mount it and restart the node"
+    return "its log is damaged"
+
+
 class RepairFiles:
     """The implementation of ``node.ports.RepairStore`` on a data directory.
 
@@ -76,7 +85,7 @@ class RepairFiles:
         is_enabled: bool,
         now_s: Callable[[], float],
         check_disk: Callable[[], str] = lambda: "",
-        is_log_damaged: bool = False,
+        damage: CorruptLog | None = None,
     ) -> None:
         self._fs = fs
         self._path = path
@@ -88,8 +97,7 @@ class RepairFiles:
         self._last = read_repairs(fs, path, now_s())
         self.outdated = read_outdated(fs, path, member_id)
         self.wrong_at = read_diverged_index(fs, path, member_id)
-        # Unauthenticated clients see this text, so only the node's log names the file.
-        self.damage = "its log is damaged" if is_log_damaged else ""
+        self.damage = "" if damage is None else _describe(damage)
 
     def last_repair(self) -> Repair | None:
         last = self._last

@@ -36,16 +36,27 @@ class StoredFiles:
     """The on-disk ``DataFiles``. See that protocol for the methods' contracts."""
 
     def __init__(
-        self, fs: FileSystem, path: Path, log: Wal, snapshots: Snapshots, snapshot_worker: Worker
+        self,
+        fs: FileSystem,
+        path: Path,
+        log: Wal,
+        snapshots: Snapshots,
+        snapshot_worker: Worker,
+        *,
+        is_replaced: Callable[[], bool],
     ) -> None:
         self._fs = fs
         self._path = path
         self._log = log
         self._snapshots = snapshots
         self._worker = snapshot_worker
+        self._is_replaced = is_replaced
 
     def is_in_place(self) -> "Future[bool]":
         return self._log.is_in_place(self._path / IDENTITY)
+
+    def is_replaced(self) -> "Future[bool]":
+        return self._worker.submit(self._is_replaced)
 
     def is_snapshot_missing(self) -> "Future[bool]":
         return self._worker.submit(self._is_snapshot_missing)

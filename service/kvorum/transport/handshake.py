@@ -28,6 +28,7 @@ from collections.abc import Iterable
 from msgspec.structs import asdict, replace
 
 from kvorum.node.integrity.history import committed_entry
+from kvorum.node.restrictions import RUNBOOK
 from kvorum.node.transport_view import Assignment, LocalNodeState
 from kvorum.raft.membership import address_of
 from kvorum.raft.types import NodeId
@@ -61,11 +62,11 @@ from kvorum.util.addresses import split_address
 
 _MAY_JOIN = (RejectionKind.OTHER_CLUSTER, RejectionKind.NOT_A_MEMBER, RejectionKind.REMOVED)
 """Rejections that stop once the caller has been added to the cluster."""
-_LEFT_OVER = (
-    "if a node predates `kvorum recover` or a restore, empty its DATA_DIR (on Kubernetes, delete "
-    "its PVC and pod) and add it with `kvorum member add`; if the nodes were restored from one "
-    "backup with different values of `--restore-id`, restore them again with the same value, into "
-    "an empty DATA_DIR"
+_BOTH_HAVE_DATA = (
+    "either may hold acknowledged writes that the other lacks, so keep both data directories, and "
+    f"check that all volumes are mounted; then follow `kvorum status` and {RUNBOOK}. If the nodes "
+    "were just restored from one backup with different values of `--restore-id`, move their "
+    "directories away, and restore them again with the same value"
 )
 _NEVER_FORMED = (
     "neither node has ever had a leader, and each keeps the OTHER_NODES of its first start: if "
@@ -112,6 +113,7 @@ class Handshake:
             committed=node.committed(),
             started_round=started_round,
             confirmed_round=confirmed_round if condition.has_quorum else 0,
+            has_other_directory=condition.has_other_directory,
         )
 
     def hello(self, receiver: NodeId, address: str) -> Hello:
@@ -366,7 +368,7 @@ class Handshake:
             return Rejection(RejectionKind.OTHER_CLUSTER, text, assigned=hello.member)
         theirs = shown(", ".join(hello.members))
         if not hello.has_empty_log:
-            advice = _LEFT_OVER
+            advice = _BOTH_HAVE_DATA
         elif self.own_node.has_empty_log():
             advice = _NEVER_FORMED
         else:

@@ -44,6 +44,7 @@ class Identification(Struct, frozen=True, kw_only=True, rename="camel"):
     committed_entry: EntryDigest | None = None
     started_round: int = 0
     confirmed_round: int = 0
+    has_other_directory: bool = False
 
 
 class Hello(Identification, frozen=True, kw_only=True):

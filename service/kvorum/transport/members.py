@@ -14,6 +14,7 @@ from collections.abc import Collection, Sequence
 from contextlib import suppress
 from typing import Final
 
+from kvorum.node.integrity.decisions import REPLACE
 from kvorum.node.transport_view import LocalNodeState
 from kvorum.raft.membership import address_of
 from kvorum.raft.types import Index, NodeId
@@ -400,7 +401,7 @@ class MemberRules:
         else:
             advice = (
                 f"Another data directory has taken its place, as member {member}: start the node "
-                "with that directory, or with an empty DATA_DIR to have it replaced again"
+                f"with that directory. If that is lost, {REPLACE}"
             )
         return Rejection(RejectionKind.REMOVED, f"{removed}. {advice}")
 
@@ -415,8 +416,8 @@ class MemberRules:
         return Rejection(
             RejectionKind.REMOVED,
             f"{removed}. Its address was added again, as member {member}: the node moves its data "
-            "aside and starts over automatically. If its release is too old for that, stop it and "
-            "start it with an empty DATA_DIR",
+            "aside and starts over automatically. If its release is too old for that, "
+            f"{REPLACE}",
             is_joining=True,
             assigned=member,
         )
@@ -473,15 +474,15 @@ class MemberRules:
             RejectionKind.OTHER_DATA,
             f"{member} uses a different data directory than the one it joined with. If two "
             "processes use its address, stop the wrong one. Otherwise start it with its original "
-            "directory or, if that is lost, with an empty one to have it replaced",
+            f"directory. If that is lost, {REPLACE}",
         )
 
     def _lost(self, member: NodeId) -> Rejection:
         return Rejection(
             RejectionKind.LOST_DISK,
-            f"{member} has lost its data: its data directory is empty. Wait for the leader to "
-            "replace it with a new member, or start it with the correct DATA_DIR. If a majority "
-            "of the voters lost their data, the cluster has no quorum: see `kvorum recover`",
+            f"{member} has lost its data: its data directory is empty. If its volume is not "
+            "mounted or DATA_DIR is wrong, correct that and restart it. Otherwise the leader "
+            "replaces it with a new member. If there is no leader, follow `kvorum status`",
         )
 
 

@@ -20,7 +20,7 @@ from msgspec import Struct
 from msgspec.structs import replace
 
 from kvorum.mvcc.member_progress import MemberProgress
-from kvorum.node.integrity.decisions import REPAIRABLE
+from kvorum.node.integrity.decisions import REPAIRABLE, RESCUE
 from kvorum.node.integrity.history import (
     Comparison,
     PeerHistory,
@@ -53,10 +53,12 @@ def condition_of(peer: Identification, quarantine: str) -> Condition:
     is_empty = peer.has_empty_log and not quarantine
     return Condition(
         name=shown(peer.node_id),
+        member=shown(peer.member),
         causes=tuple(shown(cause) for cause in causes[: len(Cause)]),
         quarantine=shown(_with_current_advice(peer, quarantine), REASON_CHARACTERS_MAX),
         last_entry=ORIGIN if is_empty else peer.last_entry,
         has_quorum=bool(peer.confirmed_round),
+        has_other_directory=peer.has_other_directory,
     )
 
 
@@ -309,15 +311,24 @@ class ProcessRules:
     def _note_condition(self, member: NodeId, peer: Identification, quarantine: str) -> None:
         """Report a peer's condition, unless it is a node of an unrelated cluster.
 
-        The cluster id of an empty node says nothing, because it is derived from its settings.
+        The cluster id of an empty node says nothing, because it is derived from its settings. A
+        node with other data counts only if it was dialled at a member's address, and is not about
+        to start over because it has missed a restore.
         """
-        node = self._own_node
-        listed = self._known.at(address_of(member))
-        is_either_empty = peer.has_empty_log or node.has_empty_log()
-        if peer.cluster_id == self._options.cluster_id or (listed and is_either_empty):
-            has_lost_disk = listed is not None and node.uid_of(listed) not in (None, peer.uid)
-            condition = replace(condition_of(peer, quarantine), has_lost_disk=has_lost_disk)
-            node.on_peer_condition(member, condition, is_dialled=isinstance(peer, HelloReply))
+        node, is_dialled = self._own_node, isinstance(peer, HelloReply)
+        listed = [each for each in self._known.members if address_of(each) == address_of(member)]
+        has_other_id = peer.cluster_id != self._options.cluster_id
+        is_other_cluster = has_other_id and not (peer.has_empty_log or node.has_empty_log())
+        if has_other_id and not listed:
+            return
+        if is_other_cluster and (not is_dialled or node.has_replaced(peer.cluster_id)):
+            return
+        condition = replace(
+            condition_of(peer, quarantine),
+            is_other_cluster=is_other_cluster,
+            has_lost_disk=any(node.uid_of(each) not in (None, peer.uid) for each in listed),
+        )
+        node.on_peer_condition(member, condition, is_dialled=is_dialled)
 
     def _repair_if_asked(self, peer: NodeId, reply: HelloReply) -> None:
         """Have a member replaced whose data is useless.
@@ -334,8 +345,7 @@ class ProcessRules:
         elif node.condition().has_quorum:
             reason = (
                 "its data is damaged or outdated, and is not known to belong to this cluster, so "
-                "it is not repaired. Keep a copy of its data directory, and then start it with an "
-                "empty data directory"
+                f"it is not repaired. To replace it, {RESCUE}"
             )
             condition = replace(condition_of(reply, reason), is_unknown=True)
             node.on_peer_condition(peer, condition, is_dialled=True)

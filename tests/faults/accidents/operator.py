@@ -170,12 +170,15 @@ class Operator:
     async def _follow_recovery(self, text, overview):
         if await self._put_back(self._named("put back the data directory of NAMES", text)):
             return True
-        if machines := self._named("Restart NAMES", text):
+        if machines := self._named("restart NAMES, to use", text):
+            await self._rescue(self._named("against NAMES, to keep", text))
+            self._restart(machines)
+        elif machines := self._named("Restart NAMES", text):
             self._restart(machines)
         elif machines := self._named("NAMES needs an operator", text):
             await self._rescue(machines)
             self._restart(machines, empty=True)
-        elif machines := self._named("`kvorum snapshot save FILE` against NAMES", text):
+        elif machines := self._named("restore the backup of NAMES", text):
             await self._rescue_lost_writes(overview)
             if (keys := await self._save(machines[0])) is not None:
                 await self._rescue_forks(text, keys)
@@ -186,8 +189,8 @@ class Operator:
             self._force_new_cluster(machines[0])
         elif (machines := self._named("has called NAMES", text)) and overview.view.leader_id:
             self._restart(machines, empty=True)
-        elif "No node has a readable log. Restore" in text or (
-            "If no node has a readable log, restore" in text and self._has_no_data_left()
+        elif "No node has a readable log. " in text or (
+            "Only if no node has a readable log" in text and self._has_no_data_left()
         ):
             self._restore(set())
         else:
@@ -246,7 +249,7 @@ class Operator:
 
     async def _rescue_forks(self, text, surviving):
         """Keep the other nodes' data. It excuses no survivor that is merely behind one of them."""
-        for machine in self._named("keep the data of NAMES", text):
+        for machine in self._named("Keep the data of NAMES", text):
             keys = await self._read(machine)
             if not surviving < keys:
                 self.rescued |= keys
@@ -291,8 +294,8 @@ class Operator:
         elif "against it, and only then restart it" in text:
             await self._rescue(machines)
             self._restart(machines)
-        elif "start it with an empty data directory" in text:
-            if "look for such writes" in text:
+        elif "with an empty one" in text:
+            if "look for lost writes" in text:
                 await self._rescue(machines)
             self._restart(machines, empty=True)
         else:

@@ -18,16 +18,22 @@ def replace_with_copy(data: Path) -> None:
     shutil.copytree(moved, data, ignore=shutil.ignore_patterns("*.sock"))
 
 
-@pytest.mark.parametrize("lose", [shutil.rmtree, replace_with_copy])
+@pytest.mark.parametrize(
+    ("lose", "observed"),
+    [
+        (shutil.rmtree, "deleted, replaced or unmounted"),
+        (replace_with_copy, "another data directory is at the path"),
+    ],
+)
 def test_a_sole_voter_stops_acknowledging_and_still_gives_a_backup(
-    tmp_path: Path, lose: Callable[[Path], None]
+    tmp_path: Path, lose: Callable[[Path], None], observed: str
 ) -> None:
     with closing(NodeProcess(tmp_path)) as node:
         node.start()
         assert node.put("kept", 1).status_code == 200
         lose(node.wal.parent.parent)
-        eventually("it is not ready", lambda: not node.is_ready())
-        assert "deleted, replaced or unmounted" in node.request("GET", "/readyz").text
+        eventually("it says why", lambda: observed in node.request("GET", "/readyz").text)
+        assert not node.is_ready()
         assert node.put("lost", 1).status_code == 503
         assert node.request("GET", "/livez").status_code == 200
         metrics = node.request("GET", "/metrics").text

@@ -204,7 +204,7 @@ def test_the_last_copy_in_memory_holds_formation_and_is_saved_as_the_status_says
         node.launch()
 
     name = keeper.environ["SELF_ID"]
-    advice = f"Run `kvorum snapshot save FILE` against {name}"
+    advice = f"{name} has it only in memory, so do not stop it"
     for node in cluster.nodes:
         eventually(
             "it advises",
@@ -217,3 +217,22 @@ def test_the_last_copy_in_memory_holds_formation_and_is_saved_as_the_status_says
     )
     assert json.loads(saved.stdout)["keys"] == 3
     assert [metric(node, "last_index") for node in others] == [0, 0]
+
+
+def test_a_log_disk_that_is_not_mounted_is_not_called_damaged(cluster, tmp_path):
+    _, member, third = start(cluster)
+    third.stop()
+    member.stop()
+    wal = member.wal.parent
+    wal.rename(tmp_path / "log-disk")
+    wal.mkdir()
+    member.launch()
+
+    eventually("it is quarantined", lambda: metric(member, "is_quarantined") == 1)
+    assert "its wal/ is empty or missing" in member.request("GET", "/readyz").text
+    assert "log is damaged" not in member.log
+
+    member.stop()
+    (tmp_path / "log-disk").replace(wal)
+    member.start()
+    assert metric(member, "repairs_total") == 0

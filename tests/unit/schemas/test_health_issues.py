@@ -38,6 +38,26 @@ def test_every_issue_has_a_runbook(kind: Kind) -> None:
     assert (ROOT / HealthIssue(kind, "").runbook).is_file()
 
 
+@pytest.mark.parametrize(
+    ("states", "is_certain"),
+    [
+        (["ok", "ok", "silent"], True),
+        (["not serving", "quarantined", "silent"], True),
+        (["ok", "ok", "silent", "silent"], True),
+        (["not serving", "silent", "silent"], False),
+        (["ok", "silent", "silent"], False),
+        ([], False),
+    ],
+)
+def test_writes_are_said_to_fail_only_if_no_majority_is_out_of_sight(
+    states: list[str], is_certain: bool
+) -> None:
+    voters = [member(number, **STATES[state]) for number, state in enumerate(states, 2)]
+    issue = next(check_cluster(voters, has_leader=False))
+    assert issue.kind is Kind.NO_LEADER
+    assert ("writes fail" if is_certain else "cannot tell") in issue.text
+
+
 def test_the_worst_come_first_and_keep_their_order() -> None:
     found = [
         HealthIssue(kind, "") for kind in (Kind.SILENT, Kind.FULL, Kind.VERSIONS, Kind.NO_LEADER)

@@ -62,7 +62,9 @@ def test_later_entries_replace_earlier_ones() -> None:
 def test_no_segment_is_rejected() -> None:
     fs = new_log()
     fs.remove(FIRST)
-    assert "first segment of the log is missing" in str(refused(fs))
+    message = str(refused(fs))
+    assert "is empty or missing" in message
+    assert "damaged" not in message
 
 
 @pytest.mark.parametrize("position", [0, 1, -1])

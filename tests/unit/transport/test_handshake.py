@@ -97,7 +97,7 @@ def test_the_caller_checks_the_receiver(one: Party) -> None:
     [
         ((True, True), "empty DATA_DIR on both"),
         ((True, False), "run `kvorum member remove localhost:8001`"),
-        ((False, False), "`kvorum recover`"),
+        ((False, False), "keep both data directories"),
     ],
 )
 def test_a_cluster_mismatch_includes_advice(is_new: tuple[bool, bool], advice: str) -> None:

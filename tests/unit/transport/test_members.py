@@ -334,7 +334,7 @@ def test_a_lost_disk_is_reported_by_the_dialling_node() -> None:
     one, two = member_one(), fresh(TWO)
     rejection = rejected(dial(one, two), RejectionKind.LOST_DISK)
     assert one.own_node.lost == [TWO]
-    assert "`kvorum recover`" in rejection.text
+    assert "If its volume is not mounted" in rejection.text
 
 
 def test_a_callers_hello_never_gets_a_member_replaced() -> None:

@@ -25,6 +25,7 @@ from tests.support.transport.parties import (
     TWO_1E,
     Party,
     dial,
+    fresh,
     kind_of,
     member_one,
 )
@@ -221,15 +222,35 @@ def test_a_directory_that_the_cluster_does_not_know_is_not_repaired(registered, 
     assert one.own_node.conditions[TWO].is_unknown is has_quorum
 
 
-@pytest.mark.parametrize("reason", ["another cluster", "lost directory"])
+@pytest.mark.parametrize("reason", ["another cluster", "lost directory", "outdated caller"])
 def test_a_new_member_id_is_declined(reason):
     one, two = member_one(members=(ONE, THREE, TWO_1E), index=0x1F), member_two()
     two.own_node.quarantined = "why"
     if reason == "another cluster":
         one.own_node.uid_of_cluster, two.own_node.uid_of_cluster = "a", "b"
+    elif reason == "outdated caller":
+        one.own_node.process, one.own_node.start = 5, Position(3, 49)
+        two.own_node.progress[ONE] = (MemberProgress("uid-1", 4, Position(3, 50)),)
     else:
         two.own_node.cause = Cause.DIRECTORY_LOST
     assert kind_of(two.check(one.hello(TWO_1E))) == RejectionKind.QUARANTINED
+
+
+def test_an_empty_node_has_lost_its_disk_while_its_predecessor_is_still_a_member():
+    one = member_one(members=(ONE, TWO, THREE, TWO_1E), index=0x1F)
+    dial(one, fresh(TWO))
+    assert one.own_node.conditions[TWO].has_lost_disk
+
+
+@pytest.mark.parametrize("was_replaced", [False, True])
+def test_a_member_with_the_data_of_another_cluster_is_noted_unless_it_starts_over(was_replaced):
+    one, two = member_one(), Party(TWO, cluster_id="cluster-b")
+    one.own_node.replaced = {"cluster-b"} if was_replaced else set()
+    dial(two, one)
+    assert not one.own_node.conditions, "a caller may be any node with a wrong setting"
+    dial(one, two)
+    noted = [condition.is_other_cluster for condition in one.own_node.conditions.values()]
+    assert noted == ([] if was_replaced else [True])
 
 
 @pytest.mark.parametrize(

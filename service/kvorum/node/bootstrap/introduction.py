@@ -40,7 +40,8 @@ class SelfIntroduction:
             self._restrictions.add(
                 Cause.FOREIGN_ID,
                 f"its id {options.member} belongs to another data directory. Restore its original "
-                "directory, or start it with an empty one to have it replaced",
+                "directory. If that is lost, keep a copy of this one, and then start it with an "
+                "empty one",
             )
         is_introduced = known is not None and known.name == options.node_id
         if is_introduced != self._was_introduced:

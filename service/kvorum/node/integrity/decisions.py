@@ -197,8 +197,15 @@ _NEEDS_OPERATOR: Final = frozenset({Cause.LOST_WRITES, Cause.DIVERGED, Cause.UNV
 """The causes under which a node's data may be the only copy of something, or evidence of a bug."""
 WRONG_MEMORY: Final = frozenset({Cause.LOG_DAMAGED, Cause.DIVERGED, Cause.MEMORY_DAMAGED})
 """The causes under which the data in a node's memory is missing or incorrect."""
+NO_BACKUP: Final = WRONG_MEMORY | {Cause.UNVERIFIED}
+"""The causes under which the data in a node's memory is not known to be correct."""
 
-_REPLACE: Final = "start it with an empty data directory"
+REPLACE: Final = "keep a copy of its data directory, and then start it with an empty one"
+RESCUE: Final = (
+    "keep a copy of its data directory, look for lost writes in it, and then start the node with "
+    "an empty one"
+)
+_PUT_BACK: Final = "Put the directory back if you can, and restart it"
 _SAVE: Final = "run `kvorum snapshot save FILE` against it"
 
 
@@ -209,17 +216,26 @@ class RepairPlan(Struct, frozen=True):
     advice: str
 
 
-def plan_repair(causes: Collection[Cause], *, is_confirmed: bool, blocked_by: str) -> RepairPlan:
+def plan_repair(
+    causes: Collection[Cause],
+    *,
+    is_confirmed: bool,
+    blocked_by: str,
+    is_empty: bool = False,
+    has_other_directory: bool = False,
+) -> RepairPlan:
     """Decide what a quarantined node does. ``blocked_by`` says why it may not be repaired now.
 
-    ``is_confirmed`` is that of its :class:`Assessment`.
+    ``is_confirmed`` is that of its :class:`Assessment`. ``is_empty`` means that it has no log
+    entries, and ``has_other_directory`` that a restart would open another data directory.
     """
-    if advice := _operator_advice(causes):
+    if advice := _operator_advice(causes, is_empty, has_other_directory):
         return RepairPlan(False, advice)
     if blocked_by:
         return RepairPlan(
             False,
-            f"It is not repaired, because {blocked_by}. If the other voters serve, {_REPLACE}",
+            f"It is not repaired, because {blocked_by}. If that lasts and the other voters serve, "
+            f"{REPLACE}",
         )
     return RepairPlan(
         is_confirmed or Cause.LOG_DAMAGED in causes,
@@ -227,7 +243,7 @@ def plan_repair(causes: Collection[Cause], *, is_confirmed: bool, blocked_by: st
     )
 
 
-def _operator_advice(causes: Collection[Cause]) -> str:
+def _operator_advice(causes: Collection[Cause], is_empty: bool, has_other_directory: bool) -> str:
     """Say what to do with a node whose data is not known to be useless, or return "".
 
     A node with damaged memory compares no histories, so only a restart can settle its other causes.
@@ -236,23 +252,28 @@ def _operator_advice(causes: Collection[Cause]) -> str:
     if Cause.FORK_SUSPECTED in causes and not needs_restart:
         return "It resumes when that report is withdrawn, or a majority accepts it"
     if Cause.DIRECTORY_LOST in causes:
-        return _advice_without_directory(causes)
+        return _advice_without_directory(causes, is_empty, has_other_directory)
     if not _NEEDS_OPERATOR.isdisjoint(causes):
         return (
-            "Its data may be the only copy of some writes, so it is not repaired. Keep a copy of "
-            f"its data directory and look for such writes there. If the other voters serve, then "
-            f"{_REPLACE}"
+            "Its data may be the only copy of some writes, so it is not repaired. If the other "
+            f"voters serve, {RESCUE}"
         )
     if needs_restart:
         return "Restart it, so that it loads its data from disk, and test the machine's memory"
     return ""
 
 
-def _advice_without_directory(causes: Collection[Cause]) -> str:
-    if not WRONG_MEMORY.isdisjoint(causes):
-        return "Put the directory back if you can, and restart it"
-    if Cause.LOST_WRITES in causes:
-        return f"Those writes are only in its memory: {_SAVE}, and only then restart it"
+def _advice_without_directory(
+    causes: Collection[Cause], is_empty: bool, has_other_directory: bool
+) -> str:
+    if is_empty or not NO_BACKUP.isdisjoint(causes):
+        step = "Restart it" if has_other_directory else _PUT_BACK
+        return f"It has no {'data' if is_empty else 'reliable data'} in memory. {step}"
+    if has_other_directory or Cause.LOST_WRITES in causes:
+        return (
+            f"Its memory may hold writes that no disk has: {_SAVE}, and only then restart it. Look "
+            "for lost writes in that file"
+        )
     return (
         "It resumes if you put the directory back. If that is gone and the other voters serve, "
         "restart it. Otherwise its memory may hold the last copy of the data: do not stop it, but "
@@ -266,5 +287,4 @@ def allows_backup(causes: Collection[Cause], *, stale: bool, is_last_copy: bool)
     Unless the caller accepts stale data, no majority may be left, and no peer have a newer log.
     """
     is_endangered = not {Cause.DIRECTORY_LOST, Cause.FILE_DAMAGED}.isdisjoint(causes)
-    is_correct = WRONG_MEMORY.isdisjoint(causes) and Cause.UNVERIFIED not in causes
-    return is_endangered and is_correct and (stale or is_last_copy)
+    return is_endangered and NO_BACKUP.isdisjoint(causes) and (stale or is_last_copy)

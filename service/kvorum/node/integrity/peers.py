@@ -33,16 +33,22 @@ class Condition(Struct, frozen=True, kw_only=True):
     ``causes`` are the values of :class:`~kvorum.node.restrictions.Cause` that stop it from serving.
     ``quarantine`` says why it is quarantined and what happens next, or is "". ``last_entry`` is the
     end of its log, and None if that is unreadable or its release does not report it.
-    ``is_unknown`` means that this cluster cannot tell whether that data is its own, and
-    ``has_lost_disk`` that the node's member is registered with another directory.
+    ``has_other_directory`` means that a restart would open another data directory.
+
+    The receiver of the report adds the rest. ``is_unknown`` means that this cluster cannot tell
+    whether that data is its own, and ``is_other_cluster`` that it is not. ``has_lost_disk`` means
+    that a member at the node's address is registered with another directory.
     """
 
     name: str
+    member: str = ""
     causes: tuple[str, ...] = ()
     quarantine: str = ""
     last_entry: EntryId | None = None
     has_quorum: bool = False
+    has_other_directory: bool = False
     is_unknown: bool = False
+    is_other_cluster: bool = False
     has_lost_disk: bool = False
 
     @property
@@ -120,6 +126,10 @@ class SuspectPeers:
     def holders_of_lost_writes(self) -> list[str]:
         conditions = self.conditions().values()
         return [condition.name for condition in conditions if Cause.LOST_WRITES in condition.causes]
+
+    def other_clusters(self) -> dict[str, Condition]:
+        """Return the nodes at members' addresses that have the data of another cluster."""
+        return {at: node for at, node in self.conditions().items() if node.is_other_cluster}
 
     def duplicates(self) -> tuple[NodeId, ...]:
         """Return the members of which two processes are running."""

@@ -9,6 +9,7 @@ from msgspec import Struct
 from kvorum.node.consensus.context import NodeContext
 from kvorum.node.integrity.decisions import (
     HISTORY_CAUSES,
+    RESCUE,
     Assessment,
     HistoryFacts,
     RepairPlan,
@@ -21,6 +22,7 @@ from kvorum.node.integrity.decisions import (
 from kvorum.node.integrity.history import Comparison
 from kvorum.node.integrity.peers import PEERS_MAX, REPORT_S, Condition, SuspectPeers
 from kvorum.node.integrity.progress import ProgressTracker
+from kvorum.node.integrity.scrub import Scrubber
 from kvorum.node.ports import RepairStore
 from kvorum.node.restrictions import RUNBOOK, Cause
 from kvorum.raft.membership import address_of
@@ -32,6 +34,7 @@ _log = logging.getLogger("kvorum.node")
 CONTACT_S: Final = 3.0
 """A node that was up to date with a leader this recently belongs to a working majority."""
 _POLL_INTERVAL_S: Final = 1.0
+_REMOUNT: Final = "If the other nodes started without their volumes, mount those first"
 
 
 class Reporter(Struct, frozen=True, kw_only=True):
@@ -133,12 +136,17 @@ class Quarantine:
     """Restricts this node according to the evidence, keeps its mark, and asks for repairs."""
 
     def __init__(
-        self, context: NodeContext, progress: ProgressTracker, store: RepairStore | None
+        self,
+        context: NodeContext,
+        progress: ProgressTracker,
+        scrubber: Scrubber,
+        store: RepairStore | None,
     ) -> None:
         self._context = context
         self._restrictions = context.restrictions
         self._now_s = context.clock.monotonic_s
         self._progress = progress
+        self._scrubber = scrubber
         self._store = store
         self.suspects = SuspectPeers(context)
         self.reports = Reports(context)
@@ -146,7 +154,8 @@ class Quarantine:
         self._stored_mark = None if store is None else store.outdated
         self._assessment = Assessment(mark=self._stored_mark)
         self._plan: RepairPlan | None = None  # None outside a quarantine
-        self._logged: tuple[tuple[Cause, ...], bool] | None = None  # the causes; if it was blocked
+        # The causes, whether a repair was blocked, and whether another directory was at the path.
+        self._logged: tuple[tuple[Cause, ...], bool, bool] | None = None
         self._awaits_peers_until_s: float | None = None
         self.has_peers = False  # whether a member of its cluster has called this node
         self._restrictions.when_changed(self._plan_repair)
@@ -187,10 +196,12 @@ class Quarantine:
         restrictions, context, plan = self._restrictions, self._context, self._plan
         return Condition(
             name=context.options.node_id,
+            member=context.raft.node,
             causes=restrictions.causes,
             quarantine="" if plan is None else f"{restrictions.text}. {plan.advice}; see {RUNBOOK}",
             last_entry=None if restrictions.has(Cause.LOG_DAMAGED) else context.raft.log.last,
             has_quorum=self.has_quorum(),
+            has_other_directory=self._scrubber.has_other_directory,
         )
 
     def lost_writes(self) -> str:
@@ -200,7 +211,12 @@ class Quarantine:
         if self._restrictions.has(Cause.LOST_WRITES):
             holders.insert(0, name)
         if holders:
-            return f"{holders[0]} holds acknowledged writes that the cluster has lost"
+            return f"{holders[0]} holds acknowledged writes that the cluster has lost. {_REMOUNT}"
+        if outsider := self._node_of_another_cluster():
+            return (
+                f"{outsider} has the data of another cluster than the serving nodes, and may hold "
+                f"acknowledged writes that they lack. {_REMOUNT}. Otherwise, {RESCUE}"
+            )
         if self.has_quorum() and (other := self.reports.member_of_second_cluster()):
             return (
                 f"{other} serves a second cluster, with writes that this one lacks. Stop the nodes "
@@ -213,9 +229,21 @@ class Quarantine:
                 return f"{first} and {second} each hold acknowledged writes that the other lacks"
         return ""
 
+    def _node_of_another_cluster(self) -> str:
+        """Return the name of a node that the serving nodes reject for its cluster id, or "".
+
+        No histories are compared then. It happens if emptied nodes have formed a new cluster, and
+        the old one had grown or was restored, so that its id does not follow from the settings.
+        """
+        for other in self.suspects.other_clusters().values():
+            if other.has_quorum != self.has_quorum():
+                return self._context.options.node_id if other.has_quorum else other.name
+        return ""
+
     def forked_addresses(self) -> set[str]:
         reports = self.reports.current()
-        return {address_of(report.peer) for report in reports if report.comparison.is_forked}
+        forked = {address_of(report.peer) for report in reports if report.comparison.is_forked}
+        return forked.union(self.suspects.other_clusters())
 
     def allows_backup(self, *, stale: bool) -> bool:
         """Return whether this node gives a backup although it does not serve."""
@@ -270,8 +298,9 @@ class Quarantine:
         self._restrictions.require(not holder, otherwise=Cause.PEER_HAS_DATA)
         if holder and not context.leadership.rejection:
             text = (
-                f"this node is empty, and forms no new cluster because {holder} has data. If the "
-                "others serve and it does not join them within seconds, restart the node"
+                f"this node is empty, and forms no new cluster because {holder} has data. If its "
+                "volume is not mounted, mount it. After that, or if the others serve and it does "
+                "not join them within seconds, restart the node"
             )
             context.leadership.on_rejected(text)
 
@@ -317,10 +346,15 @@ class Quarantine:
         blocked_by = (
             "it has no data directory" if self._store is None else self._store.why_blocked()
         )
-        is_confirmed = self._assessment.is_confirmed
+        has_other_directory = self._scrubber.has_other_directory
         self._plan = plan = plan_repair(
-            restrictions.causes, is_confirmed=is_confirmed, blocked_by=blocked_by
+            restrictions.causes,
+            is_confirmed=self._assessment.is_confirmed,
+            blocked_by=blocked_by,
+            is_empty=not self._context.raft.log.last_index,
+            has_other_directory=has_other_directory,
         )
-        if self._logged != (restrictions.causes, bool(blocked_by)):
-            self._logged = restrictions.causes, bool(blocked_by)
+        situation = restrictions.causes, bool(blocked_by), has_other_directory
+        if self._logged != situation:
+            self._logged = situation
             _log.error("this node is quarantined. %s; see %s", plan.advice, RUNBOOK)

@@ -43,6 +43,7 @@ COPIED_SHARE: Final = 8
 DIRECTORY_INTERVAL_S: Final = 1.0
 HEAL_RETRY_S: Final = 10.0
 _LOST: Final = "its data directory was deleted, replaced or unmounted"
+_REPLACED: Final = "another data directory is at the path of the one that it started on"
 
 
 def on_memory_damaged(context: NodeContext, damage: StateDamaged) -> None:
@@ -233,7 +234,10 @@ class DiskScrub(_Scrub):
 
 
 class Scrubber:
-    """Runs the scrubs, and checks that the data directory is in place."""
+    """Runs the scrubs, and checks that the data directory is in place.
+
+    ``has_other_directory`` means that another one has taken its place, as after a late mount.
+    """
 
     def __init__(
         self, context: NodeContext, files: DataFiles | None, taker: SnapshotTaker, lock: StateLock
@@ -243,6 +247,7 @@ class Scrubber:
         self._state_lock = lock
         self._memory = MemoryScrub(context, taker)
         self._disk = DiskScrub(context, taker)
+        self.has_other_directory = False
 
     async def run(self) -> None:
         """Run until cancelled."""
@@ -259,10 +264,24 @@ class Scrubber:
         restrictions = self._context.restrictions
         while True:
             if await files.is_in_place() or await files.is_in_place():  # An error may be transient.
+                self.has_other_directory = False
                 restrictions.clear(Cause.DIRECTORY_LOST)
                 if await files.is_snapshot_missing():
                     self._disk.start_soon()
-            elif not restrictions.has(Cause.DIRECTORY_LOST):
-                self._context.metrics.scrub.corruptions.inc("directory")
-                restrictions.add(Cause.DIRECTORY_LOST, _LOST)
+            else:
+                await self._report_lost_directory(files)
             await asyncio.sleep(DIRECTORY_INTERVAL_S)
+
+    async def _report_lost_directory(self, files: DataFiles) -> None:
+        """Quarantine the node at once, and then say what is at the path instead."""
+        restrictions = self._context.restrictions
+        if not restrictions.has(Cause.DIRECTORY_LOST):
+            self._context.metrics.scrub.corruptions.inc("directory")
+            restrictions.add(Cause.DIRECTORY_LOST, _LOST)
+        try:
+            self.has_other_directory = await files.is_replaced()
+            observed = _REPLACED if self.has_other_directory else _LOST
+        except OSError as error:
+            self.has_other_directory = False
+            observed = f"the path of its data directory cannot be read ({error.strerror})"
+        restrictions.explain(Cause.DIRECTORY_LOST, observed)

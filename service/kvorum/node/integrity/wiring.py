@@ -23,9 +23,9 @@ class Integrity:
         self.state_check = check = StateComparison(context, repairs, driver.propose_empty_batch)
         check.restored()
         self.progress = ProgressTracker(context, driver)
-        self.quarantine = Quarantine(context, self.progress, repairs)
-        self.suspects = self.quarantine.suspects
         self.scrubber = Scrubber(context, files, driver.taker, driver.state_lock)
+        self.quarantine = Quarantine(context, self.progress, self.scrubber, repairs)
+        self.suspects = self.quarantine.suspects
         driver.applier.add_listeners(check)
         context.metrics.repairs.sample_from(self._sample)
 

@@ -371,6 +371,8 @@ class Overviews:
         ]
         if condition.quarantine:  # It ignores its peers, so their silence means nothing.
             issues = [issue for issue in issues if issue.kind is not Kind.SILENT]
+            if any(peer.has_quorum for peer in heard.values()):
+                issues = [issue for issue in issues if issue.kind is not Kind.NO_LEADER]
         notices = [
             notice
             for member, report in reports
@@ -479,7 +481,8 @@ def _condition(status: MemberStatusItem, report: MemberReport) -> Condition:
     """Return the condition of a member that exchanges messages, and so is not quarantined."""
     last = EntryId(Term(report.last_term), Index(report.last_index))
     is_known = report.last_term or not report.last_index  # Releases up to 0.6.0 report no term.
-    return Condition(name=status.name or status.id, last_entry=last if is_known else None)
+    name = status.name or status.id
+    return Condition(name=name, member=status.id, last_entry=last if is_known else None)
 
 
 def with_report(status: MemberStatusItem, report: MemberReport, *, age_ms: int) -> MemberStatusItem:

@@ -2,6 +2,9 @@
 
 A quarantined node says itself what to do while the other voters serve. This module gives the advice
 that needs a view of all nodes, because no majority is left. It performs no I/O.
+
+The advice always has the same order: what was observed, the steps that destroy nothing, the copies
+to keep, and only then a recovery or a restore.
 """
 
 from collections.abc import Collection, Iterator, Mapping, Sequence
@@ -11,7 +14,7 @@ from typing import Final
 from msgspec import Struct
 from msgspec.structs import replace
 
-from kvorum.node.integrity.decisions import WRONG_MEMORY
+from kvorum.node.integrity.decisions import NO_BACKUP, REPLACE
 from kvorum.node.integrity.peers import Condition
 from kvorum.node.restrictions import RUNBOOK, Cause
 from kvorum.raft.membership import address_of, majority
@@ -22,6 +25,11 @@ from kvorum.util.sizes import duration_text
 
 NOTICE_S: Final = 7 * 24 * 3600
 """How long a repair is shown. It outlasts a weekend."""
+_ON_KUBERNETES: Final = "on Kubernetes, see docs/how-to/restore-on-kubernetes.md"
+_RESTORE_NEWEST: Final = (
+    "see what is still readable with `kvorum snapshot status DIR`, and restore the newest "
+    f"directory or backup ({_ON_KUBERNETES})"
+)
 
 
 def check_repair(name: str, age_s: float, reason: str) -> Iterator[HealthIssue]:
@@ -34,15 +42,17 @@ def check_repair(name: str, age_s: float, reason: str) -> Iterator[HealthIssue]:
 class KnownNode(Struct, frozen=True):
     """A node as this one sees it. ``condition`` is None if it has not been heard from.
 
-    ``is_forked`` means that its history and this node's have forked, and ``is_outgoing`` that it is
-    one of the previous voters during joint consensus.
+    ``is_forked`` means that its history and this node's have forked. ``outgoing`` is the previous
+    voter at its address during joint consensus, or "". ``is_successor`` means that it runs as a
+    later member than the voter in question, and so does not have that vote.
     """
 
     name: str
     condition: Condition | None
     is_voter: bool = True
     is_forked: bool = False
-    is_outgoing: bool = False
+    outgoing: str = ""
+    is_successor: bool = False
 
     def has(self, *causes: Cause) -> bool:
         return self.condition is not None and any(c in self.condition.causes for c in causes)
@@ -52,14 +62,20 @@ class KnownNode(Struct, frozen=True):
         return self.condition is not None and self.condition.is_empty
 
     @property
+    def has_other_directory(self) -> bool:
+        return self.condition is not None and self.condition.has_other_directory
+
+    @property
     def can_vote(self) -> bool:
         """Whether it can vote, or could if it were running."""
-        return self.condition is None or not (self.condition.quarantine or self.is_empty)
+        if self.condition is None:
+            return True
+        return not (self.condition.quarantine or self.is_empty or self.is_successor)
 
     @property
     def last_entry(self) -> EntryId | None:
         """The end of the data that can be rescued from it, or None if none is known."""
-        is_gone = self.has(Cause.DIRECTORY_LOST) and self.has(*WRONG_MEMORY)
+        is_gone = self.has(Cause.DIRECTORY_LOST) and self.has(*NO_BACKUP)
         if self.condition is None or self.is_empty or is_gone:
             return None
         return self.condition.last_entry
@@ -68,6 +84,11 @@ class KnownNode(Struct, frozen=True):
     def is_unknown(self) -> bool:
         """Whether it may have data of which nothing is known. An older release does not say."""
         return self.condition is None or (self.can_vote and self.condition.last_entry is None)
+
+    def in_previous_configuration(self) -> "KnownNode":
+        runs_as = "" if self.condition is None else self.condition.member
+        is_successor = runs_as not in ("", self.outgoing)
+        return replace(self, is_voter=bool(self.outgoing), is_successor=is_successor)
 
 
 def known_nodes(
@@ -79,19 +100,19 @@ def known_nodes(
     """Combine the membership with the conditions and forks of nodes, which are by address."""
     by_address = {address_of(NodeId(member.id)): member for member in members}
     voters = {address_of(NodeId(member.id)) for member in members if member.role == "voter"}
-    previous = {address_of(voter) for voter in outgoing}
+    previous = {address_of(voter): voter for voter in outgoing}
     nodes = []
     for address in {**by_address, **conditions}:
         condition, member = conditions.get(address), by_address.get(address)
         name = (condition and condition.name) or (member and member.name) or address
-        nodes.append(
-            KnownNode(name, condition, address in voters, address in forked, address in previous)
-        )
+        is_voter, is_forked = address in voters, address in forked
+        nodes.append(KnownNode(name, condition, is_voter, is_forked, previous.get(address, "")))
     return nodes
 
 
 class Action(Enum):
     RESTART = auto()
+    REOPEN = auto()  # restart the nodes that have another data directory at their path
     RECOVER = auto()
     SAVE_MEMORY = auto()
     RESTORE_BACKUP = auto()
@@ -122,6 +143,8 @@ def _plan_for_voters(voters: Sequence[KnownNode], nodes: Sequence[KnownNode]) ->
     theirs = sum(node.can_vote and (node.is_forked or node.condition is None) for node in voters)
     if max(ours, theirs) >= needed:
         return None
+    if reopened := tuple(node for node in nodes if node.has_other_directory):
+        return Recovery(Action.REOPEN, reopened)  # No node knows yet what those directories hold.
     restartable = tuple(node for node in voters if _votes_after_restart(node))
     if ours + len(restartable) >= needed:
         return Recovery(Action.RESTART, restartable)
@@ -151,7 +174,7 @@ def check_recovery(nodes: Sequence[KnownNode]) -> Iterator[HealthIssue]:
             text = f"{node.name} needs an operator: {node.condition.quarantine}; see {RUNBOOK}"
             yield HealthIssue(Kind.NEEDS_RECOVERY, text)
     # Joint consensus needs a majority of the previous voters too (§4.3).
-    previous = [replace(node, is_voter=node.is_outgoing) for node in nodes]
+    previous = [node.in_previous_configuration() for node in nodes]
     for configuration in (nodes, previous):
         if (recovery := plan_recovery(configuration)) is not None:
             text = f"{_situation(configuration)}. {_advice(recovery, configuration)}; see {RUNBOOK}"
@@ -163,10 +186,10 @@ def check_without_log(own: Condition, heard: Collection[Condition]) -> Iterator[
     """Advise on a node whose log is unreadable, and that no member of a majority calls."""
     if Cause.LOG_DAMAGED in own.causes and not any(caller.has_quorum for caller in heard):
         text = (
-            f"no working majority has called {own.name}, so it cannot be repaired. Start the other "
-            "voters. If they serve without it, keep a copy of its data directory, and start it "
-            "with an empty data directory. If no node has a readable log, restore the newest "
-            f"snapshot file or backup; see {RUNBOOK}"
+            f"no working majority has called {own.name}, so it cannot be repaired. First start the "
+            "other voters, and restart any node after mounting a volume that it lacks. If they "
+            f"serve without it, {REPLACE}. Only if no node has a readable log: keep a copy of each "
+            f"data directory, {_RESTORE_NEWEST}; see {RUNBOOK}"
         )
         yield HealthIssue(Kind.NEEDS_RECOVERY, text, own.name)
 
@@ -177,10 +200,13 @@ def _names(nodes: Sequence[KnownNode]) -> str:
 
 def _situation(nodes: Sequence[KnownNode]) -> str:
     voters = [node for node in nodes if node.is_voter]
-    empty = [node for node in voters if node.is_empty]
+    others = [node for node in voters if not node.has_other_directory]
+    stopped = [node for node in others if not (node.can_vote or node.is_empty)]
     groups = {
-        "empty data directory": empty,
-        "quarantined": [node for node in voters if not (node.can_vote or node.is_empty)],
+        "another data directory at the path": [node for node in voters if node.has_other_directory],
+        "empty data directory": [node for node in others if node.is_empty],
+        "quarantined": [node for node in stopped if not node.is_successor],
+        "being replaced": [node for node in stopped if node.is_successor],
         "another history": [node for node in voters if node.can_vote and node.is_forked],
     }
     found = "; ".join(f"{label}: {_names(group)}" for label, group in groups.items() if group)
@@ -190,40 +216,66 @@ def _situation(nodes: Sequence[KnownNode]) -> str:
 def _advice(recovery: Recovery, nodes: Sequence[KnownNode]) -> str:
     if recovery.action is Action.RESTART:
         return f"Restart {_names(recovery.nodes)}"
-    first = []
-    if unknown := [node for node in nodes if node.is_unknown]:
-        first.append(f"start {_names(unknown)}, which may have newer data")
-    if away := [node for node in nodes if node.has(Cause.DIRECTORY_LOST)]:
-        first.append(f"put back the data directory of {_names(away)}")
-    start = f"If you can, first {', and '.join(first)}. Otherwise: " if first else ""
+    if recovery.action is Action.REOPEN:
+        return _advice_to_reopen(recovery.nodes)
+    start = f"First {'; '.join(_harmless_steps(nodes))}. Only if that does not help: "
     if recovery.action is Action.RESTORE_BACKUP:
-        return f"{start}No node has a readable log. Restore the newest snapshot file or backup"
-    (newest,) = recovery.nodes
-    last = newest.last_entry
-    assert last is not None, "only a node with data is chosen"
-    text = f"{start}{newest.name} has the newest data (entry {last.index} of term {last.term})"
-    keep = _advice_on_other_data(newest, nodes)
+        return f"{start}No node has a readable log. {_keep(nodes)}Then {_RESTORE_NEWEST}"
+    (survivor,) = recovery.nodes
     if recovery.action is Action.SAVE_MEMORY:
-        return (
-            f"{text}, but only in memory, so do not stop it. {keep}Run `kvorum snapshot save FILE` "
-            f"against {newest.name}, and restore that file"
+        action = (
+            f"{survivor.name} has it only in memory, so do not stop it. {_keep(nodes)}Then restore "
+            f"the backup of {survivor.name}"
+        )
+    else:
+        action = (
+            f"{_keep(nodes)}Then stop all nodes, and run `kvorum recover --data-dir DIR` on "
+            f"{survivor.name}"
         )
     return (
-        f"{text}. {keep}Stop all nodes, and run `kvorum recover --data-dir DIR` on {newest.name}. "
-        f"With the Helm chart, upgrade with restore.fromPod={newest.name} instead"
+        f"{start}{_describe_survivor(survivor, nodes)}. {action} ({_ON_KUBERNETES}). Afterwards, "
+        "look for lost writes in the copies"
     )
 
 
-def _advice_on_other_data(survivor: KnownNode, nodes: Sequence[KnownNode]) -> str:
-    """Warn that the newest log has all writes only within one history.
+def _advice_to_reopen(nodes: Sequence[KnownNode]) -> str:
+    restart = f"restart {_names(nodes)}, to use the data that is at the path now"
+    if holders := [node for node in nodes if node.last_entry is not None]:
+        return (
+            f"Run `kvorum snapshot save FILE` against {_names(holders)}, to keep what is in "
+            f"memory. Then {restart}. Afterwards, look for lost writes in the copies"
+        )
+    return f"Nothing in memory needs to be kept, so {restart}"
 
-    A rehearsal's disk has the highest term, and after a compaction no node can see the fork.
+
+def _harmless_steps(nodes: Sequence[KnownNode]) -> Iterator[str]:
+    if unknown := [node for node in nodes if node.is_unknown]:
+        yield f"start {_names(unknown)}, which may have newer data"
+    if away := [node for node in nodes if node.has(Cause.DIRECTORY_LOST)]:
+        yield f"put back the data directory of {_names(away)}"
+    yield "check that every node runs on its own volumes, and restart it after mounting one"
+
+
+def _describe_survivor(survivor: KnownNode, nodes: Sequence[KnownNode]) -> str:
+    """Name the node to continue from. The newest log has all writes only within one history."""
+    last = survivor.last_entry
+    assert last is not None, "only a node with data is chosen"
+    end = f"(entry {last.index} of term {last.term})"
+    if any(node.is_forked or node.has(Cause.LOST_WRITES) for node in nodes):
+        return f"The histories differ, so no node may have all writes. Use {survivor.name} {end}"
+    return f"{survivor.name} has the newest data that is known {end}"
+
+
+def _keep(nodes: Sequence[KnownNode]) -> str:
+    """Ask for a copy of all data, since any of it may have writes that the survivor lacks.
+
+    A rehearsal's disk has the highest term, and after a compaction no node can see the fork. A
+    damaged log may still have readable parts.
     """
-    others = [node for node in nodes if node is not survivor and node.last_entry is not None]
-    if not others:
+    holders = [node for node in nodes if node.last_entry is not None or node.has(Cause.LOG_DAMAGED)]
+    if not holders:
         return ""
     return (
-        f"If {survivor.name} runs on a copy of a disk, it may still lack writes, so first keep the "
-        f"data of {_names(others)}: copy each data directory or, if it is gone, save a backup "
-        "with `kvorum snapshot save FILE`. "
+        f"Keep the data of {_names(holders)}: copy each data directory or, if it is gone, run "
+        "`kvorum snapshot save FILE` against the node. "
     )

@@ -796,6 +796,7 @@ class Hello(_message.Message):
     STARTEDROUND_FIELD_NUMBER: _builtins.int
     CONFIRMEDROUND_FIELD_NUMBER: _builtins.int
     CONFLICTSWITH_FIELD_NUMBER: _builtins.int
+    HASOTHERDIRECTORY_FIELD_NUMBER: _builtins.int
     protocolVersion: _builtins.int
     clusterId: _builtins.str
     """must be the receiver's own"""
@@ -847,6 +848,10 @@ class Hello(_message.Message):
     confirmedRound: _builtins.int
     conflictsWith: _builtins.int
     """the incarnation whose last reply showed a fork, or 0"""
+    hasOtherDirectory: _builtins.bool
+    """The caller's DATA_DIR now leads to another data directory than the one that it has open.
+    Releases up to 0.8.0 do not report it.
+    """
     @_builtins.property
     def members(self) -> _containers.RepeatedScalarFieldContainer[_builtins.str]:
         """the caller's view of the membership; need not match"""
@@ -913,10 +918,11 @@ class Hello(_message.Message):
         startedRound: _builtins.int = ...,
         confirmedRound: _builtins.int = ...,
         conflictsWith: _builtins.int = ...,
+        hasOtherDirectory: _builtins.bool = ...,
     ) -> None: ...
     _HasFieldArgType: _TypeAlias = _typing.Literal["committed", b"committed", "committedEntry", b"committedEntry", "lastEntry", b"lastEntry", "startedAt", b"startedAt"]  # noqa: Y015
     def HasField(self, field_name: _HasFieldArgType) -> _builtins.bool: ...
-    _ClearFieldArgType: _TypeAlias = _typing.Literal["asksToJoin", b"asksToJoin", "causes", b"causes", "clusterId", b"clusterId", "clusterUid", b"clusterUid", "committed", b"committed", "committedEntry", b"committedEntry", "confirmedRound", b"confirmedRound", "conflictsWith", b"conflictsWith", "directHost", b"directHost", "executedCommandsKey", b"executedCommandsKey", "hasEmptyLog", b"hasEmptyLog", "incarnation", b"incarnation", "lastEntry", b"lastEntry", "levelMax", b"levelMax", "listensAt", b"listensAt", "member", b"member", "members", b"members", "membershipIndex", b"membershipIndex", "movedTo", b"movedTo", "nodeId", b"nodeId", "protocolVersion", b"protocolVersion", "quarantine", b"quarantine", "quarantineCause", b"quarantineCause", "receiverAddress", b"receiverAddress", "receiverMember", b"receiverMember", "receiverProgress", b"receiverProgress", "receiverVacant", b"receiverVacant", "senderAddress", b"senderAddress", "startedAt", b"startedAt", "startedRound", b"startedRound", "uid", b"uid"]  # noqa: Y015
+    _ClearFieldArgType: _TypeAlias = _typing.Literal["asksToJoin", b"asksToJoin", "causes", b"causes", "clusterId", b"clusterId", "clusterUid", b"clusterUid", "committed", b"committed", "committedEntry", b"committedEntry", "confirmedRound", b"confirmedRound", "conflictsWith", b"conflictsWith", "directHost", b"directHost", "executedCommandsKey", b"executedCommandsKey", "hasEmptyLog", b"hasEmptyLog", "hasOtherDirectory", b"hasOtherDirectory", "incarnation", b"incarnation", "lastEntry", b"lastEntry", "levelMax", b"levelMax", "listensAt", b"listensAt", "member", b"member", "members", b"members", "membershipIndex", b"membershipIndex", "movedTo", b"movedTo", "nodeId", b"nodeId", "protocolVersion", b"protocolVersion", "quarantine", b"quarantine", "quarantineCause", b"quarantineCause", "receiverAddress", b"receiverAddress", "receiverMember", b"receiverMember", "receiverProgress", b"receiverProgress", "receiverVacant", b"receiverVacant", "senderAddress", b"senderAddress", "startedAt", b"startedAt", "startedRound", b"startedRound", "uid", b"uid"]  # noqa: Y015
     def ClearField(self, field_name: _ClearFieldArgType) -> None: ...
     def WhichOneof(self, oneof_group: _Never) -> None: ...
 
@@ -974,6 +980,7 @@ class HelloReply(_message.Message):
     CAUSES_FIELD_NUMBER: _builtins.int
     STARTEDROUND_FIELD_NUMBER: _builtins.int
     CONFIRMEDROUND_FIELD_NUMBER: _builtins.int
+    HASOTHERDIRECTORY_FIELD_NUMBER: _builtins.int
     accepted: _builtins.bool
     reason: _builtins.str
     """human-readable; empty if accepted"""
@@ -1006,6 +1013,7 @@ class HelloReply(_message.Message):
     """Releases up to 0.7.0 send none of the following. They are as in Hello, for the receiver."""
     startedRound: _builtins.int
     confirmedRound: _builtins.int
+    hasOtherDirectory: _builtins.bool
     @_builtins.property
     def members(self) -> _containers.RepeatedScalarFieldContainer[_builtins.str]: ...
     @_builtins.property
@@ -1061,10 +1069,11 @@ class HelloReply(_message.Message):
         causes: _abc.Iterable[_builtins.str] | None = ...,
         startedRound: _builtins.int = ...,
         confirmedRound: _builtins.int = ...,
+        hasOtherDirectory: _builtins.bool = ...,
     ) -> None: ...
     _HasFieldArgType: _TypeAlias = _typing.Literal["committed", b"committed", "committedEntry", b"committedEntry", "lastEntry", b"lastEntry", "startedAt", b"startedAt"]  # noqa: Y015
     def HasField(self, field_name: _HasFieldArgType) -> _builtins.bool: ...
-    _ClearFieldArgType: _TypeAlias = _typing.Literal["accepted", b"accepted", "assigned", b"assigned", "callerProgress", b"callerProgress", "causes", b"causes", "clusterId", b"clusterId", "clusterUid", b"clusterUid", "committed", b"committed", "committedEntry", b"committedEntry", "confirmedRound", b"confirmedRound", "etcdAddress", b"etcdAddress", "hasEmptyLog", b"hasEmptyLog", "incarnation", b"incarnation", "lastEntry", b"lastEntry", "levelMax", b"levelMax", "member", b"member", "memberHosts", b"memberHosts", "members", b"members", "membershipIndex", b"membershipIndex", "nodeId", b"nodeId", "protocolVersion", b"protocolVersion", "quarantineCause", b"quarantineCause", "reason", b"reason", "refusal", b"refusal", "release", b"release", "startedAt", b"startedAt", "startedRound", b"startedRound", "uid", b"uid", "wantsRepair", b"wantsRepair"]  # noqa: Y015
+    _ClearFieldArgType: _TypeAlias = _typing.Literal["accepted", b"accepted", "assigned", b"assigned", "callerProgress", b"callerProgress", "causes", b"causes", "clusterId", b"clusterId", "clusterUid", b"clusterUid", "committed", b"committed", "committedEntry", b"committedEntry", "confirmedRound", b"confirmedRound", "etcdAddress", b"etcdAddress", "hasEmptyLog", b"hasEmptyLog", "hasOtherDirectory", b"hasOtherDirectory", "incarnation", b"incarnation", "lastEntry", b"lastEntry", "levelMax", b"levelMax", "member", b"member", "memberHosts", b"memberHosts", "members", b"members", "membershipIndex", b"membershipIndex", "nodeId", b"nodeId", "protocolVersion", b"protocolVersion", "quarantineCause", b"quarantineCause", "reason", b"reason", "refusal", b"refusal", "release", b"release", "startedAt", b"startedAt", "startedRound", b"startedRound", "uid", b"uid", "wantsRepair", b"wantsRepair"]  # noqa: Y015
     def ClearField(self, field_name: _ClearFieldArgType) -> None: ...
     def WhichOneof(self, oneof_group: _Never) -> None: ...
 

@@ -194,6 +194,11 @@ class TestIssues:
         assert Overview.of([node(1, findings=(new,))]).issues == [new]
         assert code(node(1, findings=(new,))) is Exit.CONFLICT
 
+    def test_a_quarantined_node_does_not_claim_that_the_cluster_has_no_leader(self) -> None:
+        text = shown(node(2, [silent(1), member(2, refusal="why"), silent(3)]))
+        assert "leader unknown, term 3" in text
+        assert "writes fail" not in text
+
     def test_no_leader(self) -> None:
         alone = node(2, [silent(1), member(2), silent(3)])
         assert kinds(alone) == [Kind.NO_LEADER, Kind.SILENT, Kind.SILENT]

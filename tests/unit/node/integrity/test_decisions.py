@@ -117,6 +117,27 @@ def test_damaged_memory_needs_a_restart_before_peers_can_settle_another_cause(ot
     assert plan.advice.startswith("Restart it")
 
 
+@pytest.mark.parametrize(
+    ("is_empty", "advice"),
+    [(True, "no data in memory. Restart it"), (False, "against it, and only then restart it")],
+)
+def test_a_node_with_another_directory_at_its_path_is_restarted(is_empty, advice):
+    plan = plan_repair(
+        [Cause.DIRECTORY_LOST],
+        is_confirmed=False,
+        blocked_by="",
+        is_empty=is_empty,
+        has_other_directory=True,
+    )
+    assert advice in plan.advice
+
+
+def test_a_report_from_another_history_stops_a_sole_voter_but_confirms_no_old_copy():
+    """The fork is not reported as such, because another peer shares this node's history."""
+    reports = report(SHARED, "c"), report(OLD_AND_FORKED, is_confirmed=True)
+    assert assessed(*reports, voters=("a",)) == (Cause.OUTDATED, False)
+
+
 def test_an_old_copy_is_repaired_only_once_that_is_confirmed():
     assert not plan_repair([Cause.OUTDATED], is_confirmed=False, blocked_by="").wants_repair
 
@@ -127,4 +148,5 @@ def test_a_backup_needs_correct_memory_and_either_the_last_copy_or_consent_to_st
     assert allows_backup(lost, stale=True, is_last_copy=False)
     assert allows_backup(lost, stale=False, is_last_copy=True)
     assert not allows_backup([*lost, Cause.MEMORY_DAMAGED], stale=True, is_last_copy=True)
+    assert not allows_backup([*lost, Cause.UNVERIFIED], stale=True, is_last_copy=True)
     assert not allows_backup([Cause.OUTDATED], stale=True, is_last_copy=True)

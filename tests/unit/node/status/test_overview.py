@@ -196,6 +196,14 @@ async def test_a_node_with_lost_writes_says_so_and_calls_no_peer_silent() -> Non
         assert kinds(await cluster.look()) == [Kind.LOST_WRITES, Kind.NO_LEADER, Kind.NOT_SERVING]
 
 
+async def test_a_quarantined_node_that_hears_a_majority_reports_no_missing_leader() -> None:
+    async with OverviewBench(away=[OTHER, THIRD]) as cluster:
+        cluster.member.context.restrictions.add(Cause.MEMORY_DAMAGED, "why")
+        serving = Condition(name="n2", last_entry=EntryId(term=1, index=7), has_quorum=True)
+        cluster.member.integrity.suspects.on_condition(OTHER, serving, is_dialled=True)
+        assert kinds(await cluster.look()) == [Kind.NOT_SERVING]
+
+
 @pytest.mark.parametrize("report", [b"{", b"[]", b'{"state": "leader"}', b"\xff"])
 async def test_an_unreadable_report_is_ignored(report: bytes) -> None:
     async with OverviewBench(away=[THIRD]) as cluster:

@@ -17,13 +17,15 @@ from kvorum.raft.types import ORIGIN, EntryId
 from kvorum.schemas.health_issues import Kind
 
 
-def node(name, *causes, last=(3, 40), has_quorum=False, **facts):
+def node(name, *causes, last=(3, 40), has_quorum=False, has_other_directory=False, **facts):
     condition = Condition(
         name=name,
+        member=name,
         causes=causes,
         quarantine="why" if causes else "",
         last_entry=None if Cause.LOG_DAMAGED in causes else EntryId(*last),
         has_quorum=has_quorum,
+        has_other_directory=has_other_directory,
     )
     return KnownNode(name, condition, **facts)
 
@@ -67,7 +69,7 @@ def test_no_recovery_is_advised_while_a_majority_may_be_left(nodes):
 
 def test_the_newest_log_has_the_highest_term_and_then_the_highest_index():
     text = advice(node("a", OLD, last=(2, 90)), node("b", OLD), node("c", last=(3, 41)))
-    assert "c has the newest data (entry 41 of term 3)" in text
+    assert "c has the newest data that is known (entry 41 of term 3)" in text
     assert "`kvorum recover --data-dir DIR` on c" in text
 
 
@@ -89,7 +91,7 @@ def test_empty_directories_are_named():
 
 
 def test_a_node_that_is_down_may_have_newer_data():
-    assert "first start c, which may have newer" in advice(
+    assert "First start c, which may have newer" in advice(
         node("a", OLD), node("b", OLD), down("c")
     )
 
@@ -115,8 +117,44 @@ def test_a_node_without_a_log_advises_until_a_majority_calls():
 
 def test_the_data_of_the_other_nodes_is_kept_before_a_recovery():
     text = advice(node("a", OLD), node("b", GONE), node("c", last=(6, 53)), empty("d"))
-    assert "first keep the data of a, b:" in text
-    assert "keep the data" not in advice(empty("a"), empty("b"), node("c"))
+    assert "Keep the data of a, b, c:" in text
+    assert "Keep the data of b, c:" in advice(empty("a"), node("b", Cause.LOG_DAMAGED), node("c"))
+
+
+@pytest.mark.parametrize(
+    ("nodes", "last_step"),
+    [
+        ((empty("a"), empty("b"), node("c")), "`kvorum recover"),
+        ((empty("a"), empty("b"), node("c", GONE)), "restore the backup of c"),
+        ((empty("a"), empty("b"), node("c", Cause.LOG_DAMAGED)), "restore the newest"),
+    ],
+)
+def test_harmless_steps_and_a_copy_come_before_data_is_replaced(nodes, last_step):
+    text = advice(*nodes)
+    assert text.index("its own volumes") < text.index("Keep the data") < text.index(last_step)
+
+
+def test_nodes_with_another_directory_at_their_path_are_saved_and_restarted():
+    late = node("a", GONE, has_other_directory=True)
+    late_and_empty = node("b", GONE, last=(0, 0), has_other_directory=True)
+    text = advice(late, late_and_empty, node("c"))
+    assert "another data directory at the path: a, b" in text
+    assert text.index("save FILE` against a, to keep") < text.index("restart a, b")
+    assert "newest" not in text
+
+
+def test_no_data_is_called_the_newest_if_the_histories_differ():
+    text = advice(empty("a"), node("b"), node("c", Cause.LOST_WRITES))
+    assert "The histories differ" in text
+    assert "newest" not in text
+
+
+@pytest.mark.parametrize(("runs_as", "count"), [("e", 0), ("e#20", 1)])
+def test_a_successor_does_not_have_the_vote_of_an_outgoing_voter(runs_as, count):
+    nodes = [node(name, outgoing=name) for name in "ab"]
+    nodes += [node("c", OLD, outgoing="c"), node("d", OLD, is_voter=False, outgoing="d")]
+    nodes.append(node(runs_as, is_voter=False, outgoing="e"))
+    assert len(list(check_recovery(nodes))) == count
 
 
 def test_a_restart_is_advised_if_it_restores_the_majority():
