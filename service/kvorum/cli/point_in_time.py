@@ -81,7 +81,7 @@ def load(
         if isinstance(where, Path) and not where.exists():
             raise ToolError(f"{where} does not exist")
         raise InvalidOption(
-            f"{where} is not a directory or S3 path of `kvorum backup --follow`, which --until, "
+            f"{where} is not a continuous backup (`kvorum backup --follow`), which --until, "
             "--until-revision, --chain and --latest-users require"
         )
     backup = load_single(arguments, console, scratch)

@@ -5,6 +5,7 @@ import json
 import subprocess
 import sys
 from collections.abc import Iterator
+from contextlib import closing
 from pathlib import Path
 from typing import Any
 
@@ -19,6 +20,7 @@ from kvorum.storage.fs import OsFileSystem
 from tests.compat.released.answers import all_keys, ask, level
 from tests.compat.released.kept import HERE, V_0_3, decompress, read, unpack
 from tests.compat.released.users_in_log import TOKEN_ID
+from tests.support.backup.following import offline
 from tests.support.nodes import LocalCluster, NodeProcess
 from tests.support.ports import shipped_ports
 from tests.support.wait import eventually
@@ -198,6 +200,26 @@ def test_wal_dump_and_snapshot_status_read_the_data(kept: Kept, tmp_path: Path) 
     for snapshot in {file.name: file for file in data.glob("*/snapshots/*")}.values():
         status = json.loads(kvorum("snapshot", "status", str(snapshot), "-o", "json"))
         assert status["clusterId"] == kept.expected["members"]["clusterId"]
+
+
+def test_the_data_directories_can_be_restored_as_backups(kept: Kept, tmp_path: Path) -> None:
+    """Only some members have the end of the log."""
+    data = unpack(kept.directory / "data.tar.xz", tmp_path) / "data"
+    newest = max(
+        data.iterdir(),
+        key=lambda member: offline("snapshot", "status", str(member), "-o", "json").json["index"],
+    )
+    with closing(NodeProcess(tmp_path)) as node:
+        node.environ["DATA_DIR"] = str(tmp_path / "restored")
+        offline(
+            *("snapshot", "restore", str(newest), "--data-dir", node.environ["DATA_DIR"]),
+            *("--self-id", "Node-1", "--self-address", node.environ["SELF_ADDRESS"]),
+            *("--other-nodes", ""),
+        )
+        node.start()
+        found = all_keys(node)
+    assert found.keys() == kept.keys.keys()
+    assert all(found[key] | item == found[key] for key, item in kept.keys.items())
 
 
 def test_the_backup_can_be_restored(kept: Kept, tmp_path: Path) -> None:

@@ -367,6 +367,39 @@ def test_a_restore_id_pins_the_point(recorded: Recording, tmp_path: Path) -> Non
     assert "another point" in restore(recorded.place, tmp_path / "3", mistake, *options, code=1).err
 
 
+def test_a_copy_that_ends_before_the_pinned_point_must_be_copied_again(
+    recorded: Recording, copy: Path, tmp_path: Path
+) -> None:
+    first = restore(recorded.place, tmp_path / "1", "-o", "json").json
+    for file in files_in(copy):
+        if file.revision >= first["formerRevision"]:
+            (copy / file.name).unlink()
+    for chain in ((), ("--chain", "a-later-full-backup")):
+        ran = restore(copy, tmp_path / "2", *chain, "--restore-id", first["restoreId"], code=1)
+        assert "Copy the backup from its machine again" in ran.err
+        assert "omit --until" not in ran.err
+
+
+def test_the_advice_for_an_abandoned_timeline_saves_its_writes(
+    fresh: NodeProcess, tmp_path: Path, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    place = tmp_path / "backups"
+    place.mkdir()
+    with following(tmp_path / "first.log", fresh.url, place):
+        await_revision(place, fresh.put("precious", 1).json()["revision"])
+    fresh.stop()
+    shutil.rmtree(fresh.environ["DATA_DIR"])
+    fresh.start(**PATIENT)
+    with following(tmp_path / "second.log", fresh.url, place) as follower:
+        follower.await_line("does not continue")
+    log = (tmp_path / "second.log").read_text()
+    [advice, *_] = (line for line in log.splitlines() if "does not continue" in line)
+    assert "delete" not in advice
+    monkeypatch.chdir(tmp_path)
+    CommandLine(fresh.url)(*shlex.split(advice.split("`")[1])[1:])
+    assert (tmp_path / "lost.jsonl").read_text() == '{"key":"precious","value":1}\n'
+
+
 def test_credentials_for_one_path_of_a_bucket_can_restore(
     recorded: Recording, bucket: TestBucket
 ) -> None:
