@@ -177,6 +177,11 @@ class State:
         """The log index of ``membership``, or 0 for the initial one."""
         return self.memberships.latest_index
 
+    @property
+    def committed_membership(self) -> Membership:
+        """The membership at the commit index."""
+        return self.memberships.at(self.log.commit)
+
     def append_entry(self, kind: EntryKind, data: bytes) -> EntryId:
         """Append a new entry to the leader's log. ``replication.flush`` sends it later."""
         assert self.role is Role.LEADER, "only a leader creates entries (§3.5)"

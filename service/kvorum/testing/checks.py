@@ -1,8 +1,8 @@
 """Invariants that the simulator checks after every step.
 
 They are the five properties in Figure 3 of the Raft paper, the durability requirements (thesis
-§3.8), and state machine determinism. Each check covers only what changed since the previous one,
-which keeps it cheap.
+§3.8), state machine determinism, and that a leader records the progress of every member. Each check
+covers only what changed since the previous one, which keeps it cheap.
 """
 
 from asyncio import Future
@@ -152,6 +152,13 @@ class _Seen(Struct, frozen=True):
         return self.term if self.role is Role.LEADER else None
 
 
+class _Acknowledged(Struct, frozen=True):
+    """The committed entries that each member had acknowledged when a leader's log ended here."""
+
+    last: EntryId
+    indexes: dict[NodeId, Index]
+
+
 class Invariants:
     """An observer that checks the Raft invariants across all nodes of a simulation."""
 
@@ -166,6 +173,7 @@ class Invariants:
         self._hashes: dict[int, tuple[int, NodeId]] = {}
         self._votes: dict[tuple[NodeId, Term], NodeId] = {}
         self._seen: dict[NodeId, _Seen] = {}
+        self._acknowledged: dict[NodeId, _Acknowledged] = {}  # by leader
         self._disks: dict[NodeId, Durable] = {}
         self._lost_disks: list[tuple[NodeId, Durable]] = []
         self._damaged: dict[NodeId, int] = {}
@@ -220,6 +228,8 @@ class Invariants:
             self._committed(node, seen)
         if now.applied != seen.applied and not machine.is_applying:  # It has no hash then.
             self._same_state(node)
+            if now.leads is not None:
+                self._progress_recorded(node)
         self._seen[node.id] = now
 
     def _cursors(self, node: Watched, seen: _Seen) -> None:
@@ -312,6 +322,28 @@ class Invariants:
             f"at {machine.applied_index} {node.id} differs from {known[1]}",
         )
 
+    def _progress_recorded(self, node: Watched) -> None:
+        """Check that a leader's records of all members advance, as its record of itself does.
+
+        A record of itself beyond the former end of its log was made later, so it must come with
+        all that the members had acknowledged by then. No timeout is involved.
+        """
+        state, machine = node.core.state, node.machine
+        before = self._acknowledged.get(node.id)
+        if before is not None and before.last.term == state.term:
+            if recorded_index(machine, node.id) <= before.last.index:
+                return
+            for member, index in before.indexes.items():
+                recorded = recorded_index(machine, member)
+                holds = recorded >= index or member not in state.progress
+                require(holds, "every member's record advances", node.id, member, recorded, index)
+        indexes = {
+            member: min(progress.match, state.log.commit)
+            for member, progress in state.progress.items()
+            if member in machine.members
+        }
+        self._acknowledged[node.id] = _Acknowledged(state.log.last, indexes)
+
     # --- Checks of outgoing messages ---
 
     def heard(self, messages: Sequence[Message]) -> None:
@@ -357,6 +389,11 @@ class Invariants:
             require(is_durable, "a vote is durable before it is given", voter, term, candidate)
         given = self._votes.setdefault((voter, term), candidate)
         require(given == candidate, "one vote in each term", voter, term, given, candidate)
+
+
+def recorded_index(machine: StateMachine, member: NodeId) -> int:
+    """Return the highest log index that the applied records attribute to a member, or 0."""
+    return max((record.position.last_index for record in machine.progress_of(member)), default=0)
 
 
 def _is_majority(some: Collection[NodeId], voters: Sequence[NodeId]) -> bool:

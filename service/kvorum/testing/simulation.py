@@ -11,8 +11,9 @@ from random import Random
 from msgspec import Struct
 from msgspec.structs import replace
 
+from kvorum.mvcc.format_level import PROGRESS_LEVEL
 from kvorum.mvcc.types import Status
-from kvorum.testing.checks import log_of, require
+from kvorum.testing.checks import log_of, recorded_index, require
 from kvorum.testing.history import WrongAnswer, check_revisions
 from kvorum.testing.linearizability import check
 from kvorum.testing.log_clock import CLOCK_FAULTS, check_log_clock, stamps_of
@@ -209,6 +210,7 @@ class _Simulation:
         lease_s = 2 * TTL_MS_MAX / 1000  # Clocks may still be slow.
         await cluster.until(lambda: _has_no_leases(cluster), timeout_s + lease_s, "leases expire")
         await cluster.until(lambda: _is_caught_up(cluster), timeout_s, "all nodes caught up again")
+        await cluster.until(lambda: _is_all_recorded(cluster), timeout_s, "progress is recorded")
         for watcher in cluster.watchers:
             watcher.may_read_slowly = False
         back_s = 4 * AWAY_S_MAX  # Watchers may disconnect again.
@@ -358,6 +360,22 @@ def _is_caught_up(cluster: SimulatedCluster) -> bool:
         node.member.leadership.leader == leader.node.id and node.machine.applied_index == end
         for node in running
     )
+
+
+def _is_all_recorded(cluster: SimulatedCluster) -> bool:
+    """Return whether the record of every member is within two entries of the leader's log.
+
+    One of them holds the records, and acknowledging it is no reason for new ones.
+    """
+    leader = cluster.leader
+    if leader is None or leader.node is None:
+        return False
+    machine, members = leader.node.machine, leader.node.core.membership.members
+    if machine.level < PROGRESS_LEVEL or not leader.options.progress_interval_s:
+        return True
+    if len(members) == 1:  # No other node could present a record.
+        return True
+    return all(recorded_index(machine, member) >= machine.applied_index - 2 for member in members)
 
 
 def _has_no_leases(cluster: SimulatedCluster) -> bool:

@@ -14,6 +14,7 @@ from tests.faults.chaos.calls import Outcome
 from tests.faults.chaos.commands import CommandFailed
 from tests.faults.chaos.places import Namespaces
 from tests.faults.chaos.processes import Processes
+from tests.faults.chaos.records import await_records
 from tests.faults.chaos.rest_client import Broken, NotSent
 from tests.faults.chaos.verdict import barrier, violations
 from tests.faults.chaos.waiting import eventually
@@ -158,6 +159,7 @@ async def _steps(scenario: Scenario, arena: Arena, seconds: float) -> list[str]:
             await arena.workload.progress(20)
             await step(arena)
             await arena.processes.ready()
+            await await_records(arena.processes)
     except FAILURES as error:
         problems.append(f"{scenario.name}: {error!r}")
     finally:

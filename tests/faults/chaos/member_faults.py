@@ -139,9 +139,22 @@ async def leader_dies_during_change(arena: Arena) -> None:
 
 
 async def lost_disk(arena: Arena) -> None:
+    await _lose_disk(arena, arena.random.choice(NODES))
+
+
+async def replaced_member_leads(arena: Arena) -> None:
+    """Replace two members in turn, and make the second one the leader."""
+    first, second = arena.random.sample(NODES, 2)
+    for node in (first, second):
+        await _lose_disk(arena, node)
+        await arena.processes.ready()
+    if await arena.leader() != second:
+        await hand_over(arena, second)
+
+
+async def _lose_disk(arena: Arena, node: int) -> None:
     """Wipe a node's disk. It must rejoin automatically under a new ID and become a voter."""
     arena.faults["disk lost"] += 1
-    node = arena.random.choice(NODES)
     address = arena.processes.address(node)
     before = (await members(arena, await arena.leader()))[address]["id"]
     arena.processes.kill([node])
@@ -230,7 +243,8 @@ async def wait_until_responding(arena: Arena, node: int) -> None:
 
 
 MEMBERSHIP = Scenario(
-    "membership", (lost_disk, leader_leaves, followers_leave, leader_dies_during_change)
+    "membership",
+    (lost_disk, replaced_member_leads, leader_leaves, followers_leave, leader_dies_during_change),
 )
 SNAPSHOTS = Scenario(
     "snapshots",

@@ -124,6 +124,11 @@ class Processes:
         """Select the build that the node runs from its next start."""
         self._services[node] = service
 
+    @property
+    def has_other_builds(self) -> bool:
+        """Whether a node is set to run another build than this checkout, such as a release."""
+        return any(service != SERVICE for service in self._services.values())
+
     def address(self, node: int) -> str:
         """Return the node's peer address."""
         return "{}:{}".format(*self.places.peers[node])

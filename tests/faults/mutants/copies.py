@@ -121,6 +121,11 @@ COPIES = (
         Edit(ProgressTracker, "_observe", "self._note(state.node,", "(state.node,"),
     ),
     _mutant(
+        "later-member-forgotten",
+        "a node that catches up forgets the process of a member that its membership lacks",
+        Edit(ProgressTracker, "forget_removed", " or added_at_index(member) >= commit", ""),
+    ),
+    _mutant(
         "unapplied-progress-ignored",
         "records that a restarted node has not applied yet are left out of its handshakes",
         Edit(ProgressTracker, "evidence", ", *self._newest_unapplied(member))", ",)"),

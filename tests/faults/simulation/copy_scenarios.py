@@ -185,6 +185,49 @@ async def image_from_a_smaller_cluster(scene):
     await _image_is_repaired(scene, image)
 
 
+async def _replace_disk(scene, machine):
+    """Give a machine an empty disk, and wait until its node is assigned a new member ID."""
+    former = machine.member
+    machine.crash(power=False)
+    scene.cluster.lose_disk(machine)
+    scene.cluster.start(machine)
+    await scene.until(lambda: machine.member not in (former, machine.name), "a new member ID")
+
+
+async def _await_voter(scene, machine):
+    def is_voter():
+        membership = scene.cluster.decided_membership
+        return machine.member in membership.voters and not membership.is_joint
+
+    await scene.until(lambda: is_voter() and scene.is_healthy(), "the new member votes")
+
+
+async def image_under_a_leader_that_joined_later(scene):
+    """Let the future leader load a membership without a member whose call it has accepted."""
+    network, leader, (victim, successor) = scene.cluster.network, scene.leader, scene.followers
+    await scene.write(2 * NODE_OPTIONS.snapshot_keep_entries)
+    await leader.node.member.driver.taker.take()
+    await _replace_disk(scene, victim)
+    await _await_voter(scene, victim)
+
+    network.moved[victim.name] = "nowhere"  # It can call the successor, but cannot be called.
+    await _replace_disk(scene, successor)
+    network.divide([leader.name], [successor.name])
+    await scene.rest(2)
+    network.heal()
+    await _await_voter(scene, successor)
+    del network.moved[victim.name]
+    await scene.rest(1)
+    await leader.node.member.driver.handover.start(successor.member)
+
+    image = take_image(victim)
+    for _ in range(3):
+        await scene.write()
+        await scene.rest(1)
+    scene.roll_back(image)
+    await _image_is_repaired(scene, image)
+
+
 async def image_under_a_new_leader(scene):
     """Stop the member within the interval between two records, and the leader soon after."""
     leader = scene.leader
@@ -397,6 +440,7 @@ SCENARIOS = (
     clone_that_restarts_alone,
     image_under_the_same_leader,
     image_under_a_new_leader,
+    image_under_a_leader_that_joined_later,
     image_of_the_leader,
     image_after_a_full_restart,
     image_from_before_a_repair,

@@ -23,6 +23,7 @@ from kvorum.node.consensus.context import NodeContext
 from kvorum.node.consensus.driver import Driver
 from kvorum.node.consensus.internal_writes import InternalWrites
 from kvorum.node.integrity.history import OwnHistory, describe_lost
+from kvorum.raft.membership import added_at_index
 from kvorum.raft.types import EntryKind, Index, NodeId, Role
 
 Records = tuple[MemberProgress, ...]
@@ -179,12 +180,17 @@ class ProgressTracker:
         self._observed[member] = merge_progress((*self._observed.get(member, ()), record))
 
     def forget_removed(self, members: Iterable[NodeId]) -> None:
-        """Forget the processes and observations of all members except these."""
-        kept = set(members)
+        """Forget what is no longer needed, now that ``members`` is the latest membership.
+
+        A process is reported only once, when it connects, so it is kept until its member's removal
+        is committed. This node's membership may be empty, or older than that member.
+        """
+        kept, commit = set(members), self._state.log.commit
+        committed = self._state.committed_membership.members
         self._processes = {
             member: process
             for member, process in self._processes.items()
-            if member in kept or self._peers.level_max_of(member)  # It may be about to be added.
+            if member in kept or member in committed or added_at_index(member) >= commit
         }
         self._observed = {
             member: records for member, records in self._observed.items() if member in kept
