@@ -68,11 +68,14 @@ def run_export(arguments: Namespace, console: Console) -> int:
 def _export_backup(export: FileExport, arguments: Namespace, console: Console) -> int:
     from kvorum.cli.point_in_time import keys_of  # noqa: PLC0415  # not in kvorum-client
 
-    keys, difference = keys_of(arguments, console), None
     if arguments.diff:
         with connect(arguments, options_of(arguments)) as client:
+            client.count(prefix=arguments.prefix)  # Fail now, and not after loading the source.
+            keys = keys_of(arguments, console)
             served = client.range(prefix=arguments.prefix, timeout_s=_page_timeout_s(arguments))
             difference = compare(keys, served, export.covers)
+    else:
+        keys, difference = keys_of(arguments, console), None
     items = list(keys) if difference is None else difference.items
     listing = Listing(keys.revision, len(items), items)
     code = _export(export, listing, arguments, console, difference)
@@ -142,7 +145,7 @@ def _review_lines(named: KeysToReview) -> Iterator[str]:
     for heading, keys in (
         ("An import overwrites these, whose value in the cluster may be newer:", named.conflicts),
         ("The source has deleted these. An import does not delete them:", named.deleted),
-        ("The source has deleted these, or the cluster wrote them later:", named.possibly_deleted),
+        ("Only the cluster has these. The source may have deleted them:", named.possibly_deleted),
     ):
         if keys:
             yield heading

@@ -80,7 +80,8 @@ def survivor_warnings(fs: FileSystem, data_dir: Path) -> Iterator[str]:
     if mark is not None and mark.has_lost_writes:
         yield (
             f"FORKED DATA: {identity.node_id} was quarantined, because {mark.reason}. It lacks "
-            f"the cluster's later writes. `{rescue_command(data_dir)}` saves the lost ones.\n"
+            f"the cluster's later writes. To save the lost ones, run `{rescue_command(data_dir)}` "
+            "with the URL of a node that serves.\n"
         )
     elif mark is not None:
         yield (
@@ -96,7 +97,7 @@ def was_quarantined(fs: FileSystem, data_dir: Path) -> bool:
 
 def rescue_command(data_dir: Path) -> str:
     """Return the command that saves the keys that differ between a directory and the cluster."""
-    return f"kvorum export lost.jsonl --from {shlex.quote(str(data_dir))} --diff"
+    return f"kvorum export lost.jsonl --from {shlex.quote(str(data_dir))} --diff --endpoint URL"
 
 
 def log_warnings(backup: Backup, data_dir: Path) -> Iterator[str]:

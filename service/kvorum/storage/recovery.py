@@ -20,6 +20,8 @@ corruption, because a node that forgets acknowledged entries or votes breaks Raf
 Damage in records that the snapshot covers is skipped. What follows it must then be sufficient by
 itself, exactly as if the earlier records had been released (:meth:`Replay.skip`).
 
+:func:`salvage` is for commands that only read the data. It keeps what precedes any other damage.
+
 The tables in :mod:`kvorum.storage` list every case and its outcome.
 """
 

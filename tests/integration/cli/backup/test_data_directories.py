@@ -233,6 +233,10 @@ def test_a_directory_without_an_identity_is_rejected(data: Path) -> None:
     assert "has no identity.json" in offline("snapshot", "status", str(data), code=1).err
 
 
+def test_diff_requires_a_source() -> None:
+    assert "--diff requires --from" in offline("export", "--diff", code=2).err
+
+
 def test_a_directory_has_no_point_in_time(data: Path) -> None:
     ran = offline("export", "--from", str(data), "--until-revision", "5", code=2)
     assert "is not a continuous backup" in ran.err
@@ -272,7 +276,7 @@ def test_the_keys_that_differ_are_exported_and_doubtful_ones_are_named(node: Nod
         "  newer",
         "The source has deleted these. An import does not delete them:",
         "  deleted",
-        "The source has deleted these, or the cluster wrote them later:",
+        "Only the cluster has these. The source may have deleted them:",
         "  deleted_and_newer",
     ]
     assert len(kvorum("export", "--from", str(lost), "--diff", "--prefix=up").lines) == 1
@@ -320,5 +324,5 @@ def test_recover_does_not_advise_replacing_the_nodes_that_serve(data: Path) -> N
     assert "FORKED DATA" in offline("snapshot", "status", str(data)).err
     advice = CommandLine("").shown("recover", "--data-dir", str(data), "--yes")[0]
     assert "member add" not in advice
-    assert f"\n  kvorum export lost.jsonl --from '{data}' --diff\n" in advice
+    assert f"\n  kvorum export lost.jsonl --from '{data}' --diff --endpoint URL\n" in advice
     assert exported(data) == KEYS
