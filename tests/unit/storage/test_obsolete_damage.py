@@ -117,5 +117,5 @@ def test_a_value_that_looks_like_a_record_is_not_replayed() -> None:
 
 
 def test_a_missing_log_directory_is_reported_as_a_corrupt_log(tmp_path: Path) -> None:
-    with pytest.raises(CorruptLog, match="first segment of the log is missing"):
+    with pytest.raises(CorruptLog, match="is empty or missing"):
         recover(OsFileSystem(), tmp_path / "wal", SNAPSHOT)
