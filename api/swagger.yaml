@@ -5327,7 +5327,7 @@ components:
           items:
             $ref: '#/components/schemas/FindingItem'
         notices:
-          description: Recent repairs. They are not health issues.
+          description: Recent repairs and expiring credentials. They are not health issues.
           type: array
           items:
             $ref: '#/components/schemas/FindingItem'
@@ -9666,6 +9666,10 @@ tags:
 
     Every response names its cluster in the header `Kvorum-Cluster`. Send that value as `X-Kvorum-Cluster`,
     and any other cluster responds with 421.
+
+
+    If the caller''s API token or certificate is about to expire, `Kvorum-Credential-Expires-In` has the
+    seconds that are left.
 
 
     An operation lists one problem type for each status; these are all of them:

@@ -88,18 +88,34 @@ _USERS = (
         "them from a sample. For addresses and prefixes, run kvorum top.",
         by("user", f"topk(10, {rate('kvorum_user_requests_total', 'user')})"),
         unit="reqps",
+        width=6,
     ),
     Panel(
         "Server time by user",
         "Seconds of request time per second, which is the average number of requests in progress. "
         "It rises for all users if the cluster is slow.",
         by("user", f"topk(10, {rate('kvorum_user_request_seconds_total', 'user')})"),
+        width=6,
     ),
     Panel(
         "Traffic by user",
         "Bytes per second in requests, responses and watch events. See docs/how-to/find-load.md.",
         by("user, direction", f"topk(10, {rate('kvorum_user_bytes_total', 'user, direction')})"),
         unit="Bps",
+        width=6,
+    ),
+    Panel(
+        "Expiring credentials",
+        "Time until the API tokens and client certificates expire that are in use and near the end "
+        "of their lifetime. See docs/runbooks/credentials.md.",
+        by(
+            "user",
+            "min by (user) (kvorum_token_expires_in_seconds{@node}) "
+            "or min by (user) (kvorum_client_certificate_expires_in_seconds{@node})",
+        ),
+        unit="s",
+        width=6,
+        no_data_text="none",
     ),
 )
 

@@ -349,7 +349,11 @@ class Callers:
         Return None if the credentials are not cached. Use :meth:`service_for` then.
         """
         auth = self._auth
-        found = auth.anonymous if auth.ignores_credentials else auth.cached_service(caller_of(call))
+        found: KvService | None = auth.anonymous
+        if not auth.ignores_credentials:
+            found = auth.cached_service(caller_of(call))
+        elif (certificate := call.certificate) is not None:
+            auth.record_certificate(certificate)
         PEER.set(call.peer)
         return found
 

@@ -5,6 +5,9 @@ users, and users can be managed while the store is full. The rules follow etcd's
 
 Rows are immutable and are kept in insertion order. That order follows from the log, so equal tables
 give equal snapshots on every node.
+
+A node also remembers when tokens were rotated, and which ones have expired. That only improves
+warnings and errors: it is neither hashed nor stored in snapshots, and no rule may depend on it.
 """
 
 from collections.abc import Iterable, Iterator
@@ -149,6 +152,32 @@ EXPIRE_TOKENS_MAX: Final = 512
 """The most expired tokens removed per batch. The following batches remove the rest."""
 
 
+EXPIRED_MAX: Final = 1000
+"""The most expired secrets that a node remembers. The oldest is dropped first."""
+
+
+class Rotation(NamedTuple):
+    """When a token last got a new secret, and when it last got a new expiry."""
+
+    rotated_ms: int
+    extended_ms: int
+
+
+class ExpiredSecret(NamedTuple):
+    """The secret of a service token that has expired, or a previous one whose overlap has ended."""
+
+    token_id: str
+    name: str
+    user: str
+    is_previous: bool
+
+    def describe(self) -> str:
+        token = f"the token {self.name!r} of user {self.user!r} (ID {self.token_id})"
+        if self.is_previous:
+            return f"the previous secret of {token} has expired; use the new secret"
+        return f"{token} has expired; create a new one with `kvorum token create`"
+
+
 _LoginRank = tuple[int, int, int, str]
 """A login token's ``used_ms``, ``made_ms``, position and ID. The lowest is evicted first."""
 
@@ -159,13 +188,14 @@ class Tokens:
     Modify them only through ``UsersTable``, which hashes them.
     """
 
-    __slots__ = ("_added", "_by_user", "_due", "_logins", "_names", "by_id")
+    __slots__ = ("_added", "_by_user", "_due", "_logins", "_names", "by_id", "rotations")
 
     def __init__(self) -> None:
         self.by_id: dict[str, Token] = {}
         # Positions differ between nodes, but their order is that of ``by_id`` on all of them.
         self._by_user: dict[int, dict[str, int]] = {}  # the position of each token
         self._added = 0
+        self.rotations: dict[str, Rotation] = {}  # not replicated
         self._logins: dict[int, OrderedKeys[_LoginRank]] = {}
         self._names: set[tuple[int, str]] = set()
         self._due: OrderedKeys[tuple[int, str]] = OrderedKeys()
@@ -188,6 +218,10 @@ class Tokens:
     def logins_of(self, number: int) -> Iterator[Token]:
         """Iterate over a user's login tokens, least recently used first, then oldest first."""
         return (self.by_id[rank[-1]] for rank in self._logins.get(number, ()))
+
+    def rotation_of(self, token: Token) -> Rotation:
+        """Return a token's last rotation, or its creation if this node has not applied one."""
+        return self.rotations.get(token.id) or Rotation(token.made_ms, token.made_ms)
 
     def has_name(self, number: int, name: str) -> bool:
         """Return whether a user has a service token with this name."""
@@ -217,6 +251,7 @@ class Tokens:
         """Remove a token, which must be present."""
         self._unindex(token)
         del self.by_id[token.id]
+        self.rotations.pop(token.id, None)
         ids = self._by_user[token.user]
         del ids[token.id]
         if not ids:
@@ -290,7 +325,16 @@ class UsersTable:
     methods, which maintain the hash.
     """
 
-    __slots__ = ("_by_number", "_tally", "_token_tally", "counters", "roles", "tokens", "users")
+    __slots__ = (
+        "_by_number",
+        "_tally",
+        "_token_tally",
+        "counters",
+        "expired",
+        "roles",
+        "tokens",
+        "users",
+    )
 
     def __init__(self) -> None:
         self.counters = Counters()
@@ -300,6 +344,7 @@ class UsersTable:
         self._tally = _Tally()  # of users and roles
         self.tokens = Tokens()
         self._token_tally = _Tally()
+        self.expired: dict[bytes, ExpiredSecret] = {}  # by digest; not replicated
 
     # --- Reading --------------------------------------------------------------------------
 
@@ -322,6 +367,10 @@ class UsersTable:
     def user_of(self, number: int) -> User | None:
         name = self._by_number.get(number)
         return None if name is None else self.users[name]
+
+    def owner_of(self, token: Token) -> str:
+        """Return the name of a token's user."""
+        return self._by_number[token.user]
 
     @property
     def size_bytes(self) -> int:
@@ -385,6 +434,16 @@ class UsersTable:
         for token in tokens:
             self._token_tally.count(token, None)
             self.tokens.remove(token)
+
+    def remember_expired(
+        self, token: Token, secrets: Iterable[Secret], *, is_previous: bool
+    ) -> None:
+        """Keep the name that belongs to these secrets, to explain why they are rejected."""
+        user = self.owner_of(token)
+        for secret in secrets:
+            if len(self.expired) >= EXPIRED_MAX:
+                del self.expired[next(iter(self.expired))]
+            self.expired[secret.digest] = ExpiredSecret(token.id, token.name, user, is_previous)
 
     def remove_all_tokens(self) -> None:
         """Drop all tokens at once, because removing them one by one would stall every node."""
@@ -693,7 +752,10 @@ def expire_tokens(table: UsersTable, index: int, now_ms: int) -> None:
         token = table.tokens.due()
         if token.end_ms == due_ms:
             table.remove_tokens((token,))
+            if not token.is_login:
+                table.remember_expired(token, token.secrets, is_previous=False)
         else:
+            table.remember_expired(token, token.secrets[1:], is_previous=True)
             table.put_token(replace(token, secrets=token.secrets[:1]))
         table.changed(index, revokes=not token.is_login, counts=False)
 
@@ -743,6 +805,8 @@ def _rotate(table: UsersTable, change: RotateToken, index: int, now_ms: int) -> 
         secrets.append(Secret(token.secrets[0].digest, now_ms + change.overlap_ms))
     lasts_until_ms = now_ms + change.lasts_ms if change.lasts_ms else token.lasts_until_ms
     table.put_token(replace(token, secrets=tuple(secrets), lasts_until_ms=lasts_until_ms))
+    extended_ms = now_ms if change.lasts_ms else table.tokens.rotation_of(token).extended_ms
+    table.tokens.rotations[token.id] = Rotation(now_ms, extended_ms)
     table.changed(index, revokes=True, counts=False)  # At most one old secret stays valid.
 
 

@@ -260,6 +260,7 @@ class Authenticator:
         """The service that creates the initial users of a new cluster."""
         self.unauthenticated = UnauthenticatedClients(clock)
         self._usage = usage = users.token_usage
+        self._expiry = users.expiry
         self._hub = kv.hub
         self._admin_socket = self._new_service(Permissions(prefix_of(0), ROOT, "owner"))
         self._machine = machine
@@ -316,6 +317,8 @@ class Authenticator:
         user's rate limit.
         """
         PEER.set(caller.address)
+        if caller.certificate is not None:
+            self.record_certificate(caller.certificate)
         if self._is_audited:
             ADDRESS.set(caller.address)
         if self._machine.users.counters.mode is _OFF:
@@ -328,6 +331,10 @@ class Authenticator:
         if session is None or (self._rates is not None and self._rates.take(session.user)):
             return None
         return session.service
+
+    def record_certificate(self, certificate: PeerCertificate) -> None:
+        """Monitor the expiry of a client certificate. :meth:`cached_service` does this itself."""
+        self._expiry.record_certificate(certificate)
 
     def user_of(self, caller: Caller) -> str:
         """Return the user of cached credentials, or "". This does not count as a request."""
@@ -405,7 +412,7 @@ class Authenticator:
         if session.expires_s is not inf and session.expires_s < self._clock.monotonic_s():
             del self._sessions[key]
             return None
-        self._usage.record(session.permissions)
+        self._record_use(session)
         return session
 
     def _allow_if_optional(self, caller: Caller, reason: str) -> KvService | None:
@@ -516,8 +523,12 @@ class Authenticator:
             expires_s = self._clock.monotonic_s() + identity.oidc.left_s
         session = _Session(self._new_service(permissions), permissions, expires_s)
         self._sessions[self._cache_key(caller)] = session
-        self._usage.record(permissions)
+        self._record_use(session)
         return session
+
+    def _record_use(self, session: _Session) -> None:
+        self._usage.record(session.permissions)
+        session.service.expires_in_s = self._expiry.record(session.permissions)
 
     def _permissions_of(self, identity: Identity, address: str) -> UserPermissions:
         return UserPermissions(

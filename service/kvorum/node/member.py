@@ -92,7 +92,15 @@ class Member:
         self.kv = kv = Kv(context, driver, self.limits, ports.audit)
         self.integrity = Integrity(context, driver, ports.files, ports.repairs)
         self.users = users = Users(context, driver, kv)
-        self.status = Status(context, driver, bootstrap, kv, self.integrity, host=ports.host)
+        self.status = Status(
+            context,
+            driver,
+            bootstrap,
+            kv,
+            self.integrity,
+            host=ports.host,
+            expiring=users.expiry.expiring,
+        )
 
         new_service = partial(
             KvService, context, driver, bootstrap, kv=kv, users=users, status=self.status

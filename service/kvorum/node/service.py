@@ -78,13 +78,21 @@ class KvService(WriteService):
         self.users = AuthAdmin(users.admin, permissions, self)
         self.locks = LockService(b"_locks/", self, kv.lock_queues)
         self.elections = LockService(b"_elections/", self, kv.lock_queues)
-        self.overviews = Overviews(status.reports, self.members, permissions.may_read)
+        self.overviews = Overviews(
+            status.reports, self.members, permissions.may_read, self._may_list_tokens
+        )
+        self.expires_in_s = 0
+        """The seconds until the caller's credential expires if it should be warned, or else 0."""
         self.first_revision = bootstrap.first_revision
         self.cluster_uid = bootstrap.cluster_uid
         self.limits = kv.limits
         self.drain = status.drain
         self.readiness = status.readiness
         self.accounts = status.accounts
+
+    def _may_list_tokens(self, user: str) -> bool:
+        caller = self._permissions
+        return caller.user == user or (bool(caller.user) and not caller.is_bounded)
 
     def check_role(self, role: str, action: Action) -> None:
         """Require a role for an operation that the front end implements itself."""

@@ -58,6 +58,7 @@ from kvorum.rest.headers import (
     AFTER_INDEX,
     CLUSTER,
     EXPECTED_CLUSTER,
+    EXPIRES_IN,
     REVISION_MAX,
     check_json_type,
     is_raw,
@@ -394,6 +395,7 @@ class FastRequest(ABC):
         "_on_done",
         "connection",
         "error",
+        "expires_in_s",
         "kv",
         "method",
         "raw_key",
@@ -425,6 +427,7 @@ class FastRequest(ABC):
         """
         self.start_s = perf_counter()
         self.kv, self.connection, self._on_done = kv, connection, on_done
+        self.expires_in_s: int = kv.expires_in_s
         is_retryable = bool(self.request_id)
         if not is_retryable:
             self.request_id = kv.new_request_id()
@@ -807,6 +810,10 @@ class FastPath:
                 response = _response(request)
                 status, last = response.status, last or CLOSE in response.headers
                 raw = templates.format(response, last=last)
+            if request.expires_in_s:  # Insert the header after the status line.
+                raw = raw.replace(
+                    b"\r\n", b"\r\n%b: %d\r\n" % (EXPIRES_IN, request.expires_in_s), 1
+                )
             if self._traced and request in self._traced:
                 self._end_span(request, status)
             connection.respond(raw, last=last)

@@ -12,6 +12,8 @@ REVISION_MAX = (1 << 63) - 1
 
 CLUSTER: Final = b"kvorum-cluster"
 """The response header with the cluster's tag (:mod:`kvorum.node.bootstrap.cluster_uid`)."""
+EXPIRES_IN: Final = b"kvorum-credential-expires-in"
+"""The response header that warns a caller: the seconds until its token or certificate expires."""
 # These two start with x-, because earlier releases serve no other unknown header on the fast path.
 EXPECTED_CLUSTER: Final = b"x-kvorum-cluster"
 """The request header with the tag of the only cluster that may serve the request."""

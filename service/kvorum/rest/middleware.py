@@ -39,7 +39,7 @@ from kvorum.node.api import (
 from kvorum.rest import load
 from kvorum.rest.browser import cookie_token
 from kvorum.rest.errors import WRONG_CLUSTER, ErrorContext, RequestFailed, problem_response
-from kvorum.rest.headers import CLUSTER, EXPECTED_CLUSTER
+from kvorum.rest.headers import CLUSTER, EXPECTED_CLUSTER, EXPIRES_IN
 from kvorum.rest.probes import PROBE_PATHS, Probes
 from kvorum.rest.types import RestOptions, TxnRequest
 from kvorum.telemetry.spans import Admission, Attributes, RequestSpans, Span
@@ -178,6 +178,8 @@ class AuthMiddleware(Struct):
                     response = replace(response, headers=((b"www-authenticate", challenge),))
                 await response(scope, receive, send)
                 return
+            if left_s := context.kv.expires_in_s:
+                send = on_start(send, lambda _, sent: sent.append((EXPIRES_IN, b"%d" % left_s)))
         await self.app(scope, receive, send)
 
 

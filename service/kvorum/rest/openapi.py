@@ -60,6 +60,9 @@ last `attempt-too-old` error. Retry at once, unless an attempt over 15 s ago may
 Every response names its cluster in the header `Kvorum-Cluster`. Send that value as
 `X-Kvorum-Cluster`, and any other cluster responds with 421.
 
+If the caller's API token or certificate is about to expire, `Kvorum-Credential-Expires-In` has the
+seconds that are left.
+
 An operation lists one problem type for each status; these are all of them:
 
 | status | type | meaning |

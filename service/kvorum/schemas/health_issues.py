@@ -29,7 +29,7 @@ ANONYMOUS_ACCESS: Final = (
 Severity = Literal["critical", "warning", "notice"]
 """An issue is critical if clients are affected, or would be by the next failure.
 
-A notice describes a past event, and the cluster can be healthy despite it.
+A notice describes a past or coming event, and the cluster can be healthy despite it.
 """
 
 
@@ -60,6 +60,7 @@ class Kind(StrEnum):
     MEMORY_FULL = "memory-full", "critical", "memory"
     MEMORY_NEARLY_FULL = "memory-nearly-full", "warning", "memory"
     REPAIRED = "repaired", "notice", "quarantined"
+    CREDENTIAL_EXPIRES = "credential-expires", "notice", "credentials"
 
     severity: Severity
     runbook: str

@@ -28,6 +28,17 @@ _OTHERS_ALERT = 'ALERTS{alertname="KvorumNoLeader", alertstate="firing", job="ot
 
 RARE = (
     Rare(
+        "API: Expiring credentials A",
+        "a credential is reported only near its expiry",
+        {
+            _node("kvorum_token_expires_in_seconds", 'user="shop", lifetime="long"'): "900-60x9",
+            _node(
+                "kvorum_client_certificate_expires_in_seconds", 'user="ann", lifetime="long"'
+            ): "800-60x9",
+        },
+        {'{user="shop"}': 600, '{user="ann"}': 500},
+    ),
+    Rare(
         "API: Time until certificate expiry A",
         "TLS is off unless it is asked for",
         {_node("kvorum_certificate_left_seconds", 'use="peers"'): "900-60x9"},

@@ -92,3 +92,73 @@ tests:
               summary: "n1 of kv cannot load the new certificate for clients"
               description: "n1 found new certificate files for clients, but they are invalid. It uses the previous certificate until that expires."
               runbook_url: "docs/runbooks/certificates.md"
+
+  - name: "KvorumCredentialExpires: one alert per user, which becomes critical in the last week but not on the first day"
+    interval: 5m
+    input_series:
+      - series: 'kvorum_token_expires_in_seconds{job="kv", instance="n1", user="shop", lifetime="long"}'
+        values: 1728000x300 518400x24
+      - series: 'kvorum_token_expires_in_seconds{job="kv", instance="n2", user="shop", lifetime="long"}'
+        values: 1728000x300 518400x24
+      - series: 'kvorum_client_certificate_expires_in_seconds{job="kv", instance="n1", user="ann", lifetime="long"}'
+        values: 172800x324
+      - series: 'kvorum_token_expires_in_seconds{job="kv", instance="n1", user="ci", lifetime="short"}'
+        values: 600x324
+    alert_rule_test:
+      - alertname: KvorumCredentialExpires
+        eval_time: 10m
+        exp_alerts: []
+      - alertname: KvorumCredentialExpires
+        eval_time: 23h
+        exp_alerts:
+          - exp_labels: {job: kv, user: shop, severity: warning}
+            exp_annotations:
+              summary: "kv: a credential of user shop expires in 20d 0h 0m 0s"
+              description: "An API token or client certificate of shop is in use. After it expires, the requests and watches of its clients fail. `kvorum status` names it."
+              runbook_url: "docs/runbooks/credentials.md"
+          - exp_labels: {job: kv, user: ann, severity: warning}
+            exp_annotations:
+              summary: "kv: a credential of user ann expires in 2d 0h 0m 0s"
+              description: "An API token or client certificate of ann is in use. After it expires, the requests and watches of its clients fail. `kvorum status` names it."
+              runbook_url: "docs/runbooks/credentials.md"
+      - alertname: KvorumCredentialExpires
+        eval_time: 25h
+        exp_alerts:
+          - exp_labels: {job: kv, user: shop, severity: warning}
+            exp_annotations:
+              summary: "kv: a credential of user shop expires in 20d 0h 0m 0s"
+              description: "An API token or client certificate of shop is in use. After it expires, the requests and watches of its clients fail. `kvorum status` names it."
+              runbook_url: "docs/runbooks/credentials.md"
+          - exp_labels: {job: kv, user: ann, severity: warning}
+            exp_annotations:
+              summary: "kv: a credential of user ann expires in 2d 0h 0m 0s"
+              description: "An API token or client certificate of ann is in use. After it expires, the requests and watches of its clients fail. `kvorum status` names it."
+              runbook_url: "docs/runbooks/credentials.md"
+          - exp_labels: {job: kv, user: ann, severity: critical}
+            exp_annotations:
+              summary: "kv: a credential of user ann expires in 2d 0h 0m 0s"
+              description: "An API token or client certificate of ann is in use. After it expires, the requests and watches of its clients fail. `kvorum status` names it."
+              runbook_url: "docs/runbooks/credentials.md"
+      - alertname: KvorumCredentialExpires
+        eval_time: 26h
+        exp_alerts:
+          - exp_labels: {job: kv, user: shop, severity: warning}
+            exp_annotations:
+              summary: "kv: a credential of user shop expires in 6d 0h 0m 0s"
+              description: "An API token or client certificate of shop is in use. After it expires, the requests and watches of its clients fail. `kvorum status` names it."
+              runbook_url: "docs/runbooks/credentials.md"
+          - exp_labels: {job: kv, user: shop, severity: critical}
+            exp_annotations:
+              summary: "kv: a credential of user shop expires in 6d 0h 0m 0s"
+              description: "An API token or client certificate of shop is in use. After it expires, the requests and watches of its clients fail. `kvorum status` names it."
+              runbook_url: "docs/runbooks/credentials.md"
+          - exp_labels: {job: kv, user: ann, severity: warning}
+            exp_annotations:
+              summary: "kv: a credential of user ann expires in 2d 0h 0m 0s"
+              description: "An API token or client certificate of ann is in use. After it expires, the requests and watches of its clients fail. `kvorum status` names it."
+              runbook_url: "docs/runbooks/credentials.md"
+          - exp_labels: {job: kv, user: ann, severity: critical}
+            exp_annotations:
+              summary: "kv: a credential of user ann expires in 2d 0h 0m 0s"
+              description: "An API token or client certificate of ann is in use. After it expires, the requests and watches of its clients fail. `kvorum status` names it."
+              runbook_url: "docs/runbooks/credentials.md"

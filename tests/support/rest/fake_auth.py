@@ -20,6 +20,9 @@ class DisabledAuth:
     def cached_service(self, _: Caller) -> KvService:
         return self.anonymous
 
+    def record_certificate(self, _: object) -> None:
+        pass
+
     def user_of(self, _: Caller) -> str:
         return ""
 

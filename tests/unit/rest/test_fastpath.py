@@ -271,6 +271,8 @@ def test_the_generated_requests_can_reach_the_fast_path() -> None:
 class SilentService:
     """A service that accepts a write and lets the test complete it."""
 
+    expires_in_s = 0
+
     def new_request_id(self) -> str:
         return "r"
 

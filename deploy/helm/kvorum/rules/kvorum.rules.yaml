@@ -873,6 +873,41 @@ groups:
             expires, new connections fail.
           runbook_url: docs/runbooks/certificates.md
 
+      - alert: KvorumCredentialExpires
+        expr: |
+          min by (namespace, job, user) (kvorum_token_expires_in_seconds{lifetime="long"})
+            or
+          min by (namespace, job, user) (kvorum_client_certificate_expires_in_seconds{lifetime="long"})
+        for: 15m
+        labels:
+          severity: warning
+        annotations:
+          summary: "{{ $labels.job }}: a credential of user {{ $labels.user }} expires in {{ $value | humanizeDuration }}"
+          description: >-
+            An API token or client certificate of {{ $labels.user }} is in use. After it expires, the
+            requests and watches of its clients fail. `kvorum status` names it.
+          runbook_url: docs/runbooks/credentials.md
+
+      # The warning comes first by a day, also for a credential that lasts only a few days.
+      - alert: KvorumCredentialExpires
+        expr: |
+          (
+            min by (namespace, job, user) (kvorum_token_expires_in_seconds{lifetime="long"}) < 7 * 86400
+              and on (namespace, job, user) kvorum_token_expires_in_seconds{lifetime="long"} offset 1d
+          ) or (
+            min by (namespace, job, user) (kvorum_client_certificate_expires_in_seconds{lifetime="long"}) < 7 * 86400
+              and on (namespace, job, user) kvorum_client_certificate_expires_in_seconds{lifetime="long"} offset 1d
+          )
+        for: 15m
+        labels:
+          severity: critical
+        annotations:
+          summary: "{{ $labels.job }}: a credential of user {{ $labels.user }} expires in {{ $value | humanizeDuration }}"
+          description: >-
+            An API token or client certificate of {{ $labels.user }} is in use. After it expires, the
+            requests and watches of its clients fail. `kvorum status` names it.
+          runbook_url: docs/runbooks/credentials.md
+
       - alert: KvorumCertificateRefused
         expr: |
           sum by (namespace, job, instance, use) (

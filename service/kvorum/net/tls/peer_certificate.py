@@ -20,13 +20,14 @@ EXTRA: Final = "kvorum.peer_certificate"
 class PeerCertificate(NamedTuple):
     """A certificate that was signed by a trusted CA and valid when the connection was opened.
 
-    ``expires_s`` is its expiry in Unix seconds. ``names`` are its subject alternative names: host
-    names and IP addresses.
+    It is valid from ``starts_s`` to ``expires_s``, in Unix seconds. ``names`` are its subject
+    alternative names: host names and IP addresses.
     """
 
     common_name: str
     expires_s: float = inf
     names: tuple[str, ...] = ()
+    starts_s: float = 0.0
 
     @property
     def left_s(self) -> float:
@@ -67,4 +68,5 @@ def verified(tls: ssl.SSLObject) -> PeerCertificate | None:
         common_name=named[0] if len(named) == 1 else "",
         expires_s=float(ssl.cert_time_to_seconds(cast("str", found["notAfter"]))),
         names=tuple(value for kind, value in others if kind in {"DNS", "IP Address"}),
+        starts_s=float(ssl.cert_time_to_seconds(cast("str", found["notBefore"]))),
     )

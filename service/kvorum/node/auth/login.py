@@ -40,7 +40,7 @@ from kvorum.net.tls.peer_certificate import PeerCertificate
 from kvorum.node.auth.active_logins import ActiveLogins
 from kvorum.node.auth.login_queue import LoginQueue
 from kvorum.node.auth.login_throttle import LoginThrottle, network_of
-from kvorum.node.auth.permissions import CREDENTIALS_REQUIRED, UserPermissions
+from kvorum.node.auth.permissions import CREDENTIALS_REQUIRED, UserPermissions, invalid_token
 from kvorum.node.auth.security import (
     NAME_CHARACTERS_MAX,
     PASSWORD_BYTES_MAX,
@@ -220,6 +220,7 @@ class CredentialVerifier:
         self._valid: dict[bytes, _Verified] = {}
         self._invalid: dict[bytes, int] = {}  # the user's password generation at the time
         self._in_flight: dict[bytes, asyncio.Event] = {}  # set when the check is done
+        self._logged_expired: dict[bytes, None] = {}  # by the secret's digest
         self._throttle = LoginThrottle(self._clock)
         self._queue = LoginQueue[User | None](self._clock)
         self.verify_oidc: VerifyOidc | None = None
@@ -230,7 +231,7 @@ class CredentialVerifier:
             return await self._verify_certificate(caller.certificate)
         match parse_authorization(caller.authorization):
             case PresentedToken() as token:
-                return await self._verify_token(token)
+                return await self._verify_token(token, caller.address)
             case PresentedJwt(text):
                 return await self._verify_jwt(text)
             case PresentedPassword(name, password):
@@ -353,14 +354,22 @@ class CredentialVerifier:
         message = b"".join(len(part).to_bytes(8, "big") + part for part in map(_utf8, parts))
         return hmac.digest(self._hmac_key, message, "sha256")
 
-    async def _verify_token(self, token: PresentedToken) -> Identity:
+    async def _verify_token(self, token: PresentedToken, address: str) -> Identity:
         identity = self._find_token(token)
         if identity is None and self._machine.applied_index < token.index:
             await self._catch_up()
             identity = self._find_token(token)
         if identity is None:
-            raise Unauthenticated("no such token: it expired or was revoked; log in again")
+            self._log_if_expired(token, address)
+            raise invalid_token(self._machine.users, token.id, token.digest)
         return identity
+
+    def _log_if_expired(self, token: PresentedToken, address: str) -> None:
+        """Log the first rejection of an expired API token. etcd clients get no explanation."""
+        expired = self._machine.users.expired.get(token.digest)
+        if expired is not None and token.digest not in self._logged_expired:
+            _cache_put(self._logged_expired, token.digest, None)
+            _log.warning("rejected a client: %s", expired.describe(), extra={"client": address})
 
     def _find_token(self, token: PresentedToken) -> Identity | None:
         row = self._machine.users.tokens.by_id.get(token.id)

@@ -295,7 +295,7 @@ class UserPermissions(Permissions):
             if token is None or not any(
                 secret.digest == identity.digest for secret in token.secrets
             ):
-                raise Unauthenticated("the token expired or was revoked; log in again")
+                raise invalid_token(table, identity.token, identity.digest)
         return user
 
     # --- Denials --------------------------------------------------------------------------
@@ -457,6 +457,16 @@ class AnonymousPermissions(Permissions):
         if self._machine.users.mode is self._mode:
             raise Unauthenticated(CREDENTIALS_REQUIRED)
         raise UsersCountNow("the authentication mode has just changed; retry the request")
+
+
+def invalid_token(table: UsersTable, token_id: str, digest: bytes) -> Unauthenticated:
+    """Return the error for an unknown secret. It names the token only if the secret was its own."""
+    expired = table.expired.get(digest)
+    if expired is not None:
+        return Unauthenticated(expired.describe())
+    return Unauthenticated(
+        f"no such token: {token_id} expired or was revoked; log in again, or use a new API token"
+    )
 
 
 def new_leases_of(command: KeyCommand, machine: StateMachine) -> Iterable[str]:

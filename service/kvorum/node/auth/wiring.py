@@ -1,6 +1,7 @@
 """Builds the components that the credentials of all callers share."""
 
 from kvorum.node.auth.admin import AdminContext, Revocations
+from kvorum.node.auth.expiry import ExpiryMonitor
 from kvorum.node.auth.login import Passwords, TokenUsage
 from kvorum.node.consensus.context import NodeContext
 from kvorum.node.consensus.driver import Driver
@@ -12,6 +13,7 @@ class Users:
         options = context.options
         self.revocations = Revocations(context, driver.proposals, kv.hub)
         self.token_usage = TokenUsage(context, driver.proposals, kv.hub, driver.log_time.now_ms)
+        self.expiry = ExpiryMonitor(context, kv.hub, driver.log_time.now_ms)
         self.admin = AdminContext(
             machine=context.machine,
             passwords=Passwords(),
@@ -24,3 +26,4 @@ class Users:
 
     def tick(self) -> None:
         self.token_usage.tick()
+        self.expiry.tick()

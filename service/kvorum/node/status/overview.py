@@ -35,6 +35,7 @@ from kvorum.raft.messages import StatusNote
 from kvorum.raft.types import EntryId, Index, NodeId, Role, Term
 from kvorum.raft.view import RaftView
 from kvorum.schemas import health_issues
+from kvorum.schemas.expiring_credentials import ExpiringCredential, check_credentials
 from kvorum.schemas.health_issues import HealthIssue, Kind, LimitIssue, worst_first
 from kvorum.schemas.member_status import MemberStatusItem, MemberStoreItem, RoleChangeItem
 
@@ -92,6 +93,7 @@ class MemberReport(Struct, frozen=True, kw_only=True, rename="camel"):
     * ``limits``: the shared limits that it has nearly reached.
     * ``lost_writes``: its evidence that the cluster has lost acknowledged writes, or "".
     * ``repair``: the age in seconds and the reason of its last repair.
+    * ``expiring``: the credentials that are in use and about to expire.
     """
 
     state: str
@@ -121,6 +123,7 @@ class MemberReport(Struct, frozen=True, kw_only=True, rename="camel"):
     last_term: int = 0
     lost_writes: str = ""
     repair: tuple[float, str] | None = None
+    expiring: tuple[ExpiringCredential, ...] = ()
 
 
 class OwnReport:
@@ -135,6 +138,7 @@ class OwnReport:
         *,
         host: Callable[[], HostSample],
         limits: Callable[[], tuple[LimitIssue, ...]],
+        expiring: Callable[[], tuple[ExpiringCredential, ...]],
     ) -> None:
         self._context = context
         self._roles = roles
@@ -142,6 +146,7 @@ class OwnReport:
         self._host = host
         self.integrity = integrity
         self._limits = limits
+        self._expiring = expiring
         self._started_s = self._context.clock.monotonic_s()
 
     def make(self) -> MemberReport:
@@ -174,6 +179,7 @@ class OwnReport:
             last_term=state.log.last.term,
             lost_writes=integrity.quarantine.lost_writes(),
             repair=(last.age_s, last.reason) if (last := integrity.last_repair()) else None,
+            expiring=self._expiring(),
             **asdict(self._host()),
         )
 
@@ -333,10 +339,12 @@ class Overviews:
         reports: Reports,
         membership: Callable[[], MembersView],
         may_read_keys: Callable[[KeyRange], bool],
+        may_list_tokens: Callable[[str], bool],
     ) -> None:
         self._reports = reports
         self._membership = membership
         self._may_read_keys = may_read_keys
+        self._may_list_tokens = may_list_tokens
 
     async def collect(self) -> Overview:
         """Return the cluster status, after waiting up to ``RESPONSE_TIMEOUT_S`` for reports."""
@@ -379,6 +387,8 @@ class Overviews:
             if report.repair is not None
             for notice in check_repair(member.name or member.id, *report.repair)
         ]
+        expiring = [found for _, report in reports for found in report.expiring]
+        notices += check_credentials(expiring, self._may_list_tokens)
         return Overview(membership, members, tuple(worst_first(issues)), tuple(notices), margin)
 
     def _integrity_issues(

@@ -12,6 +12,7 @@ from kvorum.node.status.load.accounts import Accounts
 from kvorum.node.status.load.exchange import LoadExchange
 from kvorum.node.status.overview import OwnReport, Reports, RoleHistory
 from kvorum.node.status.readiness import Readiness
+from kvorum.schemas.expiring_credentials import ExpiringCredential
 
 
 class Status:
@@ -24,12 +25,19 @@ class Status:
         integrity: Integrity,
         *,
         host: Callable[[], HostSample],
+        expiring: Callable[[], tuple[ExpiringCredential, ...]],
     ) -> None:
         self.readiness = readiness = Readiness(context, bootstrap, driver.stall)
         self.availability, self.drain = readiness.availability, readiness.drain
         self._roles = RoleHistory(context.raft, context.clock)
         own_report = OwnReport(
-            context, self._roles, driver.stall, integrity, host=host, limits=kv.limits.issues
+            context,
+            self._roles,
+            driver.stall,
+            integrity,
+            host=host,
+            limits=kv.limits.issues,
+            expiring=expiring,
         )
         self.allows_backup = integrity.quarantine.allows_backup
         self.accounts = Accounts(context, kv.hub.watches)

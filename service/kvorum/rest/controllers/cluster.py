@@ -138,7 +138,10 @@ class ClusterStatusResponse(NodeResponse, frozen=True, kw_only=True):
     store: StoreItem
     members: list[member_status.MemberStatusItem]
     findings: Annotated[list[FindingItem], doc("Health issues, most severe first.")]
-    notices: Annotated[list[FindingItem], doc("Recent repairs. They are not health issues.")]
+    notices: Annotated[
+        list[FindingItem],
+        doc("Recent repairs and expiring credentials. They are not health issues."),
+    ]
 
 
 LoadLimit = Annotated[int, in_query("Maximum number of rows in each list.", ge=1, le=ROWS_MAX)]

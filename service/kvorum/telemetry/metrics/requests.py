@@ -1,10 +1,11 @@
 """Metrics of client traffic: HTTP requests, gRPC calls, connections and per-user limits."""
 
 from collections import Counter, defaultdict
-from collections.abc import Callable
+from collections.abc import Callable, Sequence
 from functools import partial
 from typing import NamedTuple
 
+from kvorum.schemas.expiring_credentials import Credential, ExpiringCredential
 from kvorum.telemetry.metrics.distribution import LATENCY_BUCKETS_S, Distribution
 from kvorum.telemetry.metrics.meters import PORT, Counts, Label, Series, Topic
 
@@ -191,6 +192,10 @@ class ClientMetrics(Topic):
 # --- Users -----------------------------------------------------------------------------------
 
 _USER = Label("user", "one of up to 32 users with the most recent load, or `(anonymous)`")
+_EXPIRING = (
+    Label("user", "the users of the 20 most urgent credentials"),
+    Label("lifetime", "`short` (under 12 hours), `long`"),
+)
 
 
 class UserSample(NamedTuple):
@@ -245,6 +250,33 @@ class UserMetrics(Topic):
             _USER,
             Label("direction", "`received`, `sent`"),
         )
+        self._expiring: Callable[[], Sequence[ExpiringCredential]] = tuple
+        self.add(
+            "gauge",
+            "kvorum_token_expires_in_seconds",
+            "Time until a user's next API token or previous secret expires. Present only while "
+            "one is in use and about to expire.",
+            lambda: self._soonest(Credential.TOKEN, Credential.PREVIOUS_SECRET),
+            *_EXPIRING,
+        )
+        self.add(
+            "gauge",
+            "kvorum_client_certificate_expires_in_seconds",
+            "The same for client certificates. The user is the common name.",
+            lambda: self._soonest(Credential.CERTIFICATE),
+            *_EXPIRING,
+        )
+
+    def expiring_from(self, source: Callable[[], Sequence[ExpiringCredential]]) -> None:
+        self._expiring = source
+
+    def _soonest(self, *kinds: Credential) -> Series:
+        left_s: dict[tuple[str, str], float] = {}
+        for found in self._expiring():
+            if found.kind in kinds:
+                labels = found.user, "short" if found.is_short_lived else "long"
+                left_s[labels] = min(found.left_s, left_s.get(labels, found.left_s))
+        return left_s.items()
 
     def sample_from(self, source: Callable[[], list[UserSample]]) -> None:
         self._source = source

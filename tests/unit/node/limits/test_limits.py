@@ -223,7 +223,9 @@ async def test_an_issue_is_logged_once_a_minute(caplog: pytest.LogCaptureFixture
 async def test_the_status_names_a_prefix_only_to_callers_who_may_read_it(*, may_read: bool) -> None:
     node = LimitsBench(watchers_max=100)
     node.take_all(lambda node, _: node.service.watch(single_key(b"se\x1bcret/k")))
-    overviews = Overviews(node.member.status.reports, node.service.members, lambda _: may_read)
+    overviews = Overviews(
+        node.member.status.reports, node.service.members, lambda _: may_read, lambda _: True
+    )
     [issue] = [one for one in (await overviews.collect()).findings if one.kind is Kind.NEAR_LIMIT]
     assert LEAKER in issue.text
     assert issue.text.endswith(r"'se\x1bcret/'" if may_read else "with at least 90")
