@@ -13,10 +13,9 @@ import asyncio
 import logging
 import ssl
 import time
-from collections.abc import Awaitable, Callable, Sequence
+from collections.abc import Awaitable, Callable
 from contextlib import aclosing, suppress
 from functools import partial
-from itertools import zip_longest
 from pathlib import Path
 from typing import Any, Final, NamedTuple, TypeVar
 
@@ -32,7 +31,7 @@ from kvorum.net.proxies import proxy_for
 from kvorum.settings import Settings
 from kvorum.storage.fs import OsFileSystem, write_file
 from kvorum.storage.layout import OIDC_KEYS
-from kvorum.util.dns import AddressBook, AddrInfo, LookupFailed, host_and_port
+from kvorum.util.dns import AddressBook, LookupFailed, alternating_families, host_and_port
 from kvorum.util.dns_async import AsyncResolver
 
 _log = logging.getLogger("kvorum.node")
@@ -175,7 +174,7 @@ async def _send(
     failure: Exception = LookupFailed(host)
     async with aclosing(resolver.resolve(name, LOOKUP_TIMEOUT_S, can_verify=True)) as batches:
         async for batch in batches:
-            for address in _alternating_families(batch.found):
+            for address in alternating_families(batch.found):
                 ip, port = host_and_port(address)
                 request.url = request.url.copy_with(host=ip, port=port)
                 try:
@@ -183,13 +182,6 @@ async def _send(
                 except (httpx.ConnectError, httpx.ConnectTimeout) as error:
                     failure = error
     raise failure
-
-
-def _alternating_families(found: Sequence[AddrInfo]) -> list[AddrInfo]:
-    """Order addresses so that a broken IPv6 route does not use up the timeout (RFC 8305, §4)."""
-    preferred = [address for address in found if address[0] == found[0][0]]
-    others = [address for address in found if address[0] != found[0][0]]
-    return [address for pair in zip_longest(preferred, others) for address in pair if address]
 
 
 # --- Caching the keys -----------------------------------------------------------------------------

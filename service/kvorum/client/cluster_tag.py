@@ -16,7 +16,8 @@ anything else            another cluster, or a new one       skip
 
 A restore at other addresses may be a copy that runs beside the original, such as staging. It is
 followed only at an endpoint that used to lead to the original. Data without a UID passes its
-cluster ID on as the UID.
+cluster ID on as the UID. No restore is followed at an address that DNS has not just returned
+(:mod:`kvorum.client.dialing`).
 
 Earlier releases neither send nor check tags. A cluster that has a UID has no such member, so an
 endpoint is probed before its first request, and skipped if it responds without a tag.
@@ -93,6 +94,23 @@ class KnownCluster:
             self._switch_to(endpoint, tag)
         self._confirmed.add(endpoint)
         return None
+
+    def is_unchanged(self, tag: str) -> bool:
+        """Return whether ``tag`` names the known cluster itself, rather than a restore of it."""
+        if not self.tag:
+            return uid_of(tag) == self.pinned_uid
+        return cluster_id_of(tag) == cluster_id_of(self.tag) and self.uid in ("", uid_of(tag))
+
+    def defer_restore(self, endpoint: str, tag: str) -> bool:
+        """Return whether ``tag``, from a remembered address, names a restore. If so, log that."""
+        if not self._continues(endpoint, tag):
+            return False
+        reason = (
+            f"last resolved to an address of cluster {tag}, which may be a copy of {self.tag}, "
+            "and DNS has not confirmed that address"
+        )
+        self._warn(endpoint, Mismatch(reason, is_foreign=True))
+        return True
 
     def _mismatch(self, endpoint: str, tag: str) -> Mismatch | None:
         expected = f"UID {self.pinned_uid}" if self.pinned_uid else self.tag

@@ -14,12 +14,11 @@ import struct
 import sys
 import time
 from base64 import b64encode, urlsafe_b64decode
-from collections.abc import Callable, Iterator, Sequence
+from collections.abc import Callable, Iterator
 from contextlib import AbstractContextManager, contextmanager, nullcontext, suppress
 from functools import lru_cache, partial
 from math import inf
 from pathlib import Path
-from random import SystemRandom
 from typing import TYPE_CHECKING, Any, NamedTuple
 from urllib.parse import urlsplit
 
@@ -31,11 +30,10 @@ from httptools import (
     HttpResponseParser,
 )
 
-from kvorum.client.cluster_tag import uid_of
 from kvorum.client.errors import ClientError, InvalidRequest, UnexpectedAnswer
 from kvorum.client.request import Call, Query, Response
 from kvorum.client.retry import PROBE, Cause, NoResponse, Send
-from kvorum.util.dns import AddrInfo, LookupFailed, Name
+from kvorum.util.dns import LookupFailed, Name
 from kvorum.util.saved_text import with_home
 
 if TYPE_CHECKING:
@@ -208,9 +206,6 @@ Behind a load balancer, only a new connection reaches another.
 _NO_LINGER = struct.pack("HH" if sys.platform == "win32" else "ii", 1, 0)
 
 
-_random = SystemRandom().random
-
-
 class NotHttpError(ConnectionError):
     """The server responded with something other than HTTP/1.1."""
 
@@ -247,26 +242,14 @@ def parse_origin(endpoint: str) -> Origin:
     return Origin(host, port, url.scheme == "https", name)
 
 
-def order_addresses(found: Sequence[AddrInfo], last: int | None) -> list[AddrInfo]:
-    """Sort a host's IP addresses for dialing: address family ``last`` first, then system order.
-
-    Addresses of one family are shuffled, so that a node that accepts connections but cannot serve
-    does not hide the others.
-    """
-    families = [address[0] for address in found]
-    return sorted(
-        found, key=lambda address: (address[0] != last, families.index(address[0]), _random())
-    )
-
-
 def probe_for(step: Send, within_s: float) -> tuple[Send, bytes]:
     """Return an attempt and its request, which ask a server for its cluster without credentials."""
     probe = Send(step.endpoint, PROBE, within_s, within_s, within_s)
     return probe, build_request(probe, (_USER_AGENT,))
 
 
-def cluster_uid_of(response: Response) -> str:
-    return uid_of(response.headers.get("kvorum-cluster", ""))
+def cluster_tag_of(response: Response) -> str:
+    return response.headers.get("kvorum-cluster", "")
 
 
 def build_request(step: Send, default_headers: Query) -> bytes:

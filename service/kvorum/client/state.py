@@ -116,10 +116,10 @@ class ClientState:
 
     def origin(self) -> Origin:
         """Return what the client knows about the identity of its cluster."""
-        return Origin(self.router.endpoints, self._cluster_uid())
+        return Origin(self.router.endpoints, self.router.cluster.uid)
 
-    def _cluster_uid(self) -> str:
-        return self.router.cluster.uid
+    def _known_cluster(self) -> KnownCluster:
+        return self.router.cluster
 
     def _dns_names(self) -> list[Name]:
         """Return the hosts that the client itself connects to."""

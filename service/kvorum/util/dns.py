@@ -17,7 +17,8 @@ takes longer, none is remembered   its result, or ``LookupFailed`` at the deadli
 =================================  ===================================================
 
 A remembered address may have been given to another service since. It is offered only to a caller
-that can verify the server, for example with TLS, and that must do so before it sends anything.
+that can verify the server, for example with TLS, and that must do so before it sends anything. If
+the caller can decide only with a current result, ``needs_lookup`` makes it wait until the deadline.
 
 There are no locks, because a fork or a signal handler can interrupt any thread. A race costs one
 extra lookup or log line. This module imports no asyncio, which would slow the start of commands;
@@ -31,6 +32,7 @@ from abc import ABC, abstractmethod
 from collections.abc import Callable, Iterator, Sequence
 from functools import partial
 from ipaddress import ip_address
+from itertools import zip_longest
 from logging import Logger
 from math import inf
 from time import monotonic
@@ -76,6 +78,13 @@ def host_and_port(address: AddrInfo) -> tuple[str, int]:
     """Return the IP address as text, with its IPv6 zone if it has one, and the port."""
     host, port, *ipv6 = address[4]
     return f"{host}%{ipv6[1]}" if ipv6 and ipv6[1] else host, port
+
+
+def alternating_families(found: Sequence[AddrInfo]) -> list[AddrInfo]:
+    """Order addresses so that a broken IPv6 route does not use up the timeout (RFC 8305, §4)."""
+    preferred = [address for address in found if address[0] == found[0][0]]
+    others = [address for address in found if address[0] != found[0][0]]
+    return [address for pair in zip_longest(preferred, others) for address in pair if address]
 
 
 def _literal(name: Name) -> AddrInfo | None:
@@ -214,7 +223,7 @@ class BaseResolver(ABC, Generic[E]):
                 lookup.finish()
 
     def _steps(
-        self, name: Name, within_s: float, *, can_verify: bool
+        self, name: Name, within_s: float, *, can_verify: bool, needs_lookup: Callable[[], bool]
     ) -> Iterator[Addresses | Wait[E]]:
         """Yield the addresses to try and the waits between them, as the module describes."""
         if literal := _literal(name):
@@ -234,7 +243,8 @@ class BaseResolver(ABC, Generic[E]):
                 self._book.report_failure(name[0], lookup.reason)
                 yield fallback
             # If those addresses have failed, the rest of the time is better spent on another host.
-            yield from wait_until(lookup.sent_s + SLOW_S if fallback else deadline_s)
+            is_brief = fallback is not None and not needs_lookup()
+            yield from wait_until(lookup.sent_s + SLOW_S if is_brief else deadline_s)
         if not lookup.found:
             raise LookupFailed(name[0], lookup.reason)
         if not lookup.was_slow:
@@ -279,9 +289,16 @@ class Resolver(BaseResolver[threading.Event]):
         event = threading.Event()
         return event, event.set
 
-    def resolve(self, name: Name, within_s: float, *, can_verify: bool) -> Iterator[Addresses]:
+    def resolve(
+        self,
+        name: Name,
+        within_s: float,
+        *,
+        can_verify: bool,
+        needs_lookup: Callable[[], bool] = lambda: False,
+    ) -> Iterator[Addresses]:
         """Yield addresses until the caller has connected and stops. Raise ``LookupFailed``."""
-        for step in self._steps(name, within_s, can_verify=can_verify):
+        for step in self._steps(name, within_s, can_verify=can_verify, needs_lookup=needs_lookup):
             if isinstance(step, Addresses):
                 yield step
             else:

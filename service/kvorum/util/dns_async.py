@@ -23,10 +23,15 @@ class AsyncResolver(BaseResolver[asyncio.Event]):
         return event, wake
 
     async def resolve(
-        self, name: Name, within_s: float, *, can_verify: bool
+        self,
+        name: Name,
+        within_s: float,
+        *,
+        can_verify: bool,
+        needs_lookup: Callable[[], bool] = lambda: False,
     ) -> AsyncGenerator[Addresses, None]:
         """Yield addresses until the caller has connected and stops. Raise ``LookupFailed``."""
-        for step in self._steps(name, within_s, can_verify=can_verify):
+        for step in self._steps(name, within_s, can_verify=can_verify, needs_lookup=needs_lookup):
             if isinstance(step, Addresses):
                 yield step
             else:

@@ -3,7 +3,7 @@
 import json
 import threading
 from collections.abc import Iterator
-from contextlib import contextmanager
+from contextlib import contextmanager, suppress
 from http.server import BaseHTTPRequestHandler, ThreadingHTTPServer
 
 import httpx
@@ -22,6 +22,8 @@ class EchoServer(ThreadingHTTPServer):
         self.cluster = FakeCluster()
         self.asked: list[tuple[int, str]] = []
         """The client port and the request line of each request."""
+        self.dropped_ports: set[int] = set()
+        """The client ports whose requests get no response, as if a NAT had forgotten them."""
 
     @property
     def url(self) -> str:
@@ -50,6 +52,11 @@ class _Handler(BaseHTTPRequestHandler):
             self.close_connection = True
             return
         self.server.asked.append((self.client_address[1], f"{self.command} {self.path}"))
+        if self.client_address[1] in self.server.dropped_ports:
+            with suppress(ConnectionResetError):
+                self.rfile.read()
+            self.close_connection = True
+            return
         if self.path.startswith("/watch"):
             self._watch(int(self.headers.get("last-event-id", "0")))
             return

@@ -138,7 +138,9 @@ async def test_the_last_address_is_used_once_it_has_shown_the_uid(
 
 
 @pytest.mark.parametrize("use", [write, watch])
-@pytest.mark.parametrize("tag", ["other:other", "id:other", "copy:uid.1", "id", "none", ""])
+@pytest.mark.parametrize(
+    "tag", ["other:other", "id:other", "copy:uid", "copy:uid.1", "id", "none", ""]
+)
 async def test_an_address_that_was_given_away_gets_no_request_and_no_credentials(
     connect: Any, dns: FakeDns, serve: Any, tag: str, use: Any
 ) -> None:
@@ -150,6 +152,43 @@ async def test_an_address_that_was_given_away_gets_no_request_and_no_credentials
         await use(client, timeout_s=0.15)
     await soon(lambda: node.requests[1:])
     assert set(node.requests[1:]) == {("/livez", False)}
+
+
+@pytest.mark.parametrize("use", [write, watch])
+@pytest.mark.parametrize("is_tls", [False, True])
+@pytest.mark.parametrize(
+    ("tag", "pinned_uid"),
+    [("copy:uid", ""), ("copy:uid", "uid"), ("copy:uid.1", ""), ("copy:id", "")],
+)
+async def test_a_restore_is_followed_only_at_an_address_that_dns_has_returned(
+    *,
+    connect: Any,
+    dns: FakeDns,
+    serve: Any,
+    tmp_path: Path,
+    caplog: pytest.LogCaptureFixture,
+    use: Any,
+    is_tls: bool,
+    tag: str,
+    pinned_uid: str,
+) -> None:
+    """With TLS, the copy has the certificate of the original."""
+    authority = Authority(tmp_path)
+    node = serve("id:uid", authority.node("a", hosts=["a.test"]) if is_tls else None)
+    client = connect(dns.point("a.test", node.url), ca_file=authority.ca, cluster_uid=pinned_uid)
+    await read(client)
+    dns.mode = "failing"
+    await use(client)
+
+    node.tag, node.requests = tag, []
+    with pytest.raises(Unavailable, match="DNS"):
+        await use(client, timeout_s=0.3)
+    assert set(node.requests) == {("/livez", False)}
+    assert sum(f"{tag}, which may be a copy of id:uid" in line for line in caplog.messages) == 1
+
+    dns.mode = "slow"
+    await use(client)
+    assert f"was restored or recovered as {tag}" in caplog.text
 
 
 async def test_without_tls_or_a_uid_no_address_is_trusted(

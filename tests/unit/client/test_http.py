@@ -2,8 +2,9 @@
 
 import pytest
 
+from kvorum.client.dialing import order_addresses
 from kvorum.client.errors import InvalidRequest
-from kvorum.client.http import ResponseReader, build_request, order_addresses, parse_origin
+from kvorum.client.http import ResponseReader, build_request, parse_origin
 from kvorum.client.request import Call, Query, Response
 from kvorum.client.retry import Send
 from tests.unit.client.byte_node import WHOLE
@@ -41,12 +42,12 @@ def test_an_endpoint_is_parsed_into_its_origin(endpoint: str, place: tuple[objec
     assert parse_origin(endpoint) == place
 
 
-def test_addresses_are_shuffled_within_each_family() -> None:
+def test_address_families_alternate_and_each_is_shuffled() -> None:
     found = [(kind, 1, 6, "", number) for kind in (10, 2) for number in range(3)]
     orders = [order_addresses(found, None) for _ in range(200)]
     assert {order[0][4] for order in orders} == {0, 1, 2}
-    assert {tuple(one[0] for one in order) for order in orders} == {(10, 10, 10, 2, 2, 2)}
-    assert {one[0] for one in order_addresses(found, 2)[:3]} == {2}
+    assert {tuple(one[0] for one in order) for order in orders} == {(10, 2, 10, 2, 10, 2)}
+    assert [one[0] for one in order_addresses(found[2:], 2)] == [2, 10, 2, 2]
 
 
 @pytest.mark.parametrize("value", ["a\r\nb: c", "a\nb", "a\rb", "a\0b", "ä"])

@@ -52,7 +52,7 @@ def gate(monkeypatch: pytest.MonkeyPatch) -> Gate:
         try:
             if gate.failures:
                 failure = gate.failures.pop()
-                await asyncio.sleep(0.5 * arguments[-1])
+                await asyncio.sleep(0.5 * arguments[1].connect_s)
                 raise failure
             assert await asyncio.to_thread(gate.open.wait, 20)
             return await real_aio(*arguments)
@@ -64,7 +64,7 @@ def gate(monkeypatch: pytest.MonkeyPatch) -> Gate:
         try:
             if gate.failures:
                 failure = gate.failures.pop()
-                threading.Event().wait(0.5 * arguments[-1])
+                threading.Event().wait(0.5 * arguments[1].connect_s)
                 raise failure
             assert gate.open.wait(20)
             return real_sync(*arguments)

@@ -10,7 +10,7 @@ from typing import Any
 import httpx
 import pytest
 
-from kvorum.client import AsyncClient, http
+from kvorum.client import AsyncClient, dialing, http
 from kvorum.client.errors import (
     ClientClosed,
     NotSignedIn,
@@ -20,8 +20,9 @@ from kvorum.client.errors import (
     UnexpectedAnswer,
     WriteUnconfirmed,
 )
+from tests.support.client.fake_cluster import until
 from tests.support.client.http_node import EchoServer
-from tests.support.client.scripted import client_of, entered, first_of, settled
+from tests.support.client.scripted import call, client_of, entered, first_of, settled
 from tests.unit.client.byte_node import BODY, OPENED, WHOLE, raw_problem
 
 pytestmark = pytest.mark.usefixtures("virtual_clock")
@@ -324,6 +325,50 @@ async def test_a_dead_address_does_not_hide_the_next_one(
     assert f"host: two.example:{port}\r\n".encode() in node.requests[0].lower()
 
 
+@pytest.mark.parametrize("use", ["call", "watch"])
+@pytest.mark.parametrize("timeout_s", [1, 4])
+async def test_dead_ipv6_addresses_do_not_hide_ipv4(
+    open_client: Any, use: str, timeout_s: float, start: Any, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    """The shorter timeout is less than the time that one address usually gets."""
+    node = start((WHOLE,) if use == "call" else (OPENED, b""))
+    port = int(node.url.rpartition(":")[2])
+    with (
+        socket.create_server(("::1", 0), family=socket.AF_INET6, backlog=0) as full,
+        socket.create_connection(full.getsockname()[:2]),
+    ):
+        found = [(socket.AF_INET6, socket.SOCK_STREAM, 0, "", full.getsockname())] * 5
+        found.append((socket.AF_INET, socket.SOCK_STREAM, 0, "", ("127.0.0.1", port)))
+        resolve = socket.getaddrinfo
+
+        def both(host: str, *rest: Any, **options: Any) -> Any:
+            return found if host == "two.example" else resolve(host, *rest, **options)
+
+        monkeypatch.setattr(socket, "getaddrinfo", both)
+        client = open_client(f"http://two.example:{port}", timeout_s=timeout_s)
+        if use == "call":
+            assert await value(client) == "v"
+        else:
+            async with entered(client.watch("k")) as watch:
+                assert watch.revision == 4
+
+
+@pytest.mark.parametrize("hosts", [["localhost"], ["localhost", "127.0.0.1"]])
+async def test_a_lease_survives_the_silent_loss_of_all_pooled_connections(
+    open_client: Any, node: EchoServer, hosts: list[str]
+) -> None:
+    endpoints = [f"http://{host}:{node.server_port}" for host in hosts]
+    client = open_client(",".join(endpoints))
+    for client._executor.router.current in endpoints:
+        await asyncio.gather(*(call(client.value, "k") for _ in range(4)))
+    async with entered(client.lease(3)) as lease:
+        node.dropped_ports = {port for port, _ in node.asked}
+        assert len(node.dropped_ports) >= 2 * len(hosts)
+        await until(lambda: node.cluster.leases[lease.id] >= 2 or lease.lost.is_set())
+        assert not lease.lost.is_set()
+    assert sum(port in node.dropped_ports for port, line in node.asked if "keepalive" in line) == 1
+
+
 async def test_a_node_that_cannot_serve_does_not_hide_the_next_address(
     open_client: Any, start: Any, monkeypatch: pytest.MonkeyPatch
 ) -> None:
@@ -337,7 +382,7 @@ async def test_a_node_that_cannot_serve_does_not_hide_the_next_address(
         return [(socket.AF_INET, socket.SOCK_STREAM, 0, "", ("127.0.0.1", port)) for port in ports]
 
     monkeypatch.setattr(socket, "getaddrinfo", both)
-    monkeypatch.setattr(http, "_random", cycle([0.0, 1.0, 1.0, 0.0]).__next__)
+    monkeypatch.setattr(dialing, "_random", cycle([0.0, 1.0, 1.0, 0.0]).__next__)
     client = open_client("http://two.example", timeout_s=5)
     assert await value(client) == "v"
     async with entered(client.watch("k")) as watch:
@@ -429,10 +474,10 @@ async def test_a_busy_loop_notices_that_a_connection_was_closed(start: Any) -> N
 async def test_a_cancelled_call_leaves_no_connection(start: Any) -> None:
     node = start((b"",))
     async with AsyncClient(node.url) as client:
-        call = asyncio.create_task(client.value("k"))
+        reading = asyncio.create_task(client.value("k"))
         assert await asyncio.to_thread(node.asked.wait, 10)
-        call.cancel()
+        reading.cancel()
         with pytest.raises(asyncio.CancelledError):
-            await call
+            await reading
         assert await asyncio.to_thread(node.ended.wait, 10)
         assert node.resets == 1

@@ -271,7 +271,7 @@ class Connections(ClientState):
             if loop.is_closed():  # Its state would keep it in memory.
                 self._states.pop(loop, None)
         config, resolver = self._config, AsyncResolver(self.address_book, self._dns_names())
-        return _State(ConnectionPool(config.tls, config.socket_file, resolver, self._cluster_uid))
+        return _State(ConnectionPool(config.tls, config.socket_file, resolver, self._known_cluster))
 
     @property
     def _adapter(self) -> HttpxAdapter:

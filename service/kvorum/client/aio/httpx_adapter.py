@@ -121,9 +121,10 @@ class HttpxAdapter:
         origin = parse_origin(step.endpoint)
         failure: httpx.TransportError = httpx.ConnectError("the host has no address")
         async with aclosing(self._pool.addresses(step)) as addresses:
-            async for address in addresses:
+            async for address, connect_s in addresses:
                 host, port = host_and_port(address)
                 request.url = request.url.copy_with(host=host, port=port)
+                request.extensions["timeout"]["connect"] = connect_s
                 try:
                     response = await http.send(request, stream=True)
                 except (httpx.ConnectError, httpx.ConnectTimeout) as error:

@@ -10,6 +10,8 @@ from contextlib import aclosing, closing
 from typing import Any, cast
 
 from kvorum.client import http
+from kvorum.client.cluster_tag import KnownCluster
+from kvorum.client.dialing import DialPlan
 from kvorum.client.errors import UnexpectedAnswer
 from kvorum.client.http import (
     CONNECTING_MAX,
@@ -17,6 +19,7 @@ from kvorum.client.http import (
     IDLE_S,
     KEPT_IDLE_S,
     FileName,
+    Origin,
     ResponseReader,
 )
 from kvorum.client.request import Query, Response
@@ -76,10 +79,10 @@ class ConnectionPool:
         tls: ssl.SSLContext | None,
         socket_file: FileName,
         resolver: AsyncResolver,
-        cluster_uid: Callable[[], str],
+        cluster: Callable[[], KnownCluster],
     ) -> None:
         self.resolver = resolver
-        self._cluster_uid = cluster_uid
+        self._cluster = cluster
         self._tls = tls
         self._socket_file = socket_file
         self._host_pools: dict[str, _HostPool] = {}
@@ -114,6 +117,7 @@ class ConnectionPool:
 
                 await connection.roundtrip(request, reader, extend_timeout)
         except TimeoutError:
+            self._close_idle()
             return http.timeout_failure(step, has_started=reader.has_started)
         except OSError as error:
             return http.read_failure(error)
@@ -125,33 +129,63 @@ class ConnectionPool:
         """Close all connections. Calls in progress fail immediately."""
         self._is_closed = True
         self.resolver.close()
+        self._close_idle()
         for host_pool in self._host_pools.values():
-            while host_pool.idle:
-                host_pool.idle.pop().close()
             host_pool.wake(wake_all=True)
         for connection in tuple(self._busy):
             connection.close()
 
-    async def addresses(self, step: Send) -> AsyncGenerator[AddrInfo, None]:
-        """Yield the addresses of an endpoint in dial order. Raise ``LookupFailed``.
+    async def addresses(self, step: Send) -> AsyncGenerator[tuple[AddrInfo, float], None]:
+        """Yield the usable addresses of an endpoint in dial order, each with its connect timeout.
 
-        One that DNS has not just returned is yielded only if its server is in the client's cluster,
-        or if TLS will verify it.
+        Raises ``LookupFailed``.
         """
-        origin, uid = http.parse_origin(step.endpoint), self._cluster_uid()
-        can_verify = origin.is_tls or bool(uid)
-        batches = self.resolver.resolve(origin.dns_name, step.read_timeout_s, can_verify=can_verify)
+        origin = http.parse_origin(step.endpoint)
+        plan = DialPlan(step, self._cluster(), self.families.get(origin.host))
+        batches = self.resolver.resolve(
+            origin.dns_name,
+            step.read_timeout_s,
+            can_verify=plan.can_verify,
+            needs_lookup=plan.needs_lookup,
+        )
         async with aclosing(batches):
             async for batch in batches:
-                needs_probe = batch.is_remembered and not origin.is_tls
-                for address in http.order_addresses(batch.found, self.families.get(origin.host)):
-                    if not needs_probe or await _cluster_uid_at(address, step) == uid:
-                        yield address
+                for address, connect_s in plan.candidates(batch):
+                    if not plan.needs_probe(batch) or plan.accepts(
+                        await self._cluster_tag_at(address, step, connect_s)
+                    ):
+                        yield address, connect_s
 
     def connect_failure(self, step: Send, error: OSError) -> NoResponse:
         """Describe why an attempt has no connection."""
         lookup = self.resolver.failure(http.parse_origin(step.endpoint).dns_name)
         return http.connect_failure(error, lookup)
+
+    def _close_idle(self) -> None:
+        """Close the idle connections to all endpoints.
+
+        After a timeout they are suspect: a load balancer or NAT may have silently dropped them all.
+        """
+        for host_pool in self._host_pools.values():
+            while host_pool.idle:
+                host_pool.idle.pop().close()
+
+    async def _cluster_tag_at(self, address: AddrInfo, step: Send, within_s: float) -> str:
+        """Ask the server at an address for the tag of its cluster. Return "" if it gives none."""
+        probe, request = http.probe_for(step, within_s)
+        reader, options = ResponseReader(), self._tls_options(http.parse_origin(step.endpoint))
+        try:
+            async with asyncio.timeout(probe.total_s):
+                with closing(await _dial(address, **options)) as connection:
+                    await connection.roundtrip(request, reader, lambda: None)
+        except (OSError, UnexpectedAnswer):
+            return ""
+        return http.cluster_tag_of(reader.response(step.endpoint))
+
+    def _tls_options(self, origin: Origin) -> dict[str, Any]:
+        if not origin.is_tls:
+            return {}
+        return {"ssl": self._tls, "server_hostname": origin.host.removesuffix(".")}
 
     async def _acquire(self, host_pool: _HostPool, step: Send) -> "_Connection":
         idle_s = KEPT_IDLE_S if step.call.keeps_connection else IDLE_S
@@ -163,7 +197,7 @@ class ConnectionPool:
                 continue
             host_pool.connecting += 1
             try:
-                connection = await self._connect(step, step.connect_s)
+                connection = await self._connect(step)
             except OSError:
                 host_pool.was_reached = False
                 raise
@@ -188,21 +222,19 @@ class ConnectionPool:
             host_pool.idle.pop().close()
         return None
 
-    async def _connect(self, step: Send, connect_s: float) -> "_Connection":
-        """Open a connection, allowing ``connect_s`` for each of the host's addresses."""
+    async def _connect(self, step: Send) -> "_Connection":
+        """Open a connection to the first of the host's addresses that accepts one."""
         loop, origin = asyncio.get_running_loop(), http.parse_origin(step.endpoint)
-        options: dict[str, Any] = {}
-        if origin.is_tls:
-            options = {"ssl": self._tls, "server_hostname": origin.host.removesuffix(".")}
+        options = self._tls_options(origin)
         connection: _Connection
         if self._socket_file is not None:
-            async with asyncio.timeout(connect_s):
+            async with asyncio.timeout(step.connect_s):
                 path = str(self._socket_file)
                 _, connection = await loop.create_unix_connection(_Connection, path, **options)
             return connection
         failure = OSError("the host has no address")
         async with aclosing(self.addresses(step)) as addresses:
-            async for address in addresses:
+            async for address, connect_s in addresses:
                 try:
                     async with asyncio.timeout(connect_s):
                         connection = await _dial(address, **options)
@@ -235,19 +267,6 @@ async def _dial(address: AddrInfo, **options: Any) -> "_Connection":
         _Connection, *host_and_port(address), family=address[0], **options
     )
     return connection
-
-
-async def _cluster_uid_at(address: AddrInfo, step: Send) -> str:
-    """Ask the server at an address for the UID of its cluster. Return "" if it gives none."""
-    probe, request = http.probe_for(step, step.connect_s)
-    reader = ResponseReader()
-    try:
-        async with asyncio.timeout(probe.total_s):
-            with closing(await _dial(address)) as connection:
-                await connection.roundtrip(request, reader, lambda: None)
-    except (OSError, UnexpectedAnswer):
-        return ""
-    return http.cluster_uid_of(reader.response(step.endpoint))
 
 
 class _Connection(asyncio.Protocol):

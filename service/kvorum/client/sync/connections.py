@@ -198,7 +198,7 @@ class Connections(ClientState):
 
     def _new_pool(self) -> ConnectionPool:
         config, resolver = self._config, ClientResolver(self.address_book, self._dns_names())
-        return ConnectionPool(config.tls, config.socket_file, resolver, self._cluster_uid)
+        return ConnectionPool(config.tls, config.socket_file, resolver, self._known_cluster)
 
     @property
     def _adapter(self) -> "HttpxAdapter":

@@ -11,7 +11,7 @@ import httpx
 from httpx_sse import EventSource, ServerSentEvent
 
 from kvorum.client.feeds import StreamInterrupted
-from kvorum.client.http import check_response_size, timeout_failure
+from kvorum.client.http import check_response_size, parse_origin, timeout_failure
 from kvorum.client.httpx_support import (
     POOL,
     build_request,
@@ -78,18 +78,19 @@ class HttpxAdapter:
         pool, deadline_s = self._pool(), monotonic() + step.read_timeout_s
         failure: httpx.TransportError = httpx.ConnectError("the host has no address")
         try:
-            for address in pool.addresses(step, deadline_s):
+            for address, connect_s in pool.addresses(step, deadline_s):
                 host, port = host_and_port(address)
                 request.url = request.url.copy_with(host=host, port=port)
                 left_s = time_left_s(step.read_timeout_s, deadline_s)
-                request.extensions["timeout"].update(
-                    connect=min(step.connect_s, left_s), read=left_s
-                )
+                request.extensions["timeout"].update(connect=min(connect_s, left_s), read=left_s)
                 try:
                     with greenlet_timeout(left_s):  # gevent queues even an IP address for DNS.
-                        return self._client.send(request, stream=True)
+                        response = self._client.send(request, stream=True)
                 except (httpx.ConnectError, httpx.ConnectTimeout) as error:
                     failure = error
+                else:
+                    pool.families[parse_origin(step.endpoint).host] = address[0]
+                    return response
         except OSError as error:
             return pool.connect_failure(step, error)
         raise failure

@@ -11,6 +11,8 @@ from time import monotonic
 from typing import TYPE_CHECKING, Any
 
 from kvorum.client import http
+from kvorum.client.cluster_tag import KnownCluster
+from kvorum.client.dialing import DialPlan
 from kvorum.client.errors import UnexpectedAnswer
 from kvorum.client.http import (
     CONNECTING_MAX,
@@ -82,15 +84,16 @@ class ConnectionPool:
         tls: "FileContext | None",
         socket_file: FileName,
         resolver: Resolver,
-        cluster_uid: Callable[[], str],
+        cluster: Callable[[], KnownCluster],
     ) -> None:
         self.resolver = resolver
-        self._cluster_uid = cluster_uid
+        self._cluster = cluster
         self._tls = tls
         self._socket_file = socket_file
         self._host_pools: dict[str, _HostPool] = {}
         self._busy: set[socket.socket] = set()
-        self._families: dict[str, int] = {}  # The address family that last worked, per host.
+        self.families: dict[str, int] = {}
+        """The address family that last worked, per host."""
         self._lock = threading.RLock()
         self._is_closed = False
 
@@ -117,6 +120,7 @@ class ConnectionPool:
             connection.settimeout(left_s)
             _roundtrip(connection, request, reader, step, started_s)
         except TimeoutError:
+            self._close_idle()
             return http.timeout_failure(step, has_started=reader.has_started)
         except OSError as error:
             return http.read_failure(error)
@@ -130,43 +134,60 @@ class ConnectionPool:
         """Close all connections. Calls in progress fail immediately."""
         with self._lock:
             self._is_closed = True
+            self._close_idle()
             for host_pool in tuple(self._host_pools.values()):
-                while (free := host_pool.pop()) is not None:
-                    free[0].close()
                 host_pool.wake(wake_all=True)
             for connection in tuple(self._busy):  # The thread that uses it closes it.
                 _shut_down(connection)
         self.resolver.close()
 
-    def addresses(self, step: Send, deadline_s: float) -> Iterator[AddrInfo]:
-        """Yield the addresses of an endpoint in dial order. Raise ``LookupFailed``.
+    def addresses(self, step: Send, deadline_s: float) -> Iterator[tuple[AddrInfo, float]]:
+        """Yield the usable addresses of an endpoint in dial order, each with its connect timeout.
 
-        One that DNS has not just returned is yielded only if its server is in the client's cluster,
-        or if TLS will verify it.
+        Raises ``LookupFailed``.
         """
-        origin, uid = http.parse_origin(step.endpoint), self._cluster_uid()
-        within_s, can_verify = deadline_s - monotonic(), origin.is_tls or bool(uid)
-        for batch in self.resolver.resolve(origin.dns_name, within_s, can_verify=can_verify):
-            needs_probe = batch.is_remembered and not origin.is_tls
-            for address in http.order_addresses(batch.found, self._families.get(origin.host)):
-                if not needs_probe or self._cluster_uid_at(address, step, deadline_s) == uid:
-                    yield address
+        origin = http.parse_origin(step.endpoint)
+        plan = DialPlan(step, self._cluster(), self.families.get(origin.host))
+        batches = self.resolver.resolve(
+            origin.dns_name,
+            deadline_s - monotonic(),
+            can_verify=plan.can_verify,
+            needs_lookup=plan.needs_lookup,
+        )
+        for batch in batches:
+            for address, connect_s in plan.candidates(batch):
+                if not plan.needs_probe(batch) or plan.accepts(
+                    self._cluster_tag_at(address, step, connect_s, deadline_s)
+                ):
+                    yield address, connect_s
 
     def connect_failure(self, step: Send, error: OSError) -> NoResponse:
         """Describe why an attempt has no connection."""
         lookup = self.resolver.failure(http.parse_origin(step.endpoint).dns_name)
         return http.connect_failure(error, lookup)
 
-    def _cluster_uid_at(self, address: AddrInfo, step: Send, deadline_s: float) -> str:
-        """Ask the server at an address for the UID of its cluster. Return "" if it gives none."""
-        started_s, reader = monotonic(), ResponseReader()
+    def _close_idle(self) -> None:
+        """Close the idle connections to all endpoints.
+
+        After a timeout they are suspect: a load balancer or NAT may have silently dropped them all.
+        """
+        with self._lock:
+            for host_pool in tuple(self._host_pools.values()):
+                while (free := host_pool.pop()) is not None:
+                    free[0].close()
+
+    def _cluster_tag_at(
+        self, address: AddrInfo, step: Send, within_s: float, deadline_s: float
+    ) -> str:
+        """Ask the server at an address for the tag of its cluster. Return "" if it gives none."""
+        started_s, reader, origin = monotonic(), ResponseReader(), http.parse_origin(step.endpoint)
         try:
-            probe, request = http.probe_for(step, time_left_s(step.connect_s, deadline_s))
-            with _dial(socket.socket(*address[:3]), address[4], probe.connect_s) as connection:
+            probe, request = http.probe_for(step, time_left_s(within_s, deadline_s))
+            with self._open(origin, address[0], address[4], within_s, deadline_s) as connection:
                 _roundtrip(connection, request, reader, probe, started_s)
         except (OSError, UnexpectedAnswer):
             return ""
-        return http.cluster_uid_of(reader.response(step.endpoint))
+        return http.cluster_tag_of(reader.response(step.endpoint))
 
     def _acquire(self, host_pool: _HostPool, step: Send, deadline_s: float) -> socket.socket:
         idle_s = KEPT_IDLE_S if step.call.keeps_connection else IDLE_S
@@ -182,7 +203,7 @@ class ConnectionPool:
             host_pool.connecting += 1
         was_reached = False
         try:
-            connection = self._connect(step, deadline_s, step.connect_s)
+            connection = self._connect(step, deadline_s)
             was_reached = True
             return connection
         finally:
@@ -208,39 +229,45 @@ class ConnectionPool:
                 break
         return None
 
-    def _connect(self, step: Send, deadline_s: float, connect_s: float) -> socket.socket:
-        """Open a connection, allowing ``connect_s`` for each address and for each handshake."""
+    def _connect(self, step: Send, deadline_s: float) -> socket.socket:
+        """Open a connection to the first of the host's addresses that accepts one."""
         origin = http.parse_origin(step.endpoint)
 
-        def connect_to(family: int, address: Any) -> socket.socket:
-            limit_s = time_left_s(connect_s, deadline_s)
-            connection = _dial(socket.socket(family), address, limit_s)
-            try:
-                if self._socket_file is None:
-                    connection.setsockopt(socket.IPPROTO_TCP, socket.TCP_NODELAY, 1)
-                if origin.is_tls:
-                    connection = self._secure(
-                        connection, origin, time_left_s(connect_s, deadline_s)
-                    )
-            except BaseException:
-                connection.close()
-                raise
+        def connect_to(family: int, address: Any, connect_s: float) -> socket.socket:
+            connection = self._open(origin, family, address, connect_s, deadline_s)
             with self._lock:
                 self._use(connection)
             return connection
 
         if self._socket_file is not None:
-            return connect_to(socket.AF_UNIX, str(self._socket_file))
+            return connect_to(socket.AF_UNIX, str(self._socket_file), step.connect_s)
         failure = OSError("the host has no address")
-        for family, *_, address in self.addresses(step, deadline_s):
+        for (family, *_, address), connect_s in self.addresses(step, deadline_s):
             try:
-                connection = connect_to(family, address)
+                connection = connect_to(family, address, connect_s)
             except OSError as error:  # Creating the socket fails too if IPv6 is disabled.
                 failure = failure if self._is_tls_error(failure) else error
             else:
-                self._families[origin.host] = family
+                self.families[origin.host] = family
                 return connection
         raise failure
+
+    def _open(
+        self, origin: Origin, family: int, address: Any, connect_s: float, deadline_s: float
+    ) -> socket.socket:
+        """Connect to one address, allowing ``connect_s`` for that and for the TLS handshake."""
+        connection = socket.socket(family)
+        try:
+            connection.settimeout(time_left_s(connect_s, deadline_s))
+            connection.connect(address)
+            if self._socket_file is None:
+                connection.setsockopt(socket.IPPROTO_TCP, socket.TCP_NODELAY, 1)
+            if origin.is_tls:
+                connection = self._secure(connection, origin, time_left_s(connect_s, deadline_s))
+        except BaseException:
+            connection.close()
+            raise
+        return connection
 
     def _is_tls_error(self, error: OSError) -> bool:
         return self._tls is not None and self._tls.is_tls_error(error)
@@ -279,16 +306,6 @@ def time_left_s(limit_s: float, deadline_s: float) -> float:
     if left_s <= 0:
         raise TimeoutError
     return min(limit_s, left_s)
-
-
-def _dial(connection: socket.socket, address: Any, connect_s: float) -> socket.socket:
-    try:
-        connection.settimeout(connect_s)
-        connection.connect(address)
-    except BaseException:
-        connection.close()
-        raise
-    return connection
 
 
 def _roundtrip(
