@@ -6,23 +6,27 @@ values are rearranged as pydantic-settings would do it, guided by the type's ann
 - A name matches a field or its aliases in any case. The exact spelling takes precedence.
 - ``__`` in a name leads into a nested field.
 - Text is parsed as JSON for a list, a mapping or a nested type, and ``yes`` or ``off`` is a bool.
+- A text field gets a number or a boolean as it was written, because ``kvorum put`` stores ``2028``
+  as a number. A ``Decimal`` gets all digits of a number.
 
 A ``BaseSettings`` class changes these rules with its ``model_config``. Nothing is validated here:
 a value that fits no rule is passed on unchanged. pydantic is recognised by attribute, so it is
 never imported.
 """
 
-import json
 from collections.abc import Callable, Collection, Iterator, Mapping
 from contextlib import suppress
 from dataclasses import is_dataclass
+from decimal import Decimal
 from enum import Enum
 from functools import lru_cache
-from types import UnionType
+from pathlib import PurePath
+from types import NoneType, UnionType
 from typing import (
     Annotated,
     Any,
     Final,
+    Literal,
     NamedTuple,
     NotRequired,
     Required,
@@ -34,6 +38,9 @@ from typing import (
 )
 
 from msgspec import Struct, structs
+
+from kvorum.client import exact_json
+from kvorum.client.exact_json import Number
 
 # --- Annotations -----------------------------------------------------------------------------
 
@@ -54,6 +61,29 @@ class _Choice(NamedTuple):
         if self.is_a(str | bytes | bytearray | Enum):
             return False
         return self.is_a(Collection) or _fields_of(self.origin) is not None
+
+    @property
+    def constants(self) -> list[object] | None:
+        """The values that a ``Literal`` or an enumeration allows, or None for other types."""
+        if self.is_a(Enum):
+            return [member.value for member in self.origin]
+        return list(self.arguments) if self.origin is Literal else None
+
+    def takes_text(self, text: str) -> bool:
+        """Return whether this is a string, a path or a secret, or has ``text`` as a constant."""
+        if (constants := self.constants) is not None:
+            return text in constants
+        return self.is_a(str | PurePath) or hasattr(self.origin, "get_secret_value")
+
+    def takes_scalar(self, value: float) -> bool:
+        """Return whether a number or boolean may suit this type without being converted to text."""
+        if (constants := self.constants) is not None:
+            return value in constants
+        if self.origin is bool:
+            return value in (0, 1)
+        if isinstance(value, bool) or self.origin is NoneType or self.is_container:
+            return False
+        return value % 1 == 0 if self.is_a(int) else not self.takes_text(str(value))
 
 
 class _Field(NamedTuple):
@@ -158,9 +188,9 @@ class Matcher:
     def match(self, values: dict[str, Any]) -> Any:
         """Return new nested values with the names and the types that the fields expect."""
         if not self._is_settings:
-            return self._value(values, tuple(_choices(self._kind)), is_lax=False)
+            return exact_json.plain(self._value(values, tuple(_choices(self._kind)), is_lax=False))
         fields = _fields_of(self._kind) or ()
-        found = self._members(values, fields, self._env_prefix, is_lax=True)
+        found = exact_json.plain(self._members(values, fields, self._env_prefix, is_lax=True))
         if self._config.get("extra") == "allow":
             return found
         return {field.name: found[field.name] for field in fields if field.name in found}
@@ -177,6 +207,8 @@ class Matcher:
         """Adapt a value. ``is_lax`` is true inside a pydantic model, which converts text itself."""
         if any(choice.origin in (Any, object) or "Json" in choice.markers for choice in choices):
             return value
+        if isinstance(value, Number | bool):
+            return _scalar(value, choices)
         if isinstance(value, bytes) and not any(
             choice.is_a(bytes | bytearray) for choice in choices
         ):
@@ -187,8 +219,10 @@ class Matcher:
         if isinstance(value, dict):
             return self._mapping(value, choices, is_lax=is_lax)
         if isinstance(value, list):
-            items = _element_choices(choices, of_mapping=False)
-            return [self._value(item, items, is_lax=is_lax) for item in value] if items else value
+            return [
+                self._value(item, _item_choices(choices, at), is_lax=is_lax)
+                for at, item in enumerate(value)
+            ]
         return value
 
     def _parsed(self, text: str, choices: tuple[_Choice, ...], *, is_lax: bool) -> object:
@@ -196,7 +230,7 @@ class Matcher:
             return None
         if any(map(self._takes_json, choices)):
             with suppress(ValueError, RecursionError):
-                if isinstance(parsed := json.loads(text), dict | list):
+                if isinstance(parsed := exact_json.loads(text), dict | list):
                     return parsed
         origins = [choice.origin for choice in choices]
         if self._config.get("env_parse_enums"):
@@ -218,7 +252,7 @@ class Matcher:
     def _mapping(
         self, values: dict[str, Any], choices: tuple[_Choice, ...], *, is_lax: bool
     ) -> dict[str, Any]:
-        if items := _element_choices(choices, of_mapping=True):
+        if items := _value_choices(choices):
             return {
                 name: self._value(stored, items, is_lax=is_lax) for name, stored in values.items()
             }
@@ -256,7 +290,9 @@ class Matcher:
             value = self._value(best.value, best.field.choices, is_lax=is_lax)
             for other in others:
                 weaker = self._value(other.value, other.field.choices, is_lax=is_lax)
-                if not isinstance(value, dict) and weaker != value:
+                if not isinstance(value, dict) and exact_json.plain(weaker) != exact_json.plain(
+                    value
+                ):
                     self._on_conflict(best.stored_name, other.stored_name)
                 value = _merged(weaker, value)
             found[best.field.name] = value
@@ -281,14 +317,36 @@ class Matcher:
         return None
 
 
-def _element_choices(choices: tuple[_Choice, ...], *, of_mapping: bool) -> tuple[_Choice, ...]:
-    """Return the types of the values in the mappings among ``choices``, or in the sequences."""
+def _scalar(stored: Number | bool, choices: tuple[_Choice, ...]) -> object:
+    """Adapt a number or a boolean. It becomes text only if no alternative takes it as it is."""
+    if isinstance(stored, Number):
+        text, value = stored.text, stored.value
+    else:
+        text, value = str(stored).lower(), stored
+    takers = [choice.origin for choice in choices if choice.takes_scalar(value)]
+    if not takers and any(choice.takes_text(text) for choice in choices):
+        return text
+    return Decimal(text) if Decimal in takers and type(value) not in takers else value
+
+
+def _value_choices(choices: tuple[_Choice, ...]) -> tuple[_Choice, ...]:
+    """Return the types of the values in the mappings among ``choices``."""
     found: list[_Choice] = []
     for choice in choices:
-        is_plain = choice.is_container and _fields_of(choice.origin) is None
-        if is_plain and choice.is_a(Mapping) is of_mapping:
-            for argument in choice.arguments[of_mapping:] or (Any,):
+        if choice.is_a(Mapping) and _fields_of(choice.origin) is None:
+            for argument in choice.arguments[1:] or (Any,):
                 found += _choices(argument)
+    return tuple(found)
+
+
+def _item_choices(choices: tuple[_Choice, ...], at: int) -> tuple[_Choice, ...]:
+    """Return the types of the item at a position in the sequences among ``choices``."""
+    found: list[_Choice] = []
+    for choice in choices:
+        if choice.is_container and not choice.is_a(Mapping) and _fields_of(choice.origin) is None:
+            is_positional = choice.origin is tuple and ... not in choice.arguments
+            arguments = choice.arguments[at : at + 1] if is_positional else choice.arguments[:1]
+            found += _choices(arguments[0] if arguments else Any)
     return tuple(found)
 
 

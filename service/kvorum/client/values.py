@@ -12,6 +12,7 @@ import json
 import re
 import sys
 from collections.abc import Callable, Mapping
+from decimal import Decimal
 from functools import cache, lru_cache
 from pathlib import PurePath
 from typing import Any
@@ -212,10 +213,16 @@ def _load_other(kind: Any, value: Any) -> object:
     if not hasattr(kind, "__pydantic_validator__"):
         raise TypeError(f"{kind.__name__} is not a supported type")
     try:
-        return _decode_json(json.dumps(value).encode(), kind)
+        return _decode_json(json.dumps(value, default=_decimal_text).encode(), kind)
     except ValueError as error:
         reason, field = _explain(error)
         raise ValueError(f"{reason} - at `$.{field}`") from error
+
+
+def _decimal_text(value: object) -> str:
+    if not isinstance(value, Decimal):
+        raise TypeError(f"{type(value).__name__} is not a JSON type")
+    return str(value)
 
 
 def _explain(error: Exception) -> tuple[str, str]:

@@ -1,9 +1,10 @@
 """Imported settings have the values that the file's own library reads."""
 
 import tomllib
-from dataclasses import dataclass, field
-from datetime import date, datetime
-from enum import Enum
+from dataclasses import dataclass, field, make_dataclass
+from datetime import date, datetime, timedelta
+from decimal import Decimal
+from enum import Enum, StrEnum
 from io import StringIO
 from pathlib import Path
 from typing import Annotated, Any, Literal, NotRequired, TypedDict
@@ -14,7 +15,16 @@ import pytest
 import yaml
 from hypothesis import given
 from hypothesis import strategies as st
-from pydantic import AliasChoices, AliasPath, BaseModel, Field, Json, RootModel, SecretStr
+from pydantic import (
+    AliasChoices,
+    AliasPath,
+    BaseModel,
+    Field,
+    Json,
+    RootModel,
+    SecretStr,
+    create_model,
+)
 from pydantic_settings import BaseSettings, NoDecode
 
 from kvorum.bulk.readers import Entry, flattened, read_entries
@@ -213,6 +223,103 @@ def test_every_kind_of_type_reads_an_env_file(kind: Any, is_raw: bool) -> None:
     assert fields_of(items).value(kind) == kind(
         db=PlainDatabase("1", 6432), debug=True, hosts=["a"]
     )
+
+
+def stored(**texts: str) -> list[KeyValue]:
+    """Return keys with these JSON texts, as `kvorum put` stores them."""
+    return [KeyValue(f"app/{name}", text.encode(), 1, 1, 1) for name, text in texts.items()]
+
+
+def read_field(form: str, annotation: Any, text: str) -> Any:
+    """Return what a field with this annotation gets from a key, in one kind of settings class."""
+    items = stored(x=text)
+    if form == "dataclass":
+        return fields_of(items).value(make_dataclass("Plain", [("x", annotation)])).x
+    if form == "source":
+        return from_source(create_model("Source", __base__=BaseSettings, x=annotation), items).x
+    model = create_model("Model", x=annotation)
+    if form == "model":
+        return fields_of(items).value(model).x
+    outer = make_dataclass("Outer", [("inner", model)])
+    return fields_of(stored(inner=f'{{"x": {text}}}')).value(outer).inner.x
+
+
+FORMS = ("dataclass", "model", "source", "model in a dataclass")
+LONG = "0.123456789012345678901"
+
+
+class Version(StrEnum):
+    OLD = "1.1"
+    NEW = "1.10"
+
+
+@pytest.mark.parametrize("form", FORMS)
+@pytest.mark.parametrize(
+    ("annotation", "text", "expected"),
+    [
+        *((str, text, text) for text in ("2028", "1.10", "1E3", "-0", LONG, "true", "false")),
+        (str | None, "7", "7"),
+        (str | None, "null", None),
+        (str | list[str], "7", "7"),
+        (list[str], '[1.0, true, "a"]', ["1.0", "true", "a"]),
+        (tuple[str, ...], "[1, 2]", ("1", "2")),
+        (tuple[str, int, Decimal], "[1, 2, 3.0]", ("1", 2, Decimal("3.0"))),
+        (dict[str, str], '{"a": 1.50}', {"a": "1.50"}),
+        (PlainDatabase, '{"host": 10, "port": 1}', PlainDatabase("10", 1)),
+        (Path, "2028", Path("2028")),
+        (Version, "1.10", Version.NEW),
+        (Literal["1", "2"], "2", "2"),
+        # An alternative that takes the value as it is has precedence.
+        (Literal["1", 1], "1", 1),
+        (str | int, "7", 7),
+        (str | int, "7.5", "7.5"),
+        (str | int, "true", "true"),
+        (str | float, "7.50", 7.5),
+        (str | bool, "true", True),
+        (str | bool, "7", "7"),
+        *((Decimal, text, Decimal(text)) for text in ("12.50", LONG, "1E+400", "7")),
+        (Decimal | None, "12.50", Decimal("12.50")),
+        (list[Decimal], "[12.50]", [Decimal("12.50")]),
+        (list[Decimal], '"[12.50]"', [Decimal("12.50")]),
+        (dict[str, Decimal], f'{{"a": {LONG}}}', {"a": Decimal(LONG)}),
+        (float, "12.50", 12.5),
+        (timedelta, "1.5", timedelta(seconds=1.5)),
+        (Any, '{"a": [1.50, 2, true]}', {"a": [1.5, 2, True]}),
+        (list, "[1.50]", [1.5]),
+    ],
+)
+def test_a_number_or_boolean_is_read_as_the_type_of_its_field(
+    form: str, annotation: Any, text: str, expected: object
+) -> None:
+    assert repr(read_field(form, annotation, text)) == repr(expected)
+
+
+def test_a_union_with_decimal_loses_no_digit() -> None:
+    for text, expected in (("7", 7), ("7.00", Decimal("7.00"))):
+        assert repr(read_field("model", int | Decimal, text)) == repr(expected)
+
+
+def test_a_secret_can_consist_of_digits() -> None:
+    assert read_field("model", SecretStr, "123456").get_secret_value() == "123456"
+
+
+@pytest.mark.parametrize("form", ["dataclass", "model"])
+@pytest.mark.parametrize(
+    ("annotation", "text"), [(str, "null"), (str, "[1]"), (Decimal, "true"), (Version, "1.100")]
+)
+def test_other_values_remain_invalid(form: str, annotation: Any, text: str) -> None:
+    with pytest.raises(TypeMismatch) as caught:
+        read_field(form, annotation, text)
+    assert caught.value.key == "app/x"
+
+
+def test_numbers_are_plain_without_a_field() -> None:
+    class Open(BaseSettings, extra="allow"):
+        pass
+
+    items = stored(x="[1.50, 2]")
+    assert repr(fields_of(items).value(None)) == "{'x': [1.5, 2]}"
+    assert repr(from_source(Open, items).x) == "[1.5, 2]"
 
 
 def test_the_exact_name_wins_with_one_warning(caplog: pytest.LogCaptureFixture) -> None:
