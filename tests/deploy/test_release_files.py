@@ -4,10 +4,13 @@ import shutil
 import subprocess
 import sys
 import zipfile
+from importlib.metadata import version
 from pathlib import Path
 
 import pytest
 
+from tests.compat.installs import application
+from tests.compat.installs.environment import BIN, Environment, run
 from tests.deploy.chart.helm import CHART, ROOT, helm
 from tools.release.chart import package_chart
 
@@ -84,3 +87,22 @@ def test_the_full_package_takes_precedence_while_it_is_installed(
     (tmp_path / "kvorum").unlink()
     (tmp_path / "kvorum/__pycache__").mkdir(parents=True)  # An uninstall can leave this behind.
     assert imported().is_relative_to(tmp_path / "_kvorum_client")
+
+
+def test_the_fixtures_need_only_the_client_and_a_separate_command(
+    client_wheel: Path, tmp_path: Path
+) -> None:
+    """The command is a link into this environment, as pipx would create one."""
+    run(sys.executable, "-m", "venv", "--without-pip", "venv", cwd=tmp_path)
+    environment = Environment(tmp_path, tmp_path / "venv")
+    locked = [f"{name}=={version(name)}" for name in ("pytest", "httptools", "httpx", "msgspec")]
+    environment.uv("install", client_wheel, *locked, *application.PINS)
+
+    printed = application.run_tests(environment, commands=None)
+    assert "1 passed, 2 errors" in printed
+    assert "`pipx install` or `uv tool install`" in printed
+
+    (commands := tmp_path / "commands").mkdir()
+    (commands / "kvorum").symlink_to(BIN / "kvorum")
+    printed = application.run_tests(environment, "-k", "not failover", commands=commands)
+    assert "2 passed" in printed, printed

@@ -41,7 +41,8 @@ def serve(
     stderr: TextIO,
 ) -> int:
     """Run a node and return its exit code. Start-up errors go to the log once it is configured."""
-    if sys.platform != "linux":
+    # LocalCluster sets the variable. Its data is temporary, so a sync need not be durable.
+    if sys.platform != "linux" and "KVORUM_TEST_NODE" not in environ:
         print(f"kvorum: this node cannot start: {_LINUX_ONLY}", file=stderr)
         return Exit.FAILED
     try:

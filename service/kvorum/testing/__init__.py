@@ -1,7 +1,8 @@
 """Test support: real nodes for applications' tests, and a deterministic simulator.
 
 :class:`kvorum.testing.cluster.LocalCluster` runs temporary nodes, and ``pytest_plugin`` offers them
-as fixtures, with the help of ``redirect``. The other modules are the simulator.
+as fixtures. They use ``node_command``, ``fixture_search`` and ``redirect``, and kvorum-client
+includes all five. The other modules are the simulator.
 
 :func:`kvorum.testing.simulation.run_seed` runs real nodes, clients and injected faults in virtual
 time. It checks invariants after every step, and the client history at the end. ``python -m

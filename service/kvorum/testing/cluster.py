@@ -1,22 +1,21 @@
 """Real nodes on free ports, for the tests of applications that use kvorum."""
 
-import json
 import os
 import secrets
+import signal
 import socket
 import subprocess
-import sys
 import time
 from collections.abc import Mapping
 from contextlib import ExitStack, suppress
 from pathlib import Path
 from shutil import rmtree
 from tempfile import TemporaryDirectory
-from threading import Thread
 from typing import Self
 
 from kvorum.client import Client
 from kvorum.client.errors import ClientError, LeaseNotFound
+from kvorum.testing.node_command import launcher
 
 _READY_TIMEOUT_S = 60.0
 _POLL_S = 0.02
@@ -38,7 +37,8 @@ class LocalCluster:
             cluster.kill_leader()
             assert client.value("colour") == "green"
 
-    The nodes ignore settings in the environment, and exit if this process dies.
+    The nodes ignore settings in the environment, and exit if this process dies. With only
+    kvorum-client installed, they are run by a ``kvorum`` command on the PATH that has the server.
 
     Args:
         size: The number of nodes.
@@ -66,8 +66,9 @@ class LocalCluster:
     def __enter__(self) -> Self:
         with ExitStack() as stack:
             directory = Path(stack.enter_context(TemporaryDirectory(prefix="kvorum-")))
+            self._launch = launcher(directory)
             peers, rests, self.etcd_endpoints = (
-                [_reserve_address(stack) for _ in range(self._size)] for _ in range(3)
+                [reserve_address(stack) for _ in range(self._size)] for _ in range(3)
             )
             self.endpoints = [f"http://{address}" for address in rests]
             self._settings = {
@@ -123,16 +124,23 @@ class LocalCluster:
         if url not in self._processes:
             raise ValueError(f"{url} is not one of the running nodes: {list(self._processes)}")
         with self._processes.pop(url) as process:
-            process.kill()
+            if process.poll() is None:  # A launcher may run the node as its child.
+                os.killpg(process.pid, signal.SIGKILL)
 
     def restart(self) -> None:
         """Start all nodes that are down, and wait until they have joined the cluster."""
         for url, settings in self._settings.items():
             if url not in self._processes:
+                launch = self._launch(settings)
                 with self._log_file(url).open("ab") as log:
-                    command = [sys.executable, "-P", "-m", __name__, json.dumps(settings)]
-                    self._processes[url] = subprocess.Popen(  # noqa: S603 - this module
-                        command, stdin=subprocess.PIPE, stdout=log, stderr=log, env=_node_environ()
+                    self._processes[url] = subprocess.Popen(  # noqa: S603 - kvorum's own command
+                        launch.command,
+                        cwd=launch.directory,
+                        env=launch.environ,
+                        stdin=subprocess.PIPE,
+                        stdout=log,
+                        stderr=log,
+                        start_new_session=True,
                     )
         self.leader()
 
@@ -178,25 +186,7 @@ class LocalCluster:
             return None
 
 
-def _node_environ() -> dict[str, str]:
-    """Return the environment without the project's own directories in ``PYTHONPATH``.
-
-    A project's ``grpc.py`` would replace the node's. ``python -P`` omits the current directory.
-    """
-    root, project = Path(__file__).resolve().parents[2], Path.cwd().resolve()
-
-    def is_kept(entry: Path) -> bool:
-        has_packages = entry == root or any(entry.glob("*.dist-info"))
-        return has_packages or not entry.is_relative_to(project)
-
-    names = os.environ.get("PYTHONPATH", "").split(os.pathsep)
-    entries = [Path(name).resolve() for name in names if name]
-    if root == project:
-        entries.append(root)  # kvorum itself was imported from the current directory.
-    return {**os.environ, "PYTHONPATH": os.pathsep.join(map(str, filter(is_kept, entries)))}
-
-
-def _reserve_address(stack: ExitStack) -> str:
+def reserve_address(stack: ExitStack) -> str:
     """Reserve a port until ``stack`` closes, so that no other process gets it while a node is down.
 
     With SO_REUSEADDR, both Linux and the BSDs let a node listen on 127.0.0.1 while this socket is
@@ -206,27 +196,3 @@ def _reserve_address(stack: ExitStack) -> str:
     reservation.setsockopt(socket.SOL_SOCKET, socket.SO_REUSEADDR, 1)
     reservation.bind(("", 0))
     return f"127.0.0.1:{reservation.getsockname()[1]}"
-
-
-def _serve(variables: Mapping[str, str]) -> int:
-    """Run one node. Unlike `kvorum serve`, this also runs where a sync is not durable (macOS)."""
-    from kvorum.app.process import run  # noqa: PLC0415 - only the node's process needs the server
-    from kvorum.errors import StartError  # noqa: PLC0415
-    from kvorum.settings import load_settings  # noqa: PLC0415
-    from kvorum.telemetry.logs import configure_logs  # noqa: PLC0415
-
-    def exit_with_parent() -> None:
-        os.read(sys.stdin.fileno(), 1)  # Returns when the parent's end of the pipe closes.
-        os._exit(1)
-
-    Thread(target=exit_with_parent, daemon=True).start()
-    try:
-        settings = load_settings(None, variables)
-        configure_logs(settings.log_level, "human", sys.stderr)
-        return run(settings)
-    except StartError as error:
-        sys.exit(str(error))
-
-
-if __name__ == "__main__":
-    sys.exit(_serve(json.loads(sys.argv[1])))

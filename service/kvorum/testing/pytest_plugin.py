@@ -1,118 +1,166 @@
-"""Pytest fixtures that start real nodes. Installing kvorum registers them.
+"""Pytest fixtures that start real nodes. Installing kvorum or kvorum-client registers them.
 
 Pytest loads this module in every run, so it imports neither the client nor the server until they
 are needed. Each pytest process, including each xdist worker, starts its own nodes and reuses them.
+
+If the project uses a fixture anywhere, no test may reach the *real* cluster, which the environment
+names. The plugin then takes over before the first test: it starts a node, and points the
+``KVORUM_…`` variables and all clients of the real cluster at it for the rest of the run. A client
+that is created earlier, on import, is redirected as it is created.
 """
 
 # ruff: noqa: PLC0415
 import os
-import re
-from collections.abc import Iterator
-from contextlib import ExitStack, contextmanager, suppress
+from collections.abc import Iterator, Sequence
+from contextlib import ExitStack, contextmanager
 from functools import cached_property
-from pathlib import Path
 from typing import TYPE_CHECKING, Any
 from weakref import WeakSet
 
 import pytest
 
+from kvorum.testing import fixture_search
 from kvorum.util import client_hooks
 
 if TYPE_CHECKING:
     from kvorum.client import AsyncClient, Client
     from kvorum.testing.cluster import LocalCluster
 
-_FIXTURE = re.compile(rb"\bkvorum_(session_)?(url|client|async_client|cluster)\b")
-_TEST_FILE = re.compile(r"(conftest|test.*|.*_test)\.py")
-
 
 class _Nodes:
     """The clusters of one pytest run, and the application's clients that must use them."""
 
-    def __init__(self, root: Path) -> None:
-        self.is_collecting = True
-        self._root = root
+    def __init__(self, config: pytest.Config) -> None:
+        self._config = config
+        self._shell_environ = dict(os.environ)
         self._clusters: dict[int, LocalCluster] = {}
         self._active: list[LocalCluster] = []  # Of the fixtures in use; the last one counts.
         self._clients: WeakSet[Any] = WeakSet()
         self._real_endpoints: set[str] = set()
+        self._has_taken_over = False
+        self._start_error: Exception | None = None
+        self._unused_endpoints: tuple[str, ...] = ()  # In place of a node that has not started.
         self._stack = ExitStack()
 
-    def client_created(self, client: Any, is_from_env: bool) -> None:
-        """Take charge of a client that the environment has configured."""
-        from kvorum.testing.redirect import endpoints_in_environment, redirect
+    def listen(self) -> None:
+        """Handle the clients that exist, and each one that is created from now on."""
+        client_hooks.on_created.append(self._client_created)
+        for client, is_from_env in client_hooks.existing.copy().items():
+            self._client_created(client, is_from_env)
 
-        real = self._real_endpoints | (set() if self._active else endpoints_in_environment())
-        is_real = not real.isdisjoint(client.router.endpoints)
+    def _client_created(self, client: Any, is_from_env: bool) -> None:
+        """Take charge of a client that the environment has configured."""
+        from kvorum.client.environment import DEFAULT_ENDPOINT
+        from kvorum.testing.redirect import redirect
+
+        if not self._has_taken_over:
+            self._note_real_endpoints()
+        endpoints = client.router.endpoints
+        # from_env() finds the default if a test has cleared the environment.
+        is_unintended = is_from_env and endpoints in ((DEFAULT_ENDPOINT,), self._unused_endpoints)
+        is_real = is_unintended or not self._real_endpoints.isdisjoint(endpoints)
         if is_real or is_from_env:
             self._clients.add(client)
             client.is_for_tests = True
-        if is_real and self._active:
-            redirect(client, self._active[-1].endpoints)
-        elif is_real and self.is_collecting and self._mentions_fixtures:
-            redirect(client, self._cluster(1).endpoints)  # The import itself may write.
+        if is_real and (self._has_taken_over or self.are_fixtures_named):
+            redirect(client, self._current().endpoints)
+
+    def take_over(self) -> None:
+        """Point the environment and the clients at the single node for the rest of the run.
+
+        If it cannot start, they get an unused port, and only the tests that need a node fail.
+        """
+        from kvorum.testing.cluster import reserve_address
+        from kvorum.testing.redirect import paused
+
+        if self._has_taken_over:
+            return
+        self._note_real_endpoints()
+        self._has_taken_over = True
+        try:
+            endpoints = tuple(self._cluster(1).endpoints)
+        except (OSError, RuntimeError) as error:
+            self._start_error = error
+            endpoints = self._unused_endpoints = (f"http://{reserve_address(self._stack)}",)
+        self._stack.enter_context(_environment_for(endpoints))
+        with paused(self._clients):
+            self._redirect_all(endpoints)
 
     @contextmanager
     def use(self, size: int) -> Iterator["LocalCluster"]:
         """Provide an empty cluster, and point the environment and the clients at it."""
-        from kvorum.testing.redirect import endpoints_in_environment, paused
+        from kvorum.testing.redirect import paused
 
+        self.take_over()
         if not self._active:
-            self._real_endpoints |= endpoints_in_environment()
-        with pytest.MonkeyPatch.context() as patch:
-            with paused(self._clients):
-                is_used = size in self._clusters
-                cluster = self._cluster(size)
-                if is_used:
-                    cluster.reset()
-                self._redirect_all(cluster)
-            for name in [name for name in os.environ if name.startswith("KVORUM_")]:
-                patch.delenv(name)
-            patch.setenv("KVORUM_ENDPOINT", ",".join(cluster.endpoints))
-            self._active.append(cluster)
-            try:
+            self._note_real_endpoints()
+        with paused(self._clients):
+            is_used = size in self._clusters
+            cluster = self._cluster(size)
+            if is_used:
+                cluster.reset()
+            self._redirect_all(cluster.endpoints)
+        self._active.append(cluster)
+        try:
+            with _environment_for(cluster.endpoints):
                 yield cluster
-            finally:
-                self._active.pop()
-                if self._active and self._active[-1] is not cluster:
-                    with paused(self._clients):
-                        self._redirect_all(self._active[-1])
+        finally:
+            self._active.pop()
+            if self._current() is not cluster:
+                with paused(self._clients):
+                    self._redirect_all(self._current().endpoints)
 
     def close(self) -> None:
-        client_hooks.on_created.remove(self.client_created)
+        client_hooks.on_created.remove(self._client_created)
         with self._stack:
             if self._clusters:
                 from kvorum.testing.redirect import stop_recipes
 
                 stop_recipes(self._clients)
 
+    @cached_property
+    def are_fixtures_named(self) -> bool:
+        """Whether the configuration or any test file names a fixture, selected or not."""
+        config = self._config
+        return fixture_search.includes_fixture(
+            config.getini("usefixtures"), config.rootpath / "conftest.py"
+        ) or fixture_search.is_named_below(config.rootpath, config.getini("python_files"))
+
+    def _note_real_endpoints(self) -> None:
+        """Record the endpoints of the shell, and those that the project has configured since."""
+        from kvorum.testing.redirect import endpoints_in_environment
+
+        named = endpoints_in_environment(self._shell_environ) | endpoints_in_environment()
+        own = (cluster.endpoints for cluster in self._clusters.values())
+        self._real_endpoints |= named.difference(*own)
+
+    def _current(self) -> "LocalCluster":
+        return self._active[-1] if self._active else self._cluster(1)
+
     def _cluster(self, size: int) -> "LocalCluster":
         from kvorum.testing.cluster import LocalCluster
 
+        if self._start_error is not None:
+            raise RuntimeError(f"the test node has not started: {self._start_error}")
         if size not in self._clusters:
             self._clusters[size] = self._stack.enter_context(LocalCluster(size))
         return self._clusters[size]
 
-    def _redirect_all(self, cluster: "LocalCluster") -> None:
+    def _redirect_all(self, endpoints: Sequence[str]) -> None:
         from kvorum.testing.redirect import redirect
 
         for client in tuple(self._clients):
-            redirect(client, cluster.endpoints)
-
-    @cached_property
-    def _mentions_fixtures(self) -> bool:
-        """Whether any test file names a fixture. Pytest knows that only after importing them."""
-        for directory, folders, files in os.walk(self._root):
-            folders[:] = [name for name in folders if _may_have_tests(Path(directory, name))]
-            for name in filter(_TEST_FILE.fullmatch, files):
-                with suppress(OSError):  # Pytest reports a file that it needs and cannot read.
-                    if _FIXTURE.search(Path(directory, name).read_bytes()):
-                        return True
-        return False
+            redirect(client, endpoints)
 
 
-def _may_have_tests(folder: Path) -> bool:
-    return not folder.name.startswith(".") and folder.name not in ("node_modules", "site-packages")
+@contextmanager
+def _environment_for(endpoints: Sequence[str]) -> Iterator[None]:
+    """Replace all ``KVORUM_…`` variables with these endpoints. Child processes inherit them."""
+    with pytest.MonkeyPatch.context() as patch:
+        for name in [name for name in os.environ if name.startswith("KVORUM_")]:
+            patch.delenv(name)
+        patch.setenv("KVORUM_ENDPOINT", ",".join(endpoints))
+        yield
 
 
 _NODES = pytest.StashKey[_Nodes]()
@@ -128,15 +176,24 @@ def pytest_configure(config: pytest.Config) -> None:
     _nodes(config)  # The earlier hook is not called if a conftest loads this plugin.
 
 
+@pytest.hookimpl(tryfirst=True)
 def pytest_collection_finish(session: pytest.Session) -> None:
-    _nodes(session.config).is_collecting = False
+    """Take over if tests will run. Under xdist, only the workers get here."""
+    if not session.items or session.config.getoption("collectonly"):
+        return
+    nodes = _nodes(session.config)
+    if nodes.are_fixtures_named or any(
+        fixture_search.includes_fixture(getattr(item, "fixturenames", ()), item.path)
+        for item in session.items
+    ):
+        nodes.take_over()
 
 
 def _nodes(config: pytest.Config) -> _Nodes:
     if _NODES not in config.stash:
-        nodes = config.stash[_NODES] = _Nodes(config.rootpath)
-        client_hooks.on_created.append(nodes.client_created)
+        nodes = config.stash[_NODES] = _Nodes(config)
         config.add_cleanup(nodes.close)
+        nodes.listen()
     return config.stash[_NODES]
 
 

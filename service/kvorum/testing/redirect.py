@@ -6,7 +6,7 @@ cluster in the ``KVORUM_…`` variables. They are never moved back, since their 
 """
 
 import os
-from collections.abc import Collection, Iterator, Sequence
+from collections.abc import Collection, Iterator, Mapping, Sequence
 from contextlib import contextmanager
 from typing import Any
 
@@ -17,10 +17,10 @@ from kvorum.client.state import ClientState
 from kvorum.client.sync.runtime import started
 
 
-def endpoints_in_environment() -> set[str]:
-    """Return the URLs to which ``Client.from_env()`` would connect now."""
+def endpoints_in_environment(environ: Mapping[str, str] = os.environ) -> set[str]:
+    """Return the URLs to which ``Client.from_env()`` would connect with these variables."""
     try:
-        return set(Environment(os.environ).endpoints())
+        return set(Environment(environ).endpoints())
     except InvalidRequest:
         return set()
 

@@ -16,7 +16,8 @@ from packaging.requirements import Requirement
 from packaging.utils import canonicalize_name
 from packaging.version import Version
 
-from tests.compat.installs.environment import DevCluster, Environment, run
+from tests.compat.installs import application
+from tests.compat.installs.environment import BIN, DevCluster, Environment, run
 
 ROOT = Path(__file__).resolve().parents[3]
 PYTHONS = os.environ.get("PYTHONS", "").split() or [sys.executable]
@@ -223,6 +224,25 @@ def test_the_client_alone(
     environment.pytest(*USE_OF_THE_CLIENT, checkout=checkout, node=newest)
 
 
+def test_the_fixtures_with_a_server_that_uv_tool_has_installed(dist: Path, tmp_path: Path) -> None:
+    commands, wheel = tmp_path / "commands", one(dist, "kvorum-*.whl")
+    places = {"UV_TOOL_DIR": str(tmp_path / "tools"), "UV_TOOL_BIN_DIR": str(commands)}
+    run(
+        BIN / "uv",
+        "tool",
+        "install",
+        "--python",
+        sys.executable,
+        wheel,
+        cwd=tmp_path,
+        environ=places,
+    )
+    environment = Environment.new(tmp_path)
+    environment.uv("install", one(dist, "kvorum_client-*.whl"), "pytest", *application.PINS)
+    printed = application.run_tests(environment, commands=commands)
+    assert "3 passed" in printed, printed
+
+
 @pytest.mark.parametrize("removed", ["kvorum", "kvorum-client"])
 def test_removing_one_package_leaves_the_modules_of_the_other(
     removed: str, newest: Environment, dist: Path, tmp_path: Path
@@ -234,6 +254,9 @@ def test_removing_one_package_leaves_the_modules_of_the_other(
     }
     environment.uv("install", *wheels.values())
     try_all(environment)
+    environment.uv("install", "pytest")
+    (tmp_path / "test_app.py").write_text(application.TESTS)
+    run(environment.python, "-m", "pytest", "-Werror", "-k", "one_node", cwd=tmp_path)
     environment.pip("uninstall", "--yes", removed)
     del wheels[removed]
     with DevCluster(newest) as endpoint:

@@ -1,4 +1,4 @@
-"""``LocalCluster`` and the pytest plugin, used as an application's tests would use them."""
+"""``LocalCluster``, used as an application's tests would use it."""
 
 import os
 import subprocess
@@ -8,12 +8,11 @@ from textwrap import dedent
 
 import pytest
 
-from kvorum.client import AsyncClient, Client
+from kvorum.client import Client
 from kvorum.client.errors import Compacted
 from kvorum.testing.cluster import LocalCluster
 from tests.support.wait import eventually
 
-UNRELATED_PLUGINS = [f"-pno:{name}" for name in ("anyio", "asyncio", "faker", "schemathesis")]
 WITHOUT_LINUX = """
 import os, socket, time
 for module, names in {
@@ -94,114 +93,46 @@ def test_an_invalid_setting_is_reported() -> None:
         pass
 
 
-def test_nodes_exit_when_the_test_process_is_killed(tmp_path: Path) -> None:
-    program = """
+@pytest.fixture
+def separate_command(tmp_path: Path) -> str:
+    """Return a PATH whose ``kvorum`` runs the real one as its child, as some launchers do."""
+    (launcher := tmp_path / "kvorum").write_text(
+        f'#!/bin/sh\n"{Path(sys.executable).with_name("kvorum")}" "$@"\nexit $?\n'
+    )
+    launcher.chmod(0o755)
+    return str(tmp_path)
+
+
+def test_a_node_of_a_separate_command_is_killed_and_restarted(
+    separate_command: str, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    monkeypatch.setenv("PATH", separate_command)
+    monkeypatch.setitem(sys.modules, "litestar", None)
+    with LocalCluster() as cluster, Client(cluster.endpoints) as client:
+        client.put("key", 1)
+        cluster.kill_leader()
+        assert client.cluster.status(timeout_s=0.2)[0].error
+        cluster.restart()
+        assert client.value("key") == 1
+
+
+@pytest.mark.parametrize("has_server", [True, False])
+def test_nodes_exit_when_the_test_process_is_killed(
+    has_server: bool, separate_command: str, tmp_path: Path
+) -> None:
+    program = f"""
+        import sys
         from kvorum.testing.cluster import LocalCluster
+        if not {has_server}:
+            sys.modules["litestar"] = None
         with LocalCluster() as cluster:
             print(cluster.endpoints[0], flush=True)
             input()
     """
     command, pipe = [sys.executable, "-c", dedent(program)], subprocess.PIPE
-    environ = {**os.environ, "TMPDIR": str(tmp_path)}
+    environ = {**os.environ, "TMPDIR": str(tmp_path), "PATH": separate_command}
     with subprocess.Popen(command, stdin=pipe, stdout=pipe, text=True, env=environ) as process:
         url = process.stdout.readline().strip()
         process.kill()
     with Client(url) as client:
         eventually("the node exits", lambda: client.cluster.status(timeout_s=0.2)[0].error)
-
-
-@pytest.mark.parametrize("_round", range(2))
-async def test_fixtures_share_one_empty_store(
-    _round: int,
-    kvorum_client: Client,
-    kvorum_async_client: AsyncClient,
-    kvorum_url: str,
-) -> None:
-    assert await kvorum_async_client.increment("runs") == 1
-    assert kvorum_client.value("runs") == 1
-    assert os.environ["KVORUM_ENDPOINT"] == kvorum_url
-
-
-def run_pytest(directory: Path, *options: str, **variables: str) -> str:
-    command = [sys.executable, "-m", "pytest", "-q", "-Werror", *UNRELATED_PLUGINS, *options]
-    environ = {**os.environ, "KVORUM_ENDPOINT": "http://production.invalid", "KVORUM_USER": "me"}
-    done = subprocess.run(
-        command, cwd=directory, env=environ | variables, capture_output=True, text=True, check=False
-    )
-    assert done.returncode == 0, done.stdout + done.stderr
-    return done.stdout
-
-
-def test_the_plugin_imports_nothing_until_a_fixture_is_used(tmp_path: Path) -> None:
-    tests = """
-        import sys
-
-        def test_modules():
-            loaded = {name for name in sys.modules if name.startswith("kvorum")}
-            assert loaded == {
-                "kvorum", "kvorum.util", "kvorum.util.client_hooks",
-                "kvorum.testing", "kvorum.testing.pytest_plugin"
-            }
-    """
-    (tmp_path / "test_app.py").write_text(dedent(tests))
-    assert "1 passed" in run_pytest(tmp_path)
-
-
-def test_xdist_workers_get_separate_stores(tmp_path: Path) -> None:
-    tests = """
-        import pytest
-        from kvorum.client import Client
-
-        @pytest.mark.parametrize("number", range(20))
-        def test_counter(number, kvorum_url):
-            with Client.from_env() as client:
-                assert [client.increment("counter") for _ in range(3)] == [1, 2, 3]
-    """
-    (tmp_path / "test_app.py").write_text(dedent(tests))
-    assert "20 passed" in run_pytest(tmp_path, "-n2")
-
-
-def test_module_level_clients_use_the_test_nodes(node: LocalCluster, tmp_path: Path) -> None:
-    application = """
-        import os
-        from kvorum.client import AsyncClient, Client
-
-        kv, explicit = Client.from_env(), Client(os.environ["KVORUM_ENDPOINT"])
-        async_kv = AsyncClient.from_env()
-        kv.put("written on import", 1)
-        settings = kv.mirror("settings/").start()
-        kv.register("me", "up").start()
-    """
-    tests = """
-        import asyncio, app, pytest
-
-        @pytest.mark.parametrize("number", range(2))
-        def test_one_node(kvorum_client, number):
-            assert app.settings.current == {}
-            app.kv.increment("settings/n"), app.explicit.increment("settings/n")
-            assert asyncio.run(app.async_kv.increment("settings/n")) == 3
-            assert [item.key for item in kvorum_client.range()] == ["me", "settings/n"]
-
-        @pytest.mark.parametrize("number", [1, 2])
-        def test_session(kvorum_session_client, number):
-            assert app.kv.increment("n") == kvorum_session_client.value("n") == number
-
-        def test_three_nodes(kvorum_cluster):
-            assert len(app.kv.cluster.members().members) == 3
-
-        def test_session_again(kvorum_session_url):
-            assert app.kv.value("n") == 2
-    """
-    (tmp_path / "app.py").write_text(dedent(application))
-    (tmp_path / "test_app.py").write_text(dedent(tests))
-    (tmp_path / "grpc.py").write_text("raise SystemExit('a node imported the project')")
-    with Client(node.endpoints) as developers:
-        revision = developers.put("last", 1).revision
-        environ = {"KVORUM_ENDPOINT": node.endpoints[0], "KVORUM_USER": "", "PYTHONPATH": "."}
-        assert "6 passed" in run_pytest(tmp_path, **environ)
-        assert developers.put("last", 2).revision == revision + 1
-
-
-def test_the_example_application() -> None:
-    options = "-pno:cacheprovider", "-Wignore:Using `httpx` with `starlette.testclient`"
-    assert "6 passed" in run_pytest(Path(__file__).parents[3] / "examples", *options)

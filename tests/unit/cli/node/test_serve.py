@@ -190,3 +190,4 @@ def test_other_systems_than_linux_are_rejected(monkeypatch: pytest.MonkeyPatch) 
     stderr = io.StringIO()
     assert serve(None, {}, run=lambda _: 0, stderr=stderr) == 1
     assert "nodes run on Linux only" in stderr.getvalue()
+    assert serve(ENV_FILE, {"KVORUM_TEST_NODE": "1"}, run=lambda _: 0, stderr=stderr) == 0

@@ -1,0 +1,261 @@
+"""The pytest plugin, in runs of pytest on small projects."""
+
+import os
+import subprocess
+import sys
+from collections.abc import Callable, Iterator
+from pathlib import Path
+from textwrap import dedent
+
+import pytest
+
+from kvorum.client import Client
+from kvorum.testing.cluster import LocalCluster
+
+PLUGIN = "kvorum.testing.pytest_plugin"
+
+RunPytest = Callable[..., str]
+
+
+@pytest.fixture(scope="module")
+def real() -> Iterator[LocalCluster]:
+    """Run the cluster that the developer's shell names."""
+    with LocalCluster() as cluster:
+        yield cluster
+
+
+@pytest.fixture
+def run_pytest(real: LocalCluster, tmp_path: Path) -> Iterator[RunPytest]:
+    """Yield a function that runs pytest, and checks how often it wrote to the real cluster."""
+
+    def run(*options: str, cwd: Path = tmp_path, real_writes: int = 0, **variables: str) -> str:
+        command = [sys.executable, "-m", "pytest", "-q", "-Werror", *options, f"-p{PLUGIN}"]
+        environ = {
+            "PYTEST_DISABLE_PLUGIN_AUTOLOAD": "1",
+            "KVORUM_ENDPOINT": real.endpoints[0],
+            **variables,
+        }
+        revision = client.put("last", 1).revision
+        done = subprocess.run(
+            command, cwd=cwd, env=os.environ | environ, capture_output=True, text=True, check=False
+        )
+        assert done.returncode == 0, done.stdout + done.stderr
+        assert client.put("last", 2).revision == revision + 1 + real_writes
+        return done.stdout
+
+    with Client(real.endpoints) as client:
+        yield run
+
+
+def write_files(directory: Path, **modules: str) -> None:
+    for name, code in modules.items():
+        (directory / f"{name}.py").write_text(dedent(code))
+
+
+def test_fixtures_share_one_empty_store(run_pytest: RunPytest, tmp_path: Path) -> None:
+    tests = """
+        import asyncio, os, pytest
+
+        @pytest.mark.parametrize("number", range(2))
+        def test_fixtures(number, kvorum_client, kvorum_async_client, kvorum_url):
+            assert asyncio.run(kvorum_async_client.increment("runs")) == 1
+            assert kvorum_client.value("runs") == 1
+            assert os.environ["KVORUM_ENDPOINT"] == kvorum_url
+    """
+    write_files(tmp_path, test_app=tests)
+    assert "2 passed" in run_pytest()
+
+
+def test_the_plugin_imports_nothing_until_a_fixture_is_used(
+    run_pytest: RunPytest, tmp_path: Path
+) -> None:
+    tests = """
+        import sys
+
+        def test_modules():
+            loaded = {name for name in sys.modules if name.startswith("kvorum")}
+            assert loaded == {
+                "kvorum", "kvorum.util", "kvorum.util.client_hooks",
+                "kvorum.testing", "kvorum.testing.pytest_plugin", "kvorum.testing.fixture_search"
+            }
+    """
+    write_files(tmp_path, test_app=tests)
+    assert "1 passed" in run_pytest()
+
+
+def test_xdist_workers_get_separate_stores(run_pytest: RunPytest, tmp_path: Path) -> None:
+    tests = """
+        import pytest
+        from kvorum.client import Client
+
+        @pytest.mark.parametrize("number", range(20))
+        def test_counter(number, kvorum_url):
+            with Client.from_env() as client:
+                assert [client.increment("counter") for _ in range(3)] == [1, 2, 3]
+    """
+    write_files(tmp_path, test_app=tests)
+    assert "20 passed" in run_pytest("-pxdist", "-n2", KVORUM_USER="me")
+
+
+def test_module_level_clients_use_the_test_nodes(run_pytest: RunPytest, tmp_path: Path) -> None:
+    application = """
+        import os
+        from kvorum.client import AsyncClient, Client
+
+        kv, explicit = Client.from_env(), Client(os.environ["KVORUM_ENDPOINT"])
+        async_kv = AsyncClient.from_env()
+        kv.put("written on import", 1)
+        settings = kv.mirror("settings/").start()
+        kv.register("me", "up").start()
+    """
+    tests = """
+        import asyncio, app, pytest
+
+        @pytest.mark.parametrize("number", range(2))
+        def test_one_node(kvorum_client, number):
+            assert app.settings.current == {}
+            app.kv.increment("settings/n"), app.explicit.increment("settings/n")
+            assert asyncio.run(app.async_kv.increment("settings/n")) == 3
+            assert [item.key for item in kvorum_client.range()] == ["me", "settings/n"]
+
+        @pytest.mark.parametrize("number", [1, 2])
+        def test_session(kvorum_session_client, number):
+            assert app.kv.increment("n") == kvorum_session_client.value("n") == number
+
+        def test_three_nodes(kvorum_cluster):
+            assert len(app.kv.cluster.members().members) == 3
+
+        def test_session_again(kvorum_session_url):
+            assert app.kv.value("n") == 2
+    """
+    shadow = "raise SystemExit('a node imported the project')"
+    write_files(tmp_path, app=application, test_app=tests, grpc=shadow)
+    assert "6 passed" in run_pytest(PYTHONPATH=".")
+
+
+def test_the_example_application(run_pytest: RunPytest) -> None:
+    options = "-pno:cacheprovider", "-Wignore:Using `httpx` with `starlette.testclient`"
+    assert "6 passed" in run_pytest(*options, cwd=Path(__file__).parents[3] / "examples")
+
+
+# --- Tests without a fixture -----------------------------------------------------------------
+
+WITHOUT_A_FIXTURE = """
+    import asyncio, os, subprocess, sys
+    from kvorum.client import AsyncClient, Client
+
+    URL = os.environ["KVORUM_ENDPOINT"]
+
+    def test_a_lazy_import():
+        import views
+        views.kv.put("k", 1)
+
+    def test_the_url_from_the_shell():
+        with Client(URL) as client:
+            client.put("k", 1)
+
+    def test_an_async_client():
+        asyncio.run(AsyncClient.from_env().put("k", 1))
+
+    def test_a_child_process():
+        subprocess.run([sys.executable, "-c", "import views; views.kv.put('k', 1)"], check=True)
+
+    def test_the_default_endpoint(monkeypatch):
+        node = os.environ["KVORUM_ENDPOINT"]
+        monkeypatch.delenv("KVORUM_ENDPOINT")
+        assert Client.from_env()._executor.router.endpoints == (node,)
+
+    def test_an_endpoint_that_the_test_chooses(monkeypatch):
+        monkeypatch.setenv("KVORUM_ENDPOINT", "http://own.test:1")
+        assert Client.from_env()._executor.router.endpoints == ("http://own.test:1",)
+"""
+VIEWS = """
+    from kvorum.client import Client
+
+    kv = Client.from_env()
+"""
+WITH_A_FIXTURE = """
+    def test_fixture(kvorum_client):
+        kvorum_client.put("k", 1)
+"""
+
+
+@pytest.mark.parametrize(
+    ("options", "passed"),
+    [("test_a.py", 6), ("test_b.py test_a.py", 7), ("-pxdist -n2", 7)],
+)
+def test_no_test_reaches_the_real_cluster(
+    run_pytest: RunPytest, tmp_path: Path, options: str, passed: int
+) -> None:
+    write_files(tmp_path, views=VIEWS, test_a=WITHOUT_A_FIXTURE, test_b=WITH_A_FIXTURE)
+    assert f"{passed} passed" in run_pytest(*options.split())
+
+
+def test_an_earlier_plugin_can_have_the_client_and_the_fixture(
+    run_pytest: RunPytest, tmp_path: Path
+) -> None:
+    """The search of the test files finds no fixture."""
+    plugin = """
+        import pytest, views
+
+        @pytest.fixture
+        def store(kvorum_url):
+            return kvorum_url
+    """
+    tests = """
+        import views
+
+        def test_plain():
+            views.kv.put("k", 1)
+
+        def test_fixture(store):
+            pass
+    """
+    write_files(tmp_path, views=VIEWS, early=plugin, test_app=tests)
+    assert "2 passed" in run_pytest("-pearly")
+
+
+def test_a_project_with_its_own_fixtures_keeps_its_cluster(
+    run_pytest: RunPytest, tmp_path: Path
+) -> None:
+    conftest = """
+        import pytest, views
+
+        @pytest.fixture
+        def kvorum_client():
+            with views.kv:
+                yield views.kv
+    """
+    write_files(tmp_path, views=VIEWS, conftest=conftest, test_app=WITH_A_FIXTURE)
+    assert "1 passed" in run_pytest(real_writes=1)
+
+
+def test_if_the_node_cannot_start_only_the_tests_that_need_it_fail(
+    run_pytest: RunPytest, tmp_path: Path
+) -> None:
+    conftest = """
+        import kvorum.testing.cluster
+
+        def launcher(directory):
+            raise RuntimeError("no server")
+
+        kvorum.testing.cluster.launcher = launcher
+    """
+    tests = """
+        import os, pytest
+        from kvorum.client import Client
+
+        URL = os.environ["KVORUM_ENDPOINT"]
+
+        def test_without_a_node():
+            assert os.environ["KVORUM_ENDPOINT"] != URL
+
+        def test_with_a_node(request):
+            for use in (
+                Client.from_env, lambda: Client(URL), lambda: request.getfixturevalue("kvorum_url")
+            ):
+                with pytest.raises(RuntimeError, match="no server"):
+                    use()
+    """
+    write_files(tmp_path, conftest=conftest, test_app=tests)
+    assert "2 passed" in run_pytest()
