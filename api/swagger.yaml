@@ -5327,7 +5327,7 @@ components:
           items:
             $ref: '#/components/schemas/FindingItem'
         notices:
-          description: Recent repairs and expiring credentials. They are not health issues.
+          description: Recent repairs and restores, and expiring credentials. They are not health issues.
           type: array
           items:
             $ref: '#/components/schemas/FindingItem'

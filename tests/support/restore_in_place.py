@@ -61,7 +61,7 @@ class Release:
         return code, output
 
     def token(self, number: int) -> str:
-        """Return the value for ``restore.replaces`` that `kvorum status` prints on a node."""
+        """Return the value for ``restore.replaces`` that `kvorum status -o json` prints on a node."""
         output, _ = CommandLine(self.pods.url(number)).shown("status", "-o", "json")
         return json.loads(output)["restoreReplaces"]
 

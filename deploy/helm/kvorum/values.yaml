@@ -225,8 +225,9 @@ extraVolumes: []
 # -- Extra volume mounts for the kvorum container.
 extraVolumeMounts: []
 
-# -- Seconds after which finished Jobs are deleted, with their logs. If null, hooks and restores
-# are kept for at most a day, and backup Jobs follow their history limits.
+# -- Seconds after which finished Jobs are deleted, with their logs. If null, hooks are kept for
+# at most a day, and backup Jobs follow their history limits. It does not apply to the bootstrap Job
+# or to those of `kvorum rollout restore-job`.
 ttlSecondsAfterFinished: null
 # -- Extra manifests to deploy with the release, as objects or strings. They may contain template
 # expressions.
@@ -550,20 +551,12 @@ backup:
     # -- Use the pod's service account instead of a Secret (IRSA and similar).
     workloadIdentity: false
 
-# Restores (docs/how-to/restore.md) --------------------------------------------------------------
+# Restores (docs/how-to/restore-on-kubernetes.md) ------------------------------------------------
 
-restore:
-  # -- Replace all data with this backup or etcd snapshot, once: `s3://bucket/path` or `/backups` for
-  # a continuous backup, or a file below them. `/backups` is the volume restore.existingClaim.
+bootstrap:
+  # -- Fill a release whose pods are all empty from this backup or etcd snapshot. It never replaces
+  # data. Give `s3://bucket/path` or `/backups` for a continuous backup, or a file below them.
   from: ""
-  # -- Instead of a backup, recover from the volume of this pod, after the quorum was permanently lost.
-  fromPod: ""
-  # -- Name of the request, which runs only in the install or upgrade that introduces it. Set a new
-  # one to restore again, or to retry after a failure.
-  id: "1"
-  # -- The value that `kvorum status` prints as restore.replaces. It names one cluster's data, and
-  # expires after two hours. Leave it empty only for a cluster without data.
-  replaces: ""
   # -- Restore a continuous backup to this time, such as 2026-11-23T14:30:00Z. Empty: the newest state.
   until: ""
   # -- Restore a continuous backup to this revision.
@@ -571,7 +564,7 @@ restore:
   # -- The timeline to use, if a continuous backup has several.
   chain: ""
   # -- Name of a Secret whose entries are private keys, for an encrypted backup. You can delete it
-  # after the restore.
+  # once the release has data.
   identitySecret: ""
   # -- Users, roles and tokens: those of the restored point (backup), those at the end of a continuous
   # backup (latest), or none. With auth.enabled, the chart's users get the passwords in their Secret.
@@ -581,10 +574,38 @@ restore:
   # -- Overrides of backup.s3 for reading: endpoint, region, existingSecret, accessKeyIdKey and
   # secretAccessKeyKey.
   s3: {}
-  # -- How long the restore waits for the nodes, in seconds.
+  # -- How long the Job waits for the nodes, in seconds.
   timeoutSeconds: 3600
-  # -- Resources of the restore Job, which loads the whole store. Empty uses backup.resources. The Job
-  # also uses the extra volumes and variables, and the service account, of the backups.
+  # -- Resources of the Job, which loads the whole store. Empty uses backup.resources. The Job also
+  # uses the extra volumes and variables, and the service account, of the backups.
+  resources: {}
+
+restore:
+  # -- Deprecated, like all restore values. Replace all data with this backup, once.
+  from: ""
+  # -- Deprecated. Instead of a backup, recover from the volume of this pod.
+  fromPod: ""
+  # -- Deprecated. Name of the request, which runs only once.
+  id: "1"
+  # -- Deprecated. Names one cluster's data, and expires after two hours.
+  replaces: ""
+  # -- Deprecated. As in bootstrap.
+  until: ""
+  # -- Deprecated. As in bootstrap.
+  untilRevision: null
+  # -- Deprecated. As in bootstrap.
+  chain: ""
+  # -- Deprecated. As in bootstrap.
+  identitySecret: ""
+  # -- Deprecated. As in bootstrap.
+  users: backup
+  # -- Deprecated. As in bootstrap.
+  existingClaim: ""
+  # -- Deprecated. As in bootstrap.
+  s3: {}
+  # -- Deprecated. As in bootstrap.
+  timeoutSeconds: 3600
+  # -- Deprecated. As in bootstrap.
   resources: {}
 
 # Hooks ------------------------------------------------------------------------------------------

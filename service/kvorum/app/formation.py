@@ -37,10 +37,7 @@ async def hold_formation(node: Node, awaited: Sequence[str], agent: RestoreAgent
 
 
 def _reason_to_wait(node: Node, awaited: Sequence[str], agent: RestoreAgent) -> str:
-    if (request := agent.request) is not None:
-        return (
-            f"this node is empty, and waits for restore {request.name} or to join its cluster. If "
-            "that restore has ended, set a new restore.id, or remove the restore values"
-        )
+    if why := agent.why_not_to_form():
+        return why
     missing = [peer for peer in awaited if not node.transport.level_max_of(NodeId(peer))]
     return f"a new cluster needs all its nodes; waiting for {missing[0]}" if missing else ""

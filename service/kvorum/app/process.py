@@ -65,6 +65,7 @@ from kvorum.node.kv.audit import Audit
 from kvorum.node.ports import HostSample, RepairStore, origin_of
 from kvorum.node.restrictions import Cause
 from kvorum.node.transport_view import Assignment
+from kvorum.raft.membership import address_of
 from kvorum.rest.api import create_api
 from kvorum.rest.app import create_app
 from kvorum.rest.fastpath import FastPath
@@ -117,7 +118,9 @@ def _space(directory: DataDirectory) -> tuple[int, int] | tuple[None, None]:
         return None, None  # the WAL reports disk failures
 
 
-def host_sample(settings: Settings, directory: DataDirectory, metrics: DiskMetrics) -> HostSample:
+def host_sample(
+    settings: Settings, directory: DataDirectory, metrics: DiskMetrics, agent: RestoreAgent
+) -> HostSample:
     """Sample this machine for the node's status. Unavailable values are None."""
     sync_s = metrics.sync_s
     return HostSample(
@@ -128,6 +131,7 @@ def host_sample(settings: Settings, directory: DataDirectory, metrics: DiskMetri
         sync_ms=None if sync_s is None else round(sync_s * 1000, 3),
         memory_bytes=resident_bytes(),
         disk_free_bytes=_space(directory)[0],
+        restore_notice=agent.notice(),
     )
 
 
@@ -152,6 +156,8 @@ _GRACE_S = 1.0
 _STOP_SIGNALS = signal.SIGTERM, signal.SIGINT
 _UID_BYTES = 8
 _RESTORE_POLL_S = 0.25
+_COMMAND_WAIT_S = 60.0
+"""Long enough to run `kvorum rollout restore-job` in a pod whose node cannot start."""
 _MIDDLE_COLLECTIONS_PER_FULL = 1000
 """The threshold for full garbage collections: about seven million net allocations."""
 _SWITCH_INTERVAL_S = 0.0005
@@ -178,9 +184,9 @@ def run(settings: Settings) -> int:
                 if (code := _run_once(settings, agent)) is not None:
                     return code
             except StartError as error:
-                if agent.is_pending:
+                if agent.accepts_commands or agent.is_pending():
                     _log.error("this node cannot start: %s", error)
-                if not _awaits_restore(agent):
+                if not _awaits_restore(agent, cannot_start=True):
                     raise
             gc.unfreeze()  # otherwise the previous store would stay in memory
             gc.collect()
@@ -212,16 +218,25 @@ def _run_once(settings: Settings, agent: RestoreAgent) -> int | None:
         extra = {"member": assignment.member_id, "cluster": assignment.cluster_id}
         _log.info("joining the cluster", extra=extra)
         return None
-    return None if _awaits_restore(agent) else code
+    return None if _awaits_restore(agent, cannot_start=process.is_damaged) else code
 
 
-def _awaits_restore(agent: RestoreAgent) -> bool:
-    """Keep a stopped node's process alive for a pending restore. Return whether that happened."""
-    if agent.is_pending and not agent.committed.is_set():
+def _awaits_restore(agent: RestoreAgent, *, cannot_start: bool) -> bool:
+    """Keep a stopped node's process alive for a restore. Return whether it was restored.
+
+    A restart does not help a node that cannot start, so it also waits a while for a new command.
+    """
+    wait_s = _COMMAND_WAIT_S if cannot_start and agent.accepts_commands else 0
+    deadline_s = time.monotonic() + wait_s
+
+    def may_be_restored() -> bool:
+        return time.monotonic() < deadline_s or agent.is_pending()
+
+    if not agent.committed.is_set() and may_be_restored():
         _log.error("this node has failed, and waits to be restored")
         agent.note_stopped()
         before = signal.signal(signal.SIGTERM, signal.default_int_handler)
-        while not agent.committed.wait(_RESTORE_POLL_S) and agent.request is not None:
+        while not agent.committed.wait(_RESTORE_POLL_S) and may_be_restored():
             pass
         signal.signal(signal.SIGTERM, before)
     return agent.committed.is_set()
@@ -280,6 +295,10 @@ class _Process:
         self._damage: CorruptLog | None = None  # why it runs on scratch storage, if it does
         self.assignment: Assignment | None = None  # the id to restart with
         self.is_signalled = False  # a stop signal cancels the restart
+
+    @property
+    def is_damaged(self) -> bool:
+        return self._damage is not None
 
     async def run(self) -> int:
         self._tracing = open_tracing(self._settings, _RELEASE, self._metrics.spans)
@@ -348,7 +367,9 @@ class _Process:
             members, storage.snapshot, storage.state, found.hard_state, found.entries
         )
         self._metrics.disk.sample_from(partial(disk_sample, self._directory, storage))
-        host = partial(host_sample, self._settings, self._directory, self._metrics.disk)
+        host = partial(
+            host_sample, self._settings, self._directory, self._metrics.disk, self._agent
+        )
         authenticator = self._tls.authenticator()
         audit = None
         if self._audit is not None:
@@ -526,7 +547,7 @@ class _Process:
     def _holds_formation(self, node: Node) -> bool:
         """Return whether this node could form a new cluster, and must not do so at once."""
         is_founder = bool(self._identity.members) and not self._settings.read_replica
-        is_held = self._settings.wait_for_all_nodes or self._agent.request is not None
+        is_held = self._settings.wait_for_all_nodes or bool(self._agent.why_not_to_form())
         return is_founder and is_held and self._is_empty(node)
 
     def _is_empty(self, node: Node) -> bool:
@@ -543,10 +564,14 @@ class _Process:
             state = NodeState(
                 cluster_id=self._identity.cluster_id,
                 cluster_uid=member.bootstrap.cluster_uid.value,
+                directory_uid=self._identity.uid,
                 history=member.machine.restore_history,
                 is_empty=self._is_empty(node),
                 has_leader=member.leadership.leader is not None,
                 revision=member.machine.revision,
+                keys=None if self.is_damaged else member.machine.key_count,
+                last_index=member.raft.log.last_index,
+                voters=tuple(map(address_of, member.raft.membership.voters)),
             )
             missing = self._agent.update(state)
             for record in missing if state.has_leader else ():

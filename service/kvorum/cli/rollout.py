@@ -20,7 +20,8 @@ from kvorum.client.environment import ClientOptions
 from kvorum.client.model import Members
 from kvorum.client.request import Call
 from kvorum.rollout.phases import NodeSet, Phases, RolloutOptions, may_exist, nothing_to_prepare
-from kvorum.rollout.plan import REPLICAS_MAX, Ordinals, Reported, short_name
+from kvorum.rollout.plan import REPLICAS_MAX, Ordinals, Reported
+from kvorum.util.addresses import short_name
 from kvorum.util.reporting import InvalidOption, ToolError, Unavailable
 from kvorum.util.text import json_line, printable
 

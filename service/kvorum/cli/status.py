@@ -235,7 +235,10 @@ def _notes(view: ClusterStatus, rows: Sequence[Row]) -> Iterator[str]:
         )
     if sum(member.role == "voter" for member in view.members) == 1:
         yield "with a single voter, data is not replicated and is lost if its disk fails"
-    yield from (notice.text for notice in view.notices)
+    # A voter that an unfinished restore has switched is in another cluster, which ``view`` lacks.
+    others = (notice for row in rows if row.status for notice in row.status.notices)
+    restores = (notice for notice in others if notice.kind == Kind.RESTORED)
+    yield from dict.fromkeys(notice.text for notice in (*view.notices, *restores))
 
 
 # --- The table -------------------------------------------------------------------------------
@@ -298,7 +301,7 @@ def store_line(overview: Overview) -> str:
 
 
 def replace_token(overview: Overview) -> str:
-    """Return the value for the chart's ``restore.replaces``, or "" if the node has no data."""
+    """Return the value for the deprecated ``restore.replaces``, or "" if the node has no data."""
     view = overview.view
     if view is None or not view.own.last_index:
         return ""
@@ -337,11 +340,9 @@ def plain(overview: Overview) -> str:
 
 def _remarks(overview: Overview) -> list[Line]:
     """Return the lines below the table, each with its style on a terminal."""
-    token = replace_token(overview)
     return [
         *((RED, f"ISSUE {printable(issue.text)}") for issue in overview.issues),
         *((YELLOW, f"note: {printable(note)}") for note in overview.notes),
-        *([(PLAIN, f"restore.replaces: {printable(token)}")] if token else ()),
     ]
 
 

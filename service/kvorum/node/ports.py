@@ -250,6 +250,7 @@ class HostSample(Struct, frozen=True, kw_only=True):
 
     ``sync_ms`` is the recent duration of a log sync. ``url`` is this node's public URL, or "" if
     none is configured. ``machine`` and ``zone`` are "" if they are unknown.
+    ``restore_notice`` is what the status says about the restore that created this node's data.
     """
 
     release: str = ""
@@ -259,6 +260,7 @@ class HostSample(Struct, frozen=True, kw_only=True):
     sync_ms: float | None = None
     memory_bytes: int | None = None
     disk_free_bytes: int | None = None
+    restore_notice: str = ""
 
 
 # --- Initial state --------------------------------------------------------------------

@@ -1,6 +1,8 @@
 """Turning a backup or a surviving member into the data of a new cluster.
 
 ``load`` reads and writes the data, and ``checks`` says what an operator must know about it. A
-running cluster is restored in place for a ``request``: a ``coordinator`` follows the ``plan``, and
-calls the ``participant`` on each node. These do no I/O; ``job`` and ``agent`` provide it.
+running cluster is restored in place for a ``request``, which a Job's ``manifest`` carries. The
+``coordinator`` takes a ``survey`` of the nodes, follows the ``plan`` if it has ``consent``, and
+gives ``advice``. It calls the ``participant`` on each node, which keeps a ``history``, and old data
+for an ``undo``. These do no I/O; ``job``, ``agent``, ``calls`` and ``own_pod`` provide it.
 """

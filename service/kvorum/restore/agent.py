@@ -1,22 +1,33 @@
 """The I/O of a node's :mod:`~kvorum.restore.participant` in a restore of the whole cluster.
 
-While RESTORE_REQUEST_FILE contains a request, a thread serves the calls below on RESTORE_PORT, one
-at a time. Callers authenticate as they would on the peer port, and must name the same request. The
-thread does not depend on the node, so a node that cannot start can be restored too. The file next
-to it, whose name ends in ``-operation``, names the install or upgrade that delivered the request.
+A thread serves the calls below on RESTORE_PORT, one at a time. Callers authenticate as they would
+on the peer port, and name their request. The thread does not depend on the node, so a node that
+cannot start can be restored too.
 
 =================  =============================================================================
 ``GET /state``     the :class:`NodeState`
 ``POST /claim``    make the calling attempt the holder, whose every call renews the request
-``GET /backup``    a backup of everything in this node's log, committed or not
+``GET /copies``    the :class:`Copy` of the given cluster's data in each directory that has one
+``GET /backup``    a backup of everything in the given directory's log, committed or not
 ``PUT /staged``    write the snapshot in the body next to the current data
 ``POST /switch``   restart with the staged data of the given cluster, or empty if none is given
 ``POST /failure``  close the request, and keep the reason for those that wait for it
 =================  =============================================================================
+
+The chart provides RESTORE_REQUEST_FILE, and further files whose names add a suffix to it. The port
+is open while there is a configured request or a template.
+
+==============  ================================================================================
+no suffix       the configured request, if there is one
+``-operation``  the install or upgrade that delivered that request
+``-job``        the template of a command's Job (:mod:`kvorum.restore.manifest`)
+``-bootstrap``  not empty if a Job fills the cluster while it has no data
+==============  ================================================================================
 """
 
 import json
 import logging
+import re
 import shutil
 import socket
 import ssl
@@ -34,21 +45,26 @@ from typing import Any, cast
 from urllib.parse import parse_qsl, urlsplit
 
 import msgspec
+from msgspec import Struct
 from msgspec.structs import replace
 
 from kvorum.errors import DataDirectoryError, KvorumError, StartError
 from kvorum.net.listen import bind
 from kvorum.net.tls.peer_certificate import verified
+from kvorum.raft.types import ORIGIN
+from kvorum.restore.advice import status_notice
+from kvorum.restore.calls import WARNINGS_HEADER, authenticator_for
 from kvorum.restore.checks import survivor_warnings
 from kvorum.restore.load import Download, load_survivor, write_snapshot
-from kvorum.restore.participant import Participant, Unavailable
-from kvorum.restore.request import NodeState, RestoreRequest, directory_uid
+from kvorum.restore.participant import Participant, Unavailable, unreplicated
+from kvorum.restore.request import Copy, NodeState, RestoreRequest, directory_uid
 from kvorum.settings import Settings
 from kvorum.settings.credentials import peer_access
 from kvorum.storage import staging
 from kvorum.storage.datadir import restore_directory
-from kvorum.storage.fs import OsFileSystem
-from kvorum.storage.layout import Identity, format_at
+from kvorum.storage.fs import FileSystem, OsFileSystem
+from kvorum.storage.layout import Identity, format_at, read_identity
+from kvorum.storage.recover_cluster import surviving_data
 from kvorum.storage.snapshot_file import BackupScan
 from kvorum.transport.hello import PeerAuthenticator
 from kvorum.util.addresses import split_address
@@ -58,8 +74,19 @@ _log = logging.getLogger("kvorum.node")
 _POLL_S = 0.5
 _CALLER_TIMEOUT_S = 30.0
 _CHUNK_BYTES = 1 << 20
-WARNINGS_HEADER = "kvorum-warnings"
-"""What is wrong with the data in the response to ``GET /backup``, as a JSON list."""
+
+
+class _Configuration(Struct, frozen=True):
+    """The contents of the chart's files."""
+
+    request: RestoreRequest | None = None
+    operation: str = ""
+    accepts_commands: bool = False
+    awaits_bootstrap: bool = False
+
+    @property
+    def opens_port(self) -> bool:
+        return self.request is not None or self.accepts_commands
 
 
 class _Directory:
@@ -90,113 +117,160 @@ class RestoreAgent:
 
     The process calls :meth:`update` once its node has started or has failed to. When ``committed``
     is set, it must stop the node and call :meth:`prepare_directory`.
+
+    The thread that holds ``_lock`` owns the participant and the directory. The event loop never
+    takes it, because a call can last minutes. It only exchanges immutable values with the owner.
     """
 
     def __init__(self, settings: Settings) -> None:
         self._settings = settings
         self._fs, self._path = OsFileSystem(), settings.data_dir
-        self._directory_lock = Lock()
+        self._lock = Lock()
         self.committed = Event()
         self._participant = Participant(_Directory(self._path, self.committed))
+        self._configuration = _Configuration()
+        self._reported: NodeState | None = None
+
+    # --- For the event loop --------------------------------------------------------------------
+
+    def update(self, state: NodeState) -> frozenset[str]:
+        """Take the node's state with its replicated history. Return the records that it lacks."""
+        self._reported = state
+        return unreplicated(self._participant.history, state)
+
+    def why_not_to_form(self) -> str:
+        """Say why an empty node must not form a new cluster, or return ""."""
+        if (request := self._configuration.request) is not None:
+            awaited, values = f"restore {request.name}", "restore"
+        elif self._configuration.awaits_bootstrap:
+            awaited, values = "the bootstrap Job", "bootstrap"
+        else:
+            return ""
+        return (
+            f"this node is empty, and waits for {awaited} or to join its cluster. If the Job has "
+            f"ended, read its log. To start without data, remove the {values} values"
+        )
+
+    def notice(self) -> str:
+        """Return what the status says about the last restore, or ""."""
+        if (node := self._reported) is None:
+            return ""
+        # A membership change drops the replicated records for a moment.
+        node = replace(node, history=node.history | self._participant.history.records())
+        return status_notice(self._settings.self_address, node, self._settings.members, time.time())
+
+    # --- For the process, while no node runs ---------------------------------------------------
 
     @property
-    def request(self) -> RestoreRequest | None:
-        return self._participant.request
+    def accepts_commands(self) -> bool:
+        return self._configuration.accepts_commands
 
-    @property
     def is_pending(self) -> bool:
-        """Whether a restore is requested that this node has not been part of."""
-        return self._participant.is_pending
+        """Return whether a restore is requested that this node has not been part of."""
+        with self._lock:
+            return self._participant.is_pending
 
     def prepare_directory(self) -> None:
         """Finish a committed switch before the node starts. Raises DataDirectoryError."""
-        self._participant.node = None
-        try:
-            with self._directory_lock:
-                aside = staging.finish_switch(self._fs, self._path)
-            if aside:
-                extra = {"aside": str(aside)}
-                _log.warning("the cluster was restored; the old data was set aside", extra=extra)
+        with self._lock:
+            self._reported = self._participant.node = None
             self.committed.clear()
-            if self._settings.restore_request_file is not None:
-                saved = frozenset(staging.read_history(self._fs, self._path))
-                self._participant.recover(saved, staging.cluster_of(self._fs, self._path))
-        except OSError as error:
-            self.committed.clear()
-            raise DataDirectoryError(
-                f"{error.filename or self._path}: {error.strerror}. Fix that, and start again."
-            ) from error
-
-    def update(self, state: NodeState) -> set[str]:
-        """Take the node's state with its replicated history. Return the records that it lacks."""
-        return self._participant.update(state)
+            try:
+                if aside := staging.finish_switch(self._fs, self._path):
+                    text = "the cluster was restored; the old data was set aside"
+                    _log.warning(text, extra={"aside": str(aside)})
+                if self._settings.restore_request_file is not None:
+                    saved = frozenset(staging.read_history(self._fs, self._path))
+                    self._participant.recover(saved, staging.cluster_of(self._fs, self._path))
+            except OSError as error:
+                raise DataDirectoryError(
+                    f"{error.filename or self._path}: {error.strerror}. Fix that, and start again."
+                ) from error
 
     def note_stopped(self) -> None:
         """Keep responding although the node has failed."""
-        self.update(NodeState(cluster_id=staging.cluster_of(self._fs, self._path)))
+        try:
+            identity = read_identity(self._fs, self._path)
+        except (OSError, DataDirectoryError):  # The node has logged why it cannot start.
+            self._reported = NodeState()
+        else:
+            uid = identity.uid if isinstance(identity, Identity) else ""
+            self._reported = NodeState(cluster_id=identity.cluster_id, directory_uid=uid)
 
     def rejoin(self, cluster_id: str) -> None:
         """Set the stopped node's data aside for the cluster that has replaced its own."""
-        with self._directory_lock:
+        with self._lock:
             if not self.committed.is_set():
                 self._participant.commit(cluster_id)
+
+    # --- The thread ----------------------------------------------------------------------------
 
     @contextmanager
     def running(self) -> Iterator[None]:
         """Run the thread, if RESTORE_REQUEST_FILE is set. Raises StartError if it is unreadable."""
         stop = Event()
         if self._settings.restore_request_file is not None:
-            self._participant.see(*self._read_request(), time.monotonic())
+            self._configure(self._read_configuration())
             Thread(target=self._run, args=(stop,), name="restore", daemon=True).start()
         try:
             yield
         finally:
             stop.set()
 
-    def _read_request(self) -> tuple[RestoreRequest | None, str]:
-        """Return the request and its operation. The kubelet may replace both between two reads."""
+    def _read_configuration(self) -> _Configuration:
+        """Read the chart's files. The kubelet may replace all of them between two reads."""
         file = self._settings.restore_request_file
         assert file is not None, "the agent runs only with this setting"
         found = _read_files(file)
         while (again := _read_files(file)) != found:
             found = again
-        text, operation = found
-        return RestoreRequest(text) if text else None, operation
+        return found
+
+    def _configure(self, configuration: _Configuration) -> None:
+        self._configuration = configuration
+        self._participant.see(configuration.request, configuration.operation, time.monotonic())
+
+    def _take_report(self) -> None:
+        if (state := self._reported) is not None and not self.committed.is_set():
+            self._participant.update(state)
 
     def _run(self, stop: Event) -> None:
         logged = ""
         while not stop.wait(_POLL_S):
             try:
-                if (request := self._poll()) is not None:
-                    self._serve(request, stop)
+                if self._poll():
+                    self._serve(stop)
             except (OSError, KvorumError) as error:
                 if str(error) != logged:
                     _log.error("this node cannot take part in a restore: %s", error)
                     logged = str(error)
 
-    def _poll(self) -> RestoreRequest | None:
-        """Read the request and record it. ``POST /claim`` reports a failure to record it."""
-        request, operation = self._read_request()
-        with self._directory_lock, suppress(OSError) if request else nullcontext():
-            self._participant.see(request, operation, time.monotonic())
+    def _poll(self) -> bool:
+        """Read the files and record the request. Return whether the port must be open.
+
+        While it is, ``POST /claim`` reports a failure to record the request.
+        """
+        configuration = self._read_configuration()
+        with self._lock, suppress(OSError) if configuration.opens_port else nullcontext():
+            self._take_report()
+            self._configure(configuration)
             if not self.committed.is_set():
                 self._participant.save()
-        return request
+        return configuration.opens_port
 
-    def _serve(self, request: RestoreRequest, stop: Event) -> None:
-        """Accept calls until the request changes."""
+    def _serve(self, stop: Event) -> None:
         host = split_address(self._settings.listen_address)[0]
         with ExitStack() as stack:
             bound = bind(host, self._settings.restore_port, variable="RESTORE_PORT")
             listeners = [stack.enter_context(listener) for listener in bound]
             for listener in listeners:
                 listener.listen()
-            while not stop.is_set() and self._poll() == request:
+            while not stop.is_set() and self._poll():
                 for listener in select(listeners, [], [], _POLL_S)[0]:
                     self._accept(listener)
 
     def _accept(self, listener: socket.socket) -> None:
-        tls, authenticator = peer_access(self._settings)  # Certificates may have been renewed.
+        tls, peers = peer_access(self._settings)  # Certificates may have been renewed.
         try:
             with ExitStack() as stack:
                 connection = stack.enter_context(listener.accept()[0])
@@ -204,18 +278,20 @@ class RestoreAgent:
                 if tls is not None:
                     secured = tls.contexts[0].wrap_socket(connection, server_side=True)
                     connection = stack.enter_context(secured)
-                _Call(connection, partial(self._respond, authenticator))
+                _Call(connection, partial(self._respond, peers))
         except OSError as error:
             _log.debug("a call on RESTORE_PORT ended early: %s", error)
 
-    def _respond(self, authenticator: PeerAuthenticator, call: "_Call") -> None:
+    def _respond(self, peers: PeerAuthenticator, call: "_Call") -> None:
         headers = {name.lower(): value for name, value in call.headers.items()}
-        own_address = self._settings.self_address
-        if rejection := authenticator.check(call.certificate, headers, own_address):
-            call.respond(HTTPStatus.FORBIDDEN, rejection.text.encode())
+        authenticator = authenticator_for(call.restore, peers, self._settings)
+        if rejection := authenticator.check(call.certificate, headers, self._settings.self_address):
+            text = rejection.text if authenticator is peers else "the root password differs"
+            call.respond(HTTPStatus.FORBIDDEN, text.encode())
             return
         try:
-            with self._directory_lock:
+            with self._lock:
+                self._admit(call)
                 self._dispatch(call)
         except Unavailable as error:
             call.respond(HTTPStatus.SERVICE_UNAVAILABLE, str(error).encode())
@@ -224,47 +300,69 @@ class RestoreAgent:
         except (OSError, KvorumError, ValueError) as error:
             call.respond(HTTPStatus.INTERNAL_SERVER_ERROR, str(error).encode())
 
-    def _dispatch(self, call: "_Call") -> None:
-        participant, url = self._participant, urlsplit(call.path)
-        query = defaultdict(str, parse_qsl(url.query))
-        attempt = query["attempt"]
-        participant.admit(query["request"], query["operation"], attempt, time.monotonic())
+    def _admit(self, call: "_Call") -> None:
+        request, query = call.restore, call.query
+        if request.is_command and not self.accepts_commands:
+            raise Unavailable("it has no template of the restore Job")
+        if request.is_command and re.search(r"[\s+]", request.text + query["attempt"]):
+            raise ValueError("the request or the attempt has a character that no record can hold")
+        self._take_report()
+        self._participant.admit(request, query["operation"], query["attempt"], time.monotonic())
         if self.committed.is_set():
             raise Unavailable("it is starting")
-        match call.command, url.path:
+
+    def _dispatch(self, call: "_Call") -> None:
+        participant, request, query = self._participant, call.restore, call.query
+        response = b""
+        match call.command, urlsplit(call.path).path:
             case "GET", "/state":
-                call.respond(HTTPStatus.OK, msgspec.json.encode(participant.state()))
-                return
+                response = msgspec.json.encode(participant.state(request))
             case "POST", "/claim":
-                participant.claim(attempt, time.monotonic())
+                participant.claim(request, query["attempt"], time.monotonic())
+            case "GET", "/copies":
+                with self._working_for(call):
+                    response = msgspec.json.encode(self._copies(query["cluster"]))
             case "GET", "/backup":
-                with self._working_for(attempt):
-                    self._send_backup(call)
+                with self._working_for(call):
+                    self._send_backup(call, query["directory"])
                 return
             case "PUT", "/staged":
-                with self._working_for(attempt):
+                with self._working_for(call):
                     self._stage(call, int(query["level"]), query["uid"])
             case "POST", "/switch":
-                participant.switch(query["cluster"])
+                participant.switch(request, query["cluster"])
             case "POST", "/failure":
-                participant.close(query["why"])
+                participant.close(request, query["why"])
             case _:
                 raise Unavailable("it does not know this call")
-        call.respond(HTTPStatus.OK, b"")
+        call.respond(HTTPStatus.OK, response)
 
     @contextmanager
-    def _working_for(self, attempt: str) -> Iterator[None]:
+    def _working_for(self, call: "_Call") -> Iterator[None]:
         """Serve a long call of the holder, which blocks its renewals and so counts as one."""
-        self._participant.require_holder(attempt)
+        self._participant.require_holder(call.restore, call.query["attempt"])
         self._participant.save()
         try:
             yield
         finally:
-            self._participant.renew(attempt, time.monotonic())
+            self._participant.renew(call.restore, call.query["attempt"], time.monotonic())
 
-    def _send_backup(self, call: "_Call") -> None:
-        head, machine, damage = load_survivor(self._fs, self._path, self._settings.members)
-        warnings = [*survivor_warnings(self._fs, self._path), *damage]
+    def _directories(self) -> dict[str, str]:
+        """Return the cluster ID of each directory with data, by name. "" is the current data."""
+        current = staging.cluster_of(self._fs, self._path)
+        return staging.kept_clusters(self._fs, self._path) | {"": current}
+
+    def _copies(self, cluster_id: str) -> list[Copy]:
+        names = [name for name, found in self._directories().items() if found == cluster_id]
+        copies = (describe_copy(self._fs, self._path, name) for name in names)
+        return [copy for copy in copies if copy.last != ORIGIN]
+
+    def _send_backup(self, call: "_Call", directory: str) -> None:
+        if directory not in self._directories():
+            raise ValueError(f"it has no directory {directory}")
+        path = self._path / directory
+        head, machine, damage = load_survivor(self._fs, path, self._settings.members)
+        warnings = [*survivor_warnings(self._fs, path), *damage]
         with staging.scratch_in(self._fs, self._path) as scratch:
             write_snapshot(self._fs, scratch / "backup", head, machine, with_past=False)
             call.send_file(scratch / "backup", warnings)
@@ -286,18 +384,48 @@ class RestoreAgent:
         _log.info("staged the data of a restore", extra={"cluster": identity.cluster_id})
 
 
-def _read_files(request_file: Path) -> tuple[str, str]:
-    """Return the text of the request, and of its operation if there is one. Raises StartError."""
-    operation_file = request_file.with_name(f"{request_file.name}-operation")
+def describe_copy(fs: FileSystem, data_dir: Path, name: str) -> Copy:
+    """Say where the log in a subdirectory ends, and what is wrong with its data."""
+    path = data_dir / name
     try:
-        text, operation = request_file.read_text("utf-8-sig", "replace"), ""
-        with suppress(FileNotFoundError):
-            operation = operation_file.read_text("utf-8-sig", "replace")
+        data, marks = surviving_data(fs, path, is_last_copy=True), [*survivor_warnings(fs, path)]
+    except (OSError, KvorumError) as error:
+        return Copy(name, None, (str(error),))
+    if data.log.damage:
+        return Copy(name, None, (data.log.damage,))
+    return Copy(name, data.last, (*marks, *data.warnings), is_trusted=not marks)
+
+
+def job_template_file(settings: Settings) -> Path | None:
+    file = settings.restore_request_file
+    return None if file is None else _beside(file, "job")
+
+
+def _beside(request_file: Path, suffix: str) -> Path:
+    return request_file.with_name(f"{request_file.name}-{suffix}")
+
+
+def _read_files(request_file: Path) -> _Configuration:
+    """Read the request's file, and those beside it that exist. Raises StartError."""
+
+    def optional(suffix: str) -> str:
+        try:
+            return _beside(request_file, suffix).read_text("utf-8-sig", "replace").strip()
+        except FileNotFoundError:
+            return ""
+
+    try:
+        text = request_file.read_text("utf-8-sig", "replace").strip()
+        return _Configuration(
+            request=RestoreRequest(text) if text else None,
+            operation=optional("operation"),
+            accepts_commands=bool(optional("job")),
+            awaits_bootstrap=bool(optional("bootstrap")),
+        )
     except OSError as error:
         raise StartError(
             f"RESTORE_REQUEST_FILE {error.filename} cannot be read: {error.strerror}"
         ) from error
-    return text.strip(), operation.strip()
 
 
 class _Call(BaseHTTPRequestHandler):
@@ -311,6 +439,8 @@ class _Call(BaseHTTPRequestHandler):
 
     def do_GET(self) -> None:
         self.body = self._parts()
+        self.query = defaultdict(str, parse_qsl(urlsplit(self.path).query))
+        self.restore = RestoreRequest(self.query["request"])
         self._handle(self)
 
     do_PUT = do_POST = do_GET  # noqa: N815 - the base class looks up these names

@@ -6,6 +6,7 @@ from typing import Protocol
 
 from msgspec.structs import replace
 
+from kvorum.restore.advice import consequences, undo_advice, warning
 from kvorum.restore.participant import Unavailable
 from kvorum.restore.plan import (
     Abort,
@@ -14,17 +15,16 @@ from kvorum.restore.plan import (
     Finished,
     Load,
     Progress,
+    Repeated,
     Role,
     Stage,
     Step,
-    Survey,
     Switch,
     Wait,
-    consequences,
     next_step,
-    warning,
 )
 from kvorum.restore.request import NodeState
+from kvorum.restore.survey import Survey
 from kvorum.util.reporting import ToolError
 
 SETTLE_S = 10.0
@@ -59,12 +59,14 @@ class Coordinator:
     read_replicas: tuple[str, ...]
     deadline_s: float
     report: Callable[[str], None]
+    is_stopping: Callable[[], bool] = lambda: False
 
     def __post_init__(self) -> None:
         self._survey = Survey(self.voters, {})
         self._progress = Progress()
         self._situation: tuple[object, ...] = ()
         self._situation_since_s = 0.0
+        self._has_tried_switch = False
         self._switched: set[str] = set()
         self._reported = ""
 
@@ -82,6 +84,8 @@ class Coordinator:
                 step = Wait(str(error))
         except ToolError as error:
             raise self._close(f"{error}\n  {error.hint}".strip()) from error
+        if isinstance(step, Repeated):
+            raise ToolError(step.why, hint="For another restore, create a new manifest.")
         if isinstance(step, Wait):
             self._wait(step.why, now_s)
         return step
@@ -97,9 +101,19 @@ class Coordinator:
         )
         self._progress = replace(
             self._progress,
-            is_witness=self._progress.is_witness or is_unfinished or bool(self._switched),
+            saw_unfinished=self._progress.saw_unfinished or is_unfinished or bool(self._switched),
             is_settled=now_s - self._situation_since_s >= SETTLE_S,
+            is_untouched=self._is_untouched(survey),
+            is_stopping=self.is_stopping(),
         )
+
+    def _is_untouched(self, survey: Survey) -> bool:
+        """Return whether this process has found its command unclaimed, and has switched no node."""
+        request = self.attempt.request
+        if self._has_tried_switch or survey.holders - {self.attempt.name}:
+            return False
+        is_new = survey.has_most_voters and not (survey.holders or survey.restored(request))
+        return self._progress.is_untouched or (request.is_command and is_new)
 
     def _take_survey(self, absent: dict[str, str]) -> Survey:
         """Ask all nodes for their state, except those that are known to be ``absent``."""
@@ -116,8 +130,10 @@ class Coordinator:
         match step:
             case Abort(why):
                 raise ToolError(why)
-            case Finished(message):
+            case Finished(message, replaced):
                 self.report(message)
+                if replaced:
+                    self.report(undo_advice(self.voters, replaced))
             case Claim(node):
                 self.nodes.claim(node)
             case Load():
@@ -129,11 +145,12 @@ class Coordinator:
                 self.nodes.stage(node)
                 self.report(f"staged the data on {node}")
             case Switch(node, cluster_id):
+                self._has_tried_switch = True
                 self.nodes.switch(node, cluster_id)
                 self._switched.add(node)
                 what = "the restored data" if cluster_id else "no data, to rejoin"
                 self.report(f"{node} sets its old data aside, and restarts with {what}")
-            case Wait():
+            case Wait() | Repeated():
                 pass
 
     def _wait(self, why: str, now_s: float) -> None:
@@ -163,4 +180,7 @@ class Coordinator:
         # A node can learn that the request is closed before it learns why.
         is_passive = self.attempt.role in (Role.FOLLOW, Role.WAIT)
         reason = (survey.failure if is_passive else "") or why
-        return ToolError(reason, hint=consequences(self.attempt, survey, self._switched))
+        is_untouched = self._is_untouched(survey)
+        request = self.attempt.request
+        hint = consequences(request, survey, self._switched, is_untouched=is_untouched)
+        return ToolError(reason, hint=hint)

@@ -4,8 +4,7 @@ import asyncio
 import json
 import time
 from collections.abc import Callable, Iterator
-from contextlib import contextmanager, suppress
-from http import HTTPStatus
+from contextlib import AbstractContextManager, contextmanager, suppress
 from pathlib import Path
 from tempfile import TemporaryDirectory
 from threading import Event, Thread
@@ -22,8 +21,9 @@ from kvorum.mvcc.commands import Mode
 from kvorum.mvcc.members import CLUSTER, RECORD, Introduction, Introductions
 from kvorum.raft.membership import Membership
 from kvorum.raft.types import EntryId, Index, NodeId
-from kvorum.restore.agent import WARNINGS_HEADER
+from kvorum.restore.calls import WARNINGS_HEADER, call_agent
 from kvorum.restore.coordinator import Coordinator
+from kvorum.restore.history import Replacement, parse_history
 from kvorum.restore.load import (
     Backup,
     first_revision,
@@ -32,22 +32,21 @@ from kvorum.restore.load import (
     write_snapshot,
 )
 from kvorum.restore.participant import Unavailable
-from kvorum.restore.plan import Attempt, Finished, Survey, Wait, staged_directories
-from kvorum.restore.request import NodeState, first_history
+from kvorum.restore.plan import Attempt, Finished, Wait, replaced_cluster, staged_directories
+from kvorum.restore.request import Copy, NodeState, first_history
+from kvorum.restore.survey import Survey
+from kvorum.restore.undo import copy_to_bring_back
 from kvorum.restore.users import reset_initial_users
 from kvorum.settings import Settings
-from kvorum.settings.credentials import peer_access, read_users
+from kvorum.settings.credentials import read_users
 from kvorum.storage.fs import OsFileSystem
 from kvorum.storage.snapshot_file import Head
-from kvorum.util.addresses import split_address
 from kvorum.util.reporting import ToolError
 
 _PAUSE_S = 0.5
 _RENEW_EVERY_S = 5.0
-_CALL_S = 5.0
-_TRANSFER_S = 900.0
-"""How long a node may be silent while it replays its log, or syncs the staged data."""
 _FAILURE_CHARACTERS_MAX = 4000
+_SOURCE_CHARACTERS_MAX = 200
 
 LoadBackup = Callable[[], tuple[Backup, int]]
 """A function that returns the backup, and the highest revision in its target."""
@@ -60,21 +59,61 @@ class RestoreOptions(Struct, frozen=True, kw_only=True):
     operation: str = ""  # the install or upgrade that the Job belongs to, if it is known
     voters: tuple[str, ...]
     read_replicas: tuple[str, ...] = ()
+    source: str = ""  # what is restored, as a phrase for the status
     with_users: bool = True
     bump_revision: int
     timeout_s: float
 
 
+class Termination:
+    """The request to stop a Job's pod. The coordinator then cancels the restore, or finishes it."""
+
+    def __init__(self) -> None:
+        self.is_requested = False
+        self._may_interrupt = False
+
+    def request(self) -> None:
+        """Record the request, and end a long step. Call this from a signal handler."""
+        self.is_requested = True
+        if self._may_interrupt:
+            self._may_interrupt = False
+            raise _Interrupted
+
+    @contextmanager
+    def interruptible(self) -> Iterator[None]:
+        """Run a long step that changes no data. Raises Unavailable if the pod must stop."""
+        try:
+            try:
+                self._may_interrupt = True
+                if self.is_requested:
+                    self.request()
+                yield
+            finally:
+                self._may_interrupt = False
+        except _Interrupted:
+            raise Unavailable("the Job's pod is stopping") from None
+
+
+class _Interrupted(BaseException):
+    """Like KeyboardInterrupt, this passes the error handlers of libraries."""
+
+
 def run_job(
-    options: RestoreOptions, settings: Settings, load: LoadBackup, report: Callable[[str], None]
+    options: RestoreOptions,
+    settings: Settings,
+    load: LoadBackup,
+    report: Callable[[str], None],
+    termination: Termination,
 ) -> None:
     """Do what the attempt's role permits. Raises ToolError if the restore fails.
 
     ``settings`` are those of the nodes, with a scratch DATA_DIR. ``load`` is called only if this
-    Job starts the restore, and there is no survivor.
+    Job starts the restore, and its source is a backup.
     """
     with TemporaryDirectory(dir=settings.data_dir) as scratch:
-        agents = _Agents(options, settings, load, report, Path(scratch))
+        agents = _Agents(
+            options, settings, load, report, termination=termination, scratch=Path(scratch)
+        )
         coordinator = Coordinator(
             options.attempt,
             agents,
@@ -82,6 +121,7 @@ def run_job(
             read_replicas=options.read_replicas,
             deadline_s=time.monotonic() + options.timeout_s,
             report=report,
+            is_stopping=lambda: termination.is_requested,
         )
         with agents.renewing():
             while not isinstance(step := coordinator.advance(time.monotonic()), Finished):
@@ -105,17 +145,19 @@ class _Agents:
         settings: Settings,
         load: LoadBackup,
         report: Callable[[str], None],
+        *,
+        termination: Termination,
         scratch: Path,
     ) -> None:
         self._options, self._settings, self._scratch = options, settings, scratch
-        self._load, self._report = load, report
+        self._load, self._report, self._termination = load, report, termination
         self._snapshot: _Snapshot | None = None
 
     @contextmanager
     def renewing(self) -> Iterator[None]:
         """Keep the request open during long steps. A slow node must not delay the others."""
         stop = Event()
-        for node in {*self._options.voters, self._options.attempt.survivor} - {""}:
+        for node in (*self._options.voters, *self._options.read_replicas):
             Thread(target=self._renew, args=(node, stop), name="renew", daemon=True).start()
         try:
             yield
@@ -128,10 +170,10 @@ class _Agents:
                 self.state(node)
 
     def state(self, node: str) -> NodeState:
-        with self._call(node, "GET", "/state") as response:
+        with self._call(node, "GET /state", {}) as response:
             state = msgspec.json.decode(response.read(), type=NodeState)
         # A node of release 0.6.0 closes no request, and reports a failure for later requests too.
-        is_closed = self._options.attempt.request.closed in state.history
+        is_closed = self._options.attempt.request.digest in state.past.closed
         return state if is_closed else replace(state, failure="")
 
     def claim(self, node: str) -> None:
@@ -141,7 +183,11 @@ class _Agents:
         snapshot = self._snapshot
         assert snapshot is not None, "the plan loads first"
         query = {"level": str(snapshot.level), "uid": snapshot.inherited_uid}
-        with snapshot.path.open("rb") as file, self._call(node, "PUT", "/staged", query, file):
+        with (
+            self._termination.interruptible(),
+            snapshot.path.open("rb") as file,
+            self._call(node, "PUT /staged", query, file),
+        ):
             pass
 
     def switch(self, node: str, cluster_id: str) -> None:
@@ -153,24 +199,40 @@ class _Agents:
     # --- The new cluster's first snapshot -----------------------------------------------------
 
     def load(self, survey: Survey) -> str:
-        survivor = self._options.attempt.survivor
         try:
-            loaded = self._survivors_data(survivor) if survivor else self._load()
-            self._snapshot = self._first_snapshot(*loaded, survey)
+            with self._termination.interruptible():
+                self._snapshot = self._first_snapshot(*self._source(survey), survey)
         except (OSError, KvorumError, AuthChangeRejected) as error:
             raise ToolError(str(error)) from error
         return self._snapshot.cluster_id
 
-    def _survivors_data(self, survivor: str) -> tuple[Backup, int]:
-        path = self._scratch / "survivor"
+    def _source(self, survey: Survey) -> tuple[Backup, int]:
+        attempt = self._options.attempt
+        if attempt.undoes:
+            return self._download(*self._copy_to_bring_back(survey)), 0
+        if attempt.survivor:
+            return self._download(attempt.survivor, ""), 0
+        return self._load()
+
+    def _copy_to_bring_back(self, survey: Survey) -> tuple[str, str]:
+        """Return the node and the directory with the newest data of the replaced cluster."""
+        cluster_id, copies = self._options.attempt.undoes, {}
+        for node in survey.states:
+            with self._call(node, "GET /copies", {"cluster": cluster_id}) as response:
+                copies[node] = msgspec.json.decode(response.read(), type=list[Copy])
+        node, copy = copy_to_bring_back(cluster_id, copies, survey.voters, self._report)
+        return node, copy.directory
+
+    def _download(self, node: str, directory: str) -> Backup:
+        path = self._scratch / "download"
         with (
-            self._call(survivor, "GET", "/backup") as response,
+            self._call(node, "GET /backup", {"directory": directory}) as response,
             path.open("wb") as file,
         ):
             for warning in json.loads(response.headers.get(WARNINGS_HEADER, "[]")):
-                self._report(f"warning: {survivor}: {warning.strip()}")
+                self._report(f"warning: {node}: {warning.strip()}")
             file.writelines(response.iter_bytes())
-        return load_backup(OsFileSystem(), path, lambda _done, _total: None), 0
+        return load_backup(OsFileSystem(), path, lambda _done, _total: None)
 
     def _first_snapshot(self, backup: Backup, highest_revision: int, survey: Survey) -> _Snapshot:
         options, machine, former = self._options, backup.machine, backup.machine.revision
@@ -178,10 +240,19 @@ class _Agents:
         seen = (state.revision for state in survey.states.values())
         highest = max(former, highest_revision, *seen)
         revision = first_revision(highest, options.bump_revision, time.time_ns() // 1000)
-        request = options.attempt.request
-        cluster_id, path = request.new_cluster_id(), self._scratch / "snapshot"
-        history = first_history(request, survey.history | backup.history)
-        records = {RECORD + record: Introduction("", "") for record in history}
+        cluster_id, path = options.attempt.request.new_cluster_id(), self._scratch / "snapshot"
+        record = Replacement(
+            cluster_id=cluster_id,
+            former_cluster_id=replaced_cluster(options.attempt.request, survey),
+            time_s=int(time.time()),
+            # Resetting the users counts as one more entry.
+            index=machine.applied_index + (self._settings.auth_setup_dir is not None),
+            attempt=options.attempt.name,
+            source=options.source[:_SOURCE_CHARACTERS_MAX],
+        )
+        earlier = survey.history | parse_history(backup.history)
+        history = first_history(options.attempt.request, earlier, record)
+        records = {RECORD + text: Introduction("", "") for text in history.records()}
         directories = {
             voter: Introduction(directory, "")
             for voter, directory in staged_directories(survey, cluster_id).items()
@@ -193,9 +264,10 @@ class _Agents:
         elif machine.users.mode is Mode.ON:
             raise ToolError(
                 "the backup requires authentication, so the chart's Jobs could not log in",
-                hint="Set auth.enabled=true, or restore.users=none to drop the users.",
+                hint="Set auth.enabled=true, or drop the users with --users none.",
             )
         last = EntryId(backup.head.last.term, Index(machine.applied_index))
+        assert last.index == record.index, "the record says where the log starts"
         voters = Membership(tuple(map(NodeId, sorted(options.voters))))
         head = Head(cluster_id, last, voters)
         write_snapshot(OsFileSystem(), path, head, machine, with_past=True)
@@ -205,44 +277,12 @@ class _Agents:
     # --- Calls ---------------------------------------------------------------------------------
 
     def _post(self, node: str, path: str, query: dict[str, str]) -> None:
-        with self._call(node, "POST", path, query):
+        with self._call(node, f"POST {path}", query):
             pass
 
-    @contextmanager
     def _call(
-        self,
-        node: str,
-        method: str,
-        path: str,
-        query: dict[str, str] | None = None,
-        content: BinaryIO | None = None,
-    ) -> Iterator[httpx.Response]:
-        """Call a node's agent. Raises Unavailable, or ToolError if repeating would not help."""
-        try:
-            tls, authenticator = peer_access(self._settings)
-        except KvorumError as error:
-            raise ToolError(str(error)) from error
-        host, port = split_address(node)[0], self._settings.restore_port
-        attempt, operation = self._options.attempt, self._options.operation
-        caller = {"request": attempt.request.text, "operation": operation, "attempt": attempt.name}
-        is_long = path in ("/backup", "/staged")
-        try:
-            with httpx.stream(
-                method,
-                httpx.URL(scheme="https" if tls else "http", host=host, port=port, path=path),
-                params={**caller, **(query or {})},
-                headers=dict(authenticator.metadata),
-                content=content,
-                timeout=httpx.Timeout(_TRANSFER_S if is_long else _CALL_S, connect=_CALL_S),
-                verify=tls.client if tls and tls.client else False,  # False: no TLS is used
-                trust_env=False,
-            ) as response:
-                if response.status_code == HTTPStatus.OK:
-                    yield response
-                    return
-                why = response.read().decode(errors="replace")
-        except httpx.TransportError as error:
-            raise Unavailable(f"it is down, or has not seen the request yet ({error})") from error
-        if response.status_code == HTTPStatus.SERVICE_UNAVAILABLE:
-            raise Unavailable(why)
-        raise ToolError(f"{node}: {why}")
+        self, node: str, route: str, query: dict[str, str], content: BinaryIO | None = None
+    ) -> AbstractContextManager[httpx.Response]:
+        attempt = self._options.attempt
+        query = {"operation": self._options.operation, "attempt": attempt.name, **query}
+        return call_agent(self._settings, node, attempt.request, route, query, content=content)

@@ -137,7 +137,7 @@ class Backup(Struct, frozen=True):
     digest: str  # hexadecimal SHA-256 of the contents
     warnings: tuple[str, ...] = ()  # what was not carried over from etcd, or is damaged
     cluster_uid: str = ""
-    history: frozenset[str] = frozenset()  # see kvorum.restore.request
+    history: frozenset[str] = frozenset()  # see kvorum.restore.history
     log_end: LogEnd | None = None  # set for a data directory
 
     @property

@@ -1,27 +1,29 @@
 """A node's rules in a restore of the whole cluster (:mod:`kvorum.restore.plan`), without I/O.
 
-A request is *open* from when the node sees it. One attempt, which is one Job, can then claim it,
-and only that *holder* can stage data. The node closes the request permanently, and discards the
-staged data, as soon as one of these happens:
+One attempt, which is one Job, claims a request, and only that *holder* can stage data. A node has
+one holder at a time. It closes the request permanently, and discards the staged data, as soon as
+the holder has not renewed it for ``LEASE_S``, or a coordinator reports a failure. So a Job that is
+killed leaves nothing open.
 
-- The holder has not renewed it for ``LEASE_S``.
+A command is *open* from its claim, and a configured request from when the node sees it. The latter
+is also closed in these cases:
+
 - No attempt has claimed it, and the node has had a leader for ``CLAIM_WITHIN_S``. Time without a
   leader does not count, because no write is acknowledged then, and a new release may start slowly.
-- The request is withdrawn, or another operation delivers it again. An *operation* is the install
-  or upgrade that introduces the request, and the chart gives each a name. Later upgrades are all
-  named ``kept``. Without cluster access, the chart cannot distinguish any of them.
-- A coordinator reports a failure.
-
-Only the last needs a message, so a Job that is deleted, or never starts, leaves nothing open.
+- It is withdrawn, or another operation delivers it again. An *operation* is the install or upgrade
+  that introduces the request, and the chart gives each a name. Later upgrades are all named
+  ``kept``. Without cluster access, the chart cannot distinguish any of them.
+- The node has seen it with ``restore.replaces``, and that value was dropped.
+- A command is claimed.
 """
 
 import logging
-import re
 from typing import Protocol
 
 from msgspec.structs import replace
 
-from kvorum.restore.request import CLOSED, OPEN, NodeState, RestoreRequest, shared
+from kvorum.restore.history import History, Opening, parse_history
+from kvorum.restore.request import NodeState, RestoreRequest
 
 _log = logging.getLogger("kvorum.node")
 
@@ -55,161 +57,177 @@ class Volume(Protocol):
 class Participant:
     """What one node knows about restore requests, and the calls that it accepts.
 
-    ``update`` and ``is_pending`` may be used from a second thread. Times are monotonic.
+    It is not thread-safe. ``history`` and ``configured`` are immutable values, so another thread
+    may read them. Times are monotonic.
     """
 
     def __init__(self, volume: Volume) -> None:
         self._volume = volume
-        self._history: set[str] = set()  # Both threads add to it, so iterate over copies.
-        self._saved: frozenset[str] = frozenset()
+        self._saved = History()
         self._operation = ""
-        self._failure = ""
-        self._renewed_s: float | None = None
-        self.request: RestoreRequest | None = None
+        self._failures: dict[RestoreRequest, str] = {}
+        self._renewed_s: dict[RestoreRequest, float] = {}
+        self.history = History()
+        self.configured: RestoreRequest | None = None
         self.node: NodeState | None = None
         """What the node has reported, or None while it creates or replaces its directory."""
 
     @property
     def is_pending(self) -> bool:
         """Whether a restore is requested that this node has not been part of."""
-        request = self.request
-        return request is not None and not any(map(request.has_id_of, self._history.copy()))
+        is_configured = self.configured is not None and not self._is_done(self.configured)
+        return is_configured or bool(self._open_requests())
 
-    @property
-    def _is_open(self) -> bool:
-        request = self.request
-        return request is not None and self.is_pending and request.closed not in self._history
+    def _is_done(self, request: RestoreRequest) -> bool:
+        return any(map(request.has_id_of, self.history.clusters))
 
-    @property
-    def _seen(self) -> str:
-        """The record of the current request and operation, or "" without a request."""
-        return f"{self.request.opened}.{self._operation}".rstrip(".") if self.request else ""
+    def _is_open(self, request: RestoreRequest) -> bool:
+        return request.digest not in self.history.closed and not self._is_done(request)
 
-    @property
-    def _holder(self) -> str:
-        prefix = f"{self._seen}+"
-        held = (
-            record.removeprefix(prefix)
-            for record in self._history.copy()
-            if record.startswith(prefix)
-        )
-        return next(held, "")
+    def _open_requests(self) -> list[RestoreRequest]:
+        commands = (_command_of(opening) for opening in self.history.openings)
+        requests = (self.configured, *commands)
+        return [request for request in requests if request is not None and self._is_open(request)]
+
+    def _opening(self, request: RestoreRequest, attempt: str = "") -> Opening:
+        # A command is its own operation, so a node that restarts finds it in its history.
+        operation = request.text if request.is_command else self._operation
+        return Opening(request.digest, operation, attempt)
+
+    def _holder(self, request: RestoreRequest) -> str:
+        seen = self._opening(request)
+        claims = (each for each in self.history.openings if each.attempt)
+        return next((each.attempt for each in claims if replace(each, attempt="") == seen), "")
+
+    def _record(self, opening: Opening) -> None:
+        self.history |= History(openings=frozenset({opening}))
+
+    def _record_closed(self, digest: str) -> None:
+        self.history |= History(closed=frozenset({digest}))
 
     # --- The node ------------------------------------------------------------------------------
 
     def recover(self, saved: frozenset[str], cluster_id: str) -> None:
         """Take the history and the cluster ID from the volume, before the node starts."""
-        self._saved = saved
-        self._history |= {*saved, cluster_id} - {""}
+        self._saved = parse_history(saved)
+        self.history |= parse_history(saved | {cluster_id})
 
-    def update(self, state: NodeState) -> set[str]:
-        """Take the node's state with its replicated history. Return the records that it lacks."""
+    def update(self, state: NodeState) -> None:
+        """Take the node's state with its replicated history."""
         if state.cluster_id and not state.is_empty:
-            self._history |= {*state.history, state.cluster_id}
+            self.history |= parse_history(state.history | {state.cluster_id})
         self.node = state
-        return shared(self._history.copy()) - state.history - {state.cluster_id}
 
     def see(self, request: RestoreRequest | None, operation: str, now_s: float) -> None:
-        """Take the current request, and close what has ended. Call ``save`` afterwards."""
-        if request != self.request:
-            self._failure, self._renewed_s = "", None
-        self.request, self._operation = request, operation
+        """Take the configured request, and close what has ended. Call ``save`` afterwards."""
+        self.configured, self._operation = request, operation
         if request is not None:
-            self._history.add(self._seen)
+            self._record(self._opening(request))
+            if request.replaces:
+                self._record_closed(request.without_replaces.digest)
         self._close_earlier()
         self._expire(now_s)
 
     def _close_earlier(self) -> None:
         current = set()
-        if self.request is not None and self._operation != _KEPT:
+        if self.configured is not None and self._operation != _KEPT:
             # Release 0.7.0 records no operation, and may have run earlier in this upgrade.
-            current = {self._seen, self.request.opened}
-        for record in self._history.copy():
-            if record.startswith(OPEN) and record.partition("+")[0] not in current:
-                self._history.add(CLOSED + re.split("[.+]", record.removeprefix(OPEN))[0])
+            current = {self._opening(self.configured), Opening(self.configured.digest)}
+        for opening in self.history.openings:
+            if _command_of(opening) is None and replace(opening, attempt="") not in current:
+                self._record_closed(opening.digest)
 
     def _expire(self, now_s: float) -> None:
-        holder, has_leader = self._holder, self.node is not None and self.node.has_leader
-        if self._renewed_s is None or not (holder or has_leader):
-            self._renewed_s = now_s
-        if not self._is_open:
-            return
-        if holder and now_s - self._renewed_s > LEASE_S:
-            self._fail("its Job has stopped, or cannot reach this node")
-        elif now_s - self._renewed_s > CLAIM_WITHIN_S:
-            self._fail(f"no Job has started it within {CLAIM_WITHIN_S / 60:g} minutes")
+        has_leader = self.node is not None and self.node.has_leader
+        for request in self._open_requests():
+            holder = self._holder(request)
+            if request not in self._renewed_s or not (holder or has_leader):
+                self._renewed_s[request] = now_s
+            silent_s = now_s - self._renewed_s[request]
+            if holder and silent_s > LEASE_S:
+                self._cancel(request, "its Job has stopped, or cannot reach this node")
+            elif silent_s > CLAIM_WITHIN_S:
+                minutes = CLAIM_WITHIN_S / 60
+                self._cancel(request, f"no Job has started it within {minutes:g} minutes")
 
-    def _fail(self, why: str) -> None:
-        assert self.request is not None, "only an open request can fail"
-        self._close(f"restore {self.request.name} was cancelled: {why}")
+    def _cancel(self, request: RestoreRequest, why: str) -> None:
+        self._close(request, f"restore {request.name} was cancelled: {why}")
 
-    def _close(self, why: str) -> None:
-        assert self.request is not None, "callers have checked the request"
-        if not self._failure:
-            self._failure = why
+    def _close(self, request: RestoreRequest, why: str) -> None:
+        if request not in self._failures:
+            self._failures[request] = why
             _log.error("the restore request is closed: %s", why)
-        self._history.add(self.request.closed)
+        self._record_closed(request.digest)
 
     def save(self) -> None:
         """Store the history, and discard staged data that must not be used. Raises OSError."""
         if self.node is None:
             return
-        if self.request is None or self.request.closed in self._history:
+        if not any(map(self._holder, self._open_requests())):
             self._volume.discard_staged()
-        if (history := frozenset(self._history)) != self._saved:
-            self._volume.write_history(history)
-            self._saved = history
+        if self.history != self._saved:
+            self._volume.write_history(self.history.records())
+            self._saved = self.history
 
     # --- Calls of coordinators, which may raise Unavailable --------------------------------------
 
-    def admit(self, request: str, operation: str, attempt: str, now_s: float) -> None:
+    def admit(self, request: RestoreRequest, operation: str, attempt: str, now_s: float) -> None:
         """Check the caller at the start of each call. A call of the holder renews the request."""
-        if self.request is None or request != self.request.text:
-            raise Unavailable("it has another restore request")
-        if operation and self._operation and operation != self._operation:
-            raise Unavailable("it has the request of another install or upgrade")
+        if not request.is_command:
+            if request != self.configured:
+                raise Unavailable("it has another restore request")
+            if operation and self._operation and operation != self._operation:
+                raise Unavailable("it has the request of another install or upgrade")
         self._expire(now_s)
-        self.renew(attempt, now_s)
+        self.renew(request, attempt, now_s)
         if self.node is None:
             raise Unavailable("it is starting")
 
-    def renew(self, attempt: str, now_s: float) -> None:
-        if attempt and attempt == self._holder:
-            self._renewed_s = now_s
+    def renew(self, request: RestoreRequest, attempt: str, now_s: float) -> None:
+        if attempt and attempt == self._holder(request):
+            self._renewed_s[request] = now_s
 
-    def state(self) -> NodeState:
+    def state(self, request: RestoreRequest) -> NodeState:
         if (node := self.node) is None:
             raise Unavailable("it is starting")
         return replace(
             node,
-            history=frozenset(self._history),
+            history=self.history.records(),
             staged=self._volume.staged_cluster(),
-            failure=self._failure,
-            holder=self._holder,
+            failure=self._failures.get(request, ""),
+            holder=self._holder(request),
         )
 
-    def claim(self, attempt: str, now_s: float) -> None:
+    def claim(self, request: RestoreRequest, attempt: str, now_s: float) -> None:
         """Make ``attempt`` the holder. A request never gets a second one."""
-        self._require_open()
-        if self._holder not in ("", attempt):
+        self._require_open(request)
+        if self._holder(request) not in ("", attempt):
             raise Unavailable("another Job is running this restore")
-        self._history.add(f"{self._seen}+{attempt}")
-        self._renewed_s = now_s
+        others = [other for other in self._open_requests() if other != request]
+        for other in others:
+            if self._holder(other):
+                raise Unavailable(f"it takes part in restore {other.name}")
+        for other in others:
+            self._cancel(other, f"restore {request.name} has started")
+        self._record(self._opening(request, attempt))
+        self._renewed_s[request] = now_s
         self.save()
 
-    def require_holder(self, attempt: str) -> None:
+    def require_holder(self, request: RestoreRequest, attempt: str) -> None:
         """Check that ``attempt`` may read this node's data, or stage new data."""
-        self._require_open()
-        if not attempt or attempt != self._holder:
+        self._require_open(request)
+        if not attempt or attempt != self._holder(request):
             raise Unavailable("this Job does not hold the request, or runs an older release")
 
-    def switch(self, cluster_id: str) -> None:
+    def switch(self, request: RestoreRequest, cluster_id: str) -> None:
         """Restart with the staged data of ``cluster_id``, or empty if that is ""."""
+        if request.is_bootstrap and not (self.node is not None and self.node.is_empty):
+            raise Unavailable("it has data")
         if cluster_id:
-            self._require_open()
+            self._require_open(request)
             if self._volume.staged_cluster() != cluster_id:
                 raise Unavailable("its staged data has changed")
-        elif not self.is_pending:
+        elif self._is_done(request):
             raise Unavailable("it is restored already")
         self.commit(cluster_id)
 
@@ -219,11 +237,21 @@ class Participant:
         self._volume.commit(is_empty=not is_staged)
         self.node = None
 
-    def close(self, why: str) -> None:
+    def close(self, request: RestoreRequest, why: str) -> None:
         """Close the request, and keep the reason for the Jobs that wait for it."""
-        self._close(why)
+        self._close(request, why)
         self.save()
 
-    def _require_open(self) -> None:
-        if not self._is_open:
+    def _require_open(self, request: RestoreRequest) -> None:
+        if not self._is_open(request):
             raise Unavailable("it has finished with this request")
+
+
+def _command_of(opening: Opening) -> RestoreRequest | None:
+    request = RestoreRequest(opening.operation)
+    return request if request.is_command else None
+
+
+def unreplicated(history: History, node: NodeState) -> frozenset[str]:
+    """Return the records of a node's history that its cluster's replicated state lacks."""
+    return history.shared.records() - node.history - {node.cluster_id}

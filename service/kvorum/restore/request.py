@@ -1,47 +1,50 @@
-"""A request to restore a running cluster, and how the cluster remembers it.
+"""A request to restore a running cluster, and what a node reports to the Job that carries it out.
 
-Values come back, by a rollback, a revert or a retry, so a request is valid only briefly, for one
-cluster, and during the operation that delivers it:
+A *command* is a request that its Job brings to the nodes. It exists only as long as that Job, so
+no change of the release can start it. It names the data that it replaces, and expires
+(:mod:`.consent`). Nodes close it unless the Job keeps renewing it (:mod:`.participant`), and a
+closed request stays closed (:mod:`.history`).
 
-1. A rollback never starts a restore, because it runs no Job that may (:class:`.plan.Role`).
-2. Nodes close a request unless its coordinator keeps renewing it (:mod:`.participant`).
-3. A request names the data that it replaces, and expires (:mod:`kvorum.schemas.replace_token`).
-
-A closed request stays closed. For that, each node has a *history*, a set of records that only
-grows:
-
-====================  ===========================================================================
-a cluster ID          a cluster that this one continues; the ID shows which request created it
-``open-H.O``          this node has seen the request with the hash H in the operation O
-``open-H.O+ATTEMPT``  that attempt holds the request on this node
-``closed-H``          the request has ended
-====================  ===========================================================================
-
-Each node keeps its history in a file, which needs no quorum, and copies it to and from the
-replicated state, which reaches new volumes and backups. A restore carries over all of them.
-``open`` records stay on their node, because nodes notice a new request at different times.
+The chart's deprecated ``restore`` values *configure* a request in a file on each node instead.
+Values come back, by a rollback, a revert or a retry, so such a request is also tied to the install
+or upgrade that delivers it, and a rollback runs no Job that may start it (:class:`.plan.Role`).
 """
 
 import hashlib
 import secrets
-from collections.abc import Iterable
 from functools import lru_cache
+from typing import Self
 
 from msgspec import Struct
+from msgspec.structs import replace
 
-from kvorum.schemas.replace_token import ReplaceToken
+from kvorum.raft.types import EntryId
+from kvorum.restore.history import History, Replacement, parse_history
+from kvorum.schemas.replace_token import UNKNOWN_UID, ReplaceToken
 
-OPEN, CLOSED = "open-", "closed-"
+EMPTY = "empty"
+"""Stands for a cluster ID where a node has no data."""
+_COMMAND = "/command"
 
 
 class RestoreRequest(Struct, frozen=True):
-    """``ID/DIGEST`` or ``ID@REPLACES/DIGEST``, where the digest covers what is to be restored.
+    """``NAME/SOURCE`` or ``NAME@REPLACES/SOURCE``.
 
-    The ID of the restored cluster starts with hashes of both parts. Every member therefore knows
-    that the request was carried out, even one that joins later with an empty disk.
+    The source is ``command``, or a hash of the values that select what is restored. The ID of the
+    restored cluster starts with hashes of the request. Every member therefore knows that it was
+    carried out, even one that joins later with an empty disk.
     """
 
     text: str
+
+    @classmethod
+    def command(cls, name: str, replaces: ReplaceToken) -> Self:
+        return cls(f"{name}@{replaces}{_COMMAND}")
+
+    @classmethod
+    def bootstrap(cls, attempt: str) -> Self:
+        """Return a command that only fills empty nodes. Each Job has its own, and so can retry."""
+        return cls(f"bootstrap-{_hash(attempt)[:8]}@{EMPTY}{_COMMAND}")
 
     @property
     def id(self) -> str:
@@ -49,12 +52,11 @@ class RestoreRequest(Struct, frozen=True):
 
     @property
     def name(self) -> str:
-        """The chart's ``restore.id``."""
         return self.id.partition("@")[0]
 
     @property
     def replaces(self) -> str:
-        """The data that may be replaced: a token, a bare cluster ID, or "" for any."""
+        """The data that may be replaced: a token, a bare cluster ID, ``EMPTY``, or "" for any."""
         return self.id.partition("@")[2]
 
     @property
@@ -62,19 +64,22 @@ class RestoreRequest(Struct, frozen=True):
         return ReplaceToken.parse(self.replaces)
 
     @property
+    def is_command(self) -> bool:
+        return self.text.endswith(_COMMAND)
+
+    @property
+    def is_bootstrap(self) -> bool:
+        return self.replaces == EMPTY
+
+    @property
     def without_replaces(self) -> "RestoreRequest":
         """The request that remains if only ``restore.replaces`` is removed from the values."""
         return RestoreRequest(self.name + self.text.removeprefix(self.id))
 
     @property
-    def opened(self) -> str:
-        """The start of this request's ``open`` records."""
-        return OPEN + _hash(self.text)[:16]
-
-    @property
-    def closed(self) -> str:
-        """The record which says that this request must not run any more."""
-        return CLOSED + _hash(self.text)[:16]
+    def digest(self) -> str:
+        """The hash by which a history refers to this request."""
+        return _hash(self.text)[:16]
 
     def new_cluster_id(self) -> str:
         return self._prefix + secrets.token_hex(3)
@@ -83,12 +88,16 @@ class RestoreRequest(Struct, frozen=True):
         return cluster_id.startswith(self._prefix)
 
     def has_id_of(self, cluster_id: str) -> bool:
-        """Return whether a request with the same ID, and any digest, created the cluster."""
+        """Return whether a request with the same ID, and any source, created the cluster."""
         return cluster_id.startswith(self._prefix[:6])
 
     @property
     def _prefix(self) -> str:
         return _hash(self.id)[:6] + _hash(self.text)[:4]
+
+
+INQUIRY = RestoreRequest(f"inquiry{_COMMAND}")
+"""The request of a caller that only reads a node's state. It names no data, so it cannot run."""
 
 
 @lru_cache
@@ -101,17 +110,16 @@ def directory_uid(cluster_id: str, address: str) -> str:
     return _hash(f"{cluster_id} {address}")[:16]
 
 
-def shared(history: Iterable[str]) -> set[str]:
-    """Return the records that hold for the whole cluster."""
-    return {record for record in history if not record.startswith(OPEN)}
-
-
-def first_history(request: RestoreRequest, earlier: Iterable[str]) -> set[str]:
+def first_history(request: RestoreRequest, earlier: History, replacement: Replacement) -> History:
     """Return the history of the cluster that ``request`` creates.
 
     The request without ``replaces`` is closed, so removing an expired value restores nothing.
     """
-    return (shared(earlier) | {request.without_replaces.closed}) - {request.closed}
+    return replace(
+        earlier.shared,
+        closed=(earlier.closed | {request.without_replaces.digest}) - {request.digest},
+        replacements=earlier.replacements | {replacement},
+    )
 
 
 class NodeState(Struct, frozen=True, kw_only=True):
@@ -119,10 +127,48 @@ class NodeState(Struct, frozen=True, kw_only=True):
 
     cluster_id: str = ""
     cluster_uid: str = ""  # "" if it is unknown
-    history: frozenset[str] = frozenset()
+    directory_uid: str = ""  # "" if it is unknown
+    history: frozenset[str] = frozenset()  # the records; see ``past``
     staged: str = ""  # the cluster ID of the staged data
     is_empty: bool = False
     has_leader: bool = False
     revision: int = 0
-    failure: str = ""  # why the current request has failed, until the node restarts
-    holder: str | None = None  # the attempt that holds the request, or ""; None up to 0.7.0
+    keys: int | None = None  # None if the node cannot read its data
+    last_index: int = 0
+    voters: tuple[str, ...] = ()  # the peer addresses in its membership
+    failure: str = ""  # why the caller's request has failed, until the node restarts
+    holder: str | None = None  # the attempt that holds that request, or ""; None up to 0.7.0
+
+    @property
+    def past(self) -> History:
+        return parse_history(self.history)
+
+    @property
+    def unfinished(self) -> Replacement | None:
+        """The restore that created this node's data, if it has had no leader since.
+
+        The first leader appends an entry at once.
+        """
+        record = self.past.replacement_of(self.cluster_id)
+        is_readable = self.keys is not None and not self.is_empty
+        return record if record and is_readable and self.last_index <= record.index else None
+
+    @property
+    def data_names(self) -> list[tuple[str, str]]:
+        """The pairs of a UID and a cluster ID that name this node's data, the best one first.
+
+        A node that does not know its cluster's UID is recognized by that of its directory.
+        """
+        if self.is_empty:
+            return [(self.directory_uid or UNKNOWN_UID, EMPTY)]
+        uids = [uid for uid in (self.cluster_uid, self.directory_uid) if uid] or [UNKNOWN_UID]
+        return [(uid, self.cluster_id or UNKNOWN_UID) for uid in uids]
+
+
+class Copy(Struct, frozen=True):
+    """A node's copy of the data of a cluster that a restore has replaced."""
+
+    directory: str  # such as before-restore-1, or "" for the node's current data
+    last: EntryId | None  # None if it cannot be read
+    warnings: tuple[str, ...] = ()
+    is_trusted: bool = True  # no quarantine has found it to be wrong, forked or outdated

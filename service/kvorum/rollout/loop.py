@@ -31,9 +31,9 @@ from kvorum.rollout.plan import (
     beginning,
     kubectl_hints,
     remarks,
-    short_name,
     voters_of,
 )
+from kvorum.util.addresses import short_name
 from kvorum.util.reporting import ToolError, Unavailable
 from kvorum.util.text import shortened
 

@@ -8,8 +8,8 @@ from functools import partial
 from msgspec import Struct
 
 from kvorum.rollout.loop import Leader, Limits, Plan, Reporter, Rollout
-from kvorum.rollout.plan import Ordinals, next_after, next_before, next_replica_step, pod_of
-from kvorum.util.addresses import split_address
+from kvorum.rollout.plan import Ordinals, next_after, next_before, next_replica_step
+from kvorum.util.addresses import pod_of, split_address
 from kvorum.util.reporting import Unavailable
 
 NO_HOOKS = (

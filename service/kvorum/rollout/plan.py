@@ -12,7 +12,7 @@ from msgspec import Struct
 
 from kvorum.client.model import Member, Members
 from kvorum.mvcc.format_level import NEWEST_LEVEL
-from kvorum.util.addresses import canonical_address, is_wildcard, split_address
+from kvorum.util.addresses import canonical_address, is_wildcard, pod_of, short_name, split_address
 from kvorum.util.text import counted_voters
 
 # --- StatefulSet ordinals --------------------------------------------------------------------
@@ -56,21 +56,6 @@ class Ordinals(Struct, frozen=True):
         if found is None or self.address(int(found[1])) != address:
             return None
         return int(found[1])
-
-
-def pod_of(address: str) -> tuple[str, str] | None:
-    """Return the pod name and namespace of an address, or None if it is not a pod's DNS name."""
-    pod, _, rest = split_address(address)[0].partition(".")
-    labels = rest.split(".")
-    if len(labels) < 3 or labels[2] != "svc":
-        return None
-    return pod, labels[1]
-
-
-def short_name(address: str) -> str:
-    """Return the pod name of an address, or the address itself outside Kubernetes."""
-    pod = pod_of(address)
-    return address if pod is None else pod[0]
 
 
 # --- The leader's view of the cluster --------------------------------------------------------

@@ -60,6 +60,7 @@ class Kind(StrEnum):
     MEMORY_FULL = "memory-full", "critical", "memory"
     MEMORY_NEARLY_FULL = "memory-nearly-full", "warning", "memory"
     REPAIRED = "repaired", "notice", "quarantined"
+    RESTORED = "restored", "notice", "restored"
     CREDENTIAL_EXPIRES = "credential-expires", "notice", "credentials"
 
     severity: Severity

@@ -1,8 +1,8 @@
-"""The value of the chart's ``restore.replaces``, which names one cluster's data for a short time.
+"""The token with which a restore request names one cluster's data for a short time.
 
-`kvorum status` prints it, and :mod:`kvorum.restore.plan` checks it. It prevents accidents, and is
-no credential. The UID distinguishes clusters whose pods have the same names, and the cluster ID
-changes with every restore.
+:mod:`kvorum.restore.consent` checks it. It prevents accidents, and is no credential. The UID
+distinguishes clusters whose pods have the same names, and the cluster ID changes with every
+restore. `kvorum status -o json` prints one for the chart's deprecated ``restore.replaces``.
 """
 
 import re
@@ -27,8 +27,10 @@ class ReplaceToken(Struct, frozen=True):
     expires_s: float  # since 1970
 
     @classmethod
-    def issue(cls, cluster_uid: str, cluster_id: str, now_s: float) -> Self:
-        return cls(cluster_uid or UNKNOWN_UID, cluster_id, (now_s + LIFETIME_S) // 60 * 60)
+    def issue(
+        cls, cluster_uid: str, cluster_id: str, now_s: float, lifetime_s: float = LIFETIME_S
+    ) -> Self:
+        return cls(cluster_uid or UNKNOWN_UID, cluster_id, (now_s + lifetime_s) // 60 * 60)
 
     @classmethod
     def parse(cls, text: str) -> Self | None:

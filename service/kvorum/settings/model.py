@@ -323,11 +323,11 @@ class Settings(BaseSettings):
     empty, once a majority confirms it. If false, an old copy waits for an operator, and a node with
     an unreadable log exits."""
     restore_request_file: OptionalPath = Field(None, examples=["/etc/kvorum/desired/restore"])
-    """File with which the Helm chart requests a restore. While it is not empty, the node accepts
-    `kvorum rollout restore` from its peers, and forms no new cluster."""
+    """File with which the Helm chart enables restores. While it contains a request, the node forms
+    no new cluster."""
     restore_port: int = Field(8002, ge=1, le=65_535)
-    """Port for `kvorum rollout restore`, the same on all nodes. It is open only while a restore is
-    requested, at the host of LISTEN_ADDRESS, and is protected like the peer port."""
+    """Port for `kvorum rollout restore`, the same on all nodes. It is open only under the Helm
+    chart, at the host of LISTEN_ADDRESS, and is protected like the peer port."""
     log_level: LogLevel = "info"
     """Minimum log level: debug, info, warning or error."""
     log_format: LogFormat = "auto"

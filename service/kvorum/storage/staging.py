@@ -14,7 +14,7 @@ records the progress, so :func:`finish_switch` can continue after a crash at any
 files are copied. Data is staged only if those copies can be expected to succeed. Other
 subdirectories are archives, or do not belong to kvorum, and are not touched.
 
-``clusters`` has the node's history (:mod:`kvorum.restore.request`), and survives a switch.
+``clusters`` has the node's history (:mod:`kvorum.restore.history`), and survives a switch.
 Functions raise OSError or DataDirectoryError.
 """
 
@@ -178,11 +178,21 @@ def finish_switch(fs: FileSystem, path: Path) -> Path | None:
     return aside
 
 
+def kept_clusters(fs: FileSystem, path: Path) -> dict[str, str]:
+    """Return the cluster IDs of the readable ``before-restore-N`` by name, oldest first."""
+    names = (f"{BEFORE_RESTORE}{number}" for number in _numbers(fs, path))
+    return {name: cluster_id for name in names if (cluster_id := cluster_of(fs, path / name))}
+
+
 def _last_number(fs: FileSystem, path: Path) -> int:
     """Return the number of the newest ``before-restore-N``, or 0."""
+    return max(_numbers(fs, path), default=0)
+
+
+def _numbers(fs: FileSystem, path: Path) -> list[int]:
     names = (name for name in fs.names(path) if name.startswith(BEFORE_RESTORE))
     ends = (name.removeprefix(BEFORE_RESTORE) for name in names)
-    return max((int(end) for end in ends if end.isdecimal()), default=0)
+    return sorted(int(end) for end in ends if end.isdecimal())
 
 
 def _move_contents(fs: FileSystem, source: Path, target: Path) -> None:

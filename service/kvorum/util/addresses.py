@@ -43,6 +43,21 @@ def split_address(address: str) -> tuple[str, int]:
     return _host(host, address), int(port)
 
 
+def pod_of(address: str) -> tuple[str, str] | None:
+    """Return the pod name and namespace of an address, or None if it is not a pod's DNS name."""
+    pod, _, rest = address.partition(":")[0].lower().partition(".")
+    labels = rest.split(".")
+    if len(labels) < 3 or labels[2] != "svc":
+        return None
+    return pod, labels[1]
+
+
+def short_name(address: str) -> str:
+    """Return the pod name of an address, or the address itself outside Kubernetes."""
+    pod = pod_of(address)
+    return address if pod is None else pod[0]
+
+
 def join_address(host: str, port: int) -> str:
     return f"[{host}]:{port}" if ":" in host else f"{host}:{port}"
 

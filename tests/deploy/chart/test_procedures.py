@@ -14,7 +14,8 @@ from kvorum.cli.arguments import parse
 from tests.deploy.chart.helm import ROOT, one, render
 
 GUIDES = ROOT / "docs" / "how-to"
-PAGE = "\n".join((GUIDES / name).read_text("utf-8") for name in ("kubernetes.md", "restore.md"))
+PAGES = ("kubernetes.md", "restore.md", "restore-on-kubernetes.md")
+PAGE = "\n".join((GUIDES / name).read_text("utf-8") for name in PAGES)
 RUNBOOKS = sorted((ROOT / "docs" / "runbooks").glob("*.md"))
 BLOCK = re.compile(r"^( *)```sh\n(.*?)^\1```", re.DOTALL | re.MULTILINE)
 
@@ -43,7 +44,9 @@ def test_the_main_guide_is_short_and_needs_no_shell_function() -> None:
 
 
 def test_documented_commands_parse() -> None:
-    commands = re.findall(r"kubectl [^\n`]*exec [^\n`]*-- kvorum ([^\n`#>|]*)", PAGE)
+    commands = re.findall(
+        r"kubectl [^\n`]*exec [^\n`]*-- kvorum ([^\n`#<>|]*)", PAGE.replace("\\\n", "")
+    )
 
     assert len(commands) >= 3
     for command in commands:
@@ -90,7 +93,7 @@ def test_commands_in_a_pod_use_files_of_the_users_machine() -> None:
     (words,) = kubectl_calls(f"{setup}\nkvorum import -")
     assert "-i" in words[: words.index("--")]
     commands = re.findall(r"kvorum ((?:ex|im)port [^`\n]*) [<>]", "".join(pages.values()))
-    assert [parse(shlex.split(each), {}).file for each in commands] == ["-", "-"]
+    assert {parse(shlex.split(each), {}).file for each in commands} == {"-"}
 
 
 def test_commands_name_the_namespace() -> None:

@@ -81,6 +81,7 @@ def test_voters_are_left_alone() -> None:
         f"ConfigMap/{VOTERS}-desired",
         f"NetworkPolicy/{VOTERS}",
         f"NetworkPolicy/{VOTERS}-jobs",
+        f"NetworkPolicy/{VOTERS}-restore",
     }
 
 

@@ -1,4 +1,4 @@
-"""The restore values, and hooks that also work as ordinary, immutable Jobs."""
+"""The deprecated restore values, and hooks that also work as ordinary, immutable Jobs."""
 
 from argparse import Namespace
 from collections.abc import Mapping
@@ -36,7 +36,8 @@ def desired(found: list[Manifest]) -> Mapping[str, str]:
 
 def test_a_restore_replaces_no_pod(default: list[Manifest], restoring: list[Manifest]) -> None:
     assert "StatefulSet/prod-kvorum" not in differences(default, restoring)
-    assert desired(default) == {"pods": desired(restoring)["pods"], "restore": ""}
+    assert desired(default)["pods"] == desired(restoring)["pods"]
+    assert desired(default)["restore"] == ""
 
 
 def test_the_request_never_changes_for_the_same_point(restoring: list[Manifest]) -> None:
@@ -105,7 +106,7 @@ def test_the_notes_warn_of_values_that_do_not_expire() -> None:
 
     for replaces, is_warned in (("0123456789abcdef", True), (token, False), ("", False)):
         text = notes({"restore": RESTORE | {"replaces": replaces}})
-        assert ("do not expire" in text) == is_warned
+        assert ("do not expire" in text, "are deprecated" in text) == (is_warned, True)
 
 
 def hook_names(found: list[Manifest]) -> set[str]:

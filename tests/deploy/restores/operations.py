@@ -52,6 +52,7 @@ class Setup(NamedTuple):
     program: Program
     tool: Tool
     form: Form
+    has_commands: bool = False  # restores use commands and the bootstrap values
 
 
 class Operation(NamedTuple):
@@ -60,6 +61,14 @@ class Operation(NamedTuple):
     was_seen: bool
     earlier_jobs: int
     has_hooks: bool = True
+
+
+class Manifest(NamedTuple):
+    """The output of `kvorum rollout restore-job`, and what the operator was told it replaces."""
+
+    job: Resource
+    identity: str
+    expires_s: float
 
 
 class _Broken(NamedTuple):
@@ -81,6 +90,8 @@ class Release:
         self.values: list[Values] = []  # all that were ever used
         self.current = Values()
         self.done: set[str] = set()
+        self.manifests: dict[str, Manifest] = {}  # of commands, by request
+        self.paused = ""  # a command that nothing but an accident or another restore may disturb
         self.introductions = 0
         self.troubles = 0
         self.limits: list[str] = []
@@ -247,7 +258,7 @@ class Release:
         world.tick(*seconds)
         for _ in world.run_jobs():
             has_committed = bool(world.commits)
-            self._judge_commits()
+            self.judge_commits()
             if self._trouble is Trouble.VOLUME_LOST and has_committed:
                 world.lose_volume(VOTERS[SURVIVOR])
             if self._trouble is Trouble.TIMEOUT_COMMITTED and has_committed:
@@ -257,13 +268,27 @@ class Release:
 
     # --- The rules -----------------------------------------------------------------------------
 
-    def _judge_commits(self) -> None:
+    def judge_commits(self) -> None:
         while self.world.commits:
             commit = self.world.commits.pop()
-            for broken in (self._wrong_data(commit), self._wrong_time(commit)):
+            is_command = RestoreRequest(commit.request).is_command
+            rules = (self._wrong_command,) if is_command else (self._wrong_data, self._wrong_time)
+            for broken in (rule(commit) for rule in rules):
                 if broken is not None:
                     (self.limits if broken.is_limit else self.world.faults).append(broken.rule)
             self.done.add(commit.request)
+
+    def _wrong_command(self, commit: Commit) -> _Broken | None:
+        if RestoreRequest(commit.request).is_bootstrap:
+            return _Broken("the bootstrap values replaced data") if commit.had_data else None
+        manifest = self.manifests[commit.request]
+        rules = {
+            "a manifest replaced other data than it named": manifest.identity in commit.identities,
+            "a manifest ran twice": commit.request not in self.done,
+            "an expired manifest replaced data": commit.job_started_s <= manifest.expires_s,
+            "a Job started to switch after it was deleted or evicted": not commit.was_stopping,
+        }
+        return next((_Broken(rule) for rule, is_kept in rules.items() if not is_kept), None)
 
     def _wrong_data(self, commit: Commit) -> _Broken | None:
         token = RestoreRequest(commit.request).token
@@ -271,11 +296,19 @@ class Release:
             return None
         if commit.request.startswith(FOREIGN):
             return _Broken("another cluster's values replaced data", is_limit=token is None)
+        if commit.request in self.dropped_replaces:
+            return _Broken("a request ran after its restore.replaces was dropped")
         if commit.request in self.done:
             return _Broken("a request replaced data twice", is_limit=self._is_forgotten(commit))
         if token is not None and token.expires_s < commit.job_started_s:
             return _Broken("an expired request replaced data")
         return None
+
+    @property
+    def dropped_replaces(self) -> set[str]:
+        """What remains of the requests that the nodes remember, without ``restore.replaces``."""
+        known = map(RestoreRequest, self.world.seen.keys() - self.world.forgotten)
+        return {request.without_replaces.text for request in known if request.replaces}
 
     def _wrong_time(self, commit: Commit) -> _Broken | None:
         operation = self._operation

@@ -12,6 +12,7 @@ from pathlib import Path
 from types import ModuleType
 
 from kvorum.restore.coordinator import Coordinator
+from kvorum.restore.history import parse_history
 from kvorum.restore.participant import Participant, Unavailable
 from kvorum.restore.plan import Role
 from kvorum.util.reporting import ToolError
@@ -44,19 +45,26 @@ def _no_directories(_survey, _cluster_id):
 
 class _Agent(Participant):
     def see(self, request, _operation, _now_s):
-        if request != self.request:
-            self.request, self._failure = request, ""
-        self._history |= requests.records_on_seeing(request, self._history)
+        if request != self.configured:
+            self.configured, self._failures = request, {}
+        released = request and requests.RestoreRequest(request.text)
+        records = requests.records_on_seeing(released, self.history.records())
+        self.history |= parse_history(frozenset(records))
 
     def _expire(self, _now_s):
         pass
 
-    def require_holder(self, _attempt):
-        self._require_open()
+    def _holder(self, request):
+        return super()._holder(request) if request.is_command else "any Job"
+
+    def require_holder(self, request, _attempt):
+        self._require_open(request)
 
 
 class _Job(Coordinator):
     def advance(self, now_s):
+        if self.attempt.request.is_command:  # The enumeration ends with today's advice.
+            return super().advance(now_s)
         request = requests.RestoreRequest(self.attempt.request.text)
         survey = self._released_survey()
         loaded, survivor = self.nodes.loaded, self.attempt.survivor

@@ -14,6 +14,7 @@ from tests.deploy.chart.live_releases import live
 
 DESIRED = "prod-kvorum-desired"
 SURVIVOR = 2
+BOOTSTRAP = "bootstrap"
 _ID, _REPLACES, _VERSION = "placeholder", "0123456789abcdef", "4711"
 _SOURCES = {"backup": {"from": "s3://backups"}, "survivor": {"fromPod": f"prod-kvorum-{SURVIVOR}"}}
 
@@ -21,7 +22,10 @@ Pairs = tuple[tuple[str, str], ...]
 
 
 class Values(NamedTuple):
-    """The ``restore`` values. ``source`` is "backup", "survivor", or "" for none."""
+    """The ``restore`` values. ``source`` is "backup", "survivor", or "" for none.
+
+    With the source ``BOOTSTRAP``, they are the ``bootstrap`` values instead.
+    """
 
     source: str = ""
     id: str = ""
@@ -88,8 +92,10 @@ def _substituted(chart: Path, values: Values, how: str, number: int) -> Renderin
 
 @cache
 def _template(chart: Path, source: str, how: str) -> list[Resource]:
-    restore = {"id": _ID, "replaces": _REPLACES, **_SOURCES[source]} if source else {}
+    restore = {"id": _ID, "replaces": _REPLACES, **_SOURCES[source]} if source in _SOURCES else {}
     values = {f"restore.{name}": value for name, value in restore.items()}
+    if source == BOOTSTRAP:
+        values = {"bootstrap.from": "s3://backups"}
     if how == "offline":
         found = manifests(template(values, chart=chart))
     else:
@@ -106,6 +112,12 @@ def _template(chart: Path, source: str, how: str) -> list[Resource]:
     ]
 
 
+@cache
+def job_template(chart: Path) -> str:
+    """Return the template from which `kvorum rollout restore-job` makes its Job."""
+    return one(manifests(template(chart=chart)), "ConfigMap", DESIRED)["data"]["restore-job"]
+
+
 def _annotations(manifest: Manifest) -> Mapping[str, str]:
     return manifest["metadata"].get("annotations", {})
 
@@ -116,7 +128,8 @@ def _reduced(manifest: Manifest) -> Resource:
     is_deleted = "hook-failed" in annotations.get("helm.sh/hook-delete-policy", "")
     resource = Resource(manifest["kind"], manifest["metadata"]["name"], events, is_deleted)
     if resource.kind == "ConfigMap":
-        return resource._replace(data=tuple(x for x in manifest["data"].items() if x[0] != "pods"))
+        data = (x for x in manifest["data"].items() if x[0] not in ("pods", "restore-job"))
+        return resource._replace(data=tuple(data))
     pod = manifest["spec"]["template"]["spec"]
     for container in (*pod.get("initContainers", ()), *pod["containers"]):
         if container["args"][:2] == ["rollout", "after"]:

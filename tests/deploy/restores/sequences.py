@@ -9,35 +9,41 @@ import pickle
 from collections import Counter
 from collections.abc import Callable, Hashable, Iterable, Iterator
 from dataclasses import dataclass, field
+from functools import partial
+from itertools import product
 from operator import methodcaller
 
-from kvorum.restore.request import CLOSED, OPEN, RestoreRequest
+from kvorum.restore.history import parse_history
+from kvorum.restore.request import RestoreRequest
 from kvorum.schemas.replace_token import LIFETIME_S
+from kvorum.util.addresses import short_name
 from tests.deploy.chart.helm import CHART
+from tests.deploy.restores import commands
+from tests.deploy.restores.commands import BACKUP, STAGES, UNDO, Interruption
 from tests.deploy.restores.operations import FOREIGN, Form, Release, Setup, Tool, Trouble
-from tests.deploy.restores.renderings import SURVIVOR, Values
-from tests.deploy.restores.world import VOTERS, Program
+from tests.deploy.restores.renderings import BOOTSTRAP, SURVIVOR, Values
+from tests.deploy.restores.world import VOTERS, Pod, Program, World
 
 _PAUSE_S = 20.0
 """The time between two steps. It is shorter than any lease."""
+
+_HARMLESS = ("deploy without", "deploy the bootstrap", "roll back", "all pods restart")
+"""The steps that must not disturb a running command."""
 
 Step = tuple[str, Callable[[Release], object]]
 
 
 def steps(release: Release, troubles_max: int) -> Iterator[Step]:
     """Yield everything that can happen next."""
-    world = release.world
     yield "deploy without restore values", methodcaller("deploy", Values())
-    yield from _restores(release, Trouble if release.troubles < troubles_max else [Trouble.NONE])
+    may_have_trouble = release.troubles < troubles_max
+    if release.setup.has_commands:
+        yield from _commands(release, may_have_trouble=may_have_trouble)
+    else:
+        yield from _restores(release, Trouble if may_have_trouble else [Trouble.NONE])
+        yield from _other_values(release)
     if not release.revisions:
         return
-    if not world.serving and world.pods[VOTERS[SURVIVOR]].cluster_id:
-        yield "recover from the survivor", methodcaller("deploy", release.new_values("survivor"))
-    if all(values.id != FOREIGN for values in release.values):
-        yield "deploy another cluster's values", methodcaller("deploy", release.foreign_values())
-    for values in release.values:
-        if values.source:
-            yield f"deploy request {values.id} again", methodcaller("deploy", values)
     if release.setup.tool is not Tool.ARGO:  # It rolls back by syncing earlier values.
         for target in dict.fromkeys(release.revisions):
             name = f"roll back to revision {release.revisions.index(target) + 1}"
@@ -50,6 +56,64 @@ def steps(release: Release, troubles_max: int) -> Iterator[Step]:
     yield "two volumes are lost", lambda release: _lose(release, 2)
     yield "all volumes are lost", lambda release: _lose(release, 3)
     yield "two hours pass", methodcaller("pass_time", LIFETIME_S)
+
+
+def _other_values(release: Release) -> Iterator[Step]:
+    world = release.world
+    if not release.revisions:
+        return
+    if not world.serving and world.pods[VOTERS[SURVIVOR]].cluster_id:
+        yield "recover from the survivor", methodcaller("deploy", release.new_values("survivor"))
+    if all(values.id != FOREIGN for values in release.values):
+        yield "deploy another cluster's values", methodcaller("deploy", release.foreign_values())
+    for values in release.values:
+        if values.source:
+            yield f"deploy request {values.id} again", methodcaller("deploy", values)
+    if (current := release.current).replaces:
+        yield (
+            "deploy without restore.replaces",
+            methodcaller("deploy", current._replace(replaces="")),
+        )
+
+
+def _commands(release: Release, *, may_have_trouble: bool) -> Iterator[Step]:
+    """Yield the commands, and the uses of values that they may meet."""
+    world = release.world
+    yield "deploy the bootstrap values", methodcaller("deploy", Values(BOOTSTRAP))
+    values = release.new_values("backup")
+    yield "deploy restore values", methodcaller("deploy", values)
+    if not release.revisions:
+        yield "bootstrap from an unreadable backup", _bootstrap_fails
+        return
+    yield "restore values time out", methodcaller("deploy", values, Trouble.TIMEOUT_SEEN)
+    sources = {BACKUP: VOTERS[0]}
+    if any(pod.kept for pod in world.pods.values()):
+        sources[UNDO] = VOTERS[0]
+    if not world.serving and world.pods[survivor := VOTERS[SURVIVOR]].cluster_id:
+        sources[f"--from-node {short_name(survivor)}"] = survivor
+    interruptions = [each for each in Interruption if may_have_trouble and each.name != "NONE"]
+    for options, voter in sources.items():
+        restore = partial(commands.restore, voter=voter, options=options)
+        yield f"restore-job {options}", restore
+        for interruption, stage in product(interruptions, STAGES):
+            name = f"restore-job {options}, which {interruption.value} after {stage} steps"
+            yield name, partial(restore, interruption=interruption, stage=stage)
+    yield "save a manifest", partial(commands.issue, voter=VOTERS[0], options=BACKUP)
+    yield "create another cluster's manifest", commands.restore_from_another_cluster
+    for number, request in enumerate(release.manifests, 1):
+        yield f"create manifest {number} again", partial(commands.create, request=request)
+    yield "all pods restart", _restart
+
+
+def _bootstrap_fails(release: Release) -> None:
+    release.deploy(Values(BOOTSTRAP), Trouble.BAD_BACKUP)
+    release.troubles -= 1  # It leaves room for an interrupted command on the empty cluster.
+
+
+def _restart(release: Release) -> None:
+    for voter, pod in release.world.pods.items():
+        if pod.participant:
+            release.world.start_pod(voter)
 
 
 def _restores(release: Release, troubles: Iterable[Trouble]) -> Iterator[Step]:
@@ -76,18 +140,34 @@ def _lose(release: Release, count: int) -> None:
 
 def _take(release: Release, step: Step) -> None:
     name, action = step
+    world, paused = release.world, [job for job in release.world.jobs.values() if job.is_paused]
+    must_succeed, release.paused = release.paused if name.startswith(_HARMLESS) else "", ""
     action(release)
+    for job in paused:
+        job.is_paused = False
     if Trouble.TIMEOUT_UNSEEN.value not in name:  # Then the next step comes before the kubelet.
         release.pass_time(_PAUSE_S)
-    release.world.is_backup_readable = True
-    release.world.messages.clear()
+    if any(job.request.text == must_succeed and not job.succeeded for job in paused):
+        world.faults.append("an operation on the release disturbed a command")
+    _check_writes(release)
+    world.is_backup_readable = True
+    world.messages.clear()
+
+
+def _check_writes(release: Release) -> None:
+    world = release.world
+    if not world.acknowledged <= world.readable:
+        world.faults.append("an acknowledged write is neither served nor in any directory")
+    commands.check_undos(world)
 
 
 def _check_the_end(release: Release) -> None:
     """Start all pods, and wait. If the cluster does not serve, follow the messages' advice."""
     world = release.world
-    if world.is_ready and all(job.succeeded is not None for job in world.jobs.values()):
+    if world.is_ready and not commands.running_jobs(world):
         return
+    for job in world.jobs.values():
+        job.is_paused = False
     for voter in VOTERS:
         if not world.pods[voter].participant:
             world.start_pod(voter)
@@ -98,27 +178,37 @@ def _check_the_end(release: Release) -> None:
     if world.serving and any(not pod.cluster_id for pod in world.pods.values()):
         world.faults.append("an empty voter never joins")
         return
-    if serving := world.serving:  # The handshake and the Job say to replace the other volumes.
-        for voter in [name for name, pod in world.pods.items() if pod.cluster_id != serving]:
-            world.lose_volume(voter)
-    else:
-        _restore_as_advised(release)
+    _follow_advice(release)
     release.pass_time(_PAUSE_S)
     if not world.is_ready:
         world.faults.append("the advice does not bring the cluster back")
+    _check_writes(release)
 
 
-def _restore_as_advised(release: Release) -> None:
+def _follow_advice(release: Release) -> None:
     world = release.world
-    if release.current.source:
-        setup, release.setup = release.setup, release.setup._replace(tool=Tool.HELM)
-        release.deploy(release.current)  # Its hook describes the situation.
-        release.setup = setup
-        if not (world.serving or any("a new restore.id" in one for one in world.messages)):
-            world.faults.append("the cluster does not serve, and no message says what to do")
-    if not world.serving:
-        release.setup = release.setup._replace(form=Form.TOKEN)  # Messages advise only that form.
-        release.deploy(release.new_values("backup"))
+    unfinished = [text for text in commands.notices(world) if "finish the restore" in text]
+    if (serving := world.serving) and unfinished:
+        commands.follow(release, unfinished[0])
+    elif serving:  # The handshake says to replace the volumes of another cluster.
+        for voter in [name for name, pod in world.pods.items() if pod.cluster_id != serving]:
+            world.lose_volume(voter, is_advised=True)
+    elif release.current.source in ("", BOOTSTRAP):  # as in the guide
+        voter = max(VOTERS, key=lambda voter: bool(world.pods[voter].cluster_id))
+        commands.restore(release, voter, BACKUP)
+    else:
+        _restore_as_the_hook_advises(release)
+
+
+def _restore_as_the_hook_advises(release: Release) -> None:
+    world = release.world
+    world.messages.clear()
+    release.setup = release.setup._replace(tool=Tool.HELM)
+    release.deploy(release.current)
+    if advice := [text for text in world.messages if "restore-job" in text and "|" in text]:
+        commands.follow(release, advice[-1])
+    elif not world.serving:
+        world.faults.append("the cluster does not serve, and no message says what to do")
 
 
 def _state(release: Release) -> Hashable:
@@ -135,6 +225,7 @@ def _state(release: Release) -> Hashable:
         ),
         (frozenset(release.done), frozenset(world.seen), frozenset(world.forgotten), world.formed),
         frozenset((name, *data.values()) for name, data in world.config_maps.items()),
+        tuple((each.job, each.expires_s < world.now_s) for each in release.manifests.values()),
         *_processes(release),
     )
 
@@ -144,25 +235,35 @@ def _processes(release: Release) -> Iterator[Hashable]:
     for pod in world.pods.values():
         cluster = world.clusters.get(pod.cluster_id)
         yield pod.cluster_id, _relevant(pod.saved), pod.staged, pod.is_restarting
-        yield cluster and (frozenset(cluster.history), frozenset(cluster.registered))
+        yield cluster and (_relevant(frozenset(cluster.history)), frozenset(cluster.registered))
+        if release.setup.has_commands:
+            yield pod.has_had_leader, *_copies(world, pod)
         if (participant := pod.participant) is not None:
-            age_s = world.now_s - (participant._renewed_s or world.now_s)
-            yield (
-                participant.request,
-                bool(participant._failure),
-                participant._is_open and age_s // 60,
-            )
+            yield participant.configured, participant.configured in participant._failures
+            for request in participant._open_requests():
+                yield (
+                    request,
+                    (world.now_s - participant._renewed_s.get(request, world.now_s)) // 60,
+                )
     for name, job in world.jobs.items():
         if job.succeeded is None:
-            yield name, job.options.attempt.role, job.loaded
+            yield name, job.options.attempt.role, job.loaded, job.is_paused
         elif any(name == each.name for each in release.revisions[-1].ordinary):
             yield name, job.succeeded
 
 
-def _relevant(history: frozenset[str]) -> frozenset[str]:
-    """Leave out who has seen or held the requests that are closed."""
-    ended = tuple(one.replace(CLOSED, OPEN) for one in history if one.startswith(CLOSED))
-    return frozenset(one for one in history if not one.startswith(ended))
+def _copies(world: World, pod: Pod) -> Iterator[tuple[str, bool]]:
+    """Yield the cluster of each directory, and whether the directory has all its writes."""
+    for cluster_id, writes in pod.directories.values():
+        if cluster_id:
+            yield cluster_id, world.clusters[cluster_id].writes <= writes
+
+
+def _relevant(records: frozenset[str]) -> Hashable:
+    """Leave out who has seen or held the requests that are closed, and who has run the others."""
+    history = parse_history(records)
+    openings = frozenset(each for each in history.openings if each.digest not in history.closed)
+    return history.clusters, history.closed, openings
 
 
 @dataclass
@@ -236,10 +337,11 @@ def main() -> None:
     parser.add_argument("--troubles", type=int, default=5, help="the most in one sequence")
     parser.add_argument("--tool", choices=Tool.__members__, action="append")
     parser.add_argument("--form", choices=Form.__members__, default=Form.TOKEN.name)
+    parser.add_argument("--commands", action="store_true", help="instead of the restore values")
     arguments = parser.parse_args()
     logging.disable()
     for tool in arguments.tool or Tool.__members__:
-        setup = Setup(CHART, Program(), Tool[tool], Form[arguments.form])
+        setup = Setup(CHART, Program(), Tool[tool], Form[arguments.form], arguments.commands)
         print(
             f"{setup.tool.value}: {explore(setup, arguments.length, arguments.troubles)}",
             flush=True,

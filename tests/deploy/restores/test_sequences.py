@@ -1,4 +1,4 @@
-"""No short sequence of Helm operations and accidents replaces data that it should not."""
+"""No short sequence of Helm operations, commands and accidents replaces the wrong data."""
 
 import logging
 from collections.abc import Iterator
@@ -8,9 +8,11 @@ import pytest
 
 from tests.deploy.chart.helm import CHART
 from tests.deploy.restores import released
-from tests.deploy.restores.operations import Form, Setup, Tool
+from tests.deploy.restores.commands import BACKUP, UNDO, check_undos, restore
+from tests.deploy.restores.operations import Form, Release, Setup, Tool
+from tests.deploy.restores.renderings import Values
 from tests.deploy.restores.sequences import explore
-from tests.deploy.restores.world import Program
+from tests.deploy.restores.world import VOTERS, Pod, Program
 
 
 @pytest.fixture(autouse=True)
@@ -38,6 +40,52 @@ def test_all_sequences(tool: Tool, form: Form, length: int, troubles_max: int) -
     result = explore(Setup(CHART, Program(), tool, form), length, troubles_max)
 
     assert not result.faults, str(result)
+
+
+def test_a_command_that_is_interrupted_at_any_stage() -> None:
+    result = explore(Setup(CHART, Program(), Tool.HELM, Form.TOKEN, True), 2, troubles_max=1)
+
+    assert not result.faults, str(result)
+
+
+@pytest.mark.long
+@pytest.mark.timeout(3600)
+@pytest.mark.parametrize("tool", Tool)
+@pytest.mark.parametrize(("length", "troubles_max"), [(4, 1), (3, 2)])
+def test_all_sequences_with_commands(tool: Tool, length: int, troubles_max: int) -> None:
+    result = explore(Setup(CHART, Program(), tool, Form.TOKEN, True), length, troubles_max)
+
+    assert not result.faults, str(result)
+
+
+def _first_voters_copy(_cluster_id, copies, voters, _report):
+    return voters[0], copies[voters[0]][-1]
+
+
+def _commit_without_a_copy(pod, *, is_empty, commit=Pod.commit):
+    commit(pod, is_empty=is_empty)
+    pod.kept = ()
+
+
+def test_an_undo_that_takes_the_first_voters_copy_is_found() -> None:
+    release = Release(Setup(CHART, Program(copy=_first_voters_copy), Tool.HELM, Form.TOKEN, True))
+    release.deploy(Values())
+    for options in (BACKUP, UNDO):
+        release.pass_time(20)
+        restore(release, VOTERS[0], options)
+    release.pass_time(20)
+
+    check_undos(release.world)
+
+    assert release.world.faults == ["an undo did not bring back every write"]
+
+
+def test_a_switch_that_keeps_no_copy_is_found(monkeypatch: pytest.MonkeyPatch) -> None:
+    monkeypatch.setattr(Pod, "commit", _commit_without_a_copy)
+
+    result = explore(Setup(CHART, Program(), Tool.HELM, Form.TOKEN, True), 2, troubles_max=0)
+
+    assert "an acknowledged write is neither served nor in any directory" in result.faults
 
 
 @pytest.mark.long

@@ -62,7 +62,7 @@ def test_a_cluster_is_restored_once_and_recovered_from_one_volume(
         assert (code, "has a leader" in output) == (1, True), output
         request = f"1@{three.token(0)}/b"
         code, output = three.restore(request, "--from", backup)
-        assert (code, "is complete" in output, "warning" in output) == (0, True, False), output
+        assert (code, "is complete" in output, "deprecated" in output) == (0, True, True), output
         pods.await_ready(range(3))
         assert client.value("colour") == "green"
         assert client.put("colour", "blue").revision > last_revision
@@ -84,7 +84,7 @@ def test_a_cluster_is_restored_once_and_recovered_from_one_volume(
     three.replace_volume(2)
     three.start(2)
     code, output = three.restore(request, "--from", backup)
-    assert (code, "loading" in output, "changed no data" in output) == (0, False, True), output
+    assert (code, "loading" in output, "does not run again" in output) == (0, False, True), output
     with three.client(2) as client:
         assert client.value("colour") == "blue"
         client.put("after", "the backup")
@@ -94,7 +94,7 @@ def test_a_cluster_is_restored_once_and_recovered_from_one_volume(
     three.replace_volume(1)
     three.start(0, 1)
     for number in range(3):
-        await_status(pods, number, "restore.fromPod=")
+        await_status(pods, number, "restore-on-kubernetes")
     (pods.data(2) / MISMATCH).write_text("unreadable")
     code, output = three.restore(f"2@{three.token(2)}/c", "--from-node", pods.peer(2))
     assert (code, output.count("WRONG DATA")) == (0, 1), output
@@ -169,10 +169,10 @@ def test_a_secured_cluster_that_lost_two_volumes_says_how_to_recover(
     names = [three.pods[number].environ["SELF_ID"] for number in range(3)]
 
     await_status(three.pods, 0, f"empty data directory: {names[0]}, {names[1]})")
-    await_status(three.pods, 1, f"restore.fromPod={names[2]}")
+    await_status(three.pods, 1, f"{names[2]} has the newest data")
     owner = CommandLine("")
     owner.environ = {"DATA_DIR": str(three.pods.data(2))}
-    eventually("it advises", lambda: "restore.fromPod" in owner.shown("status", "--once")[0])
+    eventually("it advises", lambda: "restore-on-kubernetes" in owner.shown("status", "--once")[0])
     token = json.loads(owner.shown("status", "-o", "json")[0])["restoreReplaces"]
     assert not token.startswith("unknown")
     assert three.restore(f"1@{token}/a", "--from-node", three.pods.peer(2))[0] == 0

@@ -1,4 +1,4 @@
-"""The restore Job's messages are for a reader who can only set the chart's values."""
+"""The restore Job's messages name what the author of its request can set."""
 
 from io import StringIO
 
@@ -10,18 +10,26 @@ from kvorum.cli.console import Console
 from kvorum.util.reporting import ToolError
 
 
-def test_warnings_and_errors_name_values_instead_of_options(
-    monkeypatch: pytest.MonkeyPatch,
+@pytest.mark.parametrize(
+    ("option", "terms"),
+    [
+        ("--request=1", ("restore.users=latest", "restore.chain", "restore.untilRevision")),
+        ("--bootstrap", ("bootstrap.users=latest", "bootstrap.chain", "bootstrap.untilRevision")),
+        ("--request=1/command", ("--users latest", "--chain", "--until-revision")),
+    ],
+)
+def test_warnings_and_errors_name_values_or_the_options_of_the_command(
+    monkeypatch: pytest.MonkeyPatch, option: str, terms: tuple[str, ...]
 ) -> None:
     def load(_arguments: object, console: Console, *_: object, **__: object) -> None:
         console.warn("restore with --latest-users")
         raise ToolError("choose one with --chain", hint="Omit --until-revision.")
 
     monkeypatch.setattr(restore, "load", load)
-    monkeypatch.setattr(restore, "run_job", lambda _options, _settings, load, _report: load())
-    words = "rollout restore --from /backups --request 1 --replicas 1 --members kv{}:8001"
+    monkeypatch.setattr(restore, "run_job", lambda _options, _settings, load, *_: load())
+    words = f"rollout restore --from /backups {option} --replicas 1 --members kv{{}}:8001"
     output = StringIO()
 
     assert restore.run_restore(parse(words.split(), {}), Console(output, output, output)) == 1
-    for value in ("restore.users=latest", "restore.chain", "restore.untilRevision"):
+    for value in terms:
         assert value in output.getvalue()

@@ -2,10 +2,12 @@
 
 import pytest
 
+from kvorum.restore.history import History, Opening, Replacement, parse_history
 from kvorum.restore.participant import CLAIM_WITHIN_S, LEASE_S, Participant, Unavailable
 from kvorum.restore.request import NodeState, RestoreRequest
 
 REQUEST = RestoreRequest("1/point")
+COMMAND = RestoreRequest("1a2b@uid.0a-old-20270115T0800Z/command")
 
 
 class Node:
@@ -32,34 +34,34 @@ class Node:
     def is_open(self, now_s: float, operation: str = "2-0") -> bool:
         self.participant.see(REQUEST, operation, now_s)
         self.participant.save()
-        return REQUEST.closed not in self.history
+        return REQUEST.digest not in parse_history(self.history).closed
 
 
 def claimed() -> Node:
     node = Node()
     assert node.is_open(0)
-    node.participant.claim("job", 0)
+    node.participant.claim(REQUEST, "job", 0)
     node.staged = "new"
     return node
 
 
 def test_a_request_stays_open_only_while_its_holder_renews_it() -> None:
     node = claimed()
-    node.participant.admit(REQUEST.text, "2-0", "job", LEASE_S)
-    node.participant.admit(REQUEST.text, "2-0", "another job", 2 * LEASE_S)
+    node.participant.admit(REQUEST, "2-0", "job", LEASE_S)
+    node.participant.admit(REQUEST, "2-0", "another job", 2 * LEASE_S)
 
     assert node.is_open(2 * LEASE_S)
     assert not node.is_open(2 * LEASE_S + 1)
     assert not node.staged
-    assert "its Job has stopped" in node.participant.state().failure
+    assert "its Job has stopped" in node.participant.state(REQUEST).failure
 
 
 def test_a_holder_that_was_paused_cannot_switch() -> None:
     node = claimed()
-    node.participant.admit(REQUEST.text, "2-0", "job", LEASE_S + 1)
+    node.participant.admit(REQUEST, "2-0", "job", LEASE_S + 1)
 
     with pytest.raises(Unavailable, match="has finished"):
-        node.participant.switch("new")
+        node.participant.switch(REQUEST, "new")
 
 
 def test_a_request_gets_no_second_holder_even_after_a_restart() -> None:
@@ -68,11 +70,11 @@ def test_a_request_gets_no_second_holder_even_after_a_restart() -> None:
 
     assert node.is_open(1000)
     with pytest.raises(Unavailable, match="another Job"):
-        node.participant.claim("another job", 1000)
+        node.participant.claim(REQUEST, "another job", 1000)
     for caller in ("another job", ""):
         with pytest.raises(Unavailable, match="does not hold"):
-            node.participant.require_holder(caller)
-    node.participant.require_holder("job")
+            node.participant.require_holder(REQUEST, caller)
+    node.participant.require_holder(REQUEST, "job")
 
 
 @pytest.mark.parametrize("has_leader", [True, False])
@@ -88,13 +90,82 @@ def test_a_request_belongs_to_the_operation_that_introduces_it() -> None:
     assert not claimed().is_open(1, "3-0")
     assert not Node().is_open(0, "kept")
     with pytest.raises(Unavailable, match="another install or upgrade"):
-        claimed().participant.admit(REQUEST.text, "3-0", "job", 1)
+        claimed().participant.admit(REQUEST, "3-0", "job", 1)
 
 
 @pytest.mark.parametrize(("operation", "is_open"), [("2-0", True), ("kept", False)])
 def test_a_request_that_an_earlier_release_has_seen(operation: str, is_open: bool) -> None:
     node = Node()
-    node.history = frozenset({REQUEST.opened})
+    node.history = frozenset({f"open-{REQUEST.digest}"})
     node.restart()
 
     assert node.is_open(0, operation) == is_open
+
+
+@pytest.mark.parametrize("failed", ["1@old/point", "1@uid-old-20270115T0800Z/point"])
+def test_dropping_replaces_does_not_start_a_request_again(failed: str) -> None:
+    node = Node()
+    node.participant.see(RestoreRequest(failed), "2-0", 0)
+
+    assert not node.is_open(1, "3-0")
+
+
+def commanded() -> Node:
+    node = Node()
+    node.participant.claim(COMMAND, "job", 0)
+    node.staged = "new"
+    return node
+
+
+def test_a_command_outlasts_upgrades_and_restarts_but_not_its_job() -> None:
+    node = commanded()
+    node.restart()
+
+    for now_s, operation in enumerate(("2-0", "3-0", "kept")):
+        node.is_open(now_s, operation)
+        node.participant.require_holder(COMMAND, "job")
+    assert node.staged
+    node.is_open(LEASE_S + 1)
+    assert (node.staged, "has stopped" in node.participant.state(COMMAND).failure) == ("", True)
+
+
+def test_a_node_takes_part_in_one_restore_at_a_time() -> None:
+    node = commanded()
+    assert node.is_open(1)
+
+    with pytest.raises(Unavailable, match="takes part in restore 1a2b"):
+        node.participant.claim(REQUEST, "hook", 1)
+    node.participant.close(REQUEST, "it timed out")
+    assert node.staged
+    with pytest.raises(Unavailable, match="takes part in restore 1"):
+        claimed().participant.claim(COMMAND, "job", 1)
+
+
+def test_a_command_closes_a_configured_request_that_no_job_has_claimed() -> None:
+    node = Node(has_leader=False)
+    assert node.is_open(0)
+
+    node.participant.claim(COMMAND, "job", 0)
+
+    assert not node.is_open(1)
+
+
+def test_a_node_with_data_does_not_switch_for_a_bootstrap() -> None:
+    for cluster_id in ("new", ""):
+        with pytest.raises(Unavailable, match="it has data"):
+            commanded().participant.switch(RestoreRequest.bootstrap("job"), cluster_id)
+
+
+def test_the_stored_records_keep_their_form() -> None:
+    released = {"0123456789abcdef", "closed-0a", "open-0b", "open-0c.2-47", "open-0c.2-47+job-1"}
+    replacement = Replacement("new", "", 1_800_000_000, 7, "a,b", "the backup /a b,c%\n")
+    records = frozenset({*released, "from-a-later-release", str(replacement)})
+
+    assert all(len(record.split()) == 1 for record in records)
+    assert parse_history(records).records() == records
+    assert parse_history(records) == History(
+        clusters=frozenset({"0123456789abcdef", "from-a-later-release"}),
+        closed=frozenset({"0a"}),
+        openings=frozenset({Opening("0b"), Opening("0c", "2-47"), Opening("0c", "2-47", "job-1")}),
+        replacements=frozenset({replacement}),
+    )

@@ -3,6 +3,9 @@
 import pytest
 from msgspec.structs import replace
 
+from kvorum.restore.advice import consequences, warning
+from kvorum.restore.history import History, Replacement
+from kvorum.restore.manifest import VALID_S, new_request
 from kvorum.restore.plan import (
     Abort,
     Attempt,
@@ -10,17 +13,16 @@ from kvorum.restore.plan import (
     Finished,
     Load,
     Progress,
+    Repeated,
     Role,
     Stage,
     Step,
-    Survey,
     Switch,
     Wait,
-    consequences,
     next_step,
-    warning,
 )
 from kvorum.restore.request import NodeState, RestoreRequest, first_history
+from kvorum.restore.survey import Survey
 from kvorum.schemas.replace_token import ReplaceToken
 
 NOW_S = 1_800_000_000
@@ -63,6 +65,19 @@ def step(
 
 def naming(uid: str, cluster_id: str, issued_s: float = NOW_S) -> str:
     return f"1@{ReplaceToken.issue(uid, cluster_id, issued_s)}/point"
+
+
+def command(node: NodeState, issued_s: float = NOW_S) -> str:
+    return new_request("1a2b", node, issued_s).text
+
+
+def restored_by(request: str, job: str, **changes: object) -> NodeState:
+    """Return the state of a node that the request has switched from the cluster "old"."""
+    cluster_id = RestoreRequest(request).new_cluster_id()
+    record = Replacement(cluster_id, "old", NOW_S, 7, job, "a backup")
+    history = frozenset({"old", cluster_id, str(record)})
+    state = replace(OLD, cluster_id=cluster_id, history=history, keys=1, last_index=8)
+    return replace(state, **changes)
 
 
 def test_no_voter_switches_before_all_have_the_same_data() -> None:
@@ -112,7 +127,7 @@ def test_an_earlier_request_does_not_finish_a_later_one() -> None:
 
     assert isinstance(step(*nodes), Wait)
     assert isinstance(step(*nodes, is_settled=True), Abort)
-    assert "is on a minority: c." in consequences(attempt(), survey(*nodes), ())
+    assert "is on a minority: c." in consequences(REQUEST, survey(*nodes), (), is_untouched=False)
 
 
 def test_a_second_restore_needs_a_new_id() -> None:
@@ -150,7 +165,8 @@ def test_a_token_names_one_generation_of_one_cluster_for_two_hours(
 def test_the_values_of_a_completed_restore_may_expire_and_lose_their_token() -> None:
     request = RestoreRequest(naming("uid", "old", 0))
     cluster_id = request.new_cluster_id()
-    history = frozenset({cluster_id, *first_history(request, ["old"])})
+    record = Replacement(cluster_id, "old", 0, 1, "job", "a backup")
+    history = first_history(request, History(), record).records() | {cluster_id}
     done = replace(UNCLAIMED, cluster_id=cluster_id, history=history)
 
     assert isinstance(step(done, done, done, request=request.text), Finished)
@@ -158,21 +174,18 @@ def test_the_values_of_a_completed_restore_may_expire_and_lose_their_token() -> 
     assert isinstance(step(done, done, done, request="1/point"), Abort)
 
 
-def test_a_failure_prints_a_token_only_if_no_node_knows_the_uid() -> None:
+def test_a_token_does_not_match_data_whose_uid_is_unknown() -> None:
     damaged = replace(LEADERLESS, cluster_uid="")
-    nodes = damaged, damaged, EMPTY
 
-    assert "cannot be checked" in step(*nodes, request=naming("uid", "old")).why
-    token = consequences(attempt(), survey(*nodes), ()).partition("restore.replaces=")[2]
-    assert step(*nodes, request=f"2@{token.rstrip('.')}/point") == Load()
-    assert "restore.replaces=" not in consequences(attempt(), survey(OLD, OLD, OLD), ())
+    assert "cannot be checked" in step(damaged, damaged, EMPTY, request=naming("uid", "old")).why
 
 
-def test_released_values_get_a_warning_if_they_replace_data() -> None:
+def test_released_values_get_a_warning() -> None:
     for text in ("1/point", "1@old/point"):
         assert "do not expire" in warning(RestoreRequest(text), survey(OLD, OLD, OLD))
-        assert not warning(RestoreRequest(text), survey(EMPTY, EMPTY, EMPTY))
-    assert not warning(RestoreRequest(naming("uid", "old")), survey(OLD, OLD, OLD))
+        assert "do not expire" not in warning(RestoreRequest(text), survey(EMPTY, EMPTY, EMPTY))
+    assert "deprecated" in warning(RestoreRequest(naming("uid", "old")), survey(OLD, OLD, OLD))
+    assert not warning(RestoreRequest(command(OLD)), survey(OLD, OLD, OLD))
 
 
 def test_only_the_hook_starts_a_restore_of_a_cluster_with_a_leader() -> None:
@@ -203,9 +216,9 @@ def test_nodes_of_an_earlier_release_need_no_claim() -> None:
 
 
 def test_a_restore_is_complete_only_when_its_empty_voters_have_joined() -> None:
-    assert isinstance(step(RESTORED, RESTORED, EMPTY, is_witness=True), Wait)
-    assert "is complete" in step(RESTORED, RESTORED, RESTORED, is_witness=True).message
-    assert "changed no data" in step(RESTORED, RESTORED, RESTORED).message
+    assert isinstance(step(RESTORED, RESTORED, EMPTY, saw_unfinished=True), Wait)
+    assert "is complete" in step(RESTORED, RESTORED, RESTORED, saw_unfinished=True).message
+    assert "was done earlier" in step(RESTORED, RESTORED, RESTORED).message
 
 
 @pytest.mark.parametrize(
@@ -222,3 +235,84 @@ def test_a_recovery_needs_a_survivor_of_a_cluster_without_a_leader(
     nodes: tuple[NodeState | None, ...], expected: type
 ) -> None:
     assert isinstance(step(*nodes, survivor="d"), expected)
+
+
+def test_the_next_pod_of_a_job_reports_what_the_job_has_done() -> None:
+    for request in (REQUEST.text, command(OLD)):
+        done = restored_by(request, "job")
+        finished = step(done, done, done, request=request)
+
+        assert ("is complete" in finished.message, finished.replaced) == (True, "old")
+
+
+def test_a_saved_manifest_fails_if_it_has_run() -> None:
+    done = restored_by(command(OLD), "an earlier job")
+
+    assert isinstance(step(done, done, done, request=command(OLD)), Repeated)
+
+
+VOLUME = replace(EMPTY, directory_uid="volume")
+UNREADABLE = NodeState(holder="job")
+
+
+@pytest.mark.parametrize(
+    ("issuer", "nodes", "objection"),
+    [
+        (OLD, (OLD, OLD, OLD), ""),
+        (
+            replace(OLD, cluster_uid="staging"),
+            (UNCLAIMED, UNCLAIMED, None),
+            "(UID staging), but a has",
+        ),
+        (OLD, (EMPTY, EMPTY, VOLUME), "but a has the empty volume"),
+        (VOLUME, (EMPTY, EMPTY, VOLUME), ""),
+        (VOLUME, (EMPTY, EMPTY, EMPTY), "was made for the empty volume volume"),
+        (VOLUME, (VOLUME, LEADERLESS, EMPTY), "but b has the data of cluster old"),
+        (VOLUME, (VOLUME, UNREADABLE, EMPTY), "but b has unreadable data"),
+        (VOLUME, (replace(OLD, directory_uid="volume"), OLD, OLD), "but a has the data"),
+        (UNREADABLE, (UNREADABLE, EMPTY, EMPTY), ""),
+        (UNREADABLE, (UNREADABLE, OLD, OLD), "was made for unreadable data"),
+        (OLD, (OLD, OLD, replace(OLD, voters=(*"abcde",))), "also has d, e"),
+    ],
+)
+def test_a_command_replaces_only_the_data_that_its_pod_has_named(
+    issuer: NodeState, nodes: tuple[NodeState | None, ...], objection: str
+) -> None:
+    taken = step(*nodes, request=command(issuer))
+
+    assert objection in taken.why if objection else taken == Load()
+
+
+def test_a_manifest_expires() -> None:
+    assert step(OLD, OLD, OLD, request=command(OLD, NOW_S - VALID_S)) == Load()
+    assert "expired" in step(OLD, OLD, OLD, request=command(OLD, NOW_S - VALID_S - 60)).why
+
+
+def test_only_an_unfinished_restore_names_the_cluster_that_it_has_left() -> None:
+    switched = restored_by(REQUEST.text, "killed", has_leader=False, last_index=7)
+    cut_off = replace(switched, last_index=8)
+
+    assert step(switched, OLD, OLD, request=command(switched), survivor="a") == Load()
+    assert step(None, STAGED, STAGED, request=command(switched), survivor="a") == Wait("a: down")
+    assert isinstance(step(cut_off, OLD, OLD, request=command(cut_off)), Abort)
+
+
+def test_a_job_that_must_stop_cancels_only_before_the_first_switch() -> None:
+    stopping = {"is_stopping": True, "loaded": NEW}
+
+    assert "was cancelled" in step(STAGED, STAGED, STAGED, **stopping).why
+    assert isinstance(step(None, STAGED, STAGED, **stopping), Wait), "it may be restarting"
+    assert isinstance(step(None, OLD, OLD, is_untouched=True, **stopping), Abort)
+    assert step(ALONE, STAGED, STAGED, **stopping) == Switch("b", NEW)
+
+
+def test_a_bootstrap_needs_every_node_to_be_empty() -> None:
+    request, unclaimed = RestoreRequest.bootstrap("job").text, replace(EMPTY, holder="")
+
+    assert step(EMPTY, EMPTY, EMPTY, EMPTY, request=request) == Load()
+    assert step(EMPTY, EMPTY, EMPTY, None, request=request) == Wait("d: down")
+    for other in (UNCLAIMED, replace(UNREADABLE, holder="")):
+        assert isinstance(step(unclaimed, unclaimed, unclaimed, other, request=request), Finished)
+        assert isinstance(step(EMPTY, EMPTY, EMPTY, other, request=request), Abort)
+    filled = restored_by(request, "job")
+    assert isinstance(step(filled, filled, filled, LEADERLESS, request=request), Finished)

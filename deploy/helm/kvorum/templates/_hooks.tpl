@@ -25,7 +25,8 @@ values, that Job exists already, so a rendering with cluster access takes the ne
 {{- $name = printf "%s-%s" (trunc (sub 62 (len $suffix) | int) $base | trimSuffix "-") $suffix -}}
 {{- end -}}
 {{- end -}}
-{{- $followsRestore := and (include "kvorum.restoreRequest" $root) (hasPrefix "post-" .hook) -}}
+{{- $waiter := dict -}}
+{{- if hasPrefix "post-" .hook }}{{ $waiter = include "kvorum.restoreWaiter" $root | fromYaml }}{{ end -}}
 {{- $labels := dict "kvorum/hook" .name }}
 apiVersion: batch/v1
 kind: Job
@@ -42,8 +43,7 @@ metadata:
 spec:
   backoffLimit: {{ .backoffLimit }}
   ttlSecondsAfterFinished: {{ $root.Values.ttlSecondsAfterFinished | default 86400 | int }}
-  {{- $restoreSeconds := $followsRestore | empty | ternary 0 (include "kvorum.restoreValues" $root | fromYaml).timeoutSeconds }}
-  activeDeadlineSeconds: {{ add .timeoutSeconds 20 $restoreSeconds }}
+  activeDeadlineSeconds: {{ add .timeoutSeconds 20 ($waiter.timeoutSeconds | default 0) }}
   {{- if .isRestore }}
   {{- include "kvorum.restoreFailurePolicy" $root | nindent 2 }}
   {{- end }}
@@ -62,12 +62,11 @@ spec:
       {{- else }}
       {{- $pod := merge (dict "root" $root "precedesRelease" (hasPrefix "pre-" .hook)) .pod }}
       {{- $spec := include "kvorum.commandPod" $pod }}
-      {{- if $followsRestore }}
+      {{- if $waiter }}
       {{- /* Without hook ordering, the Job would otherwise change the cluster that is being replaced. */}}
       {{- $own := fromYaml $spec }}
-      {{- $waiter := include "kvorum.restorePod" (list $root (list "--wait" "--standby") $root.Values.rollout.resources) | fromYaml }}
-      {{- $_ := set $own "initContainers" $waiter.containers }}
-      {{- $spec = set $own "volumes" (concat $own.volumes $waiter.volumes) | toYaml }}
+      {{- $_ := set $own "initContainers" $waiter.spec.containers }}
+      {{- $spec = set $own "volumes" (concat $own.volumes $waiter.spec.volumes) | toYaml }}
       {{- end }}
       {{- $spec | nindent 6 }}
       {{- end }}

@@ -1,19 +1,24 @@
 {{/* Restores. service/kvorum/restore/plan.py explains how the Job and the nodes work together. */}}
 
-{{/* The restore values with their defaults, which `helm upgrade --reuse-values` leaves out. */}}
-{{- define "kvorum.restoreValues" -}}
-{{- $values := merge (deepCopy (.Values.restore | default dict)) (dict "id" "1" "users" "backup" "timeoutSeconds" 3600) -}}
-{{- $_ := set $values "id" (include "kvorum.scalar" $values.id) -}}
-{{- $_ := set $values "s3" (merge ($values.s3 | default dict) .Values.backup.s3) -}}
-{{- if and .Values.backup.persistence.enabled (not $values.existingClaim) -}}
-{{- $_ := set $values "existingClaim" (.Values.backup.persistence.existingClaim | default (printf "%s-backup" (include "kvorum.fullname" .))) -}}
+{{/*
+The bootstrap or restore values with their defaults, which `helm upgrade --reuse-values` leaves out.
+Takes (list $ values).
+*/}}
+{{- define "kvorum.sourceValues" -}}
+{{- $root := index . 0 -}}
+{{- $values := merge (deepCopy (index . 1 | default dict)) (dict "users" "backup" "timeoutSeconds" 3600) -}}
+{{- $_ := set $values "s3" (merge ($values.s3 | default dict) $root.Values.backup.s3) -}}
+{{- with $root.Values.backup.persistence -}}
+{{- if and .enabled (not $values.existingClaim) -}}
+{{- $_ := set $values "existingClaim" (.existingClaim | default (printf "%s-backup" (include "kvorum.fullname" $root))) -}}
+{{- end -}}
 {{- end -}}
 {{- toYaml $values -}}
 {{- end -}}
 
-{{/* The arguments that select what is restored, as a YAML list. */}}
+{{/* The arguments that select what is restored, as a YAML list. Takes the result of kvorum.sourceValues. */}}
 {{- define "kvorum.restoreSource" -}}
-{{- $restore := include "kvorum.restoreValues" . | fromYaml -}}
+{{- $restore := . -}}
 {{- $args := list -}}
 {{- $options := dict
   "--from" $restore.from
@@ -31,49 +36,12 @@
 {{- end -}}
 
 {{/*
-The request that the nodes read, or empty. Restored clusters are recognized by it, so the same values
-must give the same text in every version of the chart.
-*/}}
-{{- define "kvorum.restoreRequest" -}}
-{{- $restore := include "kvorum.restoreValues" . | fromYaml -}}
-{{- if or $restore.from $restore.fromPod -}}
-{{- $hash := include "kvorum.restoreSource" . | fromYamlArray | join " " | sha256sum | trunc 16 -}}
-{{ $restore.id }}{{ with $restore.replaces }}@{{ . }}{{ end }}/{{ $hash }}
-{{- end -}}
-{{- end -}}
-
-{{/*
-The name of this install or upgrade, for the request. It is "kept" if the release has that request
-already, because only the operation that introduces a request may start it. Revision numbers repeat
-after an uninstall, but the version of the hook's ConfigMap does not. Without cluster access, the
-name is always the same.
-*/}}
-{{- define "kvorum.restoreOperation" -}}
-{{- $applied := lookup "v1" "ConfigMap" .Release.Namespace (include "kvorum.desiredName" .) -}}
-{{- $last := lookup "v1" "ConfigMap" .Release.Namespace (printf "%s-restore-upgraded" (include "kvorum.fullname" .)) -}}
-{{- if eq (dig "data" "restore" "" $applied) (include "kvorum.restoreRequest" .) -}}
-kept
-{{- else -}}
-{{ .Release.Revision }}-{{ dig "metadata" "resourceVersion" "0" $last }}
-{{- end -}}
-{{- end -}}
-
-{{/* A variable from an optional ConfigMap of this release. Takes (list $ variable suffix key). */}}
-{{- define "kvorum.releaseVariable" -}}
-name: {{ index . 1 }}
-valueFrom:
-  configMapKeyRef:
-    name: {{ include "kvorum.fullname" (index . 0) }}-{{ index . 2 }}
-    key: {{ index . 3 }}
-    optional: true
-{{- end -}}
-
-{{/*
 The spec of a pod that runs `kvorum rollout restore` with the settings and credentials of a node, and
-a scratch directory in place of its volume. Takes (list $ args resources).
+a scratch directory in place of its volume. Takes a dict: root, args, timeoutSeconds, resources, and
+optionally env.
 */}}
 {{- define "kvorum.restorePod" -}}
-{{- $root := index . 0 -}}
+{{- $root := .root -}}
 {{- $volumes := dict "data" (dict "emptyDir" dict) -}}
 {{- range include "kvorum.nodeVolumes" $root | fromYamlArray -}}
 {{- if not (or .persistentVolumeClaim .ephemeral (eq .name "data")) }}{{ $_ := set $volumes .name . }}{{ end -}}
@@ -87,19 +55,17 @@ a scratch directory in place of its volume. Takes (list $ args resources).
 {{- $mounts = append $mounts (merge (dict) $renamed .) -}}
 {{- end -}}
 {{- end -}}
-{{- $timeout := printf "%ds" (int (include "kvorum.restoreValues" $root | fromYaml).timeoutSeconds) -}}
-{{- $args := list "rollout" "restore" "--request" (include "kvorum.restoreRequest" $root) "--timeout" $timeout -}}
+{{- $args := list "rollout" "restore" "--timeout" (printf "%ds" (int .timeoutSeconds)) -}}
 {{- $args = concat $args (list "--replicas" ($root.Values.replicaCount | int | toString) "--members" (include "kvorum.memberPattern" $root)) -}}
 {{- if $root.Values.readReplicas }}{{ $args = concat $args (include "kvorum.readArguments" $root | fromYamlArray) }}{{ end -}}
-{{- $operation := include "kvorum.releaseVariable" (list $root "KVORUM_RESTORE_OPERATION" "desired" "restore-operation") | fromYaml -}}
 {{- $env := include "kvorum.uniqueVariables" (include "kvorum.nodeVariables" $root | fromYamlArray) | fromYamlArray -}}
 {{- $container := merge (include "kvorum.containerBasics" $root | fromYaml) (dict
   "name" "restore"
-  "args" (concat $args (index . 1))
-  "env" (append $env $operation)
+  "args" (concat $args .args)
+  "env" (concat $env (.env | default list))
   "envFrom" (include "kvorum.nodeEnvFrom" $root | fromYamlArray)
   "volumeMounts" $mounts
-  "resources" (index . 2 | default dict)) -}}
+  "resources" (.resources | default dict)) -}}
 {{- $spec := print (include "kvorum.podBasics" $root) (include "kvorum.placement" $root) | fromYaml -}}
 {{- merge $spec (dict
   "restartPolicy" "Never"
@@ -108,12 +74,15 @@ a scratch directory in place of its volume. Takes (list $ args resources).
   "volumes" (uniq $used)) | toYaml -}}
 {{- end -}}
 
-{{/* The pod template of a Job that can read the backup. Takes (list $ args). */}}
+{{/*
+The pod template of a Job that can read a backup. Takes a dict: root, source (the result of
+kvorum.sourceValues), args, and optionally env and isForCommand, if the backup is chosen later.
+*/}}
 {{- define "kvorum.restoreTemplate" -}}
-{{- $root := index . 0 -}}
-{{- $restore := include "kvorum.restoreValues" $root | fromYaml -}}
+{{- $root := .root -}}
+{{- $restore := .source -}}
 {{- $backup := $root.Values.backup -}}
-{{- $args := concat (include "kvorum.restoreSource" $root | fromYamlArray) (index . 1) -}}
+{{- $args := .args -}}
 {{- $volumes := $backup.extraVolumes | default list -}}
 {{- $mounts := $backup.extraVolumeMounts | default list -}}
 {{- $env := list -}}
@@ -124,12 +93,17 @@ a scratch directory in place of its volume. Takes (list $ args resources).
 {{- $volumes = append $volumes (dict "name" "identity" "secret" (dict "secretName" . "optional" true "defaultMode" 0440)) -}}
 {{- $mounts = append $mounts (dict "name" "identity" "mountPath" "/etc/kvorum/identity" "readOnly" true) -}}
 {{- end -}}
-{{- if hasPrefix "s3://" ($restore.from | default "") -}}
+{{- $isS3 := hasPrefix "s3://" ($restore.from | default "") -}}
+{{- $mountsClaim := and $restore.from (not $isS3) $restore.existingClaim -}}
+{{- if or $isS3 .isForCommand -}}
 {{- $env = include "kvorum.s3Env" (dict "s3" $restore.s3) | fromYamlArray -}}
 {{- range $env }}{{ with .valueFrom }}{{ $_ := set .secretKeyRef "optional" true }}{{ end }}{{ end -}}
-{{- else if and $restore.from $restore.existingClaim -}}
+{{- end -}}
+{{- if $mountsClaim -}}
 {{- $volumes = append $volumes (dict "name" "backups" "persistentVolumeClaim" (dict "claimName" $restore.existingClaim)) -}}
 {{- $mounts = append $mounts (dict "name" "backups" "mountPath" "/backups" "readOnly" true) -}}
+{{- end -}}
+{{- if or $mountsClaim .isForCommand -}}
 {{- /* A ReadWriteOnce volume can be mounted only on the machine where the continuous backup or the other Job has it. */ -}}
 {{- $users := dict "key" "app.kubernetes.io/component" "operator" "In" "values" (list "backup" "restore") -}}
 {{- $selector := dict "matchLabels" (include "kvorum.releaseLabels" $root | fromYaml) "matchExpressions" (list $users) -}}
@@ -137,13 +111,16 @@ a scratch directory in place of its volume. Takes (list $ args resources).
 {{- $preferred := list (dict "weight" 100 "podAffinityTerm" $term) -}}
 {{- $_ := set $fields "affinity" (dict "podAffinity" (dict "preferredDuringSchedulingIgnoredDuringExecution" $preferred)) -}}
 {{- end -}}
-{{- $spec := include "kvorum.restorePod" (list $root $args ($restore.resources | default $backup.resources)) | fromYaml -}}
+{{- $spec := include "kvorum.restorePod" (dict
+  "root" $root
+  "args" $args
+  "env" .env
+  "timeoutSeconds" $restore.timeoutSeconds
+  "resources" ($restore.resources | default $backup.resources)) | fromYaml -}}
 {{- range $field, $value := $fields }}{{ if $value }}{{ $_ := set $spec $field $value }}{{ end }}{{ end -}}
 {{- $container := first $spec.containers -}}
 {{- $uid := dict "fieldRef" (dict "fieldPath" "metadata.labels['batch.kubernetes.io/controller-uid']") -}}
 {{- $env = append $env (dict "name" "KVORUM_RESTORE_JOB" "valueFrom" $uid) -}}
-{{- $env = append $env (include "kvorum.releaseVariable" (list $root "KVORUM_RESTORE_UPGRADED" "restore-upgraded" "operation") | fromYaml) -}}
-{{- $env = append $env (include "kvorum.releaseVariable" (list $root "KVORUM_RESTORE_ROLLED_BACK" "restore-rolled-back" "operation") | fromYaml) -}}
 {{- $env = concat $container.env $env ($backup.extraEnv | default list) -}}
 {{- $_ := set $container "env" (include "kvorum.uniqueVariables" $env | fromYamlArray) -}}
 {{- /* The nodes and the backups may have an extra volume at the same path. */ -}}
@@ -163,10 +140,46 @@ a scratch directory in place of its volume. Takes (list $ args resources).
 {{- toYaml (dict "metadata" $metadata "spec" $spec) -}}
 {{- end -}}
 
-{{/* The name of the ordinary restore Job, which is immutable and runs once for each operation. */}}
-{{- define "kvorum.restoreName" -}}
-{{- $template := include "kvorum.restoreTemplate" (list . (list "--standby")) -}}
-{{ include "kvorum.fullname" . }}-restore-{{ print $template (include "kvorum.restoreOperation" .) | sha256sum | trunc 8 }}
+{{/*
+The Job that `kvorum rollout restore-job` completes (service/kvorum/restore/manifest.py), as JSON. It
+lacks the labels and annotations by which Helm, Argo CD and Flux would take it for theirs, and prune it.
+*/}}
+{{- define "kvorum.restoreJob" -}}
+{{- $source := include "kvorum.sourceValues" (list . dict) | fromYaml -}}
+{{- $template := include "kvorum.restoreTemplate" (dict "root" . "source" $source "args" list "isForCommand" true) | fromYaml -}}
+{{- /* A Job that is deleted after the first switch uses this time to finish. */ -}}
+{{- $_ := set $template.spec "terminationGracePeriodSeconds" 300 -}}
+{{- $metadata := dict
+  "name" (printf "%s-restore" (include "kvorum.fullname" .))
+  "namespace" .Release.Namespace
+  "labels" (dict "app.kubernetes.io/name" (include "kvorum.name" .) "app.kubernetes.io/component" "restore")
+  "annotations" (dict "kvorum/backup-claim" ($source.existingClaim | default "")) -}}
+{{- $spec := merge (include "kvorum.restoreFailurePolicy" . | fromYaml) (dict
+  "backoffLimit" 6
+  "ttlSecondsAfterFinished" 604800
+  "template" $template) -}}
+{{- toJson (dict "apiVersion" "batch/v1" "kind" "Job" "metadata" $metadata "spec" $spec) -}}
+{{- end -}}
+
+{{/* "true" if a Job fills an empty release from a backup. */}}
+{{- define "kvorum.hasBootstrap" -}}
+{{- if (.Values.bootstrap | default dict).from }}true{{ end -}}
+{{- end -}}
+
+{{/*
+The spec of a pod that waits until the bootstrap or restore values have been carried out, and its
+timeoutSeconds, as a YAML dict. It is empty without such values.
+*/}}
+{{- define "kvorum.restoreWaiter" -}}
+{{- if include "kvorum.restoreRequest" . -}}
+{{- $seconds := (include "kvorum.restoreValues" . | fromYaml).timeoutSeconds -}}
+{{- $spec := include "kvorum.requestWaiter" (list . (list "--standby")) | fromYaml -}}
+{{- toYaml (dict "spec" $spec "timeoutSeconds" $seconds) -}}
+{{- else if include "kvorum.hasBootstrap" . -}}
+{{- $seconds := (include "kvorum.sourceValues" (list . .Values.bootstrap) | fromYaml).timeoutSeconds -}}
+{{- $pod := dict "root" . "args" (list "--bootstrap" "--wait") "timeoutSeconds" $seconds "resources" .Values.rollout.resources -}}
+{{- toYaml (dict "spec" (include "kvorum.restorePod" $pod | fromYaml) "timeoutSeconds" $seconds) -}}
+{{- end -}}
 {{- end -}}
 
 {{/* Job fields: continue after a pod is killed, but never repeat a restore that has failed. */}}
@@ -180,38 +193,35 @@ podFailurePolicy:
       onPodConditions: []
 {{- end -}}
 
-{{/* "true" if restore.replaces has the form that `kvorum status` prints. */}}
-{{- define "kvorum.hasReplaceToken" -}}
-{{- if regexMatch "-[0-9]{8}T[0-9]{4}Z$" ((.Values.restore | default dict).replaces | default "") }}true{{ end -}}
+{{/* The problems of the bootstrap values, as a YAML list. */}}
+{{- define "kvorum.bootstrapProblems" -}}
+{{- $source := include "kvorum.sourceValues" (list . .Values.bootstrap) | fromYaml -}}
+{{- $problems := include "kvorum.sourceProblems" (list "bootstrap" $source) | fromYamlArray -}}
+{{- if and $source.from (include "kvorum.restoreRequest" .) -}}
+{{- $problems = append $problems "bootstrap.from conflicts with the deprecated restore values. Remove those" -}}
+{{- end -}}
+{{- toYaml $problems -}}
 {{- end -}}
 
-{{/* The problems of the restore values, as a YAML list. */}}
-{{- define "kvorum.restoreProblems" -}}
-{{- $restore := include "kvorum.restoreValues" . | fromYaml -}}
+{{/* The problems of the values that select a backup, as a YAML list. Takes (list name values). */}}
+{{- define "kvorum.sourceProblems" -}}
+{{- $name := index . 0 -}}
+{{- $source := index . 1 -}}
 {{- $problems := list -}}
-{{- $hasRevision := not (kindIs "invalid" $restore.untilRevision) -}}
-{{- if and $restore.from $restore.fromPod -}}
-{{- $problems = append $problems "restore has two sources, restore.from and restore.fromPod. Choose one" -}}
-{{- else if and (not $restore.from) (or $restore.until $hasRevision $restore.chain (eq $restore.users "latest")) -}}
-{{- $problems = append $problems (cat
-  "restore.until, untilRevision, chain and users=latest select a point of a continuous backup."
-  "Set restore.from, or remove them") -}}
-{{- else if and $restore.until $hasRevision -}}
-{{- $problems = append $problems "restore.until conflicts with restore.untilRevision. Choose one" -}}
+{{- $hasRevision := not (kindIs "invalid" $source.untilRevision) -}}
+{{- if and (not $source.from) (or $source.until $hasRevision $source.chain (eq $source.users "latest")) -}}
+{{- $problems = append $problems (printf (cat
+  "%[1]s.until, untilRevision, chain and users=latest select a point of a continuous backup."
+  "Set %[1]s.from, or remove them") $name) -}}
+{{- else if and $source.until $hasRevision -}}
+{{- $problems = append $problems (printf "%[1]s.until conflicts with %[1]s.untilRevision. Choose one" $name) -}}
 {{- end -}}
-{{- if and $restore.until (toDate "2006-01-02T15:04:05Z07:00" $restore.until).IsZero -}}
-{{- $problems = append $problems (printf "restore.until is %q, but it must be a time with a zone, such as 2026-11-23T14:30:00Z" $restore.until) -}}
+{{- if and $source.until (toDate "2006-01-02T15:04:05Z07:00" $source.until).IsZero -}}
+{{- $problems = append $problems (printf "%s.until is %q, but it must be a time with a zone, such as 2026-11-23T14:30:00Z" $name $source.until) -}}
 {{- end -}}
-{{- if and (regexMatch "^/backups(/|$)" ($restore.from | default "")) (not $restore.existingClaim) -}}
-{{- $problems = append $problems "restore.from is on the backup volume, but there is none. Set restore.existingClaim to the PVC with the backups" -}}
-{{- end -}}
-{{- with $restore.fromPod -}}
-{{- $pods := list -}}
-{{- range until (int $.Values.replicaCount) }}{{ $pods = append $pods (printf "%s-%d" (include "kvorum.fullname" $) .) }}{{ end -}}
-{{- range until (int $.Values.readReplicas) }}{{ $pods = append $pods (printf "%s-%d" (include "kvorum.readName" $) .) }}{{ end -}}
-{{- if not (has . $pods) -}}
-{{- $problems = append $problems (printf "restore.fromPod is %s, but the pods are %s" . (join ", " $pods)) -}}
-{{- end -}}
+{{- if and (regexMatch "^/backups(/|$)" ($source.from | default "")) (not $source.existingClaim) -}}
+{{- $problems = append $problems (printf
+  "%[1]s.from is on the backup volume, but there is none. Set %[1]s.existingClaim to the PVC with the backups" $name) -}}
 {{- end -}}
 {{- toYaml $problems -}}
 {{- end -}}

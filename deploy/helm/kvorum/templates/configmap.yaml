@@ -12,7 +12,7 @@ data:
   {{- $_ := set $data "OTHER_NODES" (include "kvorum.otherNodes" .) }}
   {{- toYaml $data | nindent 2 }}
 ---
-# Running nodes read the restore request. Hooks compare the checksum, to learn whether they run early.
+# Running nodes read the restore entries. Hooks compare the checksum, to learn whether they run early.
 apiVersion: v1
 kind: ConfigMap
 metadata:
@@ -23,6 +23,10 @@ data:
   {{- if include "kvorum.restoreRequest" . }}
   restore-operation: {{ include "kvorum.restoreOperation" . | quote }}
   {{- end }}
+  {{- if include "kvorum.hasBootstrap" . }}
+  restore-bootstrap: "true"
+  {{- end }}
+  restore-job: {{ include "kvorum.restoreJob" . | quote }}
   pods: {{ include "kvorum.podsChecksum" . | quote }}
 {{- if .Values.persistence.enabled }}
 ---

@@ -27,7 +27,7 @@ Checks of value combinations that the schema cannot express. All problems are re
 {{- end }}
 {{- end }}
 {{- range $found := list "kvorum.selectorProblems" "kvorum.claimProblems" "kvorum.tlsSteps"
-  "kvorum.authorityProblems" "kvorum.applicationProblems" "kvorum.restoreProblems" }}
+  "kvorum.authorityProblems" "kvorum.applicationProblems" "kvorum.bootstrapProblems" "kvorum.restoreProblems" }}
 {{- $problems = concat $problems (include $found $ | fromYamlArray) }}
 {{- end }}
 

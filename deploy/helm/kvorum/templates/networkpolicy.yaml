@@ -115,10 +115,8 @@ spec:
     - ports:
         - port: 8081
           protocol: TCP
-        {{- if include "kvorum.restoreRequest" . }}
         - port: 8002
           protocol: TCP
-        {{- end }}
       to:
         - podSelector:
             {{- include "kvorum.everyNode" . | nindent 12 }}
@@ -129,6 +127,35 @@ spec:
 {{- if and .Values.backup.enabled .Values.backup.s3.bucket $policy.egress.enabled }}
 ---
 {{ include "kvorum.objectStorePolicy" (list . "backup" "backup") }}
+{{- end }}
+---
+# The port on which the nodes take part in a restore.
+apiVersion: networking.k8s.io/v1
+kind: NetworkPolicy
+metadata:
+  name: {{ include "kvorum.fullname" . }}-restore
+  {{- include "kvorum.metadata" (list . "restore") | nindent 2 }}
+spec:
+  podSelector:
+    {{- include "kvorum.everyNode" . | nindent 4 }}
+  policyTypes:
+    - Ingress
+  ingress:
+    - ports:
+        - port: 8002
+          protocol: TCP
+      from:
+        - podSelector:
+            matchLabels:
+              {{- include "kvorum.releaseLabels" . | nindent 14 }}
+              {{- /* With the bootstrap or restore values, the other hooks wait for them. */}}
+              {{- if not (include "kvorum.restoreWaiter" .) }}
+              app.kubernetes.io/component: restore
+              {{- end }}
+{{- $sources := list (.Values.bootstrap | default dict).from (.Values.restore | default dict).from | compact | join " " }}
+{{- if and $policy.egress.enabled (or .Values.backup.s3.bucket (hasPrefix "s3://" $sources)) }}
+---
+{{ include "kvorum.objectStorePolicy" (list . "restore" "restore-s3") }}
 {{- end }}
 {{- end }}
 

@@ -5,7 +5,7 @@ from functools import partial
 from pathlib import Path
 
 from kvorum.cli.parsers.common import Arguments, Commands, duration_s, non_empty, number
-from kvorum.cli.parsers.node import add_point_options, backup_source
+from kvorum.cli.parsers.node import add_point_choice, add_point_options, backup_source
 from kvorum.util.sizes import parse_size
 
 
@@ -327,11 +327,24 @@ examples:
   kvorum rollout after --replicas 5 --members 'localhost:910{}' --timeout 10m -o json
 """
 
+RESTORE_JOB = """\
+Print a Kubernetes Job that replaces the data of all nodes, and say on stderr what it will replace.
+Run this in a node's pod, and pipe it to `kubectl create -f -`. It needs no quorum. The Job runs
+once, on this cluster only, and expires after 30 minutes. Each node keeps its old data, which --undo
+brings back. See docs/how-to/restore-on-kubernetes.md.
+
+examples:
+  kvorum rollout restore-job --from /backups --until-revision 9000 --identity-secret kvorum-key
+  kvorum rollout restore-job --from s3://bucket/path --until '15m ago'
+  kvorum rollout restore-job --from-node kvorum-1
+  kvorum rollout restore-job --undo
+"""
+
 RESTORE = """\
-Replace the data of all nodes with a backup, once for each request. The Helm chart runs this for
-its `restore` values; see docs/how-to/restore.md. The command needs the nodes'
-settings in its environment, with a scratch directory as DATA_DIR. It stages the data on every
-voter before it switches any, and each node keeps its old data.
+Replace the data of all nodes, once for each request. This runs in the Job that `kvorum rollout
+restore-job` prints, and in those of the Helm chart. It needs the nodes' settings in its
+environment, with a scratch directory as DATA_DIR. It stages the data on every voter before it
+switches any, and each node keeps its old data.
 
 exit codes: 0 restored, now or earlier, or left alone with --standby; 1 failed, now or earlier.
 
@@ -361,21 +374,47 @@ def _add_rollout_commands(commands: Commands) -> None:
     )
     summary = "wait for the nodes and promote them to voters"
     _add_options(step("after", summary, AFTER, ".rollout:run_after", timeout="240s"))
-    summary = "restore all nodes from a backup, for the Helm chart"
+    summary = "print a Job that restores a backup, recovers from one pod, or undoes a restore"
+    run = ".restore_job:run_restore_job"
+    _add_restore_job_options(rollout.local("restore-job", summary, RESTORE_JOB, run))
+    summary = "restore all nodes, inside such a Job"
     _add_restore_options(rollout.local("restore", summary, RESTORE, ".restore:run_restore"))
+
+
+def _add_restore_job_options(parser: Arguments) -> None:
+    source = parser.one_of(required=True)
+    summary = "restore /backups, a file below it, or an s3:// URL"
+    source.add("--from FILE", summary, dest="source", type=backup_source)
+    source.add("--from-node NAME", "recover from the data of this pod", type=non_empty)
+    summary = "bring back the data from before the last restore"
+    source.add("--undo", summary, action="store_const", const="last")
+    summary = "bring back the data of this pod's before-restore-N, or of this replaced cluster"
+    source.add("--undo-to WHICH", summary, dest="undo", type=non_empty)
+    add_point_choice(parser)
+    summary = "decrypt with the private keys in this Secret"
+    parser.add("--identity-secret NAME", summary, default="")
+    parser.add("--claim NAME", "the PVC at /backups (default: that of the backups)", default="")
+    _add_users_and_timeout(parser)
 
 
 def _add_restore_options(parser: Arguments) -> None:
     source = parser.one_of(required=True)
     source.add("--from FILE", "as for `kvorum snapshot restore`", dest="source", type=backup_source)
     source.add("--from-node NAME", "recover from the data of this pod or peer address", default="")
+    source.add("--undo-to CLUSTER", "restore the newest copy of this cluster's data", dest="undo")
     source.flag("--wait", "only wait until another process has completed the restore")
     parser.flag("--standby", "leave a cluster that has a leader to the chart's hook")
-    parser.add("--request TEXT", "content of the nodes' RESTORE_REQUEST_FILE", required=True)
+    request = parser.one_of(required=True)
+    request.add("--request TEXT", "from restore-job, or the nodes' RESTORE_REQUEST_FILE")
+    request.flag("--bootstrap", "fill the nodes only if all are empty")
     parser.add("--attempt NAME", "ignored; charts up to 0.6.0 pass it")
     _add_node_sets(parser)
     add_point_options(parser)
     parser.add("--identity-dir DIR", "decrypt with the private keys in DIR", type=Path)
+    _add_users_and_timeout(parser)
+
+
+def _add_users_and_timeout(parser: Arguments) -> None:
     summary = "users of the restored point, of the end of a continuous backup, or none"
     parser.add("--users", summary, choices=("backup", "latest", "none"), default="backup")
     parser.duration("--timeout TIME", "how long to wait for the nodes (default: 1h)", default=3600)

@@ -246,6 +246,15 @@ def backup_source(text: str) -> Path | S3Location:
 
 def add_point_options(parser: Arguments, *, has_until: bool = True) -> None:
     """Add the options for reading a backup."""
+    add_point_choice(parser, has_until=has_until)
+    summary = "decrypt with the age or SSH private key in FILE (repeatable)"
+    parser.repeated("--identity FILE", summary, type=named_path)
+    summary = "accept an etcd database without a valid SHA-256, such as a copy of member/snap/db"
+    parser.flag("--skip-hash-check", summary)
+
+
+def add_point_choice(parser: Arguments, *, has_until: bool = True) -> None:
+    """Add the options that select a point of a continuous backup."""
     if has_until:
         until = parser.one_of()
         until.add(
@@ -257,10 +266,6 @@ def add_point_options(parser: Arguments, *, has_until: bool = True) -> None:
         summary = "use a continuous backup's state at revision N"
         until.add("--until-revision N", summary, type=number("revision", 0))
     parser.add("--chain NAME", "use only this timeline, or the full backups whose names start so")
-    summary = "decrypt with the age or SSH private key in FILE (repeatable)"
-    parser.repeated("--identity FILE", summary, type=named_path)
-    summary = "accept an etcd database without a valid SHA-256, such as a copy of member/snap/db"
-    parser.flag("--skip-hash-check", summary)
 
 
 _AGO_PART = re.compile(r"(\d+(?:\.\d+)?) ?([smhd])(?:ec(?:ond)?s?|in(?:ute)?s?|(?:ou)?rs?|ays?)? ?")

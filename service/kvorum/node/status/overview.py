@@ -115,6 +115,7 @@ class MemberReport(Struct, frozen=True, kw_only=True, rename="camel"):
     sync_ms: float | None = None
     memory_bytes: int | None = None
     disk_free_bytes: int | None = None
+    restore_notice: str = ""
     has_open_peers: bool = False
     is_disk_stalled: bool = False
     allows_anonymous: bool = False
@@ -387,6 +388,8 @@ class Overviews:
             if report.repair is not None
             for notice in check_repair(member.name or member.id, *report.repair)
         ]
+        restores = dict.fromkeys(report.restore_notice for _, report in reports)
+        notices += [HealthIssue(Kind.RESTORED, text) for text in restores if text]
         expiring = [found for _, report in reports for found in report.expiring]
         notices += check_credentials(expiring, self._may_list_tokens)
         return Overview(membership, members, tuple(worst_first(issues)), tuple(notices), margin)

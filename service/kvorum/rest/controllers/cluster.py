@@ -140,7 +140,7 @@ class ClusterStatusResponse(NodeResponse, frozen=True, kw_only=True):
     findings: Annotated[list[FindingItem], doc("Health issues, most severe first.")]
     notices: Annotated[
         list[FindingItem],
-        doc("Recent repairs and expiring credentials. They are not health issues."),
+        doc("Recent repairs and restores, and expiring credentials. They are not health issues."),
     ]
 
 

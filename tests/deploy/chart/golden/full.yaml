@@ -136,6 +136,8 @@ spec:
     - ports:
         - port: 8081
           protocol: TCP
+        - port: 8002
+          protocol: TCP
       to:
         - podSelector:
             matchLabels:
@@ -170,6 +172,75 @@ spec:
       app.kubernetes.io/name: kvorum
       app.kubernetes.io/instance: prod
       app.kubernetes.io/component: backup
+  policyTypes:
+    - Egress
+  egress:
+    # Allow all ports: policies apply to the Service's target port, which the URL does not show.
+    - to:
+        - ipBlock:
+            cidr: 10.20.0.0/16
+---
+# Source: kvorum/templates/networkpolicy.yaml
+# The port on which the nodes take part in a restore.
+apiVersion: networking.k8s.io/v1
+kind: NetworkPolicy
+metadata:
+  name: prod-kvorum-restore
+  namespace: data
+  labels:
+    team: storage
+    helm.sh/chart: kvorum-VERSION
+    app.kubernetes.io/name: kvorum
+    app.kubernetes.io/instance: prod
+    app.kubernetes.io/component: restore
+    app.kubernetes.io/part-of: kvorum
+    app.kubernetes.io/version: "VERSION"
+    app.kubernetes.io/managed-by: Helm
+  annotations:
+    example.com/owner: storage
+spec:
+  podSelector:
+    matchLabels:
+      app.kubernetes.io/name: kvorum
+      app.kubernetes.io/instance: prod
+      app.kubernetes.io/component: node
+  policyTypes:
+    - Ingress
+  ingress:
+    - ports:
+        - port: 8002
+          protocol: TCP
+      from:
+        - podSelector:
+            matchLabels:
+              app.kubernetes.io/name: kvorum
+              app.kubernetes.io/instance: prod
+              app.kubernetes.io/component: restore
+---
+# Source: kvorum/templates/networkpolicy.yaml
+# Allow connections to the object store.
+apiVersion: networking.k8s.io/v1
+kind: NetworkPolicy
+metadata:
+  name: prod-kvorum-restore-s3
+  namespace: data
+  labels:
+    team: storage
+    helm.sh/chart: kvorum-VERSION
+    app.kubernetes.io/name: kvorum
+    app.kubernetes.io/instance: prod
+    app.kubernetes.io/component: restore
+    app.kubernetes.io/part-of: kvorum
+    app.kubernetes.io/version: "VERSION"
+    app.kubernetes.io/managed-by: Helm
+  annotations:
+    example.com/owner: storage
+spec:
+  podSelector:
+    matchLabels:
+      app.kubernetes.io/name: kvorum
+      app.kubernetes.io/instance: prod
+      app.kubernetes.io/component: restore
   policyTypes:
     - Egress
   egress:
@@ -259,7 +330,7 @@ data:
   WAIT_FOR_ALL_NODES: "true"
 ---
 # Source: kvorum/templates/configmap.yaml
-# Running nodes read the restore request. Hooks compare the checksum, to learn whether they run early.
+# Running nodes read the restore entries. Hooks compare the checksum, to learn whether they run early.
 apiVersion: v1
 kind: ConfigMap
 metadata:
@@ -278,6 +349,7 @@ metadata:
     example.com/owner: storage
 data:
   restore: ""
+  restore-job: "{\"apiVersion\":\"batch/v1\",\"kind\":\"Job\",\"metadata\":{\"annotations\":{\"kvorum/backup-claim\":\"\"},\"labels\":{\"app.kubernetes.io/component\":\"restore\",\"app.kubernetes.io/name\":\"kvorum\"},\"name\":\"prod-kvorum-restore\",\"namespace\":\"data\"},\"spec\":{\"backoffLimit\":6,\"podFailurePolicy\":{\"rules\":[{\"action\":\"FailJob\",\"onExitCodes\":{\"operator\":\"In\",\"values\":[1,2]},\"onPodConditions\":[]}]},\"template\":{\"metadata\":{\"labels\":{\"app.kubernetes.io/component\":\"restore\",\"app.kubernetes.io/instance\":\"prod\",\"app.kubernetes.io/name\":\"kvorum\",\"team\":\"storage\"}},\"spec\":{\"affinity\":{\"podAffinity\":{\"preferredDuringSchedulingIgnoredDuringExecution\":[{\"podAffinityTerm\":{\"labelSelector\":{\"matchExpressions\":[{\"key\":\"app.kubernetes.io/component\",\"operator\":\"In\",\"values\":[\"backup\",\"restore\"]}],\"matchLabels\":{\"app.kubernetes.io/instance\":\"prod\",\"app.kubernetes.io/name\":\"kvorum\"}},\"topologyKey\":\"kubernetes.io/hostname\"},\"weight\":100}]}},\"automountServiceAccountToken\":false,\"containers\":[{\"args\":[\"rollout\",\"restore\",\"--timeout\",\"3600s\",\"--replicas\",\"5\",\"--members\",\"prod-kvorum-{}.prod-kvorum-headless.data.svc.k8s.example:8001\"],\"env\":[{\"name\":\"POD_NAME\",\"valueFrom\":{\"fieldRef\":{\"fieldPath\":\"metadata.name\"}}},{\"name\":\"POD_NAMESPACE\",\"valueFrom\":{\"fieldRef\":{\"fieldPath\":\"metadata.namespace\"}}},{\"name\":\"NODE_NAME\",\"valueFrom\":{\"fieldRef\":{\"fieldPath\":\"spec.nodeName\"}}},{\"name\":\"SELF_ID\",\"value\":\"$(POD_NAME)\"},{\"name\":\"SELF_ADDRESS\",\"value\":\"$(POD_NAME).prod-kvorum-headless.$(POD_NAMESPACE).svc.k8s.example:8001\"},{\"name\":\"SELF_MACHINE\",\"value\":\"$(NODE_NAME)\"},{\"name\":\"SELF_ZONE\",\"valueFrom\":{\"fieldRef\":{\"fieldPath\":\"metadata.labels['topology.kubernetes.io/zone']\"}}},{\"name\":\"RESTORE_REQUEST_FILE\",\"value\":\"/etc/kvorum/desired/restore\"},{\"name\":\"OTEL_RESOURCE_ATTRIBUTES\",\"value\":\"k8s.namespace.name=$(POD_NAMESPACE),k8s.pod.name=$(POD_NAME),k8s.node.name=$(NODE_NAME),k8s.statefulset.name=prod-kvorum,k8s.container.name=kvorum,deployment.environment.name=production\"},{\"name\":\"TZ\",\"value\":\"UTC\"},{\"name\":\"AWS_REGION\",\"value\":\"eu-central-1\"},{\"name\":\"S3_ENDPOINT\",\"value\":\"https://minio.example:9000\"},{\"name\":\"AWS_ACCESS_KEY_ID\",\"valueFrom\":{\"secretKeyRef\":{\"key\":\"AWS_ACCESS_KEY_ID\",\"name\":\"kvorum-backup\",\"optional\":true}}},{\"name\":\"AWS_SECRET_ACCESS_KEY\",\"valueFrom\":{\"secretKeyRef\":{\"key\":\"AWS_SECRET_ACCESS_KEY\",\"name\":\"kvorum-backup\",\"optional\":true}}},{\"name\":\"KVORUM_RESTORE_JOB\",\"valueFrom\":{\"fieldRef\":{\"fieldPath\":\"metadata.labels['batch.kubernetes.io/controller-uid']\"}}},{\"name\":\"SSL_CERT_FILE\",\"value\":\"/etc/authorities/ca.crt\"}],\"envFrom\":[{\"configMapRef\":{\"name\":\"prod-kvorum\"}},{\"secretRef\":{\"name\":\"kvorum-settings\"}},{\"configMapRef\":{\"name\":\"more-settings\",\"optional\":true}}],\"image\":\"registry.example/data/kvorum@sha256:0123456789abcdef0123456789abcdef0123456789abcdef0123456789abcdef\",\"imagePullPolicy\":\"IfNotPresent\",\"name\":\"restore\",\"resources\":{\"limits\":{\"memory\":\"5Gi\"},\"requests\":{\"cpu\":\"100m\",\"memory\":\"256Mi\"}},\"securityContext\":{\"allowPrivilegeEscalation\":false,\"capabilities\":{\"drop\":[\"ALL\"]},\"readOnlyRootFilesystem\":true},\"volumeMounts\":[{\"mountPath\":\"/etc/authorities\",\"name\":\"authorities\",\"readOnly\":true},{\"mountPath\":\"/etc/kvorum/desired\",\"name\":\"node-kvorum-desired\",\"readOnly\":true},{\"mountPath\":\"/etc/kvorum/tls\",\"name\":\"node-tls\",\"readOnly\":true},{\"mountPath\":\"/tmp\",\"name\":\"node-tmp\"},{\"mountPath\":\"/var/lib/kvorum\",\"name\":\"node-data\"}]}],\"dnsConfig\":{\"options\":[{\"name\":\"ndots\",\"value\":\"3\"}]},\"dnsPolicy\":\"ClusterFirst\",\"enableServiceLinks\":false,\"hostAliases\":[{\"hostnames\":[\"minio.example\"],\"ip\":\"10.0.0.7\"}],\"imagePullSecrets\":[{\"name\":\"registry\"}],\"nodeSelector\":{\"kubernetes.io/os\":\"linux\"},\"restartPolicy\":\"Never\",\"runtimeClassName\":\"gvisor\",\"securityContext\":{\"fsGroup\":10001,\"fsGroupChangePolicy\":\"OnRootMismatch\",\"runAsGroup\":10001,\"runAsNonRoot\":true,\"runAsUser\":10001,\"seccompProfile\":{\"type\":\"RuntimeDefault\"}},\"serviceAccountName\":\"prod-kvorum\",\"terminationGracePeriodSeconds\":300,\"tolerations\":[{\"effect\":\"NoSchedule\",\"key\":\"data\",\"operator\":\"Exists\"}],\"volumes\":[{\"configMap\":{\"name\":\"authorities\"},\"name\":\"authorities\"},{\"configMap\":{\"name\":\"prod-kvorum-desired\"},\"name\":\"node-kvorum-desired\"},{\"name\":\"node-tls\",\"secret\":{\"defaultMode\":288,\"secretName\":\"prod-kvorum-tls\"}},{\"emptyDir\":{\"sizeLimit\":\"64Mi\"},\"name\":\"node-tmp\"},{\"emptyDir\":{},\"name\":\"node-data\"}]}},\"ttlSecondsAfterFinished\":604800}}"
   pods: "CHECKSUM"
 ---
 # Source: kvorum/templates/configmap.yaml

@@ -1,10 +1,7 @@
 """The checks. Each starts without a release, and yields lines that report what it found."""
 
-import json
-from contextlib import contextmanager
 from datetime import datetime
 
-import pyrage
 import yaml
 
 from kvorum.mvcc.format_level import NEWEST_LEVEL
@@ -18,7 +15,6 @@ from tests.deploy.kind.real.release import (
     AppliedRelease,
     Release,
     Shop,
-    are_restore_jobs_done,
     helm,
     helm_error,
     kvorum,
@@ -27,6 +23,15 @@ from tests.deploy.kind.real.release import (
     secret_data,
     wait_for_rollout,
     wait_until_healthy,
+)
+from tests.deploy.kind.real.restores import (
+    bootstrap,
+    install_with_backups,
+    late_restore,
+    old_restores,
+    restore_and_undo,
+    undo_a_delete,
+    unseen_restore,
 )
 
 RESUME_LIMIT_S = 4.0
@@ -56,17 +61,8 @@ def with_kubectl(image):
         yield f"scaled to {replicas} voters; {shop.verify()}"
 
 
-def _install_with_backups(release):
-    """Install with a continuous backup, and return its private key."""
-    key = pyrage.x25519.Identity.generate()
-    backup = {"enabled": True, "follow": {"enabled": True}, "persistence": {"enabled": True}}
-    release.install(backup=backup | {"encryptTo": [str(key.to_public())]})
-    wait_until_healthy()
-    return key
-
-
 def _operate(release, image):
-    key = _install_with_backups(release)
+    key = install_with_backups(release)
     secrets = secret_data()
     yield "installed with production values"
 
@@ -77,7 +73,7 @@ def _operate(release, image):
     assert "may not" in denied.stderr, denied
     yield "the application logged in with its service account, and is limited to its prefix"
 
-    yield from _undo_a_delete(release, shop, key)
+    yield from undo_a_delete(shop, key)
     kubectl("delete", "secret", "kvorum-key")
     yield from _replace_the_leaders_machine(shop)
 
@@ -85,50 +81,6 @@ def _operate(release, image):
     assert secret_data() == secrets, "an upgrade replaced a Secret"
     yield f"synced the same values again; {shop.verify()}"
     return shop
-
-
-def _undo_a_delete(release, shop, key, **more):
-    kubectl("rollout", "status", "deployment/kvorum-backup", TIMEOUT)
-    shop.wait_for_writes()
-    deleted = shop.kvorum("del", "--prefix", "shop/load/", "--output=json")
-    revision = json.loads(deleted)["revision"]
-    assert shop.missing(shop.writes()[:1]), "nothing was deleted"
-    _wait_for_backup(shop)
-
-    kubectl("create", "secret", "generic", "kvorum-key", f"--from-literal=key.txt={key}")
-    last = shop.writes()[-1]
-    restore = {"from": "/backups", "untilRevision": revision - 1, "identitySecret": "kvorum-key"}
-    restore["replaces"] = wait_until_healthy()["restoreReplaces"]
-    release.upgrade(restore=restore | more)
-    earlier = shop.writes()
-    shop.wait_for_writes()
-
-    # The restore discards exactly the writes from the delete until the new cluster started.
-    kept = [each for each in earlier if each.time_s <= last.time_s and each.revision < revision]
-    discarded = shop.missing(earlier)
-    assert last in discarded, "a write after the restored point is still there"
-    assert discarded == earlier[len(kept) : len(kept) + len(discarded)], "other writes were lost"
-    shop.discarded = {each.key for each in discarded}
-    start_s, end_s = shop.longest_pause(last)
-    yield (
-        f"one upgrade restored {len(kept)} deleted keys, and discarded the {len(discarded)} writes "
-        f"after the restored point; longest pause {end_s - start_s:.1f} s; {shop.verify()}"
-    )
-
-    _wait_for_backup(shop)
-    yield "backups resumed"
-
-
-def _wait_for_backup(shop):
-    """Wait until the continuous backup reports that it has the writes acknowledged so far."""
-    time_s = shop.writes()[-1].time_s
-
-    def is_stored():
-        command = ("kvorum", "get", "_backups/continuous", "--output=raw")
-        done = attempt("kubectl", "--namespace=kvorum", "exec", "kvorum-0", "--", *command)
-        return done.returncode == 0 and json.loads(done.stdout)["time"] > time_s
-
-    wait_for("the backup", is_stored)
 
 
 def _replace_the_leaders_machine(shop):
@@ -238,98 +190,13 @@ def rollback(image):
     yield f"the hook rejected a rollback from format {NEWEST_LEVEL} to {NEWEST_LEVEL - 1}"
 
 
-def old_restores(image):
-    """Check that no rollback repeats a restore, not even one that would now succeed."""
-    release = Release(image)
-    key = _install_with_backups(release)
-    shop = Shop(image)
-    shop.wait_for_writes()
-    _wait_for_backup(shop)
-
-    wrong = pyrage.x25519.Identity.generate()
-    kubectl("create", "secret", "generic", "kvorum-key", f"--from-literal=key.txt={wrong}")
-    point = {"from": "/backups", "untilRevision": shop.writes()[0].revision}
-    release.set(restore=point | {"identitySecret": "kvorum-key"})
-    error = helm_error("upgrade", "kvorum", CHART, *VALUES, "--cleanup-on-fail", TIMEOUT)
-    assert "another key" in error, error
-    assert "No data was changed" in error, error
-    assert not get("jobs", "--selector=app.kubernetes.io/component=restore")["items"]
-    yield f"a restore with the wrong key failed; {shop.verify()}"
-
-    kubectl("delete", "secret", "kvorum-key")
-    yield from _undo_a_delete(release, shop, key, id="retry")
-    new_id = wait_until_healthy()["clusterId"]
-
-    targets = {"2": "the failed restore", "1": "the installation", "3": "the completed restore"}
-    for revision, what in targets.items():
-        helm("rollback", "kvorum", revision, TIMEOUT)
-        assert wait_until_healthy()["clusterId"] == new_id
-        yield f"rolled back to {what}; {shop.verify()}"
-
-
-def _prepare_a_restore(release, image):
-    """Install, start the writer, and return it with values that would restore its first write."""
-    key = _install_with_backups(release)
-    shop = Shop(image)
-    shop.wait_for_writes()
-    _wait_for_backup(shop)
-    kubectl("create", "secret", "generic", "kvorum-key", f"--from-literal=key.txt={key}")
-    point = {"from": "/backups", "untilRevision": shop.writes()[0].revision}
-    replaces = wait_until_healthy()["restoreReplaces"]
-    return shop, point | {"identitySecret": "kvorum-key", "replaces": replaces}
-
-
-def unseen_restore(image):
-    """Check that a rollback does not run a restore that the pre-upgrade hook has stopped."""
-    release = Release(image)
-    shop, restore = _prepare_a_restore(release, image)
-    with _without_a_voter():
-        release.set(restore=restore, podAnnotations={"team": "a"})
-        error = helm_error("upgrade", "kvorum", CHART, *VALUES, TIMEOUT)
-        assert "pre-upgrade hooks failed" in error, error
-    release.upgrade(restore={}, podAnnotations={})
-    yield f"the hook stopped a restore, and its values were removed; {shop.verify()}"
-
-    helm("rollback", "kvorum", "--wait", TIMEOUT)
-    wait_for("the restore Job", are_restore_jobs_done)
-    log = kubectl("logs", "--selector=app.kubernetes.io/component=restore")
-    assert "this Job changed no data" in log, log
-    assert wait_until_healthy()["clusterId"] in restore["replaces"]
-    yield f"rolled back to that restore; {shop.verify()}"
-
-
-def late_restore(image):
-    """Check that a restore which Helm has timed out on never runs later."""
-    release = Release(image)
-    shop, restore = _prepare_a_restore(release, image)
-    with _without_a_voter():
-        release.set(restore=restore)
-        helm_error("upgrade", "kvorum", CHART, *VALUES, "--timeout=2m")
-        assert not get("jobs", "--selector=kvorum/hook=await-restore")["items"]
-    wait_for("the restore Job", are_restore_jobs_done)
-    error = helm_error("upgrade", "kvorum", CHART, *VALUES, TIMEOUT)
-    # Each kubelet updates the request in its own time, and a pod with the old one reports nothing.
-    assert "No data was changed" in error or "It is unknown whether the data" in error, error
-    assert wait_until_healthy()["clusterId"] in restore["replaces"]
-    yield f"the restore ran neither after the timeout nor in the next upgrade; {shop.verify()}"
-
-
-@contextmanager
-def _without_a_voter():
-    """Keep the pod kvorum-2 from being scheduled on the machine that has its volume."""
-    machine = pods()["kvorum-2"]["spec"]["nodeName"]
-    kubectl("cordon", machine)
-    kubectl("delete", "pod", "kvorum-2")
-    yield
-    kubectl("uncordon", machine)
-    wait_until_healthy()
-
-
 CHECKS = {
     "helm": with_helm,
     "kubectl": with_kubectl,
     "secrets": secrets,
     "rollback": rollback,
+    "restore": restore_and_undo,
+    "bootstrap": bootstrap,
     "old-restores": old_restores,
     "unseen-restore": unseen_restore,
     "late-restore": late_restore,

@@ -47,7 +47,7 @@ class TestOutput:
         assert lines[1].startswith("store: 12 keys, 3.3 KiB of 977 KiB; revision 31, history from")
         assert lines[1].endswith("; 1 lease, 2 watches on this node")
         assert "all history kept;" in shown(node(1, store=STORE | {"compactedRevision": 0}))
-        assert [" ".join(line.split()) for line in lines[3:-1]] == [
+        assert [" ".join(line.split()) for line in lines[3:]] == [
             "NODE ROLE STATE TERM APPLIED LAG KEYS SIZE UP RELEASE ENDPOINT",
             "Node-1 leader ok 3 40 0 12 3.3 KiB 1.0 h 1.0 h:8081",
             "Node-2 follower ok 3 40 0 12 3.3 KiB 1.0 h 1.0 -",
@@ -56,7 +56,6 @@ class TestOutput:
             "ISSUE 2 of 3 voters are healthy: one more failure would stop the cluster",
             "ISSUE Node-3 is not responding to its peers",
         ]
-        assert lines[-1].startswith("restore.replaces: unknown-c1-")
 
     def test_json(self) -> None:
         reported = fields(Overview.of([node(1, ONE_DOWN), dead(3)]))

@@ -30,10 +30,9 @@ from kvorum.rollout.plan import (
     next_after,
     next_before,
     next_replica_step,
-    pod_of,
     remarks,
-    short_name,
 )
+from kvorum.util.addresses import pod_of, short_name
 from tests.unit.cli.rollout.clusters import (
     ORDINALS,
     PATTERN,

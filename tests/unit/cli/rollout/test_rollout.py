@@ -188,7 +188,7 @@ def test_an_upgrade_that_restores_needs_no_majority() -> None:
     options = RolloutOptions(voters=NodeSet(ORDINALS, 3), timeout_s=1e-9)
     before = partial(Phases(cluster, options, progress, Mock()).before, force=False, drain_s=0)
 
-    with pytest.raises(Unavailable, match=r"recover with restore\.fromPod"):
+    with pytest.raises(Unavailable, match=r"restore-on-kubernetes"):
         before(may_move_lead=True)
     before(may_move_lead=True, restores=True)
     assert "this upgrade restores it" in progress.report.call_args.args[1]

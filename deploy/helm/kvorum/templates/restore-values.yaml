@@ -1,14 +1,14 @@
 {{- if include "kvorum.restoreRequest" . }}
-{{- /* Role in service/kvorum/restore/plan.py explains why there are two Jobs. */}}
+{{- /* The deprecated restore values. Role in service/kvorum/restore/plan.py explains why there are two Jobs. */}}
 {{- $operation := include "kvorum.restoreOperation" . }}
 {{- /* Helm deletes a hook that it has stopped waiting for, which ends the request. */}}
 {{- $hook := dict "root" . "name" "await-restore" "component" "restore"
   "hook" "post-install,post-upgrade" "weight" -10 "timeoutSeconds" 0 "backoffLimit" 6 "isRestore" true }}
 {{- if eq $operation "kept" }}
 {{- /* This upgrade only checks that the restore was done, so the backup may be gone. */}}
-{{- $_ := set $hook "spec" (include "kvorum.restorePod" (list . (list "--wait") .Values.rollout.resources) | fromYaml) }}
+{{- $_ := set $hook "spec" (include "kvorum.requestWaiter" (list . list) | fromYaml) }}
 {{- else }}
-{{- $template := include "kvorum.restoreTemplate" (list . list) | fromYaml }}
+{{- $template := include "kvorum.requestTemplate" (list . list) | fromYaml }}
 {{- $_ := set $hook "spec" $template.spec }}
 {{- $_ := set $hook "podAnnotations" $template.metadata.annotations }}
 {{- range $name, $events := dict "upgraded" "pre-install,pre-upgrade" "rolled-back" "pre-rollback" }}
@@ -37,36 +37,8 @@ spec:
   ttlSecondsAfterFinished: {{ .Values.ttlSecondsAfterFinished | default 86400 | int }}
   {{- include "kvorum.restoreFailurePolicy" . | nindent 2 }}
   template:
-    {{- include "kvorum.restoreTemplate" (list . (list "--standby")) | nindent 4 }}
+    {{- include "kvorum.requestTemplate" (list . (list "--standby")) | nindent 4 }}
 ---
 {{- end }}
 {{- include "kvorum.hookJob" $hook }}
-{{- with .Values.networkPolicy }}
-{{- if .enabled }}
----
-# The port on which the nodes take part in a restore, for the pods of this release.
-apiVersion: networking.k8s.io/v1
-kind: NetworkPolicy
-metadata:
-  name: {{ include "kvorum.fullname" $ }}-restore
-  {{- include "kvorum.metadata" (list $ "restore") | nindent 2 }}
-spec:
-  podSelector:
-    {{- include "kvorum.everyNode" $ | nindent 4 }}
-  policyTypes:
-    - Ingress
-  ingress:
-    - ports:
-        - port: 8002
-          protocol: TCP
-      from:
-        - podSelector:
-            matchLabels:
-              {{- include "kvorum.releaseLabels" $ | nindent 14 }}
-{{- if and .egress.enabled (hasPrefix "s3://" ($.Values.restore.from | default "")) }}
----
-{{ include "kvorum.objectStorePolicy" (list $ "restore" "restore-s3") }}
-{{- end }}
-{{- end }}
-{{- end }}
 {{- end }}

@@ -1,0 +1,107 @@
+"""What operators are told about a restore: what has happened to the cluster, and what to do."""
+
+from collections.abc import Collection, Sequence
+
+from kvorum.restore.request import NodeState, RestoreRequest
+from kvorum.restore.survey import Survey
+from kvorum.util.addresses import pod_of, short_name
+
+NOTICE_S = 7 * 24 * 3600
+"""How long the status notes a restore."""
+
+DEPRECATION = (
+    "the restore values are deprecated, because Helm can run them later than intended. Remove "
+    "them afterwards, and next time use `kvorum rollout restore-job`, or the bootstrap values"
+)
+
+
+def restore_command(node: str, options: str) -> str:
+    """Return the pipeline that starts a restore, for the pod with this peer address."""
+    pod, namespace = pod_of(node) or (node, "")
+    kubectl = f"kubectl -n {namespace}" if namespace else "kubectl"
+    return f"{kubectl} exec {pod} -- kvorum rollout restore-job {options} | {kubectl} create -f -"
+
+
+def warning(request: RestoreRequest, survey: Survey) -> str:
+    """Return the warning about a request that is about to be loaded, or ""."""
+    if request.is_command:
+        return ""
+    if request.token is not None or not survey.clusters:
+        return DEPRECATION
+    return f"{DEPRECATION}. These can also replace the data of another cluster, and do not expire"
+
+
+def undo_advice(voters: Sequence[str], replaced: str) -> str:
+    command = restore_command(voters[0], f"--undo-to {replaced}")
+    return f"each node has kept its old data. To undo this restore, run: {command}"
+
+
+def _finishing_command(restored_node: str) -> str:
+    """Return the command that gives all voters the data of one that has switched."""
+    return restore_command(restored_node, f"--from-node {short_name(restored_node)}")
+
+
+def consequences(
+    request: RestoreRequest, survey: Survey, switched: Collection[str], *, is_untouched: bool
+) -> str:
+    """Say what a failed request has done to the data, and what to do next.
+
+    ``survey`` is from after the request was closed. ``switched`` are the nodes that have confirmed
+    their switch, and may not respond because they are restarting. ``is_untouched`` means that no
+    other node can have switched.
+    """
+    restored = survey.restored(request).items()
+    changed = {node for node, state in restored if request.created(state.cluster_id)}
+    changed |= survey.absent.keys() & switched
+    unknown = [node for node in survey.voters if node in survey.absent and node not in changed]
+    if 2 * len(changed & {*survey.voters}) > len(survey.voters):
+        return (
+            "The data was replaced, and is served whenever a majority of the voters runs. Another "
+            "restore would discard the writes since then."
+        )
+    facts = []
+    if changed:
+        facts.append(f"The restored data is on a minority: {', '.join(sorted(changed))}.")
+    if unknown and not is_untouched:
+        facts.append(f"It is unknown whether the data of {', '.join(unknown)} was replaced.")
+    done = " ".join(facts) or "No data was changed."
+    removal = "" if request.is_command else " Remove the restore values."
+    return f"{done} {_next_steps(request, survey, changed)}{removal}"
+
+
+def _next_steps(request: RestoreRequest, survey: Survey, changed: Collection[str]) -> str:
+    start = "" if survey.has_all_voters else "Start all voters. "
+    if changed:
+        command = _finishing_command(min(changed))
+        back = (
+            " To keep the old data instead, copy any before-restore directories of that minority, "
+            "and replace its volumes."
+        )
+        return f"{start}To finish the restore, run `{command}`.{back if survey.has_leader else ''}"
+    if request.is_bootstrap:
+        return (
+            f"{start}To try again, delete this Job, and upgrade or sync. To start without data, "
+            "remove the bootstrap values."
+        )
+    pod = next(iter(survey.current), survey.voters[0])
+    return f"{start}To restore, run `{restore_command(pod, '…')}`."
+
+
+def status_notice(address: str, node: NodeState, voters: Sequence[str], now_s: float) -> str:
+    """Return what the status of the node at ``address`` says about its last restore, or ""."""
+    record = node.past.replacement_of(node.cluster_id)
+    if record is None or node.is_empty:
+        return ""
+    when = f"at {record.time_text} with {record.source}"
+    if node.unfinished:
+        return (
+            f"{short_name(address)} was restored {when}, and has had no leader since. If the "
+            "restore Job is gone and most voters still have the old data, finish the restore with "
+            f"`{_finishing_command(address)}`"
+        )
+    if now_s - record.time_s >= NOTICE_S:
+        return ""
+    if not record.former_cluster_id:
+        return f"the cluster was filled {when}"
+    command = restore_command(voters[0], f"--undo-to {record.former_cluster_id}")
+    return f"the data was replaced {when}. To undo that, run `{command}`"

@@ -1,0 +1,63 @@
+"""Which copy of a replaced cluster's data an undo restores.
+
+Voters switch one after another, and the old cluster acknowledges writes until it loses its
+majority. So their copies differ. Every acknowledged write is on a majority, and the most up-to-date
+log of any set of voters that overlaps all majorities has all of them (thesis §3.6.1).
+"""
+
+from collections.abc import Callable, Collection, Mapping, Sequence
+
+from kvorum.restore.request import Copy, NodeState
+from kvorum.util.reporting import InvalidOption, ToolError
+
+
+def cluster_to_bring_back(choice: str, node: NodeState, kept: Mapping[str, str]) -> str:
+    """Return the ID of the replaced cluster that an operator has chosen. Raises ToolError.
+
+    ``choice`` is that ID, "last", or one of the node's directories. ``kept`` has the cluster IDs
+    of those by name, oldest first.
+    """
+    if choice == "last":
+        record = node.past.replacement_of(node.cluster_id)
+        newest = next(reversed([*kept.values()]), "")  # Releases up to 0.8.0 kept no record.
+        if cluster_id := newest if record is None else record.former_cluster_id:
+            return cluster_id
+        raise ToolError("this pod knows of no restore that has replaced data")
+    if choice in kept:
+        return kept[choice]
+    if choice in {*kept.values(), *(each.former_cluster_id for each in node.past.replacements)}:
+        return choice
+    found = ", ".join(f"{name} (cluster {cluster_id})" for name, cluster_id in kept.items())
+    raise InvalidOption(
+        f"--undo-to {choice} is neither a directory of this pod nor a cluster that was replaced",
+        hint=f"This pod has {found or 'no old data'}.",
+    )
+
+
+def copy_to_bring_back(
+    cluster_id: str,
+    copies: Mapping[str, Sequence[Copy]],
+    voters: Collection[str],
+    report: Callable[[str], None],
+) -> tuple[str, Copy]:
+    """Choose among the nodes' copies of a cluster, and report the choice. Raises ToolError."""
+    found = [(node, copy) for node in copies for copy in copies[node]]
+    for node, copy in found:
+        if copy.last is None:
+            report(f"warning: {_place(node, copy)} cannot be read: {' '.join(copy.warnings)}")
+    readable = [(node, copy) for node, copy in found if copy.last is not None]
+    if not readable:
+        raise ToolError(f"no node has a readable copy of the data of cluster {cluster_id}")
+    intact = {node for node, copy in readable if node in voters and not copy.warnings}
+    if 2 * len(intact) < len(voters):
+        report(
+            f"warning: only {len(intact)} of the {len(voters)} voters have an intact copy of "
+            f"cluster {cluster_id}, so its last writes may be missing"
+        )
+    node, copy = max(readable, key=lambda each: (each[1].is_trusted, each[1].last))
+    report(f"the newest copy of cluster {cluster_id} is {_place(node, copy)}")
+    return node, copy
+
+
+def _place(node: str, copy: Copy) -> str:
+    return f"{copy.directory or 'the current data'} on {node}"

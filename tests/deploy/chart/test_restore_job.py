@@ -1,0 +1,120 @@
+"""The template of the restore command's Job, and the bootstrap values."""
+
+from pathlib import PurePosixPath
+
+import pytest
+
+from kvorum.cli.arguments import parse
+from kvorum.restore.manifest import Source, build_job, new_request
+from kvorum.restore.request import NodeState
+from kvorum.util.reporting import InvalidOption
+from tests.deploy.chart.helm import NAMESPACE, Manifest, Refused, notes, one, render
+from tests.deploy.chart.kubernetes import Kubernetes
+from tests.deploy.chart.live_releases import differences
+
+REQUEST = new_request("1a2b3c4d", NodeState(cluster_id="old", cluster_uid="uid"), 0)
+BACKUPS = {"backup.enabled": True, "backup.persistence.enabled": True}
+BOOTSTRAP = {"bootstrap": {"from": "s3://backups", "untilRevision": 9000, "identitySecret": "key"}}
+
+
+def desired(found: list[Manifest]) -> dict[str, str]:
+    return one(found, "ConfigMap", "prod-kvorum-desired")["data"]
+
+
+def job_for(values: dict[str, object], path: str = "", **source: str) -> Manifest:
+    arguments = [f"--from={path}"] if path else ["--undo-to=old"]
+    chosen = Source(arguments=arguments, path=PurePosixPath(path) if path else None, **source)
+    return build_job(desired(render(values))["restore-job"], REQUEST, chosen)
+
+
+def pod_of(job: Manifest) -> Manifest:
+    return job["spec"]["template"]["spec"]
+
+
+def claims(job: Manifest) -> list[str]:
+    volumes = (each.get("persistentVolumeClaim") for each in pod_of(job)["volumes"])
+    return [volume["claimName"] for volume in volumes if volume]
+
+
+def test_the_job_is_valid_and_names_all_pods() -> None:
+    secured = {"tls.mode": "generated", "tls.peers": "required", "auth.enabled": True}
+    job = job_for(BACKUPS | secured | {"readReplicas": 2}, "/backups", identity_secret="key")
+    arguments = parse(pod_of(job)["containers"][0]["args"], {})
+
+    Kubernetes("1.34").check(job)
+    assert (job["metadata"]["name"], job["metadata"]["namespace"]) == (
+        "prod-kvorum-restore-1a2b3c4d",
+        NAMESPACE,
+    )
+    assert (arguments.request, arguments.replicas, arguments.read_replicas) == (REQUEST.text, 3, 2)
+    assert not pod_of(job)["automountServiceAccountToken"]
+
+
+def test_no_deployment_tool_takes_the_job_for_its_own() -> None:
+    tracked = {"commonLabels": {"argocd/app": "kv"}, "commonAnnotations": {"tracking-id": "kv"}}
+    metadata = job_for(tracked)["metadata"]
+
+    assert metadata["labels"].keys() == {"app.kubernetes.io/name", "app.kubernetes.io/component"}
+    assert "annotations" not in metadata
+
+
+def test_only_a_backup_on_a_volume_needs_that_volume() -> None:
+    assert claims(job_for(BACKUPS)) == []
+    assert claims(job_for(BACKUPS, "/backups/a.snapshot")) == ["prod-kvorum-backup"]
+    assert claims(job_for(BACKUPS, "/backups", claim="other")) == ["other"]
+
+
+@pytest.mark.parametrize(
+    ("path", "reason"),
+    [
+        ("/backups", "has no volume there"),
+        ("backups", "has no volume there"),
+        ("/var/lib/kvorum/before-restore-1", "runs in another pod"),
+    ],
+)
+def test_a_path_that_the_job_could_not_read_is_rejected(path: str, reason: str) -> None:
+    with pytest.raises(InvalidOption, match=reason):
+        job_for({}, path)
+
+
+def test_kubernetes_does_not_expand_a_path() -> None:
+    job = job_for(BACKUPS, "/backups/$(POD_NAME)")
+
+    assert "--from=/backups/$$(POD_NAME)" in pod_of(job)["containers"][0]["args"]
+
+
+def test_only_restore_jobs_may_reach_the_restore_port(default: list[Manifest]) -> None:
+    (rule,) = one(default, "NetworkPolicy", "prod-kvorum-restore")["spec"]["ingress"]
+    (peer,) = rule["from"]
+    labels = job_for({})["spec"]["template"]["metadata"]["labels"]
+
+    assert peer == {"podSelector": {"matchLabels": labels}}
+
+
+def test_the_bootstrap_values_can_stay(default: list[Manifest]) -> None:
+    found = render(BOOTSTRAP)
+    (job,) = (x for x in found if x["kind"] == "Job" and "annotations" not in x["metadata"])
+    arguments = parse(pod_of(job)["containers"][0]["args"], {})
+    hook = one(found, "Job", "prod-kvorum-post-upgrade")
+    waiter = parse(pod_of(hook)["initContainers"][0]["args"], {})
+
+    Kubernetes("1.34").check(job)
+    assert (arguments.bootstrap, arguments.until_revision) == (True, 9000)
+    assert (waiter.bootstrap, waiter.wait) == (True, True)
+    assert "ttlSecondsAfterFinished" not in job["spec"], "Argo CD would report it as missing"
+    assert (desired(found)["restore"], desired(found)["restore-bootstrap"]) == ("", "true")
+    assert "StatefulSet/prod-kvorum" not in differences(default, found)
+    assert "deprecated" not in notes(BOOTSTRAP)
+
+
+@pytest.mark.parametrize(
+    ("values", "problem"),
+    [
+        (BOOTSTRAP | {"restore.from": "s3://other"}, "conflicts with the deprecated restore"),
+        ({"bootstrap.from": "/backups"}, "Set bootstrap.existingClaim"),
+        ({"bootstrap.untilRevision": 1}, "Set bootstrap.from"),
+    ],
+)
+def test_invalid_bootstrap_values_are_rejected(values: dict[str, object], problem: str) -> None:
+    with pytest.raises(Refused, match=problem):
+        render(values)

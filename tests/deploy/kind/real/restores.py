@@ -1,0 +1,303 @@
+"""The checks of restores: the command, the bootstrap values and the deprecated restore values."""
+
+import json
+import re
+from contextlib import contextmanager
+
+import pyrage
+
+from tests.deploy.kind.real.cluster import STATE, attempt, get, kubectl, run_documented, wait_for
+from tests.deploy.kind.real.release import (
+    CHART,
+    TIMEOUT,
+    VALUES,
+    Release,
+    Shop,
+    are_restore_jobs_done,
+    helm,
+    helm_error,
+    kvorum,
+    pods,
+    wait_for_rollout,
+    wait_until_healthy,
+)
+
+_EXAMPLE_JOB = "kvorum-restore-1a2b3c4d"
+
+
+def install_with_backups(release):
+    """Install with a continuous backup, and return its private key."""
+    key = pyrage.x25519.Identity.generate()
+    backup = {"enabled": True, "follow": {"enabled": True}, "persistence": {"enabled": True}}
+    release.install(backup=backup | {"encryptTo": [str(key.to_public())]})
+    wait_until_healthy()
+    return key
+
+
+def _wait_for_backup(shop):
+    """Wait until the continuous backup reports that it has the writes acknowledged so far."""
+    time_s = shop.writes()[-1].time_s
+    wait_for("the backup", lambda: _backup_state().get("time", 0) > time_s)
+
+
+def _backup_state():
+    command = ("kvorum", "get", "_backups/continuous", "--output=raw")
+    done = attempt("kubectl", "--namespace=kvorum", "exec", "kvorum-0", "--", *command)
+    return json.loads(done.stdout) if done.returncode == 0 else {}
+
+
+@contextmanager
+def _without_a_voter():
+    """Keep the pod kvorum-2 from being scheduled on the machine that has its volume."""
+    machine = pods()["kvorum-2"]["spec"]["nodeName"]
+    kubectl("cordon", machine)
+    kubectl("delete", "pod", "kvorum-2")
+    yield
+    kubectl("uncordon", machine)
+    wait_until_healthy()
+
+
+# --- The command ----------------------------------------------------------------------
+
+
+def _run_guide(marker, replacements=None):
+    return run_documented(marker, replacements, page="restore-on-kubernetes")
+
+
+def _create_job(marker, replacements=None):
+    """Run a pipeline of the guide, and return the name of its Job."""
+    return re.search(r"job.batch/(\S+) created", _run_guide(marker, replacements))[1]
+
+
+def _await_job(name, outcome="Complete"):
+    """Check how a Job ends, and return its log."""
+
+    def conditions():
+        found = {each["type"] for each in get("job", name)["status"].get("conditions", ())}
+        return found & {"Complete", "Failed"}
+
+    ended = wait_for(f"the Job {name}", conditions)
+    log = kubectl("logs", "--tail=-1", f"--selector=job-name={name}")
+    assert ended == {outcome}, log
+    return log
+
+
+def _restore_with_the_command(revision):
+    name = _create_job("--until-revision 9000", {"9000": str(revision)})
+    assert "is complete" in _run_guide("logs --follow", {_EXAMPLE_JOB: name})
+    assert "--undo-to" in _await_job(name).splitlines()[-2]
+
+
+def undo_a_delete(shop, key, restore=_restore_with_the_command):
+    """Delete the application's keys, and let ``restore`` go back to the revision before."""
+    kubectl("rollout", "status", "deployment/kvorum-backup", TIMEOUT)
+    shop.wait_for_writes()
+    deleted = shop.kvorum("del", "--prefix", "shop/load/", "--output=json")
+    revision = json.loads(deleted)["revision"]
+    assert shop.missing(shop.writes()[:1]), "nothing was deleted"
+    _wait_for_backup(shop)
+
+    kubectl("create", "secret", "generic", "kvorum-key", f"--from-literal=key.txt={key}")
+    last = shop.writes()[-1]
+    restore(revision - 1)
+    earlier = shop.writes()
+    shop.wait_for_writes()
+
+    # The restore discards exactly the writes from the delete until the new cluster started.
+    kept = [each for each in earlier if each.time_s <= last.time_s and each.revision < revision]
+    discarded = shop.missing(earlier)
+    assert last in discarded, "a write after the restored point is still there"
+    assert discarded == earlier[len(kept) : len(kept) + len(discarded)], "other writes were lost"
+    shop.discarded = {each.key for each in discarded}
+    start_s, end_s = shop.longest_pause(last)
+    yield (
+        f"restored {len(kept)} deleted keys, and discarded the {len(discarded)} writes "
+        f"after the restored point; longest pause {end_s - start_s:.1f} s; {shop.verify()}"
+    )
+
+    _wait_for_backup(shop)
+    yield "backups resumed"
+
+
+def restore_and_undo(image):
+    """Cancel a restore, restore, undo that, and recover from one volume, all by the guide."""
+    release = Release(image)
+    key = install_with_backups(release)
+    shop = Shop(image)
+    shop.wait_for_writes()
+    yield from _cancel_a_restore(shop, key)
+    yield from _undo_a_restore(release, shop)
+    yield from _recover_from_one_volume(shop)
+
+
+def _cancel_a_restore(shop, key):
+    _wait_for_backup(shop)
+    kubectl("create", "secret", "generic", "kvorum-key", f"--from-literal=key.txt={key}")
+    cluster_id, saved = wait_until_healthy()["clusterId"], STATE / "saved.json"
+    save = {
+        "9000": str(shop.writes()[0].revision),
+        "| kubectl": f"| tee {saved} | kubectl",
+    }
+    with _without_a_voter():
+        name = _create_job("--until-revision 9000", save)
+        log = ("kubectl", "--namespace=kvorum", "logs", f"job/{name}")
+        wait_for("the Job to start", lambda: "waiting" in attempt(*log).stdout)
+        _run_guide("delete job", {_EXAMPLE_JOB: name, "status --once": "status --once || true"})
+    kubectl("create", f"--filename={saved}")
+    assert "No data was changed" in _await_job(name, "Failed")
+    assert wait_until_healthy()["clusterId"] == cluster_id
+    yield f"deleting the Job cancelled the restore and its saved manifest; {shop.verify()}"
+
+
+def _undo_a_restore(release, shop):
+    first = shop.writes()[0]
+    _restore_with_the_command(first.revision)
+    shop.wait_for_writes()
+    discarded = shop.missing(shop.writes())
+    assert len(discarded) > 20, "the restore discarded nothing"
+    release.upgrade(podAnnotations={"team": "a"})
+    helm("rollback", "kvorum", "1", "--wait", TIMEOUT)
+    assert shop.missing(shop.writes()) == discarded, "an upgrade or a rollback changed the data"
+    assert any("the data was replaced" in note for note in wait_until_healthy()["notes"])
+    yield f"a restore discarded {len(discarded)} writes, and outlasted an upgrade and a rollback"
+
+    _await_job(_create_job("restore-job --undo"))
+    wait_until_healthy()
+    assert not shop.missing(discarded), "the undo did not bring back every write"
+    since = shop.missing(shop.writes())
+
+    def revision_of(pod):
+        status = ("snapshot", "status", "/var/lib/kvorum/before-restore-2", "--output=json")
+        return json.loads(kubectl("exec", pod, "--", "kvorum", *status))["revision"]
+
+    newest = max(pods(), key=revision_of)
+    _run_guide("--diff", {"kvorum-2": newest, "since.jsonl": f"{STATE}/since.jsonl"})
+    yield f"the undo brought them back, and an import {len(since)} later ones; {shop.verify()}"
+
+
+def _recover_from_one_volume(shop):
+    received = shop.writes()
+    shop.wait_for_writes()
+    # The pods must not start again one by one, because the leader would then replace their volumes.
+    machines = [pods()[name]["spec"]["nodeName"] for name in ("kvorum-0", "kvorum-2")]
+    kubectl("cordon", *machines)
+    _run_guide("delete pvc")
+    kubectl("uncordon", *machines)
+    assert "a node would start" in _run_guide("wal-dump")
+    _await_job(_create_job("--from-node"))
+    wait_for_rollout()
+    assert wait_until_healthy()["votersWell"] == 3
+    assert not shop.missing(received)
+    shop.discarded = {each.key for each in shop.missing(shop.writes())}
+    yield f"recovered from one volume, which lacked {len(shop.discarded)} writes; {shop.verify()}"
+
+
+def bootstrap(image):
+    """Fill a new release from the backup of a deleted one, and keep the values in place."""
+    release = Release(image)
+    key = install_with_backups(release)
+    kvorum("put", "colour", "green")
+    _wait_for_backup_of(json.loads(kvorum("put", "last", "1", "--output=json"))["revision"])
+    helm("uninstall", "kvorum", "--wait", TIMEOUT)
+    kubectl("delete", "pvc", *(f"data-kvorum-{number}" for number in range(3)))
+    kubectl("create", "secret", "generic", "kvorum-key", f"--from-literal=key.txt={key}")
+    release.set(bootstrap={"from": "/backups", "identitySecret": "kvorum-key"})
+    helm("install", "kvorum", CHART, *VALUES, "--wait", TIMEOUT)
+    assert "green" in kvorum("get", "colour")
+    yield "helm install --wait filled a new release"
+
+    kvorum("put", "colour", "blue")
+    kubectl("delete", "secret", "kvorum-key")
+    release.upgrade(bootstrap={"from": "/backups"})
+    wait_for("the bootstrap Job", are_restore_jobs_done)
+    assert "a node has data" in kubectl("logs", "--selector=app.kubernetes.io/component=restore")
+    assert "blue" in kvorum("get", "colour")
+    yield "a change of the bootstrap values replaced nothing"
+
+
+def _wait_for_backup_of(revision):
+    wait_for("the backup", lambda: _backup_state().get("revision", 0) >= revision)
+
+
+# --- The deprecated restore values ------------------------------------------------------
+
+
+def old_restores(image):
+    """Check that no rollback repeats a restore, not even one that would now succeed."""
+    release = Release(image)
+    key = install_with_backups(release)
+    shop = Shop(image)
+    shop.wait_for_writes()
+    _wait_for_backup(shop)
+
+    wrong = pyrage.x25519.Identity.generate()
+    kubectl("create", "secret", "generic", "kvorum-key", f"--from-literal=key.txt={wrong}")
+    point = {"from": "/backups", "untilRevision": shop.writes()[0].revision}
+    release.set(restore=point | {"identitySecret": "kvorum-key"})
+    error = helm_error("upgrade", "kvorum", CHART, *VALUES, "--cleanup-on-fail", TIMEOUT)
+    assert "another key" in error, error
+    assert "No data was changed" in error, error
+    assert not get("jobs", "--selector=app.kubernetes.io/component=restore")["items"]
+    yield f"a restore with the wrong key failed; {shop.verify()}"
+
+    kubectl("delete", "secret", "kvorum-key")
+
+    def restore(revision):
+        values = point | {"untilRevision": revision, "identitySecret": "kvorum-key", "id": "retry"}
+        release.upgrade(restore=values | {"replaces": wait_until_healthy()["restoreReplaces"]})
+
+    yield from undo_a_delete(shop, key, restore)
+    new_id = wait_until_healthy()["clusterId"]
+
+    targets = {"2": "the failed restore", "1": "the installation", "3": "the completed restore"}
+    for revision, what in targets.items():
+        helm("rollback", "kvorum", revision, TIMEOUT)
+        assert wait_until_healthy()["clusterId"] == new_id
+        yield f"rolled back to {what}; {shop.verify()}"
+
+
+def _prepare_a_restore(release, image):
+    """Install, start the writer, and return it with values that would restore its first write."""
+    key = install_with_backups(release)
+    shop = Shop(image)
+    shop.wait_for_writes()
+    _wait_for_backup(shop)
+    kubectl("create", "secret", "generic", "kvorum-key", f"--from-literal=key.txt={key}")
+    point = {"from": "/backups", "untilRevision": shop.writes()[0].revision}
+    replaces = wait_until_healthy()["restoreReplaces"]
+    return shop, point | {"identitySecret": "kvorum-key", "replaces": replaces}
+
+
+def unseen_restore(image):
+    """Check that a rollback does not run a restore that the pre-upgrade hook has stopped."""
+    release = Release(image)
+    shop, restore = _prepare_a_restore(release, image)
+    with _without_a_voter():
+        release.set(restore=restore, podAnnotations={"team": "a"})
+        error = helm_error("upgrade", "kvorum", CHART, *VALUES, TIMEOUT)
+        assert "pre-upgrade hooks failed" in error, error
+    release.upgrade(restore={}, podAnnotations={})
+    yield f"the hook stopped a restore, and its values were removed; {shop.verify()}"
+
+    helm("rollback", "kvorum", "--wait", TIMEOUT)
+    wait_for("the restore Job", are_restore_jobs_done)
+    log = kubectl("logs", "--selector=app.kubernetes.io/component=restore")
+    assert "has not started" in log, log
+    assert wait_until_healthy()["clusterId"] in restore["replaces"]
+    yield f"rolled back to that restore; {shop.verify()}"
+
+
+def late_restore(image):
+    """Check that a restore which Helm has timed out on never runs later."""
+    release = Release(image)
+    shop, restore = _prepare_a_restore(release, image)
+    with _without_a_voter():
+        release.set(restore=restore)
+        helm_error("upgrade", "kvorum", CHART, *VALUES, "--timeout=2m")
+        assert not get("jobs", "--selector=kvorum/hook=await-restore")["items"]
+    wait_for("the restore Job", are_restore_jobs_done)
+    error = helm_error("upgrade", "kvorum", CHART, *VALUES, TIMEOUT)
+    # Each kubelet updates the request in its own time, and a pod with the old one reports nothing.
+    assert "No data was changed" in error or "It is unknown whether the data" in error, error
+    assert wait_until_healthy()["clusterId"] in restore["replaces"]
+    yield f"the restore ran neither after the timeout nor in the next upgrade; {shop.verify()}"

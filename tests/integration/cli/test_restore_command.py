@@ -1,0 +1,268 @@
+"""`kvorum rollout restore-job` and its Job, against real nodes with the chart's files."""
+
+import signal
+from collections.abc import Iterator
+from contextlib import contextmanager
+from itertools import count
+from pathlib import Path
+from threading import Event, Thread
+from unittest.mock import patch
+
+import httpx
+import pytest
+
+from kvorum.client import Client, ClientError
+from kvorum.restore import job
+from tests.support.cli.command_line import CommandLine, ended
+from tests.support.nodes import PodCluster
+from tests.support.restore_in_place import PASSWORDS, Release, save_backup
+from tests.support.restore_jobs import Jobs, arguments_of
+from tests.support.wait import eventually
+
+
+def jobs_of(size: int, directory: Path) -> Iterator[Jobs]:
+    with PodCluster(directory, size) as pods:
+        yield Jobs(Release(pods, directory, size))
+
+
+@pytest.fixture
+def three(tmp_path: Path) -> Iterator[Jobs]:
+    yield from jobs_of(3, tmp_path)
+
+
+@pytest.fixture
+def single(tmp_path: Path) -> Iterator[Jobs]:
+    yield from jobs_of(1, tmp_path)
+
+
+def start_with_backup(jobs: Jobs) -> str:
+    """Start all nodes, and return a backup in which the colour is green. It is then red."""
+    release = jobs.release
+    release.start(*range(release.size))
+    with release.client(0) as client:
+        client.put("colour", "green")
+        backup = save_backup(release.pods[0], release.directory / "backup")
+        client.put("colour", "red")
+    await_agent(jobs, 0, "with 1 key")
+    return backup
+
+
+def await_agent(jobs: Jobs, number: int, text: str) -> None:
+    """Wait until the command in a pod reports this about the data that it would replace."""
+    source = f"--from={jobs.release.directory}/any"
+    eventually(text, lambda: text in jobs.issue(number, source, code=None).err, within_s=60)
+
+
+def colour(jobs: Jobs, number: int = 0) -> str:
+    with jobs.release.client(number) as client:
+        return client.value("colour")
+
+
+def await_status(jobs: Jobs, number: int, text: str) -> str:
+    kvorum = CommandLine(jobs.release.pods.url(number))
+
+    def status() -> str:
+        output = kvorum.shown("status", "--once")[0]
+        return output if text in output else ""
+
+    return eventually(f"the status says {text}", status, within_s=60)
+
+
+@contextmanager
+def writing(url: str) -> Iterator[dict[str, int]]:
+    """Write new keys until the block ends. Yield the revisions of the acknowledged ones."""
+    acknowledged, stop = {}, Event()
+
+    def write(client: Client) -> None:
+        for key in (f"load/{number}" for number in count()):
+            if stop.is_set():
+                return
+            try:
+                acknowledged[key] = client.put(key, 1, timeout_s=2).revision
+            except ClientError:
+                continue  # Its outcome is unknown, or the node is restarting.
+
+    with Client(url) as client:
+        writer = Thread(target=write, args=(client,))
+        writer.start()
+        try:
+            eventually("the first write", lambda: acknowledged)
+            yield acknowledged
+        finally:
+            stop.set()
+            writer.join()
+
+
+@pytest.mark.timeout(300)
+def test_an_undo_brings_back_every_write_and_can_be_undone(three: Jobs) -> None:
+    backup, switch = start_with_backup(three), job._Agents.switch
+    issued = three.issue(0, "--from", backup)
+    assert "replaces:  cluster" in issued.err
+
+    with writing(three.release.pods.url(2)) as acknowledged:
+
+        def switch_and_write(agents: object, node: str, cluster_id: str) -> None:
+            """Let the old majority acknowledge writes that the first voter's copy lacks."""
+            switch(agents, node, cluster_id)
+            if node == three.release.pods.peer(0):
+                aside = three.release.pods.data(0) / "before-restore-1"
+                eventually("the first voter has switched", aside.is_dir)
+                before = len(acknowledged)
+                eventually("more writes", lambda: len(acknowledged) > before + 2, within_s=60)
+
+        with patch.object(job._Agents, "switch", switch_and_write):
+            code, log = three.run(issued.json)
+    assert (code, colour(three)) == (0, "green"), log
+    assert f"with the backup {backup}" in await_status(three, 1, "the data was replaced at")
+    code, output = three.run(issued.json)
+    assert (code, "does not run again" in output) == (1, True), output
+
+    undo_log = three.follow_advice(log)
+
+    assert "warning" not in undo_log
+    with three.release.client(0) as client:
+        assert client.value("colour") == "red"
+        old = {key for key, revision in acknowledged.items() if revision < 10**9}
+        assert old <= {item.key for item in client.range(prefix="load/")}
+    three.restore(1, "--undo")
+    assert colour(three) == "green"
+
+
+def test_a_deleted_job_cancels_the_restore_and_its_manifest(three: Jobs) -> None:
+    manifest = three.issue(0, "--from", start_with_backup(three)).json
+    three.release.pods[2].stop()
+
+    with three.started(manifest, "first") as pod:
+        assert "waiting" in pod.stdout.readline()
+        pod.terminate()
+        code, _, error = ended(pod)
+
+    assert (code, "was cancelled" in error, "No data was changed" in error) == (143, True, True)
+    three.release.start(2)
+    for uid in ("first", "second"):  # the next pod after an eviction, and the saved manifest
+        code, output = three.run(manifest, uid)
+        assert (code, "was cancelled" in output) == (1, True), output
+    assert colour(three) == "red"
+
+
+def test_a_job_that_is_deleted_after_the_first_switch_finishes(three: Jobs) -> None:
+    manifest, switch = three.issue(0, "--from", start_with_backup(three)).json, job._Agents.switch
+
+    def switch_and_delete(agents: object, node: str, cluster_id: str) -> None:
+        switch(agents, node, cluster_id)
+        signal.raise_signal(signal.SIGTERM)
+
+    with patch.object(job._Agents, "switch", switch_and_delete):
+        results = [three.run(manifest, "job")]
+    results.append(three.run(manifest, "job"))  # Kubernetes may start another pod.
+
+    for code, output in results:
+        assert (code, "is complete" in output, "--undo" in output) == (0, True, True), output
+    assert [colour(three, number) for number in range(3)] == ["green"] * 3
+
+
+class Killed(BaseException):
+    pass
+
+
+@pytest.mark.long
+@pytest.mark.timeout(400)
+def test_the_status_says_how_to_finish_the_restore_of_a_killed_job(three: Jobs) -> None:
+    backup, switch = start_with_backup(three), job._Agents.switch
+
+    def switch_and_die(agents: object, node: str, cluster_id: str) -> None:
+        switch(agents, node, cluster_id)
+        raise Killed
+
+    with patch.object(job._Agents, "switch", switch_and_die), pytest.raises(Killed):
+        three.run(three.issue(0, "--from", backup).json)
+    Path(backup).unlink()
+    with three.release.client(1) as client:
+        client.put("colour", "blue")
+
+    log = three.follow_advice(await_status(three, 0, "finish the restore"))
+
+    assert colour(three, 2) == "green"
+    three.follow_advice(log)
+    assert colour(three) == "blue"
+
+
+def test_a_manifest_does_nothing_on_a_cluster_that_was_created_again(single: Jobs) -> None:
+    manifest = single.issue(0, "--from", start_with_backup(single)).json
+    single.release.replace_volume(0)
+    start_with_backup(single)
+
+    code, output = single.run(manifest)
+
+    assert (code, "the manifest was made for" in output, colour(single)) == (1, True, "red")
+    assert "knows of no restore" in single.issue(0, "--undo", code=1).err
+    assert "has no old data" in single.issue(0, "--undo-to=before-restore-1", code=2).err
+
+
+@pytest.mark.long
+@pytest.mark.timeout(300)
+def test_a_secured_cluster_is_recovered_from_one_volume(three: Jobs, tmp_path: Path) -> None:
+    release, root = three.release, {"user": "root", "password": PASSWORDS["root"]}
+    release.require_users(tmp_path / "users")
+    release.start(0, 1, 2)
+    with release.client(2, **root) as client:
+        client.put("colour", "green")
+    release.pods[2].stop(signal.SIGKILL)
+    release.replace_volume(0)
+    release.replace_volume(1)
+    release.start(0, 1, 2)
+    await_agent(three, 0, "is empty")
+    await_agent(three, 2, "which has no leader")
+    survivor = f"--from-node={release.pods.peer(2)}"
+
+    assert "Run this command in" in three.issue(0, survivor, code=1).err
+    three.restore(2, survivor)
+
+    with release.client(0, **root) as client:
+        assert client.value("colour") == "green"
+
+
+def test_a_node_that_cannot_start_waits_for_a_command(single: Jobs) -> None:
+    release, backup = single.release, start_with_backup(single)
+    release.pods[0].stop()
+    (release.pods.data(0) / "identity.json").write_text("damaged")
+    release.start(0)
+    await_agent(single, 0, "cannot read")
+
+    single.restore(0, "--from", backup)
+
+    assert colour(single) == "green"
+
+
+def test_an_open_peer_port_does_not_let_every_client_restore(single: Jobs, tmp_path: Path) -> None:
+    release = single.release
+    del release.settings["CLUSTER_SECRET_FILE"]
+    release.require_users(tmp_path / "users")
+    release.start(0)
+    await_agent(single, 0, "replaces:  cluster")
+    words = arguments_of(single.issue(0, f"--from={tmp_path}/any").json)
+    query = {"request": words[words.index("--request") + 1], "attempt": "client"}
+
+    agent = f"http://{release.pods.host(0)}:{release.settings['RESTORE_PORT']}"
+    assert httpx.post(f"{agent}/claim", params=query).status_code == 403
+
+
+def test_a_bootstrap_can_be_retried_and_fills_only_empty_nodes(single: Jobs) -> None:
+    release, backup = single.release, start_with_backup(single)
+    words = ["rollout", "restore", "--bootstrap", "--replicas=1", "--members", release.pods.pattern]
+
+    def bootstrap(source: str) -> tuple[int, str]:
+        container = {"args": [*words, "--from", source]}
+        return single.run({"spec": {"template": {"spec": {"containers": [container]}}}})
+
+    (release.directory / "request-bootstrap").write_text("true")
+    code, output = bootstrap(backup)
+    assert (code, "a node has data" in output, colour(single)) == (0, True, "red"), output
+
+    release.replace_volume(0)
+    release.start(0)
+    code, output = bootstrap(f"{backup}.missing")
+    assert (code, "delete this Job" in output) == (1, True), output
+    assert "waits for the bootstrap Job" in release.pods[0].request("GET", "/readyz?verbose").text
+    code, output = bootstrap(backup)
+    assert (code, "--undo" in output, colour(single)) == (0, False, "green"), output
