@@ -29,7 +29,11 @@ GUIDE = (Path(__file__).parents[3] / "docs/how-to/connect-an-application.md").re
 PAGE = GUIDE.partition("\n## Run in a server\n")[2]
 FILES = dict(re.findall(r"^```python\n# (\S+)\n(.*?)^```$", PAGE, re.MULTILINE | re.DOTALL))
 NAMES = ("gunicorn", "uwsgi", "celery", "uvicorn")
-COMMANDS = dict(zip(NAMES, re.findall(r"^```sh\n(.*)$", PAGE, re.MULTILINE), strict=True))
+COMMANDS = {
+    line.split()[0]: line
+    for block in re.findall(r"^```sh\n(.*?)^```$", PAGE, re.MULTILINE | re.DOTALL)
+    for line in block.splitlines()
+}
 
 PACKAGE = Path(kvorum.__file__).parents[1]
 
@@ -39,14 +43,20 @@ from django.http import JsonResponse
 from django.urls import path
 
 SECRET_KEY, ALLOWED_HOSTS, ROOT_URLCONF = "test", ["*"], __name__
+WSGI_APPLICATION = "wsgi.application"
 urlpatterns = [path("", lambda request: JsonResponse(shop.greet()))]
+"""
+MANAGE = """
+from django.core.management import execute_from_command_line
+
+execute_from_command_line()
 """
 
 
 class Server:
     """One of the page's commands, running in a directory with the page's files."""
 
-    def __init__(self, name: str, directory: Path, client: Client) -> None:
+    def __init__(self, name: str, directory: Path, client: Client, command: str = "") -> None:
         self.name = name
         self._client = client
         self._last_seen = ""
@@ -63,13 +73,17 @@ class Server:
         }
         (directory / "queue").mkdir(parents=True)
         config = "".join(f"{key} = {value!r}\n" for key, value in self._broker.items())
-        for file, code in (FILES | {"project.py": DJANGO_PROJECT, "broker.py": config}).items():
+        others = {"project.py": DJANGO_PROJECT, "manage.py": MANAGE, "broker.py": config}
+        for file, code in (FILES | others).items():
             (directory / file).write_text(code.replace('"shop/', f'"{name}/'))
-        program, *arguments = shlex.split(COMMANDS[name])
+        program, *arguments = shlex.split(command or COMMANDS[name])
+        if "runserver" in arguments:
+            arguments.append(f"127.0.0.1:{self._port}")
         environ = {
             "KVORUM_ENDPOINT": client._executor.router.current,
             "GUNICORN_CMD_ARGS": f"--bind 127.0.0.1:{self._port} --no-control-socket",
             "UWSGI_HTTP_SOCKET": f"127.0.0.1:{self._port}",
+            "FLASK_RUN_PORT": str(self._port),
             "UVICORN_PORT": str(self._port),
             "UVICORN_TIMEOUT_WORKER_HEALTHCHECK": "60",  # Its 5 s are too few on a busy machine.
             "DJANGO_SETTINGS_MODULE": "project",
@@ -108,13 +122,13 @@ class Server:
         claims = [election.holder, *election.queue] if election.holder else []
         return {int(claim.value.rpartition(":")[2]) for claim in claims}
 
-    def await_workers(self, *, without: set[int]) -> set[int]:
-        """Wait until both workers, and no other process, register and campaign."""
+    def await_workers(self, *, without: set[int], count: int = 2) -> set[int]:
+        """Wait until the workers, and no other process, register and campaign."""
 
         def have_started() -> bool:
             registered, candidates = self.registered() - without, self.candidates() - without
             self._last_seen = f"registered: {registered}, candidates: {candidates}"
-            return len(registered) == 2 and registered == candidates
+            return len(registered) == count and registered == candidates
 
         eventually(f"the workers of {self.name} start", have_started)
         return self.registered() - without
@@ -201,6 +215,46 @@ def test_the_servers_survive_a_reload_an_outage_and_sigterm(
         for server in servers:  # The leases of workers that exited meanwhile have to expire.
             server.await_workers(without=set())
         terminate(servers)
+
+
+@pytest.mark.parametrize("program", ["flask", "python"])
+def test_a_development_server_runs_the_recipes_in_one_process_across_a_reload(
+    program: str, url: str, tmp_path: Path
+) -> None:
+    with Client(url) as client, ExitStack() as stack:
+        client.put(f"{program}/settings/greeting", 2028)
+        server = Server(program, tmp_path, client)
+        stack.callback(server.close)
+        server.await_greeting("2028")
+        [old] = server.await_workers(without=set(), count=1)
+        assert old != server.process.pid
+
+        def has_reloaded() -> bool:  # A reloader misses changes before its first scan.
+            (tmp_path / "shop.py").touch()
+            return old not in server.registered()
+
+        eventually("the server reloads", has_reloaded)
+        await_exit({old})
+        assert not server.candidates()
+        change_greeting(client, [server], "Hi")
+        server.await_workers(without={old}, count=1)
+        assert "Traceback" not in server.log()
+
+
+def test_the_django_project_runs_under_gunicorn_and_in_a_shell(url: str, tmp_path: Path) -> None:
+    with Client(url) as client, ExitStack() as stack:
+        client.put("django/settings/greeting", "Hello")
+        code = "import shop; print(shop.greet(), shop.recipes[1].is_registered)"
+        shell = Server("django", tmp_path / "shell", client, f"python manage.py shell -c '{code}'")
+        stack.callback(shell.close)
+        assert shell.process.wait(60) == 0
+        assert "{'greeting': 'Hello', 'stale': False} False" in shell.log()
+
+        command = COMMANDS["gunicorn"].replace("web:app", "wsgi:application")
+        server = Server("django", tmp_path / "server", client, command)
+        stack.callback(server.close)
+        assert server.process.pid not in server.await_workers(without=set())
+        server.await_greeting("Hello")
 
 
 def test_the_tests_of_the_guide_pass(tmp_path: Path) -> None:
