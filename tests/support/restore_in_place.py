@@ -61,7 +61,7 @@ class Release:
         return code, output
 
     def token(self, number: int) -> str:
-        """Return the value for ``restore.replaces`` that `kvorum status -o json` prints on a node."""
+        """Return the value for ``restore.replaces`` from a node's `kvorum status -o json`."""
         output, _ = CommandLine(self.pods.url(number)).shown("status", "-o", "json")
         return json.loads(output)["restoreReplaces"]
 

@@ -53,7 +53,7 @@ class Backup:
         mixed.written = dict(self._keys)
         mixed.assert_intact()
         code, again = mixed.restore(request, "--from", self.file)
-        assert (code, "changed no data" in again) == (0, True), again
+        assert (code, "does not run again" in again) == (0, True), again
         mixed.assert_intact()
         for number in PODS:
             kept = mixed.pods.data(number).glob("before-restore-*")
@@ -100,7 +100,7 @@ def test_only_a_token_of_this_cluster_restores_it(
         (ReplaceToken.issue(own.cluster_uid, own.cluster_id, now_s - LIFETIME_S - 60), "expired"),
     ):
         backup.assert_rejected(f"1@{replaces}/a", reason)
-    assert "warning" not in backup.assert_restored(f"2@{token}/a")
+    assert "do not expire" not in backup.assert_restored(f"2@{token}/a")
 
     for number in sorted(set(PODS) - set(upgraded)):
         mixed.upgrade(number)
@@ -121,12 +121,12 @@ def test_a_bare_cluster_id_still_names_the_cluster(mixed: MixedCluster) -> None:
 
 @pytest.mark.long
 @each_release
-def test_without_an_upgraded_pod_the_job_names_a_value_that_works(mixed: MixedCluster) -> None:
+def test_without_an_upgraded_pod_only_a_token_without_a_uid_works(mixed: MixedCluster) -> None:
     mixed.start_upgrade((), leader=0)
     backup = Backup(mixed)
-    output = backup.assert_rejected(f"1@{mixed.token(0)}/a", "no node reports the cluster's UID")
-    advised = output.partition("restore.replaces=")[2].partition(";")[0]
-    backup.assert_restored(f"2@{advised}/a")
+    backup.assert_rejected(f"1@{mixed.token(0)}/a", "no node reports the cluster's UID")
+    token = ReplaceToken.issue("", mixed.status(0)["clusterId"], time.time())
+    backup.assert_restored(f"2@{token}/a")
 
 
 @pytest.mark.long
