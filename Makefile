@@ -114,7 +114,7 @@ sim: setup ## run random simulation seeds until one fails (SEED=7 replays one wi
 sim-coverage: setup ## report what the fixed simulation seeds do not reach (ARGS="etcd node" adds packages)
 	@$(BIN)/python -m tests.faults.simulation.reach $(ARGS)
 
-accidents: setup ## run every short sequence of accidents for SECONDS=3600 of CPU time (ARGS="crash:a revert:bc" replays one)
+accidents: setup ## run all pairs of accidents, and triples for SECONDS=3600 of CPU time (ARGS="crash:a revert:bc" replays one)
 	@$(BIN)/python -m tests.faults.accidents --seconds $(or $(SECONDS),3600) $(ARGS)
 
 BOUNDS := TERMS TICKS ENTRIES MESSAGES CRASHES DUPLICATES CHANGES TRANSFERS LEARNERS LED FORWARDS READS SECONDS

@@ -1,34 +1,50 @@
 """Run every short sequence of accidents, or replay one with a trace.
 
 python -m tests.faults.accidents --seconds 3600
-python -m tests.faults.accidents crash:a old_image:bc
+python -m tests.faults.accidents --random 3 --seconds 60
+python -m tests.faults.accidents grown crash:a old_image:bc
 """
 
 import sys
 from argparse import ArgumentParser
 from functools import partial
 
-from tests.faults.accidents.search import Search, needs_grown_cluster
-from tests.faults.accidents.steps import Step
+from tests.faults.accidents.search import Search
+from tests.faults.accidents.site import SETUPS
+from tests.faults.accidents.steps import parse_sequence
 from tests.faults.accidents.trial import play
 
 
-def main():
+def _parser():
     parser = ArgumentParser(description=__doc__.splitlines()[0])
-    parser.add_argument("steps", nargs="*", help="the sequence to replay; a is the first leader")
-    parser.add_argument("--seconds", type=float, default=3600, help="CPU time, if pairs leave any")
+    add = parser.add_argument
+    add("steps", nargs="*", help="a set-up, and the sequence to replay; a is the first leader")
+    add("--setup", action="append", choices=SETUPS, help="search only this set-up")
+    add("--seconds", type=float, default=3600, help="CPU time for triples, or for --random")
+    add("--singles", action="store_true", help="run only the single steps")
+    add("--random", type=int, metavar="LENGTH", help="run only random sequences of this length")
+    add("--seed", type=int, default=0, help="the seed of --random")
+    return parser
+
+
+def main():
+    parser = _parser()
     arguments = parser.parse_args()
     if arguments.steps:
         try:
-            sequence = [Step.parse(text) for text in arguments.steps]
+            setup, sequence = parse_sequence(" ".join(arguments.steps))
         except ValueError as error:
             parser.error(str(error))
-        print(play(sequence, grown=needs_grown_cluster(sequence), write=print))
+        print(play(setup, sequence, write=print))
         return 0
-    search = Search(partial(print, flush=True))
-    search.run_pairs()
-    search.run_triples(arguments.seconds)
-    print(f"extended {search.extended} of {search.classes} classes of pairs")
+    search = Search(arguments.setup or SETUPS, partial(print, flush=True))
+    if arguments.random:
+        search.run_random(arguments.random, arguments.seconds, arguments.seed)
+    elif arguments.singles:
+        search.run_all(1)
+    else:
+        search.run_all(2)
+        search.run_triples(arguments.seconds)
     for (length, outcome), count in sorted(search.summary().items()):
         print(f"{count:7} of length {length}: {outcome}")
     return int(any(result.error for result in search.results))

@@ -5,28 +5,27 @@ The operator reads the sentences as a person would. Advice that is reworded must
 
 import asyncio
 import re
-from contextlib import closing, suppress
-from pathlib import Path
-
-from msgspec.structs import replace
+from functools import partial
 
 from kvorum.cli.cluster_view import ClusterStatus, Endpoint
 from kvorum.cli.console import Exit
 from kvorum.cli.status import Overview, exit_of
 from kvorum.client.retry import Cause
-from kvorum.errors import KvorumError
-from kvorum.mvcc.types import prefix_range
-from kvorum.restore.load import load_backup, load_survivor
 from kvorum.schemas.health_issues import Kind
 from kvorum.storage.recover_cluster import force_new_cluster
 from kvorum.storage.recovery import UnreadableLog
-from kvorum.testing.memory_fs import MemoryFileSystem
-from kvorum.testing.sim_boot import DATA
-from tests.faults.accidents.site import AWAY, name_of
-from tests.faults.accidents.steps import back
+from kvorum.testing.sim_boot import DATA, WAL
+from tests.faults.accidents.machine import (
+    keys_in_directory,
+    keys_of,
+    mount_volumes,
+    name_of,
+    read_directory,
+)
+from tests.faults.accidents.site import load_file
 
 _NAMES = r"(N\d(?:, N\d| and N\d)*)"
-_BACKUP = Path("/backup")
+_LOOK = "look for lost writes"
 
 
 async def status(site):
@@ -59,26 +58,28 @@ async def _status_of(node):
     )
 
 
+async def _import(node, key):
+    await node.service.put(f"import {key.decode()}", key, b"1")
+
+
 def is_clean(overview):
     return exit_of(overview) is Exit.DONE
 
 
-def keys_of(state):
-    page = state.range(prefix_range(b"<"), limit=1 << 20, bytes_max=1 << 40)
-    return {key for key, _ in page.items}
-
-
 def keys_on_disk(machine):
-    """Return the keys that ``kvorum recover`` finds in a copy of the data directory."""
-    with suppress(KvorumError, OSError):
-        return keys_of(load_survivor(machine.fs.after_exit(), DATA, [machine.name])[1])
-    return set()
+    """Return the keys in the data directory, and those on volumes that are not mounted."""
+    keys = keys_in_directory(machine.fs)
+    if machine.lacks_volume():
+        mounted = machine.fs.after_exit()
+        mount_volumes(mounted)
+        keys |= keys_in_directory(mounted)
+    return keys
 
 
 class Operator:
-    """``rescued`` are the keys that the operator has read from copies, to write them again.
+    """``rescued`` are the keys in the copies in which the advice says to look for lost writes.
 
-    ``restored`` are the keys of a new cluster that was restored from a file, or None.
+    ``restored`` are the keys in the backup or directory that was restored, or None.
     """
 
     def __init__(self, site):
@@ -93,6 +94,7 @@ class Operator:
         rules = (
             self._stop_clones,
             self._start_nodes,
+            self._mount_volumes,
             self._stop_second_cluster,
             self._recover,
             self._help_a_node,
@@ -101,6 +103,15 @@ class Operator:
             if await rule(overview):
                 return True
         return False
+
+    async def import_lost_writes(self):
+        """Write the rescued keys that the cluster lacks, as with `kvorum export --diff`."""
+        site = self._site
+        leader = site.cluster.leader
+        if lost := self.rescued - keys_of(leader.node.machine):
+            self._note("import", [leader])
+        for key in sorted(lost):
+            await site.inside(leader, _import(leader.node, key))
 
     def _note(self, action, machines=()):
         self._site.trace.tell("operator", action, *(machine.name for machine in machines))
@@ -128,8 +139,17 @@ class Operator:
         if not (is_reported and down):
             return False
         self._note("start", down)
+        for machine in down:
+            if "Permission denied" in machine.last_error:
+                machine.disk.is_denied = False
         self._site.start(down)
         return True
+
+    async def _mount_volumes(self, overview):
+        text = " ".join(issue.text for issue in overview.issues)
+        if not re.search("mount (any volume|those first)", text):
+            return False
+        return self._put_back([each for each in self._site.machines if each.lacks_volume()])
 
     async def _stop_second_cluster(self, overview):
         """Stop the cluster that an image has founded, and give its machine to the original."""
@@ -142,11 +162,12 @@ class Operator:
         self._restart([image], empty=True)
         return True
 
-    async def _put_back(self, machines):
-        found = [machine for machine in machines if machine.fs.exists(AWAY)]
+    def _put_back(self, machines):
+        found = [machine for machine in machines if machine.is_inaccessible()]
         if found:
             self._note("put back", found)
-            await back(self._site, found)
+        for machine in found:
+            machine.make_accessible()
         return bool(found)
 
     def _restart(self, machines, *, empty=False):
@@ -154,120 +175,139 @@ class Operator:
         for machine in machines:
             machine.crash(power=False)
             if empty:
-                self._site.move_aside(machine)
-                machine.tenant = replace(machine.tenant, assigned=None)
+                machine.empty()
         self._site.start(machines)
 
     # --- No majority is left ---
 
     async def _recover(self, overview):
         texts = [issue.text for issue in overview.issues if issue.kind == Kind.NEEDS_RECOVERY]
+        if texts and self._restart_with_logs(overview):
+            return True
         for text in texts:
             if await self._follow_recovery(text, overview):
                 return True
         return False
 
     async def _follow_recovery(self, text, overview):
-        if await self._put_back(self._named("put back the data directory of NAMES", text)):
+        if self._put_back(self._named("put back the data directory of NAMES", text)):
             return True
         if machines := self._named("restart NAMES, to use", text):
-            await self._rescue(self._named("against NAMES, to keep", text))
+            await self._rescue(self._named("against NAMES, to keep", text), text, with_disk=False)
             self._restart(machines)
         elif machines := self._named("Restart NAMES", text):
             self._restart(machines)
         elif machines := self._named("NAMES needs an operator", text):
-            await self._rescue(machines)
+            await self._rescue(machines, text)
             self._restart(machines, empty=True)
         elif machines := self._named("restore the backup of NAMES", text):
             await self._rescue_lost_writes(overview)
-            if (keys := await self._save(machines[0])) is not None:
-                await self._rescue_forks(text, keys)
-                self._restore(keys)
+            if (raw := await self._save(machines[0])) is not None:
+                await self._rescue_forks(text, keys_of(load_file(raw).machine))
+                self._restore(partial(load_file, raw))
         elif machines := self._named("`kvorum recover --data-dir DIR` on NAMES", text):
             await self._rescue_lost_writes(overview)
-            await self._rescue_forks(text, keys_on_disk(machines[0]))
+            await self._rescue_forks(text, keys_in_directory(machines[0].fs))
             self._force_new_cluster(machines[0])
         elif (machines := self._named("has called NAMES", text)) and overview.view.leader_id:
+            await self._rescue(machines, text)
             self._restart(machines, empty=True)
         elif "No node has a readable log. " in text or (
-            "Only if no node has a readable log" in text and self._has_no_data_left()
+            "Only if no node has a readable log" in text and self._has_no_readable_log()
         ):
-            self._restore(set())
+            await self._rescue(self._site.machines, text)
+            self._restore_newest()
         else:
             return False
         return True
 
-    def _has_no_data_left(self):
-        """Check as ``kvorum wal-dump`` and the nodes' own status would show it."""
-        return not any(
-            keys_on_disk(machine) or (machine.node and keys_of(machine.node.machine))
-            for machine in self._site.machines
-        )
+    def _restart_with_logs(self, overview):
+        """Restart the nodes that report an empty wal/, if it has been mounted since."""
+        text = "^NAMES stopped serving: its wal/ is empty.* mount it and restart"
+        named = [each for issue in overview.issues for each in self._named(text, issue.text)]
+        self._put_back(named)
+        if machines := [each for each in named if each.fs.exists(WAL) and each.fs.names(WAL)]:
+            self._restart(machines)
+        return bool(machines)
+
+    def _has_no_readable_log(self):
+        """Check as ``kvorum snapshot status DIR`` and the nodes' own status would show it."""
+        for machine in self._site.machines:
+            backup = read_directory(machine.fs)
+            if (backup and not backup.damage) or (machine.node and keys_of(machine.node.machine)):
+                return False
+        return True
 
     def _force_new_cluster(self, survivor):
         """Recover from one node. Adding the others to its cluster is tested elsewhere."""
         self._note("recover", [survivor])
-        cluster = self._site.cluster
-        machines = [*self._site.machines, *self._site.clones]
-        for machine in machines:
-            machine.crash(power=False)
+        site, cluster = self._site, self._site.cluster
+        site.stop_all()
         try:
             force_new_cluster(
                 survivor.fs, DATA, cluster_id=cluster.new_uid(), uid=cluster.new_uid()
             )
         except UnreadableLog:  # The advice was seconds old. The command has changed nothing.
-            self._note("start", self._site.machines)
-            self._site.start(self._site.machines)
+            self._note("start", site.machines)
+            site.start(site.machines)
             return
-        for machine in machines:
+        for machine in (*site.machines, *site.clones):
             machine.is_vacant = machine is not survivor
-        survivor.tenant = replace(survivor.tenant, assigned=None)
-        self._site.start([survivor])
+        survivor.use_disk(survivor.fs)
+        cluster.checks.begin_history()
+        site.start([survivor])
 
-    def _restore(self, keys):
+    def _restore_newest(self):
+        """Restore the directory or the backup with the highest revision."""
+        site = self._site
+        sources = [partial(read_directory, machine.fs.after_exit()) for machine in site.machines]
+        readable = [load for load in (*sources, partial(load_file, site.backup)) if load()]
+        self._restore(max(readable, key=lambda load: load().machine.revision))
+
+    def _restore(self, load):
         self._note("restore")
-        self.restored = keys
+        self.restored = keys_of(load().machine)
+        self._site.restore(load)
 
     async def _save(self, machine):
-        """Return the keys in a backup, as ``kvorum snapshot save`` takes it, or None."""
         self._note("save", [machine])
-        for stale in (False, True):
-            with suppress(KvorumError):
-                fs = MemoryFileSystem()
-                fs.replace(
-                    _BACKUP, await self._site.inside(machine, _download(machine.node, stale))
-                )
-                return keys_of(load_backup(fs, _BACKUP, lambda *_: None).machine)
-        return None
+        return await self._site.save(machine)
 
     # --- Lost writes ---
 
     async def _rescue_lost_writes(self, overview):
+        """Follow the runbook that the report of lost writes refers to."""
         for issue in overview.issues:
             if issue.kind == Kind.LOST_WRITES:
                 await self._rescue(self._named("NAMES (?:each )?holds? ", issue.text))
 
     async def _rescue_forks(self, text, surviving):
-        """Keep the other nodes' data. It excuses no survivor that is merely behind one of them."""
+        """Keep the other nodes' data. That excuses no advice to use a node that is just behind."""
+        is_called_newest = "has the newest data" in text
         for machine in self._named("Keep the data of NAMES", text):
-            keys = await self._read(machine)
-            if not surviving < keys:
+            keys, backup = await self._read(machine), read_directory(machine.fs)
+            is_damaged = backup is not None and bool(backup.damage)
+            if _LOOK in text and (is_damaged or not (is_called_newest and surviving < keys)):
                 self.rescued |= keys
 
-    async def _rescue(self, machines):
-        for machine in machines:
-            self.rescued |= await self._read(machine)
+    async def _rescue(self, machines, advice=_LOOK, *, with_disk=True):
+        """Keep copies. They count only if the advice says what to do with them."""
+        for machine in machines if _LOOK in advice.lower() else ():
+            self.rescued |= await self._read(machine, with_disk=with_disk)
 
-    async def _read(self, machine):
+    async def _read(self, machine, *, with_disk=True):
         """Read a node's data as the runbook says: from a copy of the directory, or a backup."""
         self._note("rescue", [machine])
-        saved = None if machine.node is None else await self._save(machine)
-        return keys_on_disk(machine) | (saved or set())
+        raw = None if machine.node is None else await self._save(machine)
+        saved = set() if raw is None else keys_of(load_file(raw).machine)
+        return saved | (keys_in_directory(machine.fs) if with_disk else set())
 
     # --- The other voters serve ---
 
     async def _help_a_node(self, overview):
         others_serve = overview.view is not None and bool(overview.view.leader_id)
+        if self._restart_with_logs(overview):
+            return True
         for issue in overview.issues:
             machines = self._named("^NAMES is empty: .*`kvorum member add", issue.text)
             if machines and await self._site.add_member(machines[0]):
@@ -277,13 +317,21 @@ class Operator:
             if machines and others_serve:
                 self._restart(machines, empty=True)
                 return True
-            machines = self._named("^NAMES stopped serving", issue.text)
+            machines = self._named("^NAMES is empty: .*If that cluster no longer", issue.text)
+            if machines and self._is_alone_in_its_cluster(machines[0]):
+                self._restart(machines, empty=True)
+                return True
+            machines = self._named("^NAMES (?:stopped serving|has the data of another)", issue.text)
             if machines and await self._follow_advice(machines, issue.text, others_serve):
                 return True
         return False
 
+    def _is_alone_in_its_cluster(self, machine):
+        ids = [each.node.member.options.cluster_id for each in self._site.machines if each.node]
+        return ids.count(machine.node.member.options.cluster_id) == 1
+
     async def _follow_advice(self, machines, text, others_serve):
-        if re.search("[Pp]ut the directory back", text) and await self._put_back(machines):
+        if re.search("[Pp]ut the directory back", text) and self._put_back(machines):
             return True
         if "Restart it" in text or "if you can, and restart it" in text:
             self._restart(machines)
@@ -292,20 +340,11 @@ class Operator:
         elif "the other voters serve, restart it" in text:
             self._restart(machines)
         elif "against it, and only then restart it" in text:
-            await self._rescue(machines)
+            await self._rescue(machines, text, with_disk=False)
             self._restart(machines)
         elif "with an empty one" in text:
-            if "look for lost writes" in text:
-                await self._rescue(machines)
+            await self._rescue(machines, text)
             self._restart(machines, empty=True)
         else:
             return False
         return True
-
-
-async def _download(node, stale):
-    raw = b""
-    with closing(await node.service.open_backup(stale=stale)) as backup:
-        while piece := await backup.read(len(raw), 1 << 20):
-            raw += piece
-    return raw

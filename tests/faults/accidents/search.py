@@ -3,6 +3,8 @@
 The process forks wherever sequences part. All single steps and pairs are run. Pairs that leave the
 machines in the same states, in any order, continue alike, so only the first of them is extended to
 triples. That goes on in a fixed, shuffled order for as long as the budget lasts.
+
+With less time, a random search samples sequences of any one length.
 """
 
 import gc
@@ -11,6 +13,7 @@ import pickle
 import traceback
 from collections import Counter
 from functools import partial
+from itertools import count
 from random import Random
 
 from msgspec import Struct
@@ -18,19 +21,18 @@ from msgspec import Struct
 from tests.faults.accidents.steps import Step, next_steps
 from tests.faults.accidents.trial import Trial
 
-SCALE_UP = "image_before_scale_up"
-
 
 class Result(Struct, frozen=True):
     """The outcome of a sequence, or its ``error``. ``state`` is that after its last step."""
 
+    setup: str
     sequence: tuple[Step, ...]
     outcome: str = ""
     error: str = ""
     state: tuple = ()
 
     def __str__(self):
-        return f"{' '.join(map(str, self.sequence))}: {self.error or self.outcome}"
+        return f"{self.setup} {' '.join(map(str, self.sequence))}: {self.error or self.outcome}"
 
 
 def forked(work):
@@ -55,13 +57,13 @@ def forked(work):
 
 
 def _failure(trial, error):
-    return Result(trial.sequence, error=f"{type(error).__name__}: {error}")
+    return Result(trial.setup, trial.sequence, error=f"{type(error).__name__}: {error}")
 
 
 def _finish(trial):
-    state = tuple(sorted(map(str, trial.signature())))
+    state = (trial.setup, trial.sequence[-1].stage, *sorted(map(str, trial.signature())))
     try:
-        return Result(trial.sequence, trial.finish().value, state=state)
+        return Result(trial.setup, trial.sequence, trial.finish().value, state=state)
     except Exception as error:  # noqa: BLE001 - reported with its sequence
         return _failure(trial, error)
 
@@ -76,10 +78,16 @@ def _continue(trial, step, depth):
     return [_finish(trial), *longer]
 
 
+def _is_searched(trial, last):
+    """Return whether the sequence that ends with this step can end differently in this set-up."""
+    kinds = trial.site.setup.differs_in
+    return not kinds or any(step.kind in kinds for step in (*trial.sequence, last))
+
+
 def _extend(trial, depth):
     steps = next_steps(trial.site, trial.sequence)
-    if trial.site.is_grown and not any(step.kind == SCALE_UP for step in trial.sequence):
-        steps = [step for step in steps if step.kind == SCALE_UP]  # The rest is as in any cluster.
+    if not depth:
+        steps = [step for step in steps if _is_searched(trial, step)]
     return [each for step in steps for each in forked(partial(_continue, trial, step, depth))]
 
 
@@ -100,59 +108,74 @@ def _triples(trial, pair):
     return _extend(trial, 0)
 
 
+def _random_sequence(trial, length, random):
+    try:
+        for left in reversed(range(length)):
+            steps = next_steps(trial.site, trial.sequence)
+            if not left:
+                steps = [step for step in steps if _is_searched(trial, step)]
+            trial.take(random.choice(steps))
+    except Exception as error:  # noqa: BLE001 - reported with its sequence
+        return _failure(trial, error)
+    return _finish(trial)
+
+
 def _cpu_s():
     return sum(os.times()[:4])
 
 
 class Search:
-    """``report`` receives lines of progress, and each failure."""
+    """A search in the named set-ups. ``report`` receives lines of progress, and each failure."""
 
-    def __init__(self, report):
+    def __init__(self, setups, report):
         self._report = report
         self.results = []
-        self.classes = self.extended = 0
-        self._trials = {grown: Trial(grown=grown) for grown in (False, True)}
+        self._trials = {setup: Trial(setup) for setup in setups}
         gc.freeze()
 
-    def _add(self, results, what):
+    def _add(self, results):
         self.results += results
         for result in results:
             if result.error:
                 self._report(f"FAILED {result}")
+
+    def _report_progress(self, what):
         self._report(f"{what}: {len(self.results)} sequences in {_cpu_s():.0f} s of CPU time")
 
-    def run_pairs(self, share=(0, 1)):
-        """Run all pairs or, for ``share=(i, n)``, every n-th first step from the i-th on."""
+    def run_all(self, length):
+        """Run all sequences of up to ``length`` steps."""
         firsts = [
             (trial, step) for trial in self._trials.values() for step in next_steps(trial.site, ())
         ]
-        for number, (trial, step) in list(enumerate(firsts, 1))[share[0] :: share[1]]:
-            results = forked(partial(_continue, trial, step, 1))
-            if trial.site.is_grown:
-                results = [each for each in results if needs_grown_cluster(each.sequence)]
-            self._add(results, f"pairs {number} of {len(firsts)}")
+        for number, (trial, step) in enumerate(firsts, 1):
+            self._add(forked(partial(_continue, trial, step, length - 1)))
+            self._report_progress(f"first step {number} of {len(firsts)}")
 
     def run_triples(self, cpu_s):
-        """Extend one pair of each class, until the whole search has used ``cpu_s``."""
-        firsts = {}
+        """Extend one pair of each class, for ``cpu_s`` more seconds of CPU time."""
+        firsts, until_s = {}, _cpu_s() + cpu_s
         for result in self.results:
             if len(result.sequence) == 2 and not result.error:
-                firsts.setdefault(result.state, result.sequence)
+                firsts.setdefault(result.state, result)
         pairs = list(firsts.values())
         Random(0).shuffle(pairs)
-        self.classes = len(pairs)
-        for pair in pairs:
-            if _cpu_s() >= cpu_s:
+        for number, pair in enumerate(pairs, 1):
+            if _cpu_s() >= until_s:
                 break
-            trial = self._trials[needs_grown_cluster(pair)]
-            self.extended += 1
-            results = forked(partial(_triples, trial, pair))
-            self._add(results, f"triples {self.extended} of {self.classes}")
+            self._add(forked(partial(_triples, self._trials[pair.setup], pair.sequence)))
+            self._report_progress(f"triples of class {number} of {len(pairs)}")
+
+    def run_random(self, length, cpu_s, seed):
+        """Run random sequences of ``length`` steps, for ``cpu_s`` more seconds of CPU time."""
+        until_s = _cpu_s() + cpu_s
+        for number in count():
+            if _cpu_s() >= until_s:
+                break
+            random = Random(f"{seed} {number}")
+            trial = random.choice(list(self._trials.values()))
+            self._add([forked(partial(_random_sequence, trial, length, random))])
+        self._report_progress("random")
 
     def summary(self):
         """Count the sequences by their length and outcome."""
         return Counter((len(each.sequence), each.outcome or "FAILED") for each in self.results)
-
-
-def needs_grown_cluster(sequence):
-    return any(step.kind == SCALE_UP for step in sequence)

@@ -1,14 +1,12 @@
-"""Three simulated machines, the copies that exist of them, and a client that writes to them.
+"""The simulated machines, the copies that exist of them, and a client that writes to them.
 
-The set-up leaves behind what a cluster collects over the years: a disk image of each machine, two
-snapshots with memory, and the disks of a rehearsal. A supervisor restarts nodes that exit.
-
-A snapshot with memory is a paused process with its disk. Its successor runs on a copy of that disk
-and keeps its incarnation, so that to its peers the two are one process.
+The set-up leaves behind what a cluster collects over the years: a backup, a disk image of each
+machine, two snapshots with memory, and the disks of a rehearsal. A supervisor restarts nodes that
+exit.
 """
 
 import asyncio
-from contextlib import suppress
+from contextlib import closing, suppress
 from itertools import count
 from pathlib import Path
 from random import Random
@@ -18,19 +16,14 @@ from msgspec.structs import replace
 
 from kvorum.errors import KvorumError
 from kvorum.mvcc.format_level import PROGRESS_LEVEL
-from kvorum.raft.membership import AddLearner, address_of
-from kvorum.testing.checks import Invariants
-from kvorum.testing.memory_fs import no_fault
-from kvorum.testing.sim_boot import DATA, SNAPSHOTS, Tenant
-from kvorum.testing.sim_clock import LoopClock, SkewedClock
+from kvorum.raft.membership import AddLearner, majority
+from kvorum.restore.load import load_backup, new_restore_id, restore_backup
+from kvorum.testing.memory_fs import MemoryFileSystem
+from kvorum.testing.sim_boot import DATA, SEGMENT_BYTES, Tenant
 from kvorum.testing.sim_cluster import NODE_OPTIONS, ClusterOptions, SimulatedCluster
-from kvorum.testing.sim_disk import SimulatedDisk
-from kvorum.testing.sim_node import SimulatedMachine
+from tests.faults.accidents.machine import UNREAD_KEY, UNREAD_VALUE, Clone, Machine
+from tests.faults.accidents.raft_checks import RaftChecks
 
-AWAY = Path("/away")
-UNREAD_KEY = b"unread"
-"""The key whose value is damaged in memory."""
-UNREAD_VALUE = b"10"
 POLL_S = 0.25
 RESTART_S = 1.0
 MEMORY_SNAPSHOTS = 2
@@ -47,198 +40,106 @@ OPTIONS = replace(
 )
 
 
-def name_of(member):
-    """Return the SELF_ID of the node at a member's address, such as N1 for n1."""
-    return address_of(member).upper()
+_RESTORED_AT_US = 1_780_000_000_000_000
 
 
-class _NoInvariants(Invariants):
-    """Raft's invariants assume that no disk goes back in time, so they are not checked."""
+class Setup(Struct, frozen=True, kw_only=True):
+    """How a cluster came about, and whether it has WAIT_FOR_ALL_NODES.
 
-    def heard(self, _messages):
-        pass
-
-
-class MemorySnapshot(Struct):
-    process: object
-    node: object
-    transport: object
-    disk: SimulatedDisk
-    clock: SkewedClock
-    taken_s: float
-
-
-class Machine(SimulatedMachine):
-    """A machine whose disk may be exchanged at any time.
-
-    ``is_suspect`` means that its data is empty, unreadable or a copy, and has not served since.
+    A grown cluster began as a single node. Neither its id nor that of a restored one follows from
+    the settings. If ``differs_in`` lists kinds of steps, sequences without one are not searched.
     """
 
-    def __init__(self, *args, **kwargs):
-        super().__init__(*args, **kwargs)
-        self.is_suspect = self.has_led_as_suspect = False
-        self.replaced_in_error = self.has_exited = False
-        self.image = self.rehearsal = self.first_image = self.transport = None
-        self.memory_snapshots = []
-        self._predecessor = None
-
-    def _after_callback(self, node):
-        self.has_led_as_suspect |= self.is_suspect and node.is_leader
-
-    def start(self, ended):
-        self.is_damaged = True  # It may find damage, or that it runs on a copy.
-        self._durable = None
-        super().start(ended)
-
-    def _member(self, booted, transport):
-        member, self.transport = super()._member(booted, transport), transport
-        self.is_suspect |= not member.raft.log.last_index
-        uid = f"{self._random.getrandbits(64):016x}"  # for the next directory that is created
-        self.tenant = replace(self.tenant, assigned=None, uid=uid)
-        if self._predecessor is not None:
-            progress, earlier = member.integrity.progress, self._predecessor.integrity.progress
-            progress.incarnation, progress.started_at = earlier.incarnation, earlier.started_at
-            progress._options = replace(member.options, incarnation=earlier.incarnation)
-            self._predecessor = None
-        return member
-
-    def _assemble(self, options, origin, ports):
-        options = replace(options, node_id=name_of(options.member))
-        return super()._assemble(options, origin, replace(ports, name_of=name_of))
-
-    def new_transport(self, options, process, assigned):
-        options = replace(options, node_id=name_of(options.member_id))
-        return super().new_transport(options, process, assigned)
-
-    def _restart_with_new_id(self, process, assignment):
-        if self.process is process and assignment.discards_data:
-            self.replaced_in_error |= not self.is_suspect
-        super()._restart_with_new_id(process, assignment)
-
-    def examine(self):
-        pass
-
-    @property
-    def fs(self):
-        return self.disk.fs
-
-    def use_disk(self, fs):
-        """Stop the node, and give the machine a copy of another disk."""
-        self.crash(power=False)
-        self.disk.fs = fs.after_exit()
-        self.tenant = replace(self.tenant, assigned=None)
-
-    def snapshot_memory(self):
-        """Pause the process for good, and leave the machine off, with a copy of its disk."""
-        process, node, fs = self.process, self.node, self.fs.after_exit()
-        process.gate.shut()
-        self._network.leave(self.name)
-        taken = MemorySnapshot(
-            process, node, self.transport, self.disk, self.clock, self._loop.time()
-        )
-        self.memory_snapshots.append(taken)
-        self.buried.append(process)
-        self.process = self.node = None
-        self._predecessor = node.member
-        self.disk = SimulatedDisk(self.name, self._random, self._trace)
-        self.disk.fs = fs
-        self.clock = SkewedClock(LoopClock(self._loop), taken.clock.monotonic_s())
-
-    def revert(self):
-        """Replace the machine with its newest unused snapshot, whose clock has stood still."""
-        self.crash(power=True)
-        taken = self.memory_snapshots.pop()
-        self.buried.remove(taken.process)
-        self.process, self.node, self.transport = taken.process, taken.node, taken.transport
-        self.disk, self.clock = taken.disk, taken.clock
-        self.clock._shown_s -= self._loop.time() - taken.taken_s
-        self.tenant = replace(self.tenant, assigned=None)
-        self._network.join(self.name, self.transport)
-        self.process.gate.open()
-
-    def has_snapshot(self):
-        return self.fs.exists(SNAPSHOTS) and bool(self.fs.names(SNAPSHOTS))
-
-    def has_damaged_memory(self):
-        record = self.node and self.node.machine.get(UNREAD_KEY)
-        return bool(record) and record.value != UNREAD_VALUE
-
-    def is_in_place(self):
-        """Return whether the directory at the node's path is the one that the node has open."""
-        return self.node.member.integrity.scrubber._files._log._writer.is_in_place()
-
-    def is_intact(self):
-        """Return whether the node runs, and no accident has left a trace on it."""
-        if self.node is None or self.is_suspect:
-            return False
-        return self.is_in_place() and not self.has_damaged_memory()
+    voters: int = 3
+    waits_for_all_nodes: bool = True
+    is_grown: bool = False
+    is_restored: bool = False
+    differs_in: tuple[str, ...] = ()
 
 
-class Clone(Machine):
-    """A copy of a machine at another address. It calls its peers, but none of them dials it."""
-
-    def new_transport(self, options, process, _assigned):
-        transport = super().new_transport(options, process, lambda _: None)
-        transport.address = self.name
-        return transport
+DEFAULT_SETUP = "formed"
+SETUPS = {
+    DEFAULT_SETUP: Setup(),
+    "no_wait": Setup(
+        waits_for_all_nodes=False,
+        differs_in=("delete", "away", "empty_disk", "start_unmounted", "late_mount"),
+    ),
+    "grown": Setup(waits_for_all_nodes=False, is_grown=True),
+    "restored": Setup(is_restored=True),
+    "five": Setup(voters=5),
+}
 
 
 class Cluster(SimulatedCluster):
+    def __init__(self, setup, trace):
+        self._setup = setup
+        self.checks = RaftChecks()
+        options = ClusterOptions(nodes=setup.voters, spares=1, node=OPTIONS)
+        super().__init__(options, Random(1), trace)
+
     def _machine(self, name, members, kind=Machine):
-        self.invariants = _NoInvariants()
-        tenant = Tenant(name, self.new_uid(), tuple(members), True)
-        if "limits_repairs" in Tenant.__struct_fields__:
-            tenant = replace(tenant, limits_repairs=True)
         return kind(
-            tenant,
+            Tenant(name, self.new_uid(), tuple(members), True, limits_repairs=True),
             self.options.node,
             network=self.network,
-            invariants=self.invariants,
+            invariants=self.checks,
             random=self.random,
             trace=self.trace,
             restart=self.start,
+            waits_for_all_nodes=self._setup.waits_for_all_nodes,
+            on_suspect=self._on_suspect,
         )
+
+    def _note(self, messages):
+        """Do nothing. Each machine checks its own messages, since clones share their ids."""
+
+    def _on_suspect(self):
+        if sum(machine.is_suspect for machine in self.machines) >= majority(self._setup.voters):
+            self.checks.allow_fork()
+
+    def _ended(self, machine, process, task):
+        if machine.process is process and not task.cancelled():
+            machine.last_error = str(task.exception())
+        super()._ended(machine, process, task)
 
     def _clear(self, machine, process):
         if machine.process is process:
-            machine.has_exited = True
+            cannot_start = machine.node is None and machine.disk.is_denied
+            machine.has_exited |= not cannot_start
             machine.crash(power=False)
             asyncio.get_running_loop().call_later(RESTART_S, self.start, machine)
 
 
-def move(fs, source, target):
-    """Rename a directory, even under a running node, or delete it if ``target`` is None."""
-    fault, fs.fault = fs.fault, no_fault
-    if target is not None:
-        fs.make_directory(target)
-    for name in fs.names(source):
-        if source / name in fs._directories:
-            move(fs, source / name, target and target / name)
-        elif target is None:
-            fs.remove(source / name)
-        else:
-            fs.rename(source / name, target / name)
-    fs.remove_directory(source)
-    for directory in (source, target or source, Path("/")):
-        fs.sync_directory(directory)
-    fs.fault = fault
+def load_file(raw):
+    """Load the bytes of a backup file."""
+    fs, path = MemoryFileSystem(), Path("/backup")
+    fs.replace(path, raw)
+    return load_backup(fs, path, lambda *_: None)
+
+
+async def _download(node, stale):
+    raw = b""
+    with closing(await node.service.open_backup(stale=stale)) as backup:
+        while piece := await backup.read(len(raw), 1 << 20):
+            raw += piece
+    return raw
 
 
 class Site:
     """The cluster, and the writes that it has acknowledged.
 
-    ``victims`` are the three machines that accidents hit, with the first leader first. A ``grown``
-    cluster began as a single node, and that node is first instead.
+    ``victims`` are the three machines that accidents hit, with the first leader first. In a grown
+    cluster, the node that it began with is first instead.
     """
 
-    def __init__(self, trace, *, grown=False):
-        options = ClusterOptions(nodes=3, spares=1, node=OPTIONS)
-        self.cluster = Cluster(options, Random(1), trace)
+    def __init__(self, trace, setup):
+        self.cluster = Cluster(setup, trace)
         self.trace = trace
-        self.is_grown = grown
-        self.victims = self.cluster.machines[:3]
-        self.spare = self.cluster.machines[3]
+        self.setup = setup
+        *self.founders, self.spare = self.cluster.machines
+        self.victims = self.founders[:3]
         self.clones = []
+        self.backup = b""
         self.acknowledged = set()
         self.rehearsed = set()  # the writes of the rehearsal, which nobody wants back
         self.rehearsal_index = 0  # where its history begins to differ
@@ -259,12 +160,12 @@ class Site:
         await asyncio.sleep(seconds)
         self.cluster.check()
 
-    async def wait_for(self, condition, timeout_s):
+    async def wait_for(self, condition, timeout_s, poll_s=POLL_S):
         """Return whether the condition became true in time."""
-        for _ in range(round(timeout_s / POLL_S)):
+        for _ in range(round(timeout_s / poll_s)):
             if condition():
                 return True
-            await self.sleep(POLL_S)
+            await self.sleep(poll_s)
         return bool(condition())
 
     def inside(self, machine, work):
@@ -291,10 +192,39 @@ class Site:
         self.clones.append(clone)
         self.cluster.start(clone)
 
-    def move_aside(self, machine):
-        """Move the data directory to where neither the node nor a later accident finds it."""
-        if machine.fs.exists(DATA):
-            move(machine.fs, DATA, Path(f"/aside-{next(self._numbers)}"))
+    async def save(self, machine):
+        """Return the bytes of a backup, as ``kvorum snapshot save`` takes it, or None."""
+        for stale in (False, True):
+            with suppress(KvorumError):
+                return await self.inside(machine, _download(machine.node, stale))
+        return None
+
+    def stop_all(self):
+        for machine in (*self.machines, *self.clones):
+            machine.crash(power=False)
+
+    def restore(self, load):
+        """Restore the backup that ``load`` returns on every machine, and start the new cluster."""
+        self.stop_all()
+        restore_id = new_restore_id(_RESTORED_AT_US, next(self._numbers))
+        for machine in self.machines:
+            machine.empty()
+            machine.is_suspect = False
+            restore_backup(
+                machine.fs,
+                load(),
+                DATA,
+                node_id=machine.name,
+                address=machine.name,
+                members=[each.name for each in self.machines],
+                uid=self.cluster.new_uid(),
+                bump_revision=0,
+                restore_id=restore_id,
+                with_users=True,
+                segment_bytes=SEGMENT_BYTES,
+            )
+        self.cluster.checks.begin_history()
+        self.start(self.machines)
 
     # --- Writes ---
 
@@ -323,31 +253,37 @@ class Site:
     # --- Set-up ---
 
     async def set_up(self):
-        if self.is_grown:
+        if self.setup.is_grown:
             await self._grow()
         else:
             await self._start_all()
         await self.cluster.leader.node.service.put("unread", UNREAD_KEY, UNREAD_VALUE)
+        self.backup = await self.save(self.cluster.leader)
+        if self.setup.is_restored:
+            self.restore(lambda: load_file(self.backup))
+            await self._start_all()
         for _ in range(2):
             await self._write_some()
-            await self.take_snapshots(self.victims)
+            await self.take_snapshots(self.founders)
         await self._write_some()
         await self.sleep(1.5)
         await self._rehearse()
+        for machine in self.founders:
+            machine.is_suspect = machine.has_led_as_suspect = False
+        self.cluster.checks.begin_history()
         for _ in range(MEMORY_SNAPSHOTS):
             await self._start_all()
             await self._write_some()
             await self.sleep(1.5)
-            for machine in self.victims:
+            for machine in self.founders:
                 machine.snapshot_memory()
                 machine.image = machine.fs.after_exit()
         await self._start_all()
         await self._write_some()
         await self.sleep(1.5)
-        for machine in self.victims:
-            machine.is_suspect = machine.has_led_as_suspect = False
-        if not self.is_grown:
-            self.victims.sort(key=lambda machine: machine is not self.cluster.leader)
+        if not self.setup.is_grown:
+            leader = self.cluster.leader
+            self.victims = sorted(self.founders, key=lambda machine: machine is not leader)[:3]
 
     async def _start_all(self):
         self.start(self.machines)
@@ -355,7 +291,7 @@ class Site:
         assert self.cluster.leader.node.machine.level >= PROGRESS_LEVEL
 
     async def _grow(self):
-        first, *others = self.victims
+        first, *others = self.founders
         first.tenant = replace(first.tenant, members=(first.name,))
         for machine in others:
             machine.is_vacant = True
@@ -385,16 +321,14 @@ class Site:
         """Run copies of all disks elsewhere, until they are ahead of what the originals reach."""
         acknowledged = set(self.acknowledged)
         self.rehearsal_index = self.cluster.leader.node.core.state.log.last_index + 1
-        for machine in self.victims:
-            machine.crash(power=False)
-        originals = [machine.fs.after_exit() for machine in self.victims]
+        self.stop_all()
+        originals = [machine.fs.after_exit() for machine in self.founders]
         for _ in range(MEMORY_SNAPSHOTS + 3):
             await self._start_all()
             await self._write_some(4)
             await self.sleep(1.5)
-            for machine in self.victims:
-                machine.crash(power=False)
-        for machine, original in zip(self.victims, originals, strict=True):
+            self.stop_all()
+        for machine, original in zip(self.founders, originals, strict=True):
             machine.rehearsal = machine.fs.after_exit()
             machine.use_disk(original)
         self.acknowledged, self.rehearsed = acknowledged, self.acknowledged - acknowledged
@@ -403,6 +337,6 @@ class Site:
         self.cluster.close()
         for clone in self.clones:
             clone.bury()
-        for machine in self.victims:
+        for machine in self.founders:
             for taken in machine.memory_snapshots:
                 taken.disk.bury()

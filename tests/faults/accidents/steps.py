@@ -1,33 +1,42 @@
 """The accidents and operator actions. Each hits one, two or all of three machines at once."""
 
 import asyncio
+import re
 from collections.abc import Awaitable, Callable
 from contextlib import closing
+from functools import partial
 
 from msgspec import Struct
 
+from kvorum.raft.membership import address_of
+from kvorum.storage.layout import read_identity
 from kvorum.testing.memory_faults import flip_value
 from kvorum.testing.sim_boot import DATA, SNAPSHOTS, WAL
-from tests.faults.accidents.site import AWAY, UNREAD_KEY, Machine, Site, move
+from tests.faults.accidents.machine import AWAY, LOG_AWAY, UNREAD_KEY, Machine
+from tests.faults.accidents.site import DEFAULT_SETUP, SETUPS, Site
+
+LATE_MOUNT_S = 4.0
 
 
 class Kind(Struct, frozen=True):
     """``happen`` gets the machines, all of which must satisfy ``applies``.
 
-    ``targets`` fixes them, for what does not happen to just any of them.
+    ``targets`` fixes them, for what does not happen to just any of them. ``is_repaired`` means that
+    a healthy cluster replaces a member to which it happens.
     """
 
     happen: Callable[[Site, list[Machine]], Awaitable[None]]
     applies: Callable[[Machine], object]
     targets: tuple[int, ...] | None = None
+    is_repaired: bool = False
 
 
 KINDS: dict[str, Kind] = {}
 
 
-def kind(applies=lambda _machine: True, targets=None):
+def kind(applies=lambda _machine: True, targets=None, *, is_repaired=False):
     def register(happen):
-        KINDS[happen.__name__] = Kind(happen, applies, targets)
+        KINDS[happen.__name__] = Kind(happen, applies, targets, is_repaired)
         return happen
 
     return register
@@ -48,7 +57,11 @@ def _has_keys_in_memory(machine):
 
 
 def _has_log(machine):
-    return machine.fs.exists(WAL)
+    return machine.fs.exists(WAL) and bool(machine.fs.names(WAL))
+
+
+def _is_mounted(machine):
+    return _has_directory(machine) and not machine.lacks_volume()
 
 
 def _has_snapshot(machine):
@@ -83,32 +96,73 @@ async def upgrade(site, machines):
 async def delete(_site, machines):
     """Delete the data directories, whether or not the nodes run."""
     for machine in machines:
-        move(machine.fs, DATA, None)
+        machine.move(DATA, None)
 
 
-@kind(lambda machine: _has_directory(machine) and not machine.fs.exists(AWAY))
+@kind(is_repaired=True)
+async def empty_disk(site, machines):
+    """Restart the nodes with empty data directories."""
+    for machine in machines:
+        machine.empty()
+    site.start(machines)
+
+
+@kind(_is_mounted)
 async def away(_site, machines):
     """Let the mounts drop out."""
     for machine in machines:
-        move(machine.fs, DATA, AWAY)
+        machine.move(DATA, AWAY)
 
 
-@kind(lambda machine: machine.fs.exists(AWAY))
-async def back(site, machines):
-    """Bring the mounts back, which hide whatever a node has created at their paths meanwhile."""
+@kind(_is_mounted)
+async def start_unmounted(site, machines):
+    """Restart the nodes without their volumes."""
     for machine in machines:
-        machine.is_suspect |= machine.fs.exists(DATA)
-        site.move_aside(machine)
-        move(machine.fs, AWAY, DATA)
-        # A node that has run on another directory since gets an old copy back.
-        machine.is_suspect |= machine.node is not None and not machine.is_in_place()
+        machine.crash(power=True)
+    await away(site, machines)
+    site.start(machines)
+
+
+@kind(_is_mounted)
+async def late_mount(site, machines):
+    """Restart the nodes some seconds before their volumes are mounted. Clients write meanwhile."""
+    await start_unmounted(site, machines)
+    for _ in range(2):
+        await site.sleep(LATE_MOUNT_S / 2)
+        site.start_writes()
+    await site.sleep(0.1)
+    await back(site, machines)
+
+
+@kind(lambda machine: _is_mounted(machine) and _has_log(machine))
+async def log_unmounted(site, machines):
+    """Restart the nodes without the volumes of their logs."""
+    for machine in machines:
+        machine.crash(power=True)
+        machine.move(WAL, LOG_AWAY)
+        machine.fs.make_directory(WAL)
+    site.start(machines)
+
+
+@kind(lambda machine: _has_directory(machine) and not machine.disk.is_denied)
+async def unreadable(_site, machines):
+    """Give the data directories to another user, whether or not the nodes run."""
+    for machine in machines:
+        machine.disk.is_denied = True
+
+
+@kind(Machine.is_inaccessible)
+async def back(_site, machines):
+    """Bring the permissions and the mounts back, which hide what is at their paths."""
+    for machine in machines:
+        machine.make_accessible()
 
 
 @kind(lambda machine: machine.fs.exists(SNAPSHOTS) and _runs(machine))
 async def delete_snapshots(_site, machines):
     """Remove the snapshot directories, as a clean-up might."""
     for machine in machines:
-        move(machine.fs, SNAPSHOTS, None)
+        machine.move(SNAPSHOTS, None)
 
 
 def _damage(fs, path, offset):
@@ -116,12 +170,13 @@ def _damage(fs, path, offset):
         file.write_durably([b"damage"], offset)
 
 
-@kind(_has_log)
+@kind(_has_log, is_repaired=True)
 async def damage_log(site, machines):
     """Restart the nodes with logs that they cannot read."""
     for machine in machines:
         machine.crash(power=False)
         _damage(machine.fs, WAL / max(machine.fs.names(WAL)), 20)
+        machine.note_other_data()
     site.start(machines)
 
 
@@ -130,6 +185,7 @@ async def damage_snapshot(site, machines):
     """Damage the newest snapshots, shortly before a scrub."""
     for machine in machines:
         _damage(machine.fs, SNAPSHOTS / max(machine.fs.names(SNAPSHOTS)), 200)
+        machine.note_other_data()
         scrubber = machine.node.member.integrity.scrubber
         site.inside(machine, scrubber._disk._pass(scrubber._files))
 
@@ -149,7 +205,7 @@ def _replace_disks(site, machines, disks):
     site.start(machines)
 
 
-@kind()
+@kind(is_repaired=True)
 async def old_image(site, machines):
     """Restore the machines from a backup of their disks."""
     _replace_disks(site, machines, [machine.image for machine in machines])
@@ -158,12 +214,15 @@ async def old_image(site, machines):
 @kind()
 async def rehearsal_copy(site, machines):
     """Give the machines the disks on which their copies ran in a rehearsal."""
+    for machine in machines:
+        machine.rehearsed_as = read_identity(machine.rehearsal, DATA).member_id
     _replace_disks(site, machines, [machine.rehearsal for machine in machines])
 
 
 @kind(lambda machine: machine.first_image is not None, targets=(0,))
 async def image_before_scale_up(site, machines):
     """Restore the first machine from a backup of the time when it was the only member."""
+    site.cluster.checks.allow_fork()  # It is a majority by itself.
     _replace_disks(site, machines, [machine.first_image for machine in machines])
 
 
@@ -172,7 +231,6 @@ async def revert(_site, machines):
     """Revert the virtual machines to snapshots with their memory."""
     for machine in machines:
         machine.revert()
-        machine.is_suspect = True
 
 
 @kind(_has_log)
@@ -199,33 +257,62 @@ async def compact(site, _machines):
         await site.take_snapshots([machine for machine in site.machines if _runs(machine)])
 
 
+STAGES = {1: "the replacement is proposed", 2: "the data is set aside", 3: "it is promoted"}
+"""The moments of a repair at which the next accident can happen."""
+_REPAIR_S_MAX = 10.0
+_STAGE_POLL_S = 0.002
+
+
+def _has_reached(stage, site, machine, former):
+    if stage == 2:
+        return machine.node is not None and machine.node.id != former
+    membership = site.cluster.membership
+    members = membership.members if stage == 1 else membership.voters
+    return any(address_of(member) == machine.name and member != former for member in members)
+
+
 class Step(Struct, frozen=True, order=True):
-    """An accident, and the positions of its machines in ``Site.victims``."""
+    """An accident, and the positions of its machines in ``Site.victims``.
+
+    With a ``stage``, the step ends at that moment of the repair that it causes.
+    """
 
     kind: str
     targets: tuple[int, ...]
+    stage: int = 0
 
     def __str__(self):
-        return f"{self.kind}:{''.join('abc'[target] for target in self.targets)}"
+        letters = "".join("abc"[target] for target in self.targets)
+        return f"{self.kind}:{letters}{f'@{self.stage}' if self.stage else ''}"
 
     @classmethod
     def parse(cls, text):
-        name, _, letters = text.partition(":")
-        if name not in KINDS or not letters or not set(letters) <= set("abc"):
+        found = re.fullmatch(r"(\w+):([abc]+)(?:@([123]))?", text)
+        if found is None or found[1] not in KINDS:
             raise ValueError(
-                f"{text!r} is not KIND:NODES, such as crash:ab. Kinds: {', '.join(KINDS)}"
+                f"{text!r} is not KIND:NODES[@STAGE], such as crash:ab or old_image:b@2. Kinds: "
+                f"{', '.join(KINDS)}. Stages: {STAGES}"
             )
-        return cls(name, tuple(sorted("abc".index(letter) for letter in letters)))
+        return cls(found[1], tuple(sorted(map("abc".index, found[2]))), int(found[3] or 0))
 
     def machines(self, site):
         return [site.victims[target] for target in self.targets]
 
     def applies(self, site):
-        return all(map(KINDS[self.kind].applies, self.machines(site)))
+        kind = KINDS[self.kind]
+        if self.stage and not (kind.is_repaired and len(self.targets) == 1 and site.is_healthy()):
+            return False
+        return all(map(kind.applies, self.machines(site)))
 
     async def happen(self, site):
-        site.trace.tell("accident", str(self), *(machine.name for machine in self.machines(site)))
-        await KINDS[self.kind].happen(site, self.machines(site))
+        machines = self.machines(site)
+        site.trace.tell("accident", str(self), *(machine.name for machine in machines))
+        former = machines[0].member
+        await KINDS[self.kind].happen(site, machines)
+        if self.stage:
+            has_reached = partial(_has_reached, self.stage, site, machines[0], former)
+            await site.wait_for(has_reached, _REPAIR_S_MAX, _STAGE_POLL_S)
+            site.start_writes()
 
 
 _TARGETS = ((0,), (1,), (2,), (0, 1), (0, 2), (1, 2), (0, 1, 2))
@@ -236,8 +323,16 @@ def next_steps(site, sequence):
     are_alike = all((1 in step.targets) == (2 in step.targets) for step in sequence)
     targets = [each for each in _TARGETS if not (are_alike and 2 in each and 1 not in each)]
     steps = [
-        Step(name, each)
+        Step(name, each, stage)
         for name, kind in KINDS.items()
         for each in (targets if kind.targets is None else [kind.targets])
+        for stage in (0, *STAGES)
     ]
     return [step for step in steps if step.applies(site)]
+
+
+def parse_sequence(text):
+    """Return the name of the set-up, which may come first, and the steps. Raises ValueError."""
+    words = text.split()
+    setup = words.pop(0) if words and words[0] in SETUPS else DEFAULT_SETUP
+    return setup, [Step.parse(word) for word in words]

@@ -6,33 +6,49 @@ from pathlib import Path
 
 import pytest
 
-from tests.faults.accidents.sample import (
-    NO_SUSPECT_LEADS,
-    SAMPLE,
-    check_that_no_suspect_leads,
-    steps_of,
-)
-from tests.faults.accidents.search import forked, needs_grown_cluster, run_sequence
-from tests.faults.accidents.steps import KINDS, Step, next_steps
-from tests.faults.accidents.trial import UNDETECTABLE, Trial
+from tests.faults.accidents.sample import NO_SUSPECT_LEADS, SAMPLE, check_that_no_suspect_leads
+from tests.faults.accidents.search import forked, run_sequence
+from tests.faults.accidents.site import DEFAULT_SETUP, SETUPS
+from tests.faults.accidents.steps import KINDS, STAGES, Step, next_steps, parse_sequence
+from tests.faults.accidents.trial import ADVICE_WORKS, UNDETECTABLE, Trial
+from tests.faults.mutants.catalogue import MUTANTS
+from tests.faults.mutants.mutant import planted
 
 DESIGN = Path(__file__).parents[3] / "docs/internals/design.md"
+
+pytestmark = pytest.mark.filterwarnings("ignore:.*use of fork:DeprecationWarning")  # no threads
 
 
 @pytest.fixture(scope="module")
 def trials():
-    made = {grown: Trial(grown=grown) for grown in (False, True)}
+    made = {setup: Trial(setup) for setup in SETUPS}
     yield made
     for trial in made.values():
         trial.close()
 
 
-@pytest.mark.filterwarnings("ignore:.*use of fork:DeprecationWarning")  # The child uses no thread.
+def run(trials, text):
+    setup, sequence = parse_sequence(text)
+    return forked(partial(run_sequence, trials[setup], sequence))
+
+
 @pytest.mark.parametrize(("text", "outcome"), SAMPLE.items())
 def test_sequence(trials, text, outcome):
-    sequence = steps_of(text)
-    result = forked(partial(run_sequence, trials[needs_grown_cluster(sequence)], sequence))
+    result = run(trials, text)
     assert (result.error, result.outcome) == ("", outcome)
+
+
+@pytest.mark.parametrize(
+    ("mutant", "text"),
+    [
+        ("late-mount-restored-from-memory", "away:abc restart:abc back:abc"),
+        ("recovery-before-mount", "crash:c start_unmounted:ab"),
+        ("other-cluster-not-reported", "grown crash:c empty_disk:ab"),
+    ],
+)
+def test_the_advice_of_release_0_8_0_fails(trials, mutant, text):
+    with planted(MUTANTS[mutant]):
+        assert ADVICE_WORKS in run(trials, text).error
 
 
 @pytest.mark.parametrize("text", NO_SUSPECT_LEADS)
@@ -40,13 +56,17 @@ def test_no_empty_or_outdated_node_leads_beside_a_peer_with_the_data(text):
     check_that_no_suspect_leads(text)
 
 
-def test_the_sample_has_every_kind_of_step():
-    assert {step.kind for text in SAMPLE for step in steps_of(text)} == set(KINDS)
+def test_the_sample_has_every_set_up_and_every_kind_and_stage_of_step():
+    setups, sequences = zip(*map(parse_sequence, SAMPLE), strict=True)
+    steps = [step for sequence in sequences for step in sequence]
+    assert set(setups) == set(SETUPS)
+    assert {step.kind for step in steps} == set(KINDS)
+    assert {step.stage for step in steps} == {0, *STAGES}
 
 
 def test_mirror_images_are_left_out_only_while_the_followers_are_alike(trials):
     def crashes(*sequence):
-        steps = next_steps(trials[False].site, sequence)
+        steps = next_steps(trials[DEFAULT_SETUP].site, sequence)
         return {str(step).partition(":")[2] for step in steps if step.kind == "crash"}
 
     assert crashes() == crashes(Step.parse("clone:bc")) == {"a", "b", "ab", "bc", "abc"}

@@ -6,6 +6,10 @@
 3. If ``kvorum status`` exits with 0, the cluster has every write that any node has.
 4. Otherwise, following its advice brings the cluster back with every such write.
 
+A node has a write if it is in its memory, in its data directory, or on one of its volumes that is
+not mounted. A write is back only if every node of the resulting cluster serves it. Raft's own
+invariants are checked too (``raft_checks``).
+
 The checks know what each accident has done, and never ask a node what it has concluded.
 """
 
@@ -18,8 +22,9 @@ from kvorum.testing.sim_boot import WAL
 from kvorum.testing.sim_clock import LoopClock
 from kvorum.testing.trace import Trace
 from kvorum.testing.virtual_time import VirtualTimeLoop
-from tests.faults.accidents.operator import Operator, is_clean, keys_of, keys_on_disk, status
-from tests.faults.accidents.site import AWAY, POLL_S, Machine, Site
+from tests.faults.accidents.machine import Machine, keys_of
+from tests.faults.accidents.operator import Operator, is_clean, keys_on_disk, status
+from tests.faults.accidents.site import DEFAULT_SETUP, POLL_S, SETUPS, Site
 
 KEEPS_THE_LAST_COPY = "no automatic action destroys the last copy of a write"
 KEEPS_ITS_DATA = "a node neither exits, nor sets data aside that is of use"
@@ -31,7 +36,9 @@ WRITES_PER_STEP = 3
 QUIET_S = 3.0
 """A cluster in which nothing has changed for this long is waiting for something."""
 WAIT_S_MAX = 20.0
-ACTIONS_MAX = 8
+ACTIONS_MAX = 10
+_HARMLESS = frozenset({"start", "put back", "stop the copy"})
+_REPLACES_DATA = frozenset({"recover", "restore"})
 
 
 class Outcome(StrEnum):
@@ -49,11 +56,11 @@ UNDETECTABLE = (Outcome.NO_COPY_LEFT, Outcome.EVIDENCE_COMPACTED)
 class Trial:
     """A site in its own event loop. No loop runs between calls, so the process can then fork."""
 
-    def __init__(self, *, grown=False, write=None):
+    def __init__(self, setup=DEFAULT_SETUP, *, write=None):
         self._loop = VirtualTimeLoop()
         self._loop.set_exception_handler(_raise_errors_of_callbacks)
         self._trace = Trace(LoopClock(self._loop), write)
-        self._is_grown = grown
+        self.setup = setup
         self.sequence = ()
         self.site = None
         self._expected = set()  # the writes that no accident has destroyed
@@ -66,7 +73,7 @@ class Trial:
             return self._loop.run_until_complete(work)
 
     async def _set_up(self):
-        self.site = Site(self._trace, grown=self._is_grown)
+        self.site = Site(self._trace, SETUPS[self.setup])
         await self.site.set_up()
 
     def take(self, step):
@@ -102,7 +109,9 @@ class Trial:
         if step.kind == "compact":
             for machine in site.serving():
                 self._compacted_away |= site.acknowledged - keys_of(machine.node.machine)
-        self._expected, self._seen = site.acknowledged & self._held(), set(site.acknowledged)
+        self._expected, self._seen = self._held(site.acknowledged), set(site.acknowledged)
+        if step.stage:
+            return
         await self._settle(WRITES_PER_STEP)
         self._check_copies(KEEPS_THE_LAST_COPY)
         await self._check_serves()
@@ -136,21 +145,17 @@ class Trial:
 
     # --- Invariants ---
 
-    def _held(self):
-        """Return the acknowledged writes that a node has, in memory or on its disk."""
-        return set().union(*(self._held_by(machine) for machine in self.site.machines))
+    def _held(self, writes):
+        """Return those writes that a node has. Disks are read only if memory lacks some."""
+        machines = self.site.machines
+        missing = writes.difference(*map(_keys_in_memory, machines))
+        for machine in machines:
+            if missing:
+                missing -= keys_on_disk(machine)
+        return writes - missing
 
     def _held_by(self, machine):
-        node, acknowledged = machine.node, self.site.acknowledged
-        if node is None:
-            return acknowledged & keys_on_disk(machine)
-        if machine.has_damaged_memory():
-            return acknowledged & keys_on_disk(machine) if machine.is_in_place() else set()
-        log, applied = node.core.state.log, keys_of(node.machine)
-        if not (machine.is_in_place() or machine.fs.exists(AWAY)):
-            return acknowledged & applied  # A backup from memory has no unapplied entries.
-        unapplied = b"".join(each.data for each in log.page(log.applied + 1, log.last_index))
-        return {key for key in acknowledged if key in applied or key in unapplied}
+        return self.site.acknowledged & (_keys_in_memory(machine) | keys_on_disk(machine))
 
     def _check_copies(self, rule, rescued=frozenset()):
         site = self.site
@@ -160,7 +165,7 @@ class Trial:
             )
         self._expected |= site.acknowledged - self._seen
         self._seen = set(site.acknowledged)
-        lost = self._expected - self._held() - rescued
+        lost = self._expected - self._held(self._expected) - rescued
         require(lost <= self._compacted_away, rule, sorted(lost))
         self._expected -= lost
 
@@ -169,6 +174,8 @@ class Trial:
         running = [each for each in site.machines if each.is_intact()]
         if any(map(self._hides_fork, site.machines)):
             return  # To every node, the others look like old copies.
+        if len(site.serving()) >= majority(len(site.machines)):
+            return
         held = [self._held_by(machine) | self._rehearsed_by(machine) for machine in running]
         # Nodes whose histories have forked are no majority, however intact each of them is.
         intact = max((sum(other <= keys for other in held) for keys in held), default=0)
@@ -188,22 +195,43 @@ class Trial:
 
     async def _finish(self):
         operator = Operator(self.site)
+        if self.sequence[-1].stage:
+            await self._settle(WRITES_PER_STEP)
+        await self._follow_advice(operator)
+        if self._mount_unnoticed_volumes(operator):
+            await self._settle()
+            await self._follow_advice(operator)
+        await operator.import_lost_writes()
+        await self.site.wait_for(lambda: operator.rescued <= self._served(), QUIET_S)
+        return self._outcome(operator)
+
+    async def _follow_advice(self, operator):
         for _ in range(ACTIONS_MAX):
             overview = await self._status_when_settled()
             self._check_copies(
                 ADVICE_WORKS if operator.actions else KEEPS_THE_LAST_COPY, operator.rescued
             )
             if is_clean(overview):
-                break
+                return
             await self._act(operator, overview)
-            if operator.restored is not None:
-                break
             await self._settle()
-            if set(operator.actions) <= {"start", "put back", "stop the copy"}:
+            if set(operator.actions) <= _HARMLESS:
                 await self._check_serves()
-        else:
-            require(False, ADVICE_WORKS, operator.actions, *(each.text for each in overview.issues))
-        return self._outcome(operator)
+        require(False, ADVICE_WORKS, operator.actions, *(each.text for each in overview.issues))
+
+    def _mount_unnoticed_volumes(self, operator):
+        """Mount the volumes with writes that no node could know of. Return whether there were any.
+
+        That excuses no advice that has replaced data before it asked for the volumes.
+        """
+        missing = self._expected - self._served() - operator.rescued
+        if not missing or not _REPLACES_DATA.isdisjoint(operator.actions):
+            return False
+        machines = [machine for machine in self.site.machines if machine.lacks_volume()]
+        for machine in machines:
+            self._trace.tell("accident", "a volume is mounted at last", machine.name)
+            machine.make_accessible()
+        return bool(machines)
 
     async def _status_when_settled(self):
         overview = await status(self.site)
@@ -220,17 +248,26 @@ class Trial:
             overview = await self._status_when_settled()
         require(False, ADVICE_WORKS, operator.actions, *(each.text for each in overview.issues))
 
+    def _served(self):
+        return set.intersection(*(keys_of(each.node.machine) for each in self.site.machines))
+
     def _outcome(self, operator):
-        site, served = self.site, operator.restored
-        if served is None:
-            served = set.intersection(*(keys_of(each.node.machine) for each in site.machines))
-        missing = self._expected - served - operator.rescued
-        require(not missing, ADVICE_WORKS if operator.actions else REPORTS_LOST_WRITES, missing)
-        lost = site.acknowledged - served - operator.rescued
-        if lost and not {"recover", "restore", "rescue"}.intersection(operator.actions):
+        site, served = self.site, self._served()
+        missing = self._expected.union(operator.restored or ()) - served
+        rule = ADVICE_WORKS if operator.actions else REPORTS_LOST_WRITES
+        require(not missing, rule, operator.actions, sorted(missing))
+        lost = site.acknowledged - served
+        if lost and {"rescue", *_REPLACES_DATA}.isdisjoint(operator.actions):
             is_compacted = lost & self._compacted_away
             return Outcome.EVIDENCE_COMPACTED if is_compacted else Outcome.NO_COPY_LEFT
         return Outcome.OPERATOR if operator.actions else Outcome.RECOVERED
+
+
+def _keys_in_memory(machine):
+    """Return the keys that a backup would have. Entries that are not applied are only on disk."""
+    if machine.node is None or machine.has_damaged_memory():
+        return set()
+    return keys_of(machine.node.machine)
 
 
 def _leads_alone(machine):
@@ -242,7 +279,8 @@ def _describe(machine):
     disk = (
         machine.fs.exists(WAL),
         machine.has_snapshot(),
-        machine.fs.exists(AWAY),
+        machine.lacks_volume(),
+        machine.disk.is_denied,
         machine.is_suspect,
     )
     if node is None:
@@ -264,9 +302,9 @@ def _raise_errors_of_callbacks(_loop, context):
         raise context["exception"]
 
 
-def play(sequence, *, grown=False, write=None):
+def play(setup, sequence, *, write=None):
     """Run one sequence, and return its ``Outcome``. Raises ``InvariantBroken``."""
-    trial = Trial(grown=grown, write=write)
+    trial = Trial(setup, write=write)
     try:
         for step in sequence:
             require(step.applies(trial.site), "the step applies", step)

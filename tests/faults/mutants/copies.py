@@ -68,6 +68,21 @@ COPIES = (
         "`kvorum status` recommends a recovery from the node with the least data",
         Edit(repairs, "_plan_for_voters", "max(holders,", "min(holders,"),
     ),
+    _accident(
+        "late-mount-restored-from-memory",
+        "`kvorum status` recommends a restore from memory although a restart brings the data back",
+        Edit(repairs, "_plan_for_voters", "if node.has_other_directory", "if False"),
+    ),
+    _accident(
+        "recovery-before-mount",
+        "`kvorum status` recommends a recovery without asking for missing volumes",
+        Edit(repairs, "_harmless_steps", "yield _MOUNT", "pass"),
+    ),
+    _accident(
+        "other-cluster-not-reported",
+        "the last node with the writes of a grown cluster is not reported to hold any",
+        Edit(Quarantine, "lost_writes", "self._node_of_another_cluster()", '""'),
+    ),
     Mutant(
         "spare-snapshot-needed",
         "a node stops serving because it lost a snapshot that a restart does not need",

@@ -382,7 +382,10 @@ class SnapshotSender(_Component):
         self._fully_sent = {
             peer: sent for peer, sent in self._fully_sent.items() if sent != snapshot
         }
-        await self._store.mark_corrupt(snapshot)
+        try:
+            await self._store.mark_corrupt(snapshot)
+        except OSError as failure:  # The whole directory may be unreadable. Memory must survive.
+            _log.warning("cannot discard an unreadable snapshot", extra={"why": str(failure)})
 
 
 # --- Installing snapshots ---------------------------------------------------------------------

@@ -27,10 +27,17 @@ from kvorum.node.integrity.wiring import Integrity
 from kvorum.node.ports import Clock, HostSample
 from kvorum.node.restrictions import RUNBOOK, Cause
 from kvorum.node.status.load.exchange import NOTE_START, LoadExchange
-from kvorum.node.status.repairs import check_recovery, check_repair, check_without_log, known_nodes
+from kvorum.node.status.repairs import (
+    check_recovery,
+    check_repair,
+    check_without_data,
+    check_without_log,
+    explain_missing_cluster,
+    known_nodes,
+)
 from kvorum.node.status.views import MembersView, MemberView
 from kvorum.node.waiters import complete
-from kvorum.raft.membership import address_of
+from kvorum.raft.membership import added_at_index, address_of
 from kvorum.raft.messages import StatusNote
 from kvorum.raft.types import EntryId, Index, NodeId, Role, Term
 from kvorum.raft.view import RaftView
@@ -184,13 +191,26 @@ class OwnReport:
             **asdict(self._host()),
         )
 
-    def why_not_admitted(self) -> str:
-        """Return why peers keep this empty node out of their cluster, or ""."""
+    def is_left_out(self) -> bool:
+        """Return whether this node is empty, and knows of a cluster that has not taken it in.
+
+        Either peers have excluded it, or it has its member id and no leader sends it entries.
+        """
         context = self._context
-        is_kept_out = (
-            context.restrictions.has(Cause.NOT_ADMITTED) and not context.raft.log.last_index
-        )
-        return context.leadership.rejection if is_kept_out else ""
+        if context.raft.log.last_index or context.restrictions.is_quarantined:
+            return False
+        has_joined = bool(added_at_index(context.raft.node))
+        is_excluded = context.restrictions.has(Cause.NOT_ADMITTED)
+        return is_excluded or (has_joined and context.leadership.is_leaderless())
+
+    def why_not_admitted(self) -> str:
+        """Return why this empty node is not part of its cluster, or ""."""
+        context = self._context
+        if not self.is_left_out():
+            return ""
+        if context.leadership.rejection or context.restrictions.has(Cause.NOT_ADMITTED):
+            return context.leadership.rejection
+        return explain_missing_cluster(context.options.cluster_id)
 
     def _followers(self) -> tuple[FollowerReport, ...]:
         state, options = self._context.raft, self._context.options
@@ -409,6 +429,8 @@ class Overviews:
             yield from check_without_log(own, heard.values())
         if why := self._reports.own.why_not_admitted():
             yield HealthIssue(Kind.NOT_SERVING, f"{own.name} is empty: {why}", own.name)
+        if self._reports.own.is_left_out():
+            yield from check_without_data(own, heard.values())
         # A connected member is as it reports itself, whatever a clone of it says in handshakes.
         connected = {
             address_of(NodeId(member.id)): _condition(member, report) for member, report in reports

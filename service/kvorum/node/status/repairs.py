@@ -14,7 +14,7 @@ from typing import Final
 from msgspec import Struct
 from msgspec.structs import replace
 
-from kvorum.node.integrity.decisions import NO_BACKUP, REPLACE
+from kvorum.node.integrity.decisions import NO_BACKUP, REPLACE, RESCUE
 from kvorum.node.integrity.peers import Condition
 from kvorum.node.restrictions import RUNBOOK, Cause
 from kvorum.raft.membership import address_of, majority
@@ -26,9 +26,14 @@ from kvorum.util.sizes import duration_text
 NOTICE_S: Final = 7 * 24 * 3600
 """How long a repair is shown. It outlasts a weekend."""
 _ON_KUBERNETES: Final = "on Kubernetes, see docs/how-to/restore-on-kubernetes.md"
+_MOUNT: Final = "mount any volume that a node has started without, and check the status again"
+_AFTERWARDS: Final = "Afterwards, look for lost writes in the copies"
 _RESTORE_NEWEST: Final = (
     "see what is still readable with `kvorum snapshot status DIR`, and restore the newest "
-    f"directory or backup ({_ON_KUBERNETES})"
+    f"directory or backup ({_ON_KUBERNETES}). {_AFTERWARDS}"
+)
+_LAST_RESORT: Final = (
+    f"Only if no node has a readable log: keep a copy of each data directory, {_RESTORE_NEWEST}"
 )
 
 
@@ -187,11 +192,28 @@ def check_without_log(own: Condition, heard: Collection[Condition]) -> Iterator[
     if Cause.LOG_DAMAGED in own.causes and not any(caller.has_quorum for caller in heard):
         text = (
             f"no working majority has called {own.name}, so it cannot be repaired. First start the "
-            "other voters, and restart any node after mounting a volume that it lacks. If they "
-            f"serve without it, {REPLACE}. Only if no node has a readable log: keep a copy of each "
-            f"data directory, {_RESTORE_NEWEST}; see {RUNBOOK}"
+            f"other voters; {_MOUNT}. If they serve without it, {RESCUE}. {_LAST_RESORT}; see "
+            f"{RUNBOOK}"
         )
         yield HealthIssue(Kind.NEEDS_RECOVERY, text, own.name)
+
+
+def check_without_data(own: Condition, heard: Collection[Condition]) -> Iterator[HealthIssue]:
+    """Advise on an empty node that knows that its cluster has existed, if its peers are empty."""
+    if heard and all(peer.is_empty for peer in heard):
+        text = (
+            f"{own.name} has no data of its cluster, and neither has any node that it reaches. "
+            f"First start the other voters; {_MOUNT}. {_LAST_RESORT}; see {RUNBOOK}"
+        )
+        yield HealthIssue(Kind.NEEDS_RECOVERY, text, own.name)
+
+
+def explain_missing_cluster(cluster_id: str) -> str:
+    """Advise on an empty node that has its member id, but knows no member and hears no leader."""
+    return (
+        f"it has joined cluster {cluster_id}, but no leader has sent it data. First start the "
+        f"other voters; {_MOUNT}. If that cluster no longer exists, {REPLACE}"
+    )
 
 
 def _names(nodes: Sequence[KnownNode]) -> str:
@@ -233,8 +255,7 @@ def _advice(recovery: Recovery, nodes: Sequence[KnownNode]) -> str:
             f"{survivor.name}"
         )
     return (
-        f"{start}{_describe_survivor(survivor, nodes)}. {action} ({_ON_KUBERNETES}). Afterwards, "
-        "look for lost writes in the copies"
+        f"{start}{_describe_survivor(survivor, nodes)}. {action} ({_ON_KUBERNETES}). {_AFTERWARDS}"
     )
 
 
@@ -243,7 +264,7 @@ def _advice_to_reopen(nodes: Sequence[KnownNode]) -> str:
     if holders := [node for node in nodes if node.last_entry is not None]:
         return (
             f"Run `kvorum snapshot save FILE` against {_names(holders)}, to keep what is in "
-            f"memory. Then {restart}. Afterwards, look for lost writes in the copies"
+            f"memory. Then {restart}. {_AFTERWARDS}"
         )
     return f"Nothing in memory needs to be kept, so {restart}"
 
@@ -253,7 +274,7 @@ def _harmless_steps(nodes: Sequence[KnownNode]) -> Iterator[str]:
         yield f"start {_names(unknown)}, which may have newer data"
     if away := [node for node in nodes if node.has(Cause.DIRECTORY_LOST)]:
         yield f"put back the data directory of {_names(away)}"
-    yield "check that every node runs on its own volumes, and restart it after mounting one"
+    yield _MOUNT
 
 
 def _describe_survivor(survivor: KnownNode, nodes: Sequence[KnownNode]) -> str:

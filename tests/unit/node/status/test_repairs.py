@@ -10,6 +10,7 @@ from kvorum.node.status.repairs import (
     KnownNode,
     check_recovery,
     check_repair,
+    check_without_data,
     check_without_log,
     plan_recovery,
 )
@@ -115,6 +116,14 @@ def test_a_node_without_a_log_advises_until_a_majority_calls():
     assert not list(check_without_log(own, [node("b", has_quorum=True).condition]))
 
 
+def test_an_empty_member_advises_a_restore_only_if_it_reaches_only_empty_nodes():
+    own, other = empty("a").condition, empty("b").condition
+    (issue,) = check_without_data(own, [other])
+    assert issue.text.index("mount any volume") < issue.text.index("restore the newest")
+    assert not list(check_without_data(own, [other, node("c").condition]))
+    assert not list(check_without_data(own, []))
+
+
 def test_the_data_of_the_other_nodes_is_kept_before_a_recovery():
     text = advice(node("a", OLD), node("b", GONE), node("c", last=(6, 53)), empty("d"))
     assert "Keep the data of a, b, c:" in text
@@ -131,7 +140,7 @@ def test_the_data_of_the_other_nodes_is_kept_before_a_recovery():
 )
 def test_harmless_steps_and_a_copy_come_before_data_is_replaced(nodes, last_step):
     text = advice(*nodes)
-    assert text.index("its own volumes") < text.index("Keep the data") < text.index(last_step)
+    assert text.index("mount any volume") < text.index("Keep the data") < text.index(last_step)
 
 
 def test_nodes_with_another_directory_at_their_path_are_saved_and_restarted():
