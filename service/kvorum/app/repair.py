@@ -12,7 +12,7 @@ import logging
 from collections.abc import Awaitable, Callable, Iterator
 from contextlib import AbstractContextManager, ExitStack, closing, contextmanager
 from pathlib import Path
-from tempfile import TemporaryDirectory
+from tempfile import mkdtemp
 from typing import TypeVar
 
 from kvorum.errors import CorruptLog, DataDirectoryError
@@ -20,7 +20,7 @@ from kvorum.node.integrity.quarantine import Quarantine
 from kvorum.node.restrictions import RUNBOOK
 from kvorum.node.transport_view import Assignment
 from kvorum.storage.datadir import DataDirectory, Storage, open_scratch_directory
-from kvorum.storage.fs import describe_error, used_bytes
+from kvorum.storage.fs import FileSystem, describe_error, remove_tree, used_bytes
 from kvorum.storage.recovery import MissingLog
 from kvorum.storage.repair import RepairFiles
 from kvorum.storage.worker import Worker
@@ -62,12 +62,20 @@ def scratch_directory(directory: DataDirectory, damage: CorruptLog) -> Iterator[
     """Provide an empty, temporary stand-in for a damaged directory, or else raise ``damage``."""
     with ExitStack() as stack:
         try:
-            path = Path(stack.enter_context(TemporaryDirectory(prefix="kvorum-")))
+            path = Path(mkdtemp(prefix="kvorum-"))
+            stack.callback(_remove_scratch, directory.fs, path)
             scratch = open_scratch_directory(directory.fs, path, directory.identity)
         except (OSError, DataDirectoryError) as error:
             _log.error("cannot repair this node without a temporary directory: %s", error)
             raise damage from error
         yield stack.enter_context(closing(scratch))
+
+
+def _remove_scratch(fs: FileSystem, path: Path) -> None:
+    try:
+        remove_tree(fs, path)
+    except OSError as error:
+        _log.warning("cannot remove a temporary directory: %s", describe_error(error, path))
 
 
 def open_repair_files(

@@ -277,7 +277,10 @@ async def serve_admin_socket(
     try:
         await server.serve_forever()
     finally:
-        path.unlink(missing_ok=True)
+        try:
+            path.unlink(missing_ok=True)
+        except OSError as error:  # The next start replaces it.
+            _log.warning("cannot remove the admin socket %s: %s", path, error.strerror)
 
 
 def _bind(path: Path) -> socket.socket:

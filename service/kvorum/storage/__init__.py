@@ -16,6 +16,7 @@ Data directory
     wal/0000000000000001.wal  segments of the log
     snapshots/*.snap          snapshots; *.part is being received and only partly valid
     *.tmp                     unfinished file; ignored and removed at startup
+    *.unreadable              a file with bad sectors that a repair could not move; ignored
 
 "format" is 2 at the first format level (``kvorum.mvcc.format_level``) and equals the level after
 that.

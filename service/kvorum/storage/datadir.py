@@ -27,6 +27,7 @@ from kvorum.storage.fs import (
     File,
     FileSystem,
     file_names,
+    is_damage,
     make_directory_synced,
     make_empty,
     move_files,
@@ -530,6 +531,8 @@ async def _load_newest(
             async with aclosing(snapshots.load(snapshot)) as blocks:
                 return snapshot, await load(snapshot, blocks), damage
         except (SnapshotDamaged, OSError) as error:
+            if isinstance(error, OSError) and not is_damage(error):
+                raise
             await snapshots.mark_corrupt(snapshot)
             next_best = "the previous snapshot" if snapshots.newest else "the log alone"
             damage.append(f"{error}. Falling back to {next_best}.")

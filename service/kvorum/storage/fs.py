@@ -228,8 +228,7 @@ class OsReader:
     def close(self) -> None:
         for window in self._windows:
             window.memory.close()
-        with suppress(OSError):  # The descriptor is released anyway, and nothing was written.
-            os.close(self._descriptor)
+        _close(self._descriptor)
 
 
 class _Window:
@@ -262,6 +261,9 @@ UNREADABLE_SUFFIX = ".unreadable"
 
 _NOTHING_TO_SYNC = (errno.EINVAL, errno.EROFS)
 """The errors that fsync returns on read-only or special file systems."""
+
+_DAMAGE = (errno.ENOENT, errno.EIO, errno.EBADMSG, getattr(errno, "EUCLEAN", errno.EIO))
+"""A missing file, a bad sector, and the errors of ext4 and XFS for damaged metadata."""
 
 _HONOUR_RWF_DSYNC = frozenset({"ext4", "xfs", "btrfs"})
 """Other file systems may accept the flag and not sync, as FUSE does with direct I/O."""
@@ -393,7 +395,7 @@ class FileSystem(Opener, Protocol):
 
 
 class OsFile:
-    """A ``File`` backed by a file descriptor. Its errors name ``path``, at which it was opened."""
+    """A ``File`` backed by a file descriptor. Its errors name ``path``."""
 
     def __init__(self, descriptor: int, path: Path) -> None:
         self._descriptor = descriptor
@@ -463,15 +465,16 @@ class OsFile:
             return False
 
     def close(self) -> None:
-        with _naming(self._path):
-            os.close(self._descriptor)
+        _close(self._descriptor)
 
 
 class OsFileSystem:
     """The operating system's file system."""
 
     def create(self, path: Path) -> OsFile:
-        return OsFile(_open(path, os.O_RDWR | os.O_CREAT | os.O_TRUNC), path)
+        # A segment of the log stays open after it has lost its temporary name.
+        final = path.parent / path.name.removesuffix(TEMPORARY_SUFFIX)
+        return OsFile(_open(path, os.O_RDWR | os.O_CREAT | os.O_TRUNC), final)
 
     def open(self, path: Path) -> OsFile:
         return OsFile(_open(path, os.O_RDWR), path)
@@ -483,7 +486,7 @@ class OsFileSystem:
                 _bypass_page_cache(descriptor, path)
                 return OsReader(descriptor, path)
             except BaseException:
-                os.close(descriptor)
+                _close(descriptor)
                 raise
 
     def lock(self, path: Path) -> OsFile | None:
@@ -492,7 +495,7 @@ class OsFileSystem:
             try:
                 fcntl.flock(descriptor, fcntl.LOCK_EX | fcntl.LOCK_NB)
             except OSError as cause:
-                os.close(descriptor)
+                _close(descriptor)
                 if isinstance(cause, BlockingIOError):
                     return None
                 raise
@@ -530,7 +533,7 @@ class OsFileSystem:
         os.rename(old, new)
 
     def rename_durably(self, old: Path, new: Path) -> None:
-        with _open_directory(new.parent) as directory:
+        with _open_directory(new.parent) as directory, _naming(new):
             os.rename(old.name, new.name, src_dir_fd=directory, dst_dir_fd=directory)
             os.fsync(directory)
 
@@ -544,8 +547,13 @@ class OsFileSystem:
         os.rmdir(path)
 
     def sync_directory(self, path: Path) -> None:
-        with _open_directory(path) as descriptor:
+        with _open_directory(path) as descriptor, _naming(path):
             os.fsync(descriptor)
+
+
+def is_damage(error: OSError) -> bool:
+    """Return whether a read failed because the file is lost, and not only out of reach."""
+    return error.errno in _DAMAGE
 
 
 def describe_error(error: OSError, path: Path) -> str:
@@ -662,6 +670,12 @@ def _open(path: Path, flags: int) -> int:
     return os.open(path, flags | os.O_CLOEXEC, 0o600)
 
 
+def _close(descriptor: int) -> None:
+    """Release a descriptor. That also happens if it fails, and only a sync makes data durable."""
+    with suppress(OSError):
+        os.close(descriptor)
+
+
 @contextmanager
 def _naming(path: Path) -> Iterator[None]:
     """Make errors name ``path``. Those of calls on a descriptor name no file."""
@@ -675,16 +689,15 @@ def _naming(path: Path) -> Iterator[None]:
 @contextmanager
 def _open_directory(path: Path) -> Iterator[int]:
     descriptor = _open(path, os.O_RDONLY | os.O_DIRECTORY)
-    with _naming(path):
-        try:
-            yield descriptor
-        finally:
-            os.close(descriptor)
+    try:
+        yield descriptor
+    finally:
+        _close(descriptor)
 
 
 def _mount_of(directory: Path) -> tuple[int, bytes]:
     """Identify a directory's mount. The device alone would miss a bind mount."""
-    with _open_directory(directory) as descriptor:
+    with _open_directory(directory) as descriptor, _naming(directory):
         return os.fstat(descriptor).st_dev, _mount_id(descriptor)
 
 
@@ -796,7 +809,7 @@ def _chown_to_owner(path: Path, flags: int) -> None:
         with suppress(PermissionError):  # as on some network file systems
             os.fchown(descriptor, owner.st_uid, owner.st_gid)
     finally:
-        os.close(descriptor)
+        _close(descriptor)
 
 
 class DryRunFile:

@@ -19,7 +19,7 @@ from kvorum.mvcc.format_level import CLUSTER_UID_LEVEL
 from kvorum.raft.membership import Membership, address_of, encode_membership, new_member_id
 from kvorum.raft.messages import Snapshot
 from kvorum.raft.types import ORIGIN, Entry, EntryId, EntryKind, HardState, Index, NodeId, Term
-from kvorum.storage.fs import DryRun, FileSystem
+from kvorum.storage.fs import DryRun, FileSystem, describe_error, is_damage
 from kvorum.storage.inspection import FrozenLog
 from kvorum.storage.layout import (
     IDENTITY,
@@ -177,6 +177,10 @@ class _SurvivingSnapshots:
             try:
                 verify(files.fs, files.path_of(snapshot), snapshot, files.cluster_ids)
             except (SnapshotDamaged, OSError) as damage:
+                if isinstance(damage, OSError):
+                    if not is_damage(damage):
+                        raise
+                    files.unreadable[snapshot.last] = damage
                 self.warnings.append(f"{damage}. It is not used.")
                 files.mark_corrupt(snapshot)
             else:
@@ -199,6 +203,17 @@ class _SurvivingData:
         except CorruptLog as corrupt:
             raise with_damage(corrupt, snapshots.warnings) from corrupt
         self._warnings = snapshots.warnings + self._log.warnings
+        self._check_unreadable()
+
+    def _check_unreadable(self) -> None:
+        """Refuse to drop a snapshot that is ahead of the log, since its error may be transient."""
+        unreadable = {} if self._files is None else self._files.unreadable
+        for last, error in unreadable.items():
+            if last.index > self._last_id().index:
+                raise DataDirectoryError(
+                    f"{describe_error(error, self._path)}. This snapshot has entries that the log "
+                    "lacks. Fix the error, or move the file away to continue without them."
+                )
 
     def new_identity(self, cluster_id: str, uid: str) -> Identity:
         """Build this node's identity in the new single-member cluster, with a new member ID.

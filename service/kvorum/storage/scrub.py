@@ -4,7 +4,6 @@ The reads run in short jobs on the snapshot worker, so that they never delay an 
 decides how often to take the next step (:mod:`kvorum.node.integrity.scrub`).
 """
 
-import errno
 from asyncio import Future
 from collections.abc import AsyncGenerator, Callable, Generator, Iterator, Sequence
 from contextlib import aclosing, closing, contextmanager
@@ -15,7 +14,7 @@ from typing import Final
 from kvorum.errors import CorruptLog, SnapshotDamaged
 from kvorum.raft.messages import Snapshot
 from kvorum.raft.types import Entry, Index
-from kvorum.storage.fs import FileSystem
+from kvorum.storage.fs import FileSystem, is_damage
 from kvorum.storage.layout import IDENTITY, SNAPSHOTS
 from kvorum.storage.recovery import FileContent, SegmentScan
 from kvorum.storage.segment import read_seal
@@ -145,6 +144,6 @@ def _unreadable(damage: Callable[[str], Exception]) -> Iterator[None]:
     try:
         yield
     except OSError as error:
-        if error.errno in (errno.EIO, errno.ENOENT, errno.EBADMSG):
+        if is_damage(error):
             raise damage(f"it cannot be read: {error.strerror}") from error
         raise

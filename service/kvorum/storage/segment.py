@@ -224,6 +224,13 @@ _SEGMENT_HEADER = Layout("<8sQQI")
 _SEAL = Layout("<Q")
 
 
+class HarmlessError(OSError):
+    """An operation on segments has failed without changing the log, which can still be written."""
+
+    def __init__(self, cause: OSError) -> None:
+        super().__init__(cause.errno, cause.strerror, cause.filename)
+
+
 class SegmentHeader(Struct, frozen=True, gc=False):
     first: int  # sequence number of its first record
     size_bytes: int

@@ -58,7 +58,7 @@ class SnapshotFiles:
     """The files in the snapshot directory. All methods block.
 
     ``kept`` holds the two newest snapshots, oldest first. It is replaced rather than mutated, so
-    other threads may read it.
+    other threads may read it. ``unreadable`` has the errors of those that could not be read.
     """
 
     def __init__(
@@ -73,6 +73,7 @@ class SnapshotFiles:
         self.cluster_id = cluster_id
         self.cluster_ids = (cluster_id, *former_ids)
         self.warnings: list[str] = []
+        self.unreadable: dict[EntryId, OSError] = {}
         found = (self._read_header(name) for name in sorted(fs.names(directory)))
         valid = sorted((snapshot for snapshot in found if snapshot is not None), key=_last_entry)
         self.kept = tuple(valid[-KEPT:])
@@ -174,7 +175,7 @@ class SnapshotFiles:
             if error.errno != errno.EIO:
                 raise
             # A bad sector. The other snapshot and the log may be enough.
-            path = self.directory / name
+            path, self.unreadable[last] = self.directory / name, error
             self.warnings.append(f"{path}: cannot be read: {error.strerror}. It is not used.")
             return None
         scan.close()

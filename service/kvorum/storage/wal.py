@@ -26,6 +26,7 @@ from kvorum.storage.segment import (
     RECORDS_OFFSET,
     SEGMENT_BYTES,
     Frame,
+    HarmlessError,
     create_segment,
     encode,
     first_sequence,
@@ -170,11 +171,18 @@ class LogWriter:
         self._written = frame.sequence + 1, frame.checksum
         self.usage.note(frame.batch)
 
-    def is_in_place(self, *others: Path) -> bool:
+    def check_in_place(self, *others: Path) -> bool:
         """Return whether the open segment is still at its path, and the ``others`` exist."""
         try:
             return self._file.is_at(self.path) and all(map(self._fs.exists, others))
-        except OSError:  # For example, a stale NFS handle. A restart could not read them either.
+        except OSError as cause:
+            raise HarmlessError(cause) from cause
+
+    def is_in_place(self) -> bool:
+        """Return whether the open segment is known to be still at its path."""
+        try:
+            return self.check_in_place()
+        except OSError:  # For example, a stale NFS handle. A restart could not read it either.
             return False
 
     def _if_in_place(self, change: Callable[[], None]) -> bool:
@@ -202,21 +210,21 @@ class LogWriter:
     def retire(self, path: Path) -> Index | None:
         """Leave the segment ``path``, and return the index at which it can be released.
 
-        Return None if the disk is full or the directory is lost. Raises OSError.
+        Return None if the directory is lost. Raises OSError.
         """
         current = self.path
-        if not self.is_in_place():
+        if not self.check_in_place():
             return None
         try:
             if path == current and not self._if_in_place(partial(self._roll, 0)):
                 return None
         except OSError as cause:
-            if cause.errno not in _DISK_FULL or self._fs.exists(self.path):
+            if self._fs.exists(self.path):  # No record may follow in the old segment.
                 raise
             unfinished, self.path = self.path.with_name(self.path.name + TEMPORARY_SUFFIX), current
-            if self._fs.exists(unfinished):
+            with suppress(OSError):  # The next attempt replaces it, or the next start removes it.
                 self._fs.remove(unfinished)
-            return None
+            raise HarmlessError(cause) from cause
         return self.usage.highest_through(path)
 
     def release_one(self, index: Index) -> bool:
@@ -331,8 +339,11 @@ class Wal:
         return self._submit(partial(self._writer.retry_if_full, partial(self._use_level, level)))
 
     def is_in_place(self, *others: Path) -> "Future[bool]":
-        """Check that the segment being written is still at its path, and the ``others`` exist."""
-        return self._submit(partial(self._writer.is_in_place, *others))
+        """Check that the segment being written is still at its path, and the ``others`` exist.
+
+        The future fails with OSError if that is unknown, or with an earlier LogWriteError.
+        """
+        return self._submit(partial(self._writer.check_in_place, *others))
 
     def segments(self) -> "Future[dict[Path, int]]":
         """List each segment's path, and the sequence number after its last durable record."""
@@ -341,8 +352,8 @@ class Wal:
     async def retire(self, path: Path) -> Index | None:
         """Make the segment ``path`` releasable, even if it is the one being written.
 
-        Return the index to pass to :meth:`release` once a snapshot covers it, or None if no new
-        segment can be created. Raises LogWriteError.
+        Return the index to pass to :meth:`release` once a snapshot covers it, or None if the
+        directory is lost. Raises OSError if no new segment can be created, or LogWriteError.
         """
         highest = await self._submit(partial(self._writer.retire, path))
         if highest is not None:
@@ -362,6 +373,8 @@ class Wal:
             raise self._failure
         try:
             return job()
+        except HarmlessError:
+            raise
         except Exception as cause:
             self._failure = LogWriteError(
                 f"{self._writer.path}: cannot write the log: {cause}. Nothing more is written to "

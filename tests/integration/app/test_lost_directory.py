@@ -18,11 +18,18 @@ def replace_with_copy(data: Path) -> None:
     shutil.copytree(moved, data, ignore=shutil.ignore_patterns("*.sock"))
 
 
+def make_unreadable(data: Path) -> None:
+    """Make every access fail with an error other than ENOENT, even for root."""
+    shutil.rmtree(data)
+    data.symlink_to(data.name)
+
+
 @pytest.mark.parametrize(
     ("lose", "observed"),
     [
         (shutil.rmtree, "deleted, replaced or unmounted"),
         (replace_with_copy, "another data directory is at the path"),
+        (make_unreadable, "cannot be read (Too many levels of symbolic links)"),
     ],
 )
 def test_a_sole_voter_stops_acknowledging_and_still_gives_a_backup(

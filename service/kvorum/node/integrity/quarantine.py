@@ -1,7 +1,9 @@
 """Collects the evidence of handshakes, and carries out what :mod:`.decisions` makes of it."""
 
 import logging
+from asyncio import Future
 from collections.abc import Sequence
+from math import inf
 from typing import Final
 
 from msgspec import Struct
@@ -27,12 +29,12 @@ from kvorum.node.ports import RepairStore
 from kvorum.node.restrictions import RUNBOOK, Cause
 from kvorum.raft.membership import address_of
 from kvorum.raft.types import NodeId
-from kvorum.util.logs import log_failure
 
 _log = logging.getLogger("kvorum.node")
 
 CONTACT_S: Final = 3.0
 """A node that was up to date with a leader this recently belongs to a working majority."""
+MARK_RETRY_S: Final = 10.0
 _POLL_INTERVAL_S: Final = 1.0
 _REMOUNT: Final = "If the other nodes started without their volumes, mount those first"
 
@@ -152,6 +154,7 @@ class Quarantine:
         self.reports = Reports(context)
         self._next_poll_s = self._now_s()
         self._stored_mark = None if store is None else store.outdated
+        self._retry_mark_s = inf  # when to write the mark again, after a failure
         self._assessment = Assessment(mark=self._stored_mark)
         self._plan: RepairPlan | None = None  # None outside a quarantine
         # The causes, whether a repair was blocked, and whether another directory was at the path.
@@ -327,16 +330,21 @@ class Quarantine:
 
     def _store_mark(self) -> None:
         mark = self._assessment.mark
+        is_due = mark != self._stored_mark or self._now_s() >= self._retry_mark_s
         # The path of a lost directory may lead to other data.
-        if mark == self._stored_mark or self._restrictions.has(Cause.DIRECTORY_LOST):
+        if not is_due or self._restrictions.has(Cause.DIRECTORY_LOST):
             return
-        self._stored_mark = mark
-        if mark is None:
+        if mark is None and self._stored_mark is not None:
             _log.warning("a majority has accepted this node's data, so its mark is removed")
+        self._stored_mark, self._retry_mark_s = mark, inf
         if self._store is not None:
-            failure = "cannot update the data directory's mark: it may be wrong after a restart"
-            stored = self._store.mark_outdated(mark)
-            stored.add_done_callback(log_failure(_log, logging.ERROR, failure))
+            self._store.mark_outdated(mark).add_done_callback(self._retry_if_failed)
+
+    def _retry_if_failed(self, stored: "Future[None]") -> None:
+        if not stored.cancelled() and (error := stored.exception()) is not None:
+            self._retry_mark_s = self._now_s() + MARK_RETRY_S
+            message = "cannot update the data directory's mark: it may be wrong after a restart"
+            _log.error(message, extra={"why": str(error), "retry_s": MARK_RETRY_S})
 
     def _plan_repair(self) -> None:
         restrictions = self._restrictions

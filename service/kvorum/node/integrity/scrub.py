@@ -9,7 +9,8 @@ Three tasks run beside the driver:
 
 Damage can restrict the node (:mod:`kvorum.node.restrictions`). A damaged file is replaced by a new
 snapshot, which is verified as it is written. If that fails and a restart would need the file, the
-node rejects clients until a retry succeeds.
+node rejects clients until a retry succeeds. No file error in these tasks ends a quarantined node,
+whose memory may hold the last copy of a write.
 
 A scrub works in steps of about a millisecond and pauses in proportion after each, so its share of
 the CPU and the disk does not depend on the size of the store.
@@ -22,7 +23,7 @@ from contextlib import aclosing, closing, suppress
 from functools import partial
 from typing import Final
 
-from kvorum.errors import CorruptLog, SnapshotDamaged, StateDamaged
+from kvorum.errors import CorruptLog, KvorumError, SnapshotDamaged, StateDamaged
 from kvorum.node.consensus.context import NodeContext
 from kvorum.node.consensus.snapshots import SnapshotTaker, StateLock, between_entries
 from kvorum.node.integrity.decisions import WRONG_MEMORY
@@ -44,6 +45,10 @@ DIRECTORY_INTERVAL_S: Final = 1.0
 HEAL_RETRY_S: Final = 10.0
 _LOST: Final = "its data directory was deleted, replaced or unmounted"
 _REPLACED: Final = "another data directory is at the path of the one that it started on"
+_LOG_FAILED: Final = (
+    "its log cannot be written any more. Save a backup from it before you restart it: see "
+    "docs/runbooks/damaged-data.md"
+)
 
 
 def on_memory_damaged(context: NodeContext, damage: StateDamaged) -> None:
@@ -166,7 +171,16 @@ class DiskScrub(_Scrub):
     target = "disk"
 
     async def run(self, files: DataFiles) -> None:
-        await self._repeat(lambda: self._pass(files), DISK_INTERVALS)
+        await self._repeat(lambda: self._pass_unless_log_fails(files), DISK_INTERVALS)
+
+    async def _pass_unless_log_fails(self, files: DataFiles) -> bool:
+        try:
+            return await self._pass(files)
+        except KvorumError as failure:
+            if not self._restrictions.is_quarantined:
+                raise
+            _log.error("cannot scrub the data directory", extra={"why": str(failure)})
+            return False
 
     async def _pass(self, files: DataFiles) -> bool:
         try:
@@ -221,7 +235,11 @@ class DiskScrub(_Scrub):
 
     async def _replace_segment(self, files: DataFiles, damage: CorruptLog) -> bool:
         """Remove a segment once a snapshot covers its entries. Return whether that worked."""
-        highest = await files.retire_segment(damage)
+        try:
+            highest = await files.retire_segment(damage)
+        except OSError as error:
+            _log.error("cannot start a new segment of the log", extra={"why": str(error)})
+            return False
         if highest is None:
             return False
         await asyncio.sleep(self._context.options.request_timeout_s)  # Its entries get applied.
@@ -247,6 +265,7 @@ class Scrubber:
         self._state_lock = lock
         self._memory = MemoryScrub(context, taker)
         self._disk = DiskScrub(context, taker)
+        self._logged_error = ""
         self.has_other_directory = False
 
     async def run(self) -> None:
@@ -261,27 +280,54 @@ class Scrubber:
                 await self._watch_directory(files)
 
     async def _watch_directory(self, files: DataFiles) -> None:
-        restrictions = self._context.restrictions
         while True:
-            if await files.is_in_place() or await files.is_in_place():  # An error may be transient.
-                self.has_other_directory = False
-                restrictions.clear(Cause.DIRECTORY_LOST)
-                if await files.is_snapshot_missing():
-                    self._disk.start_soon()
+            try:
+                await self._check_directory(files)
+            except OSError as error:
+                self._report_unreadable(error)
+            except KvorumError as failure:  # The log reports an earlier failure.
+                if not self._context.restrictions.is_quarantined:
+                    raise
+                self._log_once("the log has failed, but this node keeps running", failure)
+                self._context.restrictions.explain(Cause.FILE_DAMAGED, _LOG_FAILED)
             else:
-                await self._report_lost_directory(files)
+                self._logged_error = ""
             await asyncio.sleep(DIRECTORY_INTERVAL_S)
 
-    async def _report_lost_directory(self, files: DataFiles) -> None:
-        """Quarantine the node at once, and then say what is at the path instead."""
+    async def _check_directory(self, files: DataFiles) -> None:
         restrictions = self._context.restrictions
-        if not restrictions.has(Cause.DIRECTORY_LOST):
-            self._context.metrics.scrub.corruptions.inc("directory")
-            restrictions.add(Cause.DIRECTORY_LOST, _LOST)
-        try:
-            self.has_other_directory = await files.is_replaced()
-            observed = _REPLACED if self.has_other_directory else _LOST
-        except OSError as error:
+        if await _is_in_place(files):
             self.has_other_directory = False
-            observed = f"the path of its data directory cannot be read ({error.strerror})"
-        restrictions.explain(Cause.DIRECTORY_LOST, observed)
+            restrictions.clear(Cause.DIRECTORY_LOST)
+            if await files.is_snapshot_missing():
+                self._disk.start_soon()
+            return
+        self._quarantine(_LOST)  # At once, because the next check may have to wait for the disk.
+        self.has_other_directory = await files.is_replaced()
+        restrictions.explain(Cause.DIRECTORY_LOST, _REPLACED if self.has_other_directory else _LOST)
+
+    def _report_unreadable(self, error: OSError) -> None:
+        """Log the path. The node's status omits it, because unauthenticated clients see that."""
+        self._log_once("cannot check the data directory", error)
+        observed = f"the path of its data directory cannot be read ({error.strerror})"
+        self.has_other_directory = False
+        self._quarantine(observed)
+        self._context.restrictions.explain(Cause.DIRECTORY_LOST, observed)
+
+    def _log_once(self, message: str, error: Exception) -> None:
+        if str(error) != self._logged_error:
+            _log.error(message, extra={"why": str(error)})
+            self._logged_error = str(error)
+
+    def _quarantine(self, observed: str) -> None:
+        if not self._context.restrictions.has(Cause.DIRECTORY_LOST):
+            self._context.metrics.scrub.corruptions.inc("directory")
+            self._context.restrictions.add(Cause.DIRECTORY_LOST, observed)
+
+
+async def _is_in_place(files: DataFiles) -> bool:
+    """Check the data directory, and once more if that fails, since an error may be transient."""
+    with suppress(OSError):
+        if await files.is_in_place():
+            return True
+    return await files.is_in_place()
