@@ -1,7 +1,8 @@
 """Generate the synchronous client's modules from the asynchronous ones by text replacement.
 
-Modules that differ in more than syntax (connections, pool, httpx_adapter, runtime) are maintained
-separately in both packages. `--check` writes nothing, and fails if a file is out of date.
+Modules that differ in more than syntax (background, connections, pool, httpx_adapter, runtime) are
+maintained separately in both packages. `--check` writes nothing, and fails if a file is out of
+date.
 """
 
 import re
@@ -34,7 +35,8 @@ _REPLACEMENTS = (
     (r"\b__a(enter|exit|iter|next)__\b", r"__\1__"),
     (r"\bkvorum\.client\.aio\b", "kvorum.client.sync"),
     (r"\bAsyncClient\b", "Client"),
-    (r"\bAsync(BaseTransport|Iterator)\b", r"\1"),
+    (r"\bAsync(BaseTransport|ExitStack|Iterator)\b", r"\1"),
+    (r"\bpush_async_callback\b", "callback"),
     (r"\bStopAsyncIteration\b", "StopIteration"),
     (r"\ba(close|iter_raw|next)\b", r"\1"),
     (r"\bThe asynchronous client\b", "The synchronous client"),

@@ -31,6 +31,7 @@ from httptools import (
 )
 
 from kvorum.client.errors import ClientError, InvalidRequest, UnexpectedAnswer
+from kvorum.client.interruptions import raise_interruption
 from kvorum.client.request import Call, Query, Response
 from kvorum.client.retry import PROBE, Cause, NoResponse, Send
 from kvorum.util.dns import LookupFailed, Name
@@ -465,9 +466,11 @@ class Identity:
         return self.headers != headers
 
     def _renew(self) -> None:
-        with suppress(InvalidRequest, OSError):  # The token file may be mid-write.
+        try:
             if self._renew_token is not None and (token := self._renew_token()):
                 self._use(authorization(token=token))
+        except (InvalidRequest, OSError) as error:  # The token file may be mid-write.
+            raise_interruption(error)
 
 
 # --- User-supplied transports ----------------------------------------------------------------

@@ -31,6 +31,7 @@ from msgspec.structs import replace
 from kvorum.client import calls, errors
 from kvorum.client.calls import Kind
 from kvorum.client.errors import ClientError, LeaseNotFound, Refused, Taken, Unavailable
+from kvorum.client.exclusive import Exclusive
 from kvorum.client.feeds import Pager, WatchFeed, WatchOptions
 from kvorum.client.model import Claim, Duration, Json, KeyValue, LeaseInfo
 from kvorum.client.old_names import KeepsOldNames
@@ -517,7 +518,7 @@ F = TypeVar("F", bound=Flag)
 
 
 class Holder(Generic[F]):
-    """The part of a lock's state that decides whether it still owns its queue entry locally.
+    """The part of one acquisition that decides whether it still owns its queue entry locally.
 
     Attributes:
         lost: The event of the holder's lease.
@@ -592,6 +593,10 @@ class Holding(KeepsOldNames, Generic[F]):
         self._holder = Holder(lost)
         self._lease_id = lease_id
         self._fence: Comparison | None = None
+        self._in_use = Exclusive(
+            f"this object already holds or awaits the {kind.noun} {name!r}: "
+            "release it first, or create an object for each holder"
+        )
 
     @property
     def token(self) -> int:
@@ -624,7 +629,8 @@ class Holding(KeepsOldNames, Generic[F]):
     @property
     def is_held(self) -> bool:
         """Whether the lock or leadership is held with a valid lease. False in a forked child."""
-        return self._holder.claim is not None and not self._holder.lost.is_set()
+        lost = self._holder.lost
+        return self._holder.claim is not None and not (lost.is_set() or lost.validity.is_released)
 
     def _warn_of_wait(self, glances: int) -> None:
         """Implement ``Lock.waits``, which is kept for compatibility."""
@@ -641,9 +647,6 @@ class Holding(KeepsOldNames, Generic[F]):
         self._fence = key(plan.key).create_revision == claim.token
 
     def _new_plan(self) -> ClaimPlan:
-        """Return a new ``ClaimPlan`` to acquire the lock. Raise ``RuntimeError`` if it is held."""
-        if self._holder.claim is not None and not self._holder.lost.validity.is_inherited:
-            raise RuntimeError(f"the {self._kind.noun} {self.name!r} is held: release it first")
         if self._kind is Kind.SEMAPHORE:
             return SemaphorePlan(self.name, self._limit, ttl_s=self._ttl_s, clock=lease_clock)
         return ClaimPlan(

@@ -66,12 +66,18 @@ class VirtualClock:
         self._running: int | None = self._test_thread
         self._spawned = 0  # The threads that have not exited yet.
         self._is_stopped = False
+        self.threads: set[threading.Thread] = set()
+        """The ``Thread`` objects that it controls, until their function returns."""
 
     def now(self) -> float:
         if self._is_stopped:
             return real_monotonic()
         self._now_s += _READ_S
         return self._now_s
+
+    def restart_limit(self) -> None:
+        """Give the test its whole time limit again, for the next of many runs."""
+        self._limit_s = self._now_s + _LIMIT_S
 
     @property
     def controls_this_thread(self) -> bool:
@@ -186,7 +192,7 @@ class _ConditionLock:
 
 def _patch_threads(clock: VirtualClock, patch: pytest.MonkeyPatch) -> None:
     real_start, real_join = threading.Thread.start, threading.Thread.join
-    running: set[threading.Thread] = set()
+    running = clock.threads
 
     def start(thread: threading.Thread) -> None:
         if not clock.controls_this_thread:
@@ -287,7 +293,7 @@ def _patch_clocks(clock: VirtualClock, patch: pytest.MonkeyPatch) -> None:
 
 
 @contextmanager
-def virtual_time(patch: pytest.MonkeyPatch) -> Iterator[None]:
+def virtual_time(patch: pytest.MonkeyPatch) -> Iterator[VirtualClock]:
     """Run a block in virtual time. Fail if it leaves a thread that does not exit by itself."""
     with socket.socket(type=socket.SOCK_DGRAM) as echo:
         echo.bind(("127.0.0.1", 0))
@@ -295,7 +301,7 @@ def virtual_time(patch: pytest.MonkeyPatch) -> Iterator[None]:
         for install in (_patch_clocks, _patch_threads, _patch_sockets):
             install(clock, patch)
         try:
-            yield
+            yield clock
             assert clock.wait_for_other_threads(60), f"threads are left: {threading.enumerate()}"
         finally:
             clock.stop()

@@ -8,7 +8,7 @@ import httpx
 import pytest
 
 from kvorum.client import AsyncClient
-from kvorum.client.aio import connections
+from kvorum.client.aio import background
 from kvorum.client.errors import Taken
 from tests.support.client.fake_cluster import FakeCluster, until
 from tests.support.client.http_node import EchoServer
@@ -186,7 +186,7 @@ async def test_a_cancelled_client_releases_everything(
 async def test_a_client_closes_even_if_cleanup_hangs(
     network: Network, monkeypatch: pytest.MonkeyPatch, caplog: pytest.LogCaptureFixture
 ) -> None:
-    monkeypatch.setattr(connections, "CLEANUP_TIMEOUT_S", 0.01)
+    monkeypatch.setattr(background, "CLEANUP_TIMEOUT_S", 0.01)
     client = network.client()
     lock = client.lock("l")
     await lock.acquire()
@@ -211,7 +211,7 @@ def test_cleanup_completes_before_the_loop_ends(node: EchoServer) -> None:
 def test_a_loop_ends_even_if_cleanup_hangs(
     cluster: FakeCluster, monkeypatch: pytest.MonkeyPatch, caplog: pytest.LogCaptureFixture
 ) -> None:
-    monkeypatch.setattr(connections, "CLEANUP_TIMEOUT_S", 0.01)
+    monkeypatch.setattr(background, "CLEANUP_TIMEOUT_S", 0.01)
 
     async def main() -> None:
         network = Network(cluster)

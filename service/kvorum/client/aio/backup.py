@@ -5,6 +5,7 @@ from typing import TYPE_CHECKING, Self
 
 from kvorum.client import calls
 from kvorum.client.aio.executor import Executor
+from kvorum.client.exclusive import Exclusive
 from kvorum.client.feeds import (
     BACKUP_START_TIMEOUT_S,
     BackupHead,
@@ -29,6 +30,7 @@ class Backup(AsyncIterator[bytes]):
         self._timeout_s = timeout_s
         self._opened: OpenStream | None = None
         self._size_bytes = 0
+        self._block = Exclusive("this backup is already open: create one for each download")
 
     @property
     def head(self) -> BackupHead:
@@ -38,7 +40,12 @@ class Backup(AsyncIterator[bytes]):
         return parse_backup_head(self._opened.head)
 
     async def __aenter__(self) -> Self:
-        self._opened = await self._executor.open(self._call, self._timeout_s)
+        self._block.enter()
+        try:
+            self._opened = await self._executor.open(self._call, self._timeout_s)
+        except BaseException:
+            self._block.leave()
+            raise
         return self
 
     async def __anext__(self) -> bytes:
@@ -56,5 +63,6 @@ class Backup(AsyncIterator[bytes]):
         return part
 
     async def __aexit__(self, _kind: object, _error: object, _trace: object) -> None:
+        self._block.leave()
         if self._opened is not None:
             await self._executor.finish(self._opened.close)

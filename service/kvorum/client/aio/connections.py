@@ -1,25 +1,24 @@
-"""The state that an async client keeps per event loop, and its background tasks.
+"""The state that an async client keeps per event loop.
 
 Connections and tasks belong to the event loop that created them, so the client keeps one ``_State``
-per loop and process. Releases and revocations run in their own tasks, so that they complete even if
-the caller is cancelled.
+per loop and process.
 """
 
 import asyncio
-import logging
 import os
-from collections.abc import AsyncGenerator, Awaitable, Callable, Coroutine, Hashable, Iterable
-from contextlib import suppress
-from functools import partial
-from inspect import isawaitable
+from collections.abc import AsyncGenerator, Awaitable, Callable, Coroutine, Hashable
+from contextlib import AsyncExitStack, suppress
 from itertools import count
-from typing import Any, Literal, Protocol, TypeAlias, TypeVar, cast
+from typing import Any, Literal, Protocol, TypeAlias, TypeVar
 from weakref import WeakSet
 
 import httpx
 
+from kvorum.client.aio.background import UNWIND_S, Cleanups, Work
+from kvorum.client.aio.background import resolve as resolve  # noqa: PLC0414  # for client
 from kvorum.client.aio.httpx_adapter import HttpxAdapter  # A lazy import would block the loop.
 from kvorum.client.aio.pool import ConnectionPool
+from kvorum.client.aio.runtime import wait_for
 from kvorum.client.errors import ClientClosed, Refused
 from kvorum.client.http import is_fork_unsafe
 from kvorum.client.leasing import (
@@ -28,24 +27,17 @@ from kvorum.client.leasing import (
     Holder,
     LeaseValidity,
     QueueEntry,
-    sleep_intervals,
     warn_of_wait,
 )
 from kvorum.client.recipes import takes_argument
 from kvorum.client.state import ClientState, Config
 from kvorum.util.dns_async import AsyncResolver
 
-# --- Background work -------------------------------------------------------------------------
+# --- Leases and leader jobs ------------------------------------------------------------------
 
 T = TypeVar("T")
-Work = Callable[[], Coroutine[Any, Any, T]]
 L = TypeVar("L")
 Job: TypeAlias = Callable[[L], Awaitable[T]] | Callable[[], Awaitable[T]]
-
-CLEANUP_TIMEOUT_S = 2.0
-"""The time allowed for pending releases when the client or its event loop shuts down."""
-
-_log = logging.getLogger("kvorum.client")
 
 
 class Lost(asyncio.Event):
@@ -72,11 +64,6 @@ class Lost(asyncio.Event):
         return True
 
 
-async def resolve(result: Awaitable[T] | T) -> T:
-    """Return the result of an application's function, which may be a coroutine function."""
-    return cast("T", await result if isawaitable(result) else result)
-
-
 def leader_job(job: Callable[..., Any]) -> Callable[[Any], Any]:
     """Return a job that takes the leadership, which is optional because jobs can be cancelled."""
     return job if takes_argument(job) else lambda _: job()
@@ -101,100 +88,6 @@ async def run_until_lost(job: Callable[[], Any], lost: Lost) -> Any:
             raise
 
 
-async def _call(callback: Callable[[], object]) -> None:
-    try:
-        await resolve(callback())
-    except Exception:  # noqa: BLE001 - the other callbacks must still run
-        _log.exception("the on_lost callback raised an exception")
-
-
-class Background:
-    """A stoppable background task."""
-
-    def __init__(self) -> None:
-        self.stopped = asyncio.Event()
-        self._is_notifying = False
-        self._task: asyncio.Task[None] | None = None
-
-    def start(self, work: Callable[[], Coroutine[None, None, None]], name: str) -> None:
-        self._task = asyncio.create_task(work(), name=name)
-
-    async def pause(self, seconds: float) -> bool:
-        """Sleep for ``seconds``, counting system suspend. Return False if the task was stopped."""
-        for interval_s in sleep_intervals(seconds):
-            await asyncio.sleep(interval_s)
-        return not self.stopped.is_set()
-
-    async def notify(self, callbacks: Iterable[Callable[[], object]]) -> None:
-        """Run a lease's ``on_lost`` callbacks concurrently, and wait for them.
-
-        A callback may call :meth:`stop`, which then does not cancel the task.
-        """
-        self._is_notifying = True
-        await asyncio.gather(*map(_call, callbacks))
-
-    async def stop(self) -> None:
-        """Cancel the task and wait for it. From within the task, only set ``stopped``."""
-        self.stopped.set()
-        task = None if self._is_notifying else self._task
-        if task is not None and not task.done() and task is not asyncio.current_task():
-            task.cancel()
-            await asyncio.wait((task,))
-
-
-class CleanupTasks:
-    """Tasks that release or revoke something, and outlive a cancelled caller.
-
-    The work must be idempotent. A loop that shuts down cancels each task once, and the work is then
-    run again.
-    """
-
-    def __init__(self) -> None:
-        self._tasks: dict[Hashable, set[asyncio.Task[Any]]] = {}
-
-    async def finish(self, work: Work[T], about: Hashable = None) -> T:
-        """Run ``work`` in a task that survives the caller's cancellation, and return its result."""
-        task = self.start(work, about)
-        await asyncio.wait((task,))
-        return task.result()
-
-    def start(self, work: Work[T], about: Hashable) -> asyncio.Task[T]:
-        """Run ``work`` in its own task, without waiting for it."""
-        task = asyncio.create_task(_run_despite_cancel(work))
-        self._tasks.setdefault(about, set()).add(task)
-        task.add_done_callback(partial(self._forget, about))
-        return task
-
-    async def settle(self, about: Hashable) -> None:
-        """Wait for all cleanup tasks that were started with this ``about`` key."""
-        while tasks := self._tasks.get(about):
-            await asyncio.wait(tasks)
-
-    async def settle_all(self) -> None:
-        """Wait for all tasks, for at most ``CLEANUP_TIMEOUT_S``."""
-        with suppress(TimeoutError):
-            async with asyncio.timeout(CLEANUP_TIMEOUT_S):
-                while self._tasks:
-                    await asyncio.wait(set().union(*self._tasks.values()))
-
-    def _forget(self, about: Hashable, task: asyncio.Task[Any]) -> None:
-        self._tasks[about].discard(task)
-        if not self._tasks[about]:
-            del self._tasks[about]
-        if not task.cancelled():
-            task.exception()  # Prevents asyncio's "exception was never retrieved" warning.
-
-
-async def _run_despite_cancel(work: Work[T]) -> T:
-    try:
-        return await work()
-    except asyncio.CancelledError:
-        with suppress(Exception):  # The loop expects only CancelledError from this task.
-            async with asyncio.timeout(CLEANUP_TIMEOUT_S):
-                return await work()
-        raise
-
-
 # --- Client state ----------------------------------------------------------------------------
 
 
@@ -209,26 +102,33 @@ class _State:
 
     def __init__(self, pool: ConnectionPool) -> None:
         self.pid = os.getpid()
-        self.is_closed = False
+        self.closed = asyncio.Event()
         self.pool = pool
         self.adapter: HttpxAdapter | None = None  # Created on first use.
         self.dependants: WeakSet[Closable] = WeakSet()
-        self.cleanups = CleanupTasks()
+        self.cleanups = Cleanups()
         self.entry_owners = EntryOwners()
         self._end = _close_at_loop_shutdown(self)
         with suppress(StopIteration):  # Run it to its yield, which registers it with the loop.
             anext(self._end).__await__().send(None)
 
+    @property
+    def is_closed(self) -> bool:
+        return self.closed.is_set()
+
     async def end(self) -> None:
-        """Close all connections."""
-        self.is_closed = True
+        """Close all connections, which aborts the pending releases."""
+        self.closed.set()
         self.pool.close()
         if self.adapter is not None:
             await self.adapter.close()
+        await self.cleanups.settle_all(UNWIND_S)
 
     async def close(self) -> None:
-        await self.end()
-        await self._end.aclose()  # Otherwise its finaliser may run after the loop has closed.
+        try:
+            await self.end()
+        finally:
+            await self._end.aclose()  # Otherwise its finaliser may run after the loop has closed.
 
 
 async def _close_at_loop_shutdown(state: _State) -> AsyncGenerator[None, None]:
@@ -236,7 +136,9 @@ async def _close_at_loop_shutdown(state: _State) -> AsyncGenerator[None, None]:
     try:
         yield
     finally:
-        await state.end()
+        if not state.is_closed:
+            await state.cleanups.settle_all()
+            await state.end()
 
 
 class Connections(ClientState):
@@ -244,7 +146,7 @@ class Connections(ClientState):
 
     def __init__(self, config: Config, predecessor: ClientState | None = None) -> None:
         self._states: dict[asyncio.AbstractEventLoop, _State] = {}
-        self._closings = CleanupTasks()
+        self._closings = Cleanups()
         super().__init__(config, predecessor)  # Last, because it passes this object to the hooks.
 
     @property
@@ -281,8 +183,8 @@ class Connections(ClientState):
         return state.adapter
 
     async def pause(self, seconds: float, stop: asyncio.Event | None = None) -> bool:
-        """Sleep, and return whether ``stop`` is set afterwards."""
-        await asyncio.sleep(seconds)
+        """Sleep unless the client closes, and return whether ``stop`` is set afterwards."""
+        await wait_for(self._state.closed, seconds)
         return stop is not None and stop.is_set()
 
     async def query_each(
@@ -305,12 +207,20 @@ class Connections(ClientState):
         """Run cleanup work to completion, even if an asyncio caller is cancelled."""
         return await self._state.cleanups.finish(work, about)
 
+    async def finish_here(self, work: Work[None]) -> None:
+        """Like :meth:`finish`, but in the caller's task unless that is cancelled."""
+        await self._state.cleanups.finish_here(work)
+
+    async def unwind(self, work: Work[None], about: Hashable = None) -> None:
+        """Like :meth:`finish`, but wait only briefly if the caller is handling its cancellation."""
+        await self._state.cleanups.unwind(work, about)
+
     async def run_or_undo(self, work: Work[T], undo: Work[object], about: Hashable) -> T:
         """Return the result of ``work``. If an asyncio caller is cancelled, start ``undo``."""
         try:
             return await work()
         except asyncio.CancelledError:
-            _ = self._state.cleanups.start(undo, about)
+            self._state.cleanups.start(undo, about)
             raise
 
     async def settled(self, about: Hashable) -> None:
@@ -338,14 +248,18 @@ class Connections(ClientState):
         return False
 
     async def close(self) -> None:
+        await self._run_closing(self._close_connections)
+
+    async def _run_closing(self, closing: Work[None]) -> None:
+        """Run ``closing`` to completion, even if the caller is cancelled."""
+        await self._closings.finish(closing, asyncio.get_running_loop())
+
+    async def _close_connections(self) -> None:
         """Close all connections, and abort calls in other tasks with ``ClientClosed``.
 
         Pending releases get up to two seconds to complete. Leases and locks that are still held are
         no longer renewed, and expire after their TTL.
         """
-        await self._closings.finish(self._close, asyncio.get_running_loop())
-
-    async def _close(self) -> None:
         state = self._states.get(asyncio.get_running_loop())
         if state is None or state.pid != os.getpid():  # Never used in this loop.
             self.is_closed = True
@@ -354,6 +268,7 @@ class Connections(ClientState):
             return
         await state.cleanups.settle_all()
         self.is_closed = True
-        for dependant in tuple(state.dependants):
-            await dependant.close()
-        await state.close()
+        async with AsyncExitStack() as closings:  # An error in one does not skip the others.
+            closings.push_async_callback(state.close)
+            for dependant in tuple(state.dependants):
+                closings.push_async_callback(dependant.close)

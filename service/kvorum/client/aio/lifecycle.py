@@ -7,6 +7,9 @@ and stops the workers, also when the client closes or the process forks or exits
 
 Stopping has two phases, so that many recipes stop within one time limit. First each worker is
 interrupted, without waiting. Then each one waits for its job and releases its lease.
+
+A start that fails or is cancelled leaves nothing running, unless another start of the same worker
+is waiting or has returned.
 """
 
 import asyncio
@@ -14,11 +17,12 @@ import logging
 import os
 from abc import ABC, abstractmethod
 from collections.abc import Awaitable, Callable
+from functools import partial
 from typing import Generic, Self, TypeVar
 
-from kvorum.client.aio.connections import Background
+from kvorum.client.aio.background import Background, report_stop
 from kvorum.client.aio.executor import Executor
-from kvorum.client.aio.runtime import defer_until_fork, owner, started, wait_for
+from kvorum.client.aio.runtime import defer_until_fork, has_ended, owner, started, wait_for
 from kvorum.client.leasing import lease_clock
 from kvorum.client.model import Duration
 from kvorum.client.recipes import current_worker
@@ -40,16 +44,23 @@ class Worker(ABC):
         self.pid = os.getpid()
         self.owner = owner()
         self.background = Background()
-        self.is_awaited = False
-        """Whether ``start`` is waiting for ``settled``, and will raise ``failure``."""
+        self.is_launched = False
+        self.is_in_block = False
+        self.starts_waiting = 0
+        self.has_start_returned = False
         self.settled = asyncio.Event()
         self.failure: Exception | None = None
         self._executor = executor
 
     @property
     def is_stopped(self) -> bool:
-        """Whether it was interrupted, or belongs to the parent of this process."""
-        return self.background.stopped.is_set() or self.pid != os.getpid()
+        """Whether it was interrupted, or belongs to a parent process or a closed loop."""
+        return self.background.stopped.is_set() or has_ended(self.owner)
+
+    @property
+    def is_awaited(self) -> bool:
+        """Whether the first ``start`` is waiting for ``settled``, and will raise ``failure``."""
+        return self.starts_waiting > 0 and not self.has_start_returned
 
     @abstractmethod
     async def work(self) -> None:
@@ -58,6 +69,7 @@ class Worker(ABC):
     def interrupt(self) -> None:
         """Signal the work to end, without waiting."""
         self.background.stopped.set()
+        self.settled.set()
 
     async def close(self) -> None:
         """End the work, and leave what it holds to expire."""
@@ -124,50 +136,98 @@ class Runner(Generic[W]):
         is_elsewhere = worker is not None and not worker.is_stopped and worker.owner != owner()
         return self.executor is executor and not is_elsewhere
 
-    async def start(self, wait_s: Duration = START_WAIT_S) -> None:
-        """Implement :meth:`Recipe.start`."""
+    async def start(self, wait_s: Duration = START_WAIT_S, *, is_block: bool = False) -> None:
+        """Implement :meth:`Recipe.start`. With ``is_block``, a ``with`` block will stop it."""
         self.executor.check_open()
+        limit_s = to_seconds(wait_s)
         if defer_until_fork():
             started[self] = None
             try:
-                await self._prepare(to_seconds(wait_s))
+                await self._prepare(limit_s)
             except BaseException:
                 await self.stop(lease_clock())
                 raise
             return
         with _replacing:
-            started[self] = None
-            if self.own_worker() is not None:
+            running = self.own_worker()
+            if (
+                running is not None
+                and running.is_in_block
+                and (is_block or not running.is_launched)
+            ):
+                raise self._already_running()
+            worker = self._mark_started(running)
+            worker.is_in_block |= is_block
+            if running is not None and not running.is_awaited:
+                worker.has_start_returned = True
                 return
-            worker = self._new_worker(self._worker)
-            worker.is_awaited = True
-            self.launch(worker)
-        outage = self.executor.outage
-        limit_s = outage.timeout_s(to_seconds(wait_s))
+            worker.starts_waiting += 1
         try:
-            if not await wait_for(worker.settled, limit_s) and limit_s:
-                _log.warning("%s is not connected yet, and keeps trying", worker.name)
-                outage.timed_out()
-        finally:
-            worker.is_awaited = False
+            if running is None:
+                self.launch(worker)
+            await self._wait_until_settled(worker, limit_s)
+        except BaseException:
+            worker.starts_waiting -= 1
+            await self.abandon(worker)
+            raise
+        worker.has_start_returned = True
+        worker.starts_waiting -= 1
+
+    def _mark_started(self, running: W | None) -> W:
+        """Mark the recipe as started, and return its worker, which is new unless ``running``."""
+        started[self] = None
+        try:
+            self._worker = running or self._new_worker(self._worker)
+        except BaseException:
+            del started[self]
+            raise
+        return self._worker
+
+    async def _wait_until_settled(self, worker: W, wait_s: float) -> None:
+        outage = self.executor.outage
+        limit_s = outage.timeout_s(wait_s)
+        if not await wait_for(worker.settled, limit_s) and limit_s:
+            _log.warning("%s is not connected yet, and keeps trying", worker.name)
+            outage.timed_out()
         if worker.failure is not None:
-            await self.stop(lease_clock())
             raise worker.failure
+
+    def reserve(self) -> W:
+        """Return a new worker for a ``with`` block, which then launches or abandons it."""
+        self.executor.check_open()
+        with _replacing:
+            if self.own_worker() is not None:
+                raise self._already_running()
+            worker = self._worker = self._new_worker(None)
+            worker.is_in_block = True
+        return worker
+
+    def _already_running(self) -> RuntimeError:
+        name = type(self.recipe).__name__
+        return RuntimeError(f"this {name} is already running: stop it, or create a new one")
 
     def launch(self, worker: W) -> None:
         """Run ``worker`` in the background."""
-
-        async def run() -> None:
-            current_worker.set(worker)
-            try:
-                await worker.work()
-            finally:
-                if self.is_started and not worker.is_stopped:  # The job or the event loop ended.
-                    await self.stop(lease_clock())
-
         self.executor.adopt(worker)
-        self._worker = worker
-        worker.background.start(run, f"kvorum: {worker.name}")
+        worker.background.start(partial(self._run, worker), f"kvorum: {worker.name}")
+        worker.is_launched = True
+
+    async def _run(self, worker: W) -> None:
+        current_worker.set(worker)
+        try:
+            await worker.work()
+        except BaseException:
+            if not worker.is_stopped:
+                report_stop(worker.name)
+            raise
+        finally:
+            if not worker.is_stopped:  # The job has returned, or this was cancelled.
+                await self._stop_worker(worker, lease_clock())
+
+    async def abandon(self, worker: W) -> None:
+        """Stop a worker whose start has failed, unless another start relies on it."""
+        if worker.is_stopped or not (worker.starts_waiting or worker.has_start_returned):
+            await self._stop_worker(worker, lease_clock())
 
     def resume(self) -> None:
         """Start a worker in this process, if the recipe was running when it was forked."""
@@ -175,7 +235,9 @@ class Runner(Generic[W]):
             parent = self._worker
             was_running = self.is_started if parent is None else self.is_inherited
             if was_running and owner() is not None and not self.executor.is_closed:
-                self.launch(self._new_worker(parent))
+                self._worker = self._new_worker(parent)
+                self._worker.has_start_returned = True
+                self.launch(self._worker)
 
     def interrupt(self) -> None:
         """Signal the worker to end, without waiting."""
@@ -184,12 +246,17 @@ class Runner(Generic[W]):
 
     async def stop(self, since_s: float) -> None:
         """End the worker and release what it holds. A job's grace period starts at ``since_s``."""
+        await self._stop_worker(self._worker, since_s)
+
+    async def _stop_worker(self, worker: W | None, since_s: float) -> None:
         with _replacing:
-            worker, self._worker = self._worker, None
+            if worker is not self._worker:  # Another caller has stopped it.
+                return
+            self._worker = None
             started.pop(self, None)
-        if worker is not None and worker.pid == os.getpid():
+        if worker is not None and not has_ended(worker.owner):
             worker.interrupt()
-            await worker.finish(since_s)
+            await self.executor.finish_here(partial(worker.finish, since_s))
 
     async def close(self) -> None:
         """End the worker, and leave what it holds to expire."""
@@ -217,7 +284,8 @@ class Recipe(ABC, Generic[W]):
 
         This waits up to ``wait_s`` for the cluster. During an outage it then returns, and the
         recipe keeps trying. It raises only errors that no retry would fix, such as
-        ``PermissionDenied``. A leader job does not wait, and logs such errors.
+        ``PermissionDenied``. A leader job does not wait, and logs such errors. If this call raises
+        or is cancelled, the recipe is not started.
 
         The recipe runs until :meth:`stop`, until the client is closed, or until the event loop
         ends. With ``Client``, it also runs in every process that is forked from this one.
@@ -235,11 +303,3 @@ class Recipe(ABC, Generic[W]):
 
     async def __aexit__(self, _kind: object, _error: object, _trace: object) -> None:
         await self.stop()
-
-    def _worker_for_block(self) -> W:
-        """Return a new worker for ``async with``, which must not find the recipe running."""
-        self._executor.check_open()
-        if self._runner.own_worker() is not None:
-            name = type(self).__name__
-            raise RuntimeError(f"this {name} is already running: stop it, or create a new one")
-        return self._new_worker(None)

@@ -10,8 +10,15 @@ from functools import partial
 from typing import Any, Generic, Self, TypeVar
 
 from kvorum.client import calls
+from kvorum.client.aio.background import (
+    Background,
+    contained,
+    is_interruption,
+    run_isolated,
+    watch_for_exit,
+)
 from kvorum.client.aio.claims import Leadership
-from kvorum.client.aio.connections import Background, resolve, run_until_lost
+from kvorum.client.aio.connections import run_until_lost
 from kvorum.client.aio.executor import Executor
 from kvorum.client.aio.lease import Lease, revoke_on_exit, revoke_or_warn
 from kvorum.client.aio.lifecycle import START_WAIT_S, Recipe, Worker
@@ -29,6 +36,7 @@ from kvorum.client.errors import (
     Unavailable,
 )
 from kvorum.client.feeds import Pager
+from kvorum.client.interruptions import raise_interruption
 from kvorum.client.leasing import ClaimPlan, lease_clock
 from kvorum.client.model import MISSING, Duration, Json
 from kvorum.client.recipes import Callback, MirrorState, Pulse, Retries, current_worker, is_outage
@@ -67,10 +75,11 @@ class _MirrorWorker(Worker):
         retries = Retries(f"{self.name} is disconnected", f"{self.name} is connected again")
         while not self.is_stopped:
             try:
-                await self._load_and_watch(retries)
+                with contained():
+                    await self._load_and_watch(retries)
             except Exception as error:  # noqa: BLE001 - the mirror must keep running
                 self.pulse.end()
-                if isinstance(error, ClientClosed):
+                if self._executor.is_closed:
                     return
                 if not is_outage(error):
                     self._fail_start(error)
@@ -139,7 +148,7 @@ class _MirrorWorker(Worker):
         for callback in callbacks:
             try:
                 if not self.is_stopped:
-                    await resolve(callback())
+                    await run_isolated(callback)
             except Exception:  # noqa: BLE001 - the mirror must keep running
                 _log.exception("a callback of %s raised an exception", self.name)
 
@@ -221,18 +230,21 @@ class Mirror(Recipe[_MirrorWorker], Generic[T]):
         await self.stop()
 
     async def __aenter__(self) -> Self:
-        worker = self._worker_for_block()
+        worker = self._runner.reserve()
+        try:
+            await self._enter(worker)
+        except BaseException:
+            await self._runner.abandon(worker)
+            raise
+        return self
+
+    async def _enter(self, worker: _MirrorWorker) -> None:
         await worker.read()
         if self._state.error is not None:
             raise self._state.error
         worker.is_loaded = True
         self._runner.launch(worker)
-        try:
-            await wait_for(worker.settled, min(START_WAIT_S, self._executor.limits.timeout_s))
-        except BaseException:
-            await self.stop()
-            raise
-        return self
+        await wait_for(worker.settled, min(START_WAIT_S, self._executor.limits.timeout_s))
 
     async def _prepare(self, wait_s: float) -> None:
         try:
@@ -310,7 +322,8 @@ class _Registrant(Worker):
         delay_s = self._ttl_s / 3 if self._is_written else 0.0
         while await self.background.pause(delay_s):
             try:
-                await self.register()
+                with contained():
+                    await self.register()
             except Exception as error:  # noqa: BLE001 - the registration must keep running
                 if self.is_stopped:
                     return
@@ -326,11 +339,9 @@ class _Registrant(Worker):
         await self._lease.close()
 
     async def finish(self, _since_s: float) -> None:
-        try:
-            await self.close()
-        finally:
-            if self._is_granted and not self._executor.is_closed:
-                await _revoke(self._executor, self._lease.id, self._ttl_s)
+        await self.close()
+        if self._is_granted and not self._executor.is_closed:
+            await _revoke(self._executor, self._lease.id, self._ttl_s)
 
 
 async def _revoke(executor: Executor, lease_id: str, ttl_s: float) -> None:
@@ -367,12 +378,12 @@ class Registration(Recipe[_Registrant]):
         await self._runner.close()
 
     async def __aenter__(self) -> Self:
-        worker = self._worker_for_block()
+        worker = self._runner.reserve()
         try:
             await worker.register()
             self._runner.launch(worker)
         except BaseException:
-            await worker.finish(lease_clock())
+            await self._runner.abandon(worker)
             raise
         return self
 
@@ -415,11 +426,14 @@ class _Candidacy(Leadership):
         The lease may exist even if it counts as lost, and would then delay the next leader.
         """
         has_left, self._has_left = self._has_left, True
-        own, self._own, self._holder.claim = self._own, None, None
+        acquisition, self._holder.claim = self._acquired.pop(os.getpid(), None), None
+        own = None if acquisition is None else acquisition.own_lease
+        if own or not (has_left or self.plan.keeper is None):
+            await self._executor.unwind(partial(self._revoke_lease, own), self.plan.lease)
+
+    async def _revoke_lease(self, own: Lease | None) -> None:
         if own is not None:
             await own.close()
-        if has_left or self.plan.keeper is None:
-            return
         if not self._executor.is_closed:
             await _revoke(self._executor, self.plan.lease, self._ttl_s)
         elif own is not None:  # A job can outlast close(), as when a signal handler calls that.
@@ -455,7 +469,7 @@ class Campaign(Worker, Generic[T]):
         self.settled.set()
 
     async def work(self) -> None:
-        await self._run(retries_all=True)
+        await self._run(in_background=True)
 
     async def run(self) -> T | None:
         """Return the job's result once it ends as the leader, or None if the client is closed."""
@@ -463,7 +477,11 @@ class Campaign(Worker, Generic[T]):
         self._has_resigned.clear()
         outer = _running.set(self)
         try:
-            return await self._run(retries_all=False)
+            return await self._run(in_background=False)
+        except BaseException as error:
+            if not (isinstance(error, Exception) or is_interruption(error)):
+                _log.warning("%s has stopped, because it raised %r", self.name, error)
+            raise
         finally:
             _running.reset(outer)
             try:
@@ -472,25 +490,33 @@ class Campaign(Worker, Generic[T]):
             finally:
                 self._has_resigned.set()
 
-    async def _run(self, *, retries_all: bool) -> T | None:
+    async def _run(self, *, in_background: bool) -> T | None:
+        """Campaign until the job ends as the leader. In the background, retry after any error."""
         retries = Retries(f"{self.name} failed", limit_s=self._ttl_s)
+        term = self._contained_term if in_background else partial(self._term, self._job)
         while not self.is_stopped:
             started_s = lease_clock()
             try:
-                if (result := await self._term()) is not MISSING:
+                if (result := await term()) is not MISSING:
                     return result  # type: ignore[no-any-return]  # The job is typed by its caller.
             except Exception as error:
+                if not in_background:
+                    raise_interruption(error)
                 is_closed = isinstance(error, ClientClosed) and self._executor.is_closed
                 if is_closed or self.background.stopped.is_set():
                     break
-                if not (retries_all or (is_outage(error) and self._has_queued)):
+                if not (in_background or (is_outage(error) and self._has_queued)):
                     raise
                 if lease_clock() - started_s > self._ttl_s:
                     retries.succeeded()
                 await self.background.pause(retries.delay_s(error))
         return None
 
-    async def _term(self) -> Any:
+    async def _contained_term(self) -> Any:
+        with contained():
+            return await self._term(lambda leadership: run_isolated(partial(self._job, leadership)))
+
+    async def _term(self, job: Callable[[Leadership], Any]) -> Any:
         """Wait to be elected and run the job. Return ``MISSING`` unless it ended as the leader."""
         candidacy = self.candidacy = self._new_candidacy()
         try:
@@ -503,9 +529,11 @@ class Campaign(Worker, Generic[T]):
         self._is_idle.clear()
         try:
             if self.is_stopped:
+                candidacy.lost.set()  # This ends the keep-alives, if it has already left.
                 return MISSING
             checks.start(partial(self._check, candidacy, checks), "kvorum-leader-check")
-            return await self._lead(candidacy)
+            watch_for_exit(self.interrupt, checks.stopped)
+            return await self._lead(job, candidacy)
         finally:
             try:
                 await checks.stop()
@@ -514,10 +542,11 @@ class Campaign(Worker, Generic[T]):
                 if not self.is_stopped:  # Otherwise finish() or run() does it.
                     await candidacy.leave()
 
-    async def _lead(self, leadership: Leadership) -> Any:
+    async def _lead(self, job: Callable[[Leadership], Any], leadership: Leadership) -> Any:
         try:
-            result = await run_until_lost(partial(self._job, leadership), leadership.lost)
+            result = await run_until_lost(partial(job, leadership), leadership.lost)
         except Exception as error:
+            raise_interruption(error)
             if leadership.is_held or (self.is_stopped and isinstance(error, ClientError)):
                 raise
             if not is_outage(error):  # That is why it lost.
@@ -533,9 +562,12 @@ class Campaign(Worker, Generic[T]):
         """Detect that an operator has released the leadership, which leaves its lease alive."""
         read = calls.find(str(leadership.still_held.fields["key"]))
         while await checks.pause(self._ttl_s / 3):
-            with suppress(ClientError):  # In an outage, the lease decides.
-                if await self._executor.run(read, stop=checks.stopped) is None:
-                    leadership.lost.set()
+            try:
+                with contained(), suppress(ClientError):  # In an outage, the lease decides.
+                    if await self._executor.run(read, stop=checks.stopped) is None:
+                        leadership.lost.set()
+            except Exception:  # noqa: BLE001 - the checks must continue
+                _log.exception("cannot check the leadership of %r", leadership.name)
 
     def interrupt(self) -> None:
         super().interrupt()
@@ -553,20 +585,19 @@ class Campaign(Worker, Generic[T]):
 
     async def finish(self, since_s: float) -> None:
         self._executor.disown(self)
-        is_in_job = current_worker.get() is self
-        try:
-            if is_in_job:
-                return
-            if await wait_for(self._is_idle, since_s + JOB_GRACE_S - lease_clock()):
-                await self.background.stop()
-            else:
-                _log.warning(
-                    "resigning from %r although its job is still running after %g s",
-                    self.candidacy.name,
-                    JOB_GRACE_S,
-                )
-        finally:
-            await self.candidacy.leave()
+        if current_worker.get() is not self:  # A job cannot wait for itself.
+            await self._wait_for_job(since_s + JOB_GRACE_S - lease_clock())
+        await self.candidacy.leave()
+
+    async def _wait_for_job(self, within_s: float) -> None:
+        if await wait_for(self._is_idle, within_s):
+            await self.background.stop()
+        else:
+            _log.warning(
+                "resigning from %r although its job is still running after %g s",
+                self.candidacy.name,
+                JOB_GRACE_S,
+            )
 
 
 class LeaderJob(Recipe[Campaign[Any]]):
@@ -584,7 +615,8 @@ class LeaderJob(Recipe[Campaign[Any]]):
         return worker is not None and worker.candidacy.is_held
 
     async def __aenter__(self) -> Self:
-        return await self.start()
+        await self._runner.start(is_block=True)
+        return self
 
     def _new_worker(self, _parent: Campaign[Any] | None) -> Campaign[Any]:
         return self._campaign()

@@ -21,6 +21,12 @@ def owner() -> object:
         return None
 
 
+def has_ended(other: Any) -> bool:
+    """Return whether the work of this :func:`owner` can no longer run in this process."""
+    pid, loop = other
+    return bool(pid != os.getpid() or loop.is_closed())
+
+
 def defer_until_fork() -> bool:
     """Return False, because a server starts its event loops after it has forked."""
     return False

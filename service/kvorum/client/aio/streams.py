@@ -6,6 +6,7 @@ from typing import TYPE_CHECKING, Any, Generic, Self, TypeVar
 
 from kvorum.client.aio.executor import Executor
 from kvorum.client.errors import ClientClosed
+from kvorum.client.exclusive import Exclusive
 from kvorum.client.feeds import Feed, Pager, StreamInterrupted, WatchFeed
 from kvorum.client.model import Change, Duration, KeyValue
 from kvorum.client.request import to_seconds
@@ -16,6 +17,8 @@ if TYPE_CHECKING:
 I = TypeVar("I")  # noqa: E741  # an item
 T = TypeVar("T")
 
+_IN_USE = "another task is reading from this iterator: create one for each reader"
+
 
 class Items(AsyncIterator[T]):
     """An iterator over a listing, which fetches pages on demand."""
@@ -24,13 +27,15 @@ class Items(AsyncIterator[T]):
         self._executor = shell
         self._pager = pager
         self._timeout_s = timeout_s
+        self._reading = Exclusive(_IN_USE)
 
     async def __anext__(self) -> T:
         while not self._pager.items:
-            call = self._pager.next_call()
-            if call is None:
-                raise StopAsyncIteration
-            self._pager.accept(await self._executor.run(call, self._timeout_s))
+            with self._reading:
+                call = self._pager.next_call()
+                if call is None:
+                    raise StopAsyncIteration
+                self._pager.accept(await self._executor.run(call, self._timeout_s))
         return self._pager.items.popleft()
 
 
@@ -68,12 +73,19 @@ class Stream(Generic[I]):
         self._closing = asyncio.Event()
         self._was_open = False
         self._opened: OpenStream | None = None
+        self._reading = Exclusive(_IN_USE)
 
     async def open(self) -> Self:
         """Connect now, unless already connected. Raise ``ClientError`` on failure.
 
         If the stream is closed while it connects, it yields no items.
         """
+        if self._opened is None or self._opened.is_inherited:
+            with self._reading:
+                await self._open()
+        return self
+
+    async def _open(self) -> None:
         self._leave_inherited()
         if self._opened is None:
             self._executor.adopt(self)
@@ -82,19 +94,22 @@ class Stream(Generic[I]):
                 opened = await self._executor.open(self._feed.call(), limit_s, self._closing)
             except ClientClosed:
                 if self._closing.is_set():
-                    return self
+                    return
                 raise
             if self._closing.is_set():  # close() ran before there was a connection to interrupt.
                 await self._executor.finish(opened.close)
-                return self
+                return
             self._feed.opened(opened.head)
             self._opened, self._was_open = opened, True
-        return self
 
     def __aiter__(self) -> Self:
         return self
 
     async def __anext__(self) -> I:
+        with self._reading:
+            return await self._next()
+
+    async def _next(self) -> I:
         while not self._closing.is_set():
             try:
                 item = await self._next_of_connection()
@@ -113,7 +128,7 @@ class Stream(Generic[I]):
 
     async def _next_of_connection(self) -> I | None:
         """Return the next item, or None when the current connection ends."""
-        await self.open()
+        await self._open()
         opened = self._opened
         while opened is not None and (event := await opened.next_event()) is not None:
             item = self._feed.accept(event.event, event.data)

@@ -5,6 +5,7 @@ from collections.abc import Iterator
 from typing import TYPE_CHECKING, Self
 
 from kvorum.client import calls
+from kvorum.client.exclusive import Exclusive
 from kvorum.client.feeds import (
     BACKUP_START_TIMEOUT_S,
     BackupHead,
@@ -30,6 +31,7 @@ class Backup(Iterator[bytes]):
         self._timeout_s = timeout_s
         self._opened: OpenStream | None = None
         self._size_bytes = 0
+        self._block = Exclusive("this backup is already open: create one for each download")
 
     @property
     def head(self) -> BackupHead:
@@ -39,7 +41,12 @@ class Backup(Iterator[bytes]):
         return parse_backup_head(self._opened.head)
 
     def __enter__(self) -> Self:
-        self._opened = self._executor.open(self._call, self._timeout_s)
+        self._block.enter()
+        try:
+            self._opened = self._executor.open(self._call, self._timeout_s)
+        except BaseException:
+            self._block.leave()
+            raise
         return self
 
     def __next__(self) -> bytes:
@@ -57,5 +64,6 @@ class Backup(Iterator[bytes]):
         return part
 
     def __exit__(self, _kind: object, _error: object, _trace: object) -> None:
+        self._block.leave()
         if self._opened is not None:
             self._executor.finish(self._opened.close)

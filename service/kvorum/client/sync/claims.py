@@ -2,8 +2,9 @@
 """Distributed locks, semaphores and leader elections."""
 
 import logging
+import os
 from functools import partial
-from typing import Any, Self
+from typing import Any, NamedTuple, Self
 
 from kvorum.client import calls
 from kvorum.client.calls import Kind
@@ -13,14 +14,13 @@ from kvorum.client.leasing import (
     ClaimPlan,
     Holder,
     Holding,
-    QueueEntry,
     is_transient,
     lease_clock,
     process_name,
 )
 from kvorum.client.model import Claim, ClaimQueue, Duration, Json, Observation
 from kvorum.client.retry import WRITE_RETRY_WINDOW_S
-from kvorum.client.sync.connections import Lost, Work
+from kvorum.client.sync.connections import Lost
 from kvorum.client.sync.executor import Executor, Namespace
 from kvorum.client.sync.lease import LateRevocation, Lease, OnLost, OwnLease
 from kvorum.client.sync.streams import Items, Stream
@@ -68,8 +68,20 @@ class _Unreleased(Holder[Lost]):
         return True
 
 
+class _Acquisition(NamedTuple):
+    """A completed acquisition. ``plan`` knows of requests that may still be applied."""
+
+    plan: ClaimPlan
+    holder: Holder[Lost]
+    own_lease: OwnLease | None
+
+
 class _Held(Holding[Lost]):
-    """The base of locks and leaderships, which use their own lease or one of the caller's."""
+    """The base of locks and leaderships, which use their own lease or one of the caller's.
+
+    An object has one token and one ``lost`` event, so it serves one caller at a time. The next
+    acquisition can begin while the last one is being released, and shares no state with it.
+    """
 
     _queue_kind = Kind.LOCK
 
@@ -92,9 +104,7 @@ class _Held(Holding[Lost]):
         self._shared_lease = lease if isinstance(lease, Lease) else None
         self._executor = shell
         self._on_lost = on_lost
-        self._own: OwnLease | None = None
-        self._acquired: ClaimPlan | None = None
-        """The plan that last acquired it, which knows of requests that may still be applied."""
+        self._acquired: dict[int, _Acquisition] = {}  # Keyed by process ID.
 
     @property
     def lost(self) -> Lost:
@@ -111,35 +121,54 @@ class _Held(Holding[Lost]):
         Raises:
             Taken: Another holder still has it after ``wait_s``.
             LeaseNotFound: The caller's lease does not exist, or was lost during the wait.
-            RuntimeError: This object already holds it.
+            RuntimeError: This object already holds it, or is waiting for it.
         """
-        plan, started_s = self._new_plan(), lease_clock()
-        entry = plan.entry
-        if self._given_lease_id and not self._executor.take_entry(entry, self._holder, self.wait_s):
-            raise Taken(f"{self.name!r} is still held by another holder with the same lease")
-        waited_s = lease_clock() - started_s
+        self._in_use.enter()
         try:
-            self._hold(plan, self._wait(plan, waited_s))
-            self._acquired = plan
-            if self._shared_lease is None or self.lost.validity.is_inherited:
-                self.lost = Lost() if self.lost.is_set() else self.lost
-                self.lost.validity.start()
-            if plan.keeper is not None:
-                self._own = OwnLease(self._executor, plan.keeper, self._on_lost, self.lost)
-        except BaseException as error:
-            self._holder.claim = None
-            never_reached = isinstance(error, ClientError) and not self._executor.router.was_reached
-            if never_reached or plan.created_nothing(error):
-                self._executor.entry_owners.leave(entry, self._holder)
-            else:
-                self._leave(entry, partial(self._withdraw, plan, error))
+            acquisition = self._acquire()
+        except BaseException:
+            self._in_use.leave()
             raise
         if self._shared_lease is not None and self._on_lost is not None:
             self._shared_lease.lost.validity.on_lost.append(self._on_lost)
+        self._acquired[os.getpid()] = acquisition
         if self.lost.is_set():  # Lost before on_lost could be registered.
             self.release()
-            raise LeaseNotFound(f"the lease {plan.lease} was lost during the wait")
+            raise LeaseNotFound(f"the lease {acquisition.plan.lease} was lost during the wait")
         return self
+
+    def _acquire(self) -> _Acquisition:
+        plan, started_s = self._new_plan(), lease_clock()
+        holder = self._holder = Holder(self.lost)
+        if self._given_lease_id and not self._executor.take_entry(plan.entry, holder, self.wait_s):
+            raise Taken(f"{self.name!r} is still held by another holder with the same lease")
+        try:
+            claim = self._wait(plan, lease_clock() - started_s)
+            self._reset_lost()
+            self._hold(plan, claim)
+            own = None
+            if plan.keeper is not None:
+                own = OwnLease(self._executor, plan.keeper, self._on_lost, self.lost)
+        except BaseException as error:
+            holder.claim = None
+            never_reached = isinstance(error, ClientError) and not self._executor.router.was_reached
+            if never_reached or plan.created_nothing(error):
+                self._executor.entry_owners.leave(plan.entry, holder)
+            elif not self._executor.entry_owners.is_displaced(plan.entry, holder):
+                withdraw = partial(self._withdraw, plan, holder, error)
+                self._executor.unwind(withdraw, plan.entry)
+            raise
+        return _Acquisition(plan, holder, own)
+
+    def _reset_lost(self) -> None:
+        """Prepare ``lost`` for a new acquisition. Replace it if an old lease can set it."""
+        validity = self.lost.validity
+        if self._shared_lease is not None and not validity.is_inherited:
+            return
+        had_own_lease = self._fence is not None and not self._given_lease_id
+        if self.lost.is_set() or (had_own_lease and not validity.is_released):
+            self.lost = Lost()
+        self.lost.validity.start()
 
     def _wait(self, plan: ClaimPlan, waited_s: float) -> Claim:
         wait_s = None if self.wait_s is None else max(0.0, self.wait_s - waited_s)
@@ -153,47 +182,40 @@ class _Held(Holding[Lost]):
         self._executor.check_open()  # A concurrent close has withdrawn the entry.
         return claim
 
-    def _leave(self, entry: QueueEntry, work: Work[None]) -> None:
-        """Run ``work`` to release the lock or leave its queue, then give up local ownership.
-
-        ``work`` is skipped if another holder in this client now owns the queue entry.
-        """
-        try:
-            if not self._executor.entry_owners.is_displaced(entry, self._holder):
-                self._executor.finish(work, entry)
-        finally:
-            self._executor.entry_owners.leave(entry, self._holder)
-
-    def _withdraw(self, plan: ClaimPlan, cause: BaseException) -> None:
+    def _withdraw(self, plan: ClaimPlan, holder: Holder[Lost], cause: BaseException) -> None:
         """Leave the queue. If the caller's time is used up, do so in the background if possible."""
         can_retry = plan.owns_lease or self._shared_lease is not None
         is_brief = can_retry and isinstance(cause, DeadlineExceeded)
         try:
             self._executor.run_flow(plan.withdrawal(is_brief=is_brief))
         except BaseException as error:  # A signal handler can raise anything.
-            self._retry_later(plan, error)
+            self._retry_later(plan, holder, error)
             if plan.owns_lease and isinstance(error, DeadlineExceeded):
                 LateRevocation(self._executor, calls.revoke_lease(plan.lease), plan.ttl_s)
             if not isinstance(error, ClientError):  # The entry is gone, or expires later.
                 raise
+        finally:
+            self._executor.entry_owners.leave(plan.entry, holder)
 
-    def _release(self, plan: ClaimPlan, is_exit: bool) -> None:
+    def _release(self, plan: ClaimPlan, holder: Holder[Lost], is_exit: bool) -> None:
         is_brief = is_exit and self._shared_lease is not None  # Only that lease retries it later.
         try:
             for call in plan.undo_calls():
                 (self._executor.run_on_exit(call) if is_brief else self._executor.run(call))
         except BaseException as error:
-            self._retry_later(plan, error)
+            self._retry_later(plan, holder, error)
             raise
+        finally:
+            self._executor.entry_owners.leave(plan.entry, holder)
 
-    def _retry_later(self, plan: ClaimPlan, error: BaseException) -> None:
+    def _retry_later(self, plan: ClaimPlan, holder: Holder[Lost], error: BaseException) -> None:
         """Retry a failed lock release after each keep-alive of the caller's lease.
 
         Otherwise the lock would stay held for as long as that lease lives.
         """
         if self._shared_lease is not None and is_transient(error):
             pending = _Unreleased(self._executor, plan, self._shared_lease.lost)
-            self._executor.entry_owners.leave(plan.entry, self._holder, pending)
+            self._executor.entry_owners.leave(plan.entry, holder, pending)
             self._shared_lease.lost.validity.pending_releases.append(pending.retry_release)
 
     def release(self) -> None:
@@ -204,17 +226,22 @@ class _Held(Holding[Lost]):
         self._end_acquisition(is_exit=False)
 
     def _end_acquisition(self, *, is_exit: bool) -> None:
-        plan = self._acquired
-        if plan is None or self._holder.claim is None or self.lost.validity.is_inherited:
-            self._holder.claim = None
+        acquisition = self._acquired.pop(os.getpid(), None)
+        if acquisition is None:
+            if self.lost.validity.is_inherited:
+                self._holder.claim = None
             return
-        own, self._own, self._holder.claim = self._own, None, None
+        plan, holder, own = acquisition
+        holder.claim = None
         if self._shared_lease is not None and self._on_lost is not None:
             self._shared_lease.lost.validity.on_lost.remove(self._on_lost)
-        if self._given_lease_id:
-            self._leave(plan.entry, partial(self._release, plan, is_exit))
-        elif own is not None and not own.lost.is_set():
-            own.release(is_exit=is_exit)
+        self._in_use.leave()
+        if own is not None:
+            if not own.lost.is_set():
+                own.release(is_exit=is_exit)
+        elif not self._executor.entry_owners.is_displaced(plan.entry, holder):
+            run = self._executor.unwind if is_exit else self._executor.finish
+            run(partial(self._release, plan, holder, is_exit), plan.entry)
 
     def __enter__(self) -> Self:
         return self.acquire()

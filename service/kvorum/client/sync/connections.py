@@ -1,15 +1,15 @@
-"""The state that a sync client keeps per process, and its background threads.
+"""The state that a sync client keeps per process.
 
 A forked child must not use its parent's connections or locks, so the client keeps one ``_State``
 per process ID. The interface mirrors ``aio.connections``, because the generated modules use both.
 """
 
-import logging
 import math
 import os
 import threading
-from collections.abc import Callable, Coroutine, Hashable, Iterable
+from collections.abc import Callable, Hashable
 from concurrent.futures import ThreadPoolExecutor
+from contextlib import ExitStack
 from itertools import count
 from time import monotonic
 from typing import TYPE_CHECKING, Any, Protocol, TypeVar
@@ -23,28 +23,26 @@ from kvorum.client.leasing import (
     Holder,
     LeaseValidity,
     QueueEntry,
-    sleep_intervals,
     warn_of_wait,
 )
 from kvorum.client.recipes import takes_argument
 from kvorum.client.request import fork_lock
 from kvorum.client.state import ClientState, Config
+from kvorum.client.sync.background import Cleanups, Work
+from kvorum.client.sync.background import resolve as resolve  # noqa: PLC0414  # for client
 from kvorum.client.sync.gevent_dns import ClientResolver
 from kvorum.client.sync.pool import ConnectionPool
-from kvorum.client.sync.runtime import is_cooperative, spawn
+from kvorum.client.sync.runtime import is_cooperative
 
 if TYPE_CHECKING:
     from kvorum.client.sync.httpx_adapter import HttpxAdapter
 
 
-# --- Background work -------------------------------------------------------------------------
+# --- Leases and leader jobs ------------------------------------------------------------------
 
 T = TypeVar("T")
-Work = Callable[[], T]
 L = TypeVar("L")
 Job = Callable[[L], T]
-
-_log = logging.getLogger("kvorum.client")
 
 
 class Lost(threading.Event):
@@ -76,14 +74,6 @@ class Lost(threading.Event):
         return True
 
 
-def resolve(result: T) -> T:
-    """Return the result of an application's function, which must not be a coroutine function."""
-    if isinstance(result, Coroutine):
-        result.close()
-        raise TypeError("Client cannot run a coroutine function: use AsyncClient")
-    return result
-
-
 def leader_job(job: Callable[..., Any]) -> Callable[[Any], Any]:
     """Check that a job takes the leadership, which is the only way to stop it."""
     if not takes_argument(job):
@@ -97,35 +87,6 @@ def leader_job(job: Callable[..., Any]) -> Callable[[Any], Any]:
 def run_until_lost(job: Callable[[], Any], _lost: Lost) -> Any:
     """Return the result of ``job``, which has to check the ``lost`` event itself."""
     return resolve(job())
-
-
-class Background:
-    """A stoppable daemon thread."""
-
-    def __init__(self) -> None:
-        self.stopped = threading.Event()
-
-    def start(self, work: Callable[[], None], name: str) -> None:
-        spawn(work, name)
-
-    def pause(self, seconds: float) -> bool:
-        """Sleep for ``seconds``, counting system suspend. Return False early if stopped."""
-        for interval_s in sleep_intervals(seconds):
-            if self.stopped.wait(interval_s):
-                break
-        return not self.stopped.is_set()
-
-    def notify(self, callbacks: Iterable[Callable[[], object]]) -> None:
-        """Run a lease's ``on_lost`` callbacks one at a time, and log their exceptions."""
-        for callback in callbacks:
-            try:
-                callback()
-            except Exception:  # noqa: BLE001 - the other callbacks must still run
-                _log.exception("the on_lost callback raised an exception")
-
-    def stop(self) -> None:
-        """Ask the thread to exit after its current request. Does not wait for it."""
-        self.stopped.set()
 
 
 # --- Client state ----------------------------------------------------------------------------
@@ -155,6 +116,7 @@ class _State:
         self.adapter: HttpxAdapter | None = None  # Created on first use.
         self.closed = threading.Event()
         self.dependants: WeakSet[Closable] = WeakSet()
+        self.cleanups = Cleanups()
         self.entry_owners = EntryOwners()
         self.lock = threading.RLock()  # Reentrant, because a signal handler may call close().
 
@@ -170,9 +132,28 @@ class _State:
     def is_closed(self) -> bool:
         return self.closed.is_set()
 
+    def close(self) -> None:
+        """Close the dependants, and then the connections."""
+        self.closed.set()
+        with self.lock:
+            dependants = tuple(self.dependants)
+        with ExitStack() as closings:  # An error in one does not skip the others.
+            closings.callback(self._close_connections)
+            for dependant in dependants:
+                closings.callback(dependant.close)
+
+    def _close_connections(self) -> None:
+        for pool in tuple(self.pools.values()):
+            pool.close()
+        if self.adapter is not None:
+            self.adapter.close()
+
 
 class Connections(ClientState):
-    """The base class of the sync executor, which keeps one connection pool per process."""
+    """The base class of the sync executor, which keeps one connection pool per process.
+
+    Some arguments start with an underscore, because released argument names do not change.
+    """
 
     def __init__(self, config: Config, predecessor: ClientState | None = None) -> None:
         self._states: dict[int, _State] = {}  # Keyed by process ID.
@@ -218,23 +199,34 @@ class Connections(ClientState):
 
     def query_each(self, ask: Callable[[str], T], endpoints: tuple[str, ...]) -> tuple[T, ...]:
         """Run a query against all endpoints concurrently, and return the results in order."""
-        with ThreadPoolExecutor(min(len(endpoints), 16)) as pool:
-            try:
-                results = pool.map(ask, endpoints)
-            except RuntimeError:  # No new threads can start in an atexit handler.
-                results = map(ask, endpoints)
-            return tuple(results)
+        pool = ThreadPoolExecutor(min(len(endpoints), 16))
+        try:
+            results = pool.map(ask, endpoints)
+        except RuntimeError:  # No new threads can start in an atexit handler.
+            results = map(ask, endpoints)
+        finally:
+            pool.shutdown(wait=False)  # An interrupted caller does not wait for the queries.
+        return tuple(results)
 
     def finish(self, work: Work[T], _about: Hashable = None) -> T:
-        """Return ``work()``. Only the async client has to shield it from cancellation."""
-        return work()
+        """Run cleanup work to completion, even if the caller is interrupted."""
+        return self._state.cleanups.finish(work, _about)
+
+    def finish_here(self, work: Work[None]) -> None:
+        """Do the same as :meth:`finish`, which always starts in the caller's thread."""
+        self.finish(work)
+
+    def unwind(self, work: Work[None], about: Hashable = None) -> None:
+        """Like :meth:`finish`, but wait only briefly if the caller is handling an interruption."""
+        self._state.cleanups.unwind(work, about)
 
     def run_or_undo(self, work: Work[T], _undo: Work[object], _about: Hashable) -> T:
-        """Return ``work()``. Only the async client can be cancelled and needs ``_undo``."""
-        return work()
+        """Return the result of ``work``. If the caller is interrupted, start ``_undo``."""
+        return self._state.cleanups.run_or_undo(work, _undo, _about)
 
     def settled(self, _about: Hashable) -> None:
-        """Do nothing: unlike the async client, this one has no background cleanup to wait for."""
+        """Wait for cleanup work that other threads are running."""
+        self._state.cleanups.settle(_about)
 
     def take_entry(self, place: QueueEntry, holder: Holder[Any], within_s: float | None) -> bool:
         """Wait until no other holder in this client uses the lock queue entry ``place``; take it.
@@ -244,7 +236,8 @@ class Connections(ClientState):
         state, over_s = self._state, math.inf if within_s is None else monotonic() + within_s
         for polls in count():
             self.check_open()
-            if state.entry_owners.take(place, holder):
+            is_settled = state.cleanups.settle(place, over_s - monotonic())
+            if is_settled and state.entry_owners.take(place, holder):
                 return True
             if (left_s := over_s - monotonic()) <= 0:
                 break
@@ -267,22 +260,26 @@ class Connections(ClientState):
                 state.dependants.discard(dependant)
 
     def close(self) -> None:
+        self._run_closing(self._close_connections)
+
+    def _run_closing(self, closing: Work[None]) -> None:
+        """Run ``closing``, which itself completes its steps if one is interrupted."""
+        closing()
+
+    def _close_connections(self) -> None:
         """Close all connections, and abort calls in other threads with ``ClientClosed``.
 
-        Leases and locks that are still held are no longer renewed, and expire after their TTL.
+        Pending releases get up to two seconds to complete. Leases and locks that are still held are
+        no longer renewed, and expire after their TTL.
         """
-        self.is_closed = True
         state = self._states.get(os.getpid())
         if state is None:  # Never used in this process.
+            self.is_closed = True
             if self._config.transport is not None and not self._states:
                 self._config.transport.close()
             return
-        state.closed.set()
-        with state.lock:
-            dependants = tuple(state.dependants)
-        for dependant in dependants:
-            dependant.close()
-        for pool in tuple(state.pools.values()):
-            pool.close()
-        if state.adapter is not None:
-            state.adapter.close()
+        try:
+            state.cleanups.settle_all()
+        finally:
+            self.is_closed = True
+            state.close()

@@ -3,7 +3,6 @@
 import os
 import socket
 from collections.abc import Callable, Iterator
-from contextlib import suppress
 from time import monotonic
 from typing import ClassVar
 
@@ -19,10 +18,11 @@ from kvorum.client.httpx_support import (
     set_read_timeout,
     to_response,
 )
+from kvorum.client.interruptions import raise_interruption
 from kvorum.client.request import Query, Response
 from kvorum.client.retry import NoResponse, Send
 from kvorum.client.state import Config
-from kvorum.client.sync.pool import ConnectionPool, time_left_s
+from kvorum.client.sync.pool import ConnectionPool, shut_down, time_left_s
 from kvorum.client.sync.runtime import greenlet_timeout
 from kvorum.util.dns import host_and_port
 
@@ -63,6 +63,7 @@ class HttpxAdapter:
             finally:
                 response.close()
         except httpx.RequestError as error:
+            raise_interruption(error)
             return httpx_failure(error)
         if body is None:
             return timeout_failure(step, has_started=True)
@@ -87,11 +88,13 @@ class HttpxAdapter:
                     with greenlet_timeout(left_s):  # gevent queues even an IP address for DNS.
                         response = self._client.send(request, stream=True)
                 except (httpx.ConnectError, httpx.ConnectTimeout) as error:
+                    raise_interruption(error)
                     failure = error
                 else:
                     pool.families[parse_origin(step.endpoint).host] = address[0]
                     return response
         except OSError as error:
+            raise_interruption(error)
             return pool.connect_failure(step, error)
         raise failure
 
@@ -146,6 +149,7 @@ class OpenStream:
         try:
             return next(self._events, None)
         except (httpx.RequestError, httpx.StreamError) as error:
+            raise_interruption(error)
             raise StreamInterrupted(str(error)) from error
 
     def next_part(self) -> bytes:
@@ -155,6 +159,7 @@ class OpenStream:
         try:
             return next(self._parts, b"")
         except (httpx.RequestError, httpx.StreamError) as error:
+            raise_interruption(error)
             raise StreamInterrupted(str(error)) from error
 
     def interrupt(self) -> None:
@@ -164,8 +169,7 @@ class OpenStream:
         """
         sock = self._socket()
         if sock is not None:
-            with suppress(OSError):  # Already disconnected, so no reader is blocked.
-                socket.socket.shutdown(sock, socket.SHUT_RDWR)
+            shut_down(sock)
 
     def close(self) -> None:
         """Close the stream. Only the reading thread may call this."""

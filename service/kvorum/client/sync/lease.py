@@ -9,11 +9,13 @@ from typing import Protocol, Self
 
 from kvorum.client import calls
 from kvorum.client.errors import ClientError, DeadlineExceeded, LeaseNotFound, Refused
+from kvorum.client.exclusive import Exclusive
 from kvorum.client.leasing import Keeper, is_transient, lease_clock, new_lease_id
 from kvorum.client.model import Duration, LeaseInfo
 from kvorum.client.old_names import OldLeaseNames
 from kvorum.client.request import Call, to_seconds
-from kvorum.client.sync.connections import Background, Lost, Work
+from kvorum.client.sync.background import Background, Work, contained
+from kvorum.client.sync.connections import Lost
 from kvorum.client.sync.executor import Executor
 
 OnLost = Callable[[], object]
@@ -40,8 +42,11 @@ class LateRevocation:
             self._background.start(partial(self._run, call, timeout_s), "kvorum-revoke")
 
     def _run(self, call: Call[int], timeout_s: float) -> None:
-        with suppress(ClientError):  # The caller was warned that the lease may have to expire.
-            self._executor.run(call, timeout_s, stop=self._background.stopped)
+        try:
+            with contained(), suppress(ClientError):  # The caller was warned of the expiry.
+                self._executor.run(call, timeout_s, stop=self._background.stopped)
+        except Exception:  # noqa: BLE001 - no caller is waiting for it
+            _log.exception("stopped revoking a lease after an unexpected error")
 
     def close(self) -> None:
         self._background.stop()
@@ -62,7 +67,7 @@ def revoke_on_exit(executor: Executor, lease_id: str, *, retry_s: float) -> None
 def revoke_or_warn(executor: Executor, lease_id: str, revoke: Work[None]) -> None:
     """Run ``revoke`` to its end, and only log an error, because the caller's work is done."""
     try:
-        executor.finish(revoke, lease_id)
+        executor.unwind(revoke, lease_id)
     except ClientError as error:
         _log.warning(
             "the lease %s could not be revoked, and will expire after its TTL: %s", lease_id, error
@@ -96,6 +101,8 @@ class Lease(OldLeaseNames):
         self._listeners = [] if on_lost is None else [on_lost]
         self._keeper: Keeper | None = None
         self._renewing = Background()
+        self._granting = Exclusive("this lease is already being granted: create a new one")
+        self._block = Exclusive("this lease is already in a with block: create a new one")
 
     @property
     def ttl_s(self) -> float:
@@ -115,16 +122,26 @@ class Lease(OldLeaseNames):
         Raises ``Conflict`` if the ID is in use, and ``RuntimeError`` if this object was already
         granted.
         """
-        if self._keeper is not None:
-            raise RuntimeError("this lease was already granted: create a new one")
-        self._executor.settled(self.id)
+        with self._granting:
+            if self._keeper is not None:
+                raise RuntimeError("this lease was already granted: create a new one")
+            self._executor.settled(self.id)
+            self._renewing = Background()
+            keeper = self._grant()
+            try:
+                return self._keep(keeper)
+            except BaseException:
+                revoke = partial(revoke_on_exit, self._executor, self.id, retry_s=0)
+                revoke_or_warn(self._executor, self.id, revoke)
+                raise
+
+    def _grant(self) -> Keeper:
         while True:
             call = calls.grant_lease(self._ttl_s, self.id)
             with suppress(LeaseNotFound):  # It expired before the response arrived.
-                keeper = self._executor.run_or_undo(
+                return self._executor.run_or_undo(
                     partial(self._granted, call), partial(self._undo_grant, call), self.id
                 )
-                return self._keep(keeper)
 
     def _granted(self, grant: Call[LeaseInfo]) -> Keeper:
         """Grant the lease, and renew it at once if the grant was slow.
@@ -147,18 +164,20 @@ class Lease(OldLeaseNames):
 
     def _keep(self, keeper: Keeper) -> Self:
         """Start the keep-alives for a lease that is already granted."""
-        self.id, self._keeper = keeper.lease, keeper
+        if self._renewing.stopped.is_set():
+            raise LeaseNotFound(f"the lease {keeper.lease} was closed or revoked during its grant")
+        self.id = keeper.lease
         self.lost.refusal = None
         self.lost.validity.start(lambda: keeper.remaining_s(lease_clock()))
         self._executor.adopt(self)
         self._renewing.start(partial(self._run, keeper), f"kvorum-lease-{self.id}")
+        self._keeper = keeper
         return self
 
     def _run(self, keeper: Keeper) -> None:
         try:
-            while self._renewing.pause(keeper.pause_s(lease_clock())):
-                if not self._renew(keeper):
-                    break
+            with contained():
+                self._renew_until_lost(keeper)
         except Exception:  # noqa: BLE001 - any error means that the lease is lost
             _log.exception("stopped renewing the lease %s after an unexpected error", self.id)
         finally:
@@ -167,6 +186,15 @@ class Lease(OldLeaseNames):
                 self._executor.disown(self)
         if not self._renewing.stopped.is_set():
             self._renewing.notify((*self._listeners, *self.lost.validity.on_lost))
+
+    def _renew_until_lost(self, keeper: Keeper) -> None:
+        while self._renewing.pause(keeper.pause_s(lease_clock())):
+            if not self._renew(keeper):
+                break
+        has_failed = self.lost.refusal is not None or keeper.has_ended(lease_clock())
+        if has_failed and not self._renewing.stopped.is_set():
+            reason = self.lost.refusal or "no keep-alive succeeded within its TTL"
+            _log.warning("lost the lease %s: %s", self.id, reason)
 
     def _add_listener(self, on_lost: OnLost) -> None:
         self._listeners.append(on_lost)
@@ -227,6 +255,14 @@ class Lease(OldLeaseNames):
         self.lost.validity.is_released = True
 
     def __enter__(self) -> Self:
+        self._block.enter()
+        try:
+            return self._enter()
+        except BaseException:
+            self._block.leave()
+            raise
+
+    def _enter(self) -> Self:
         if self._keeper is None:
             return self.grant()
         if self._renewing.stopped.is_set():
@@ -234,6 +270,7 @@ class Lease(OldLeaseNames):
         return self
 
     def __exit__(self, _kind: object, _error: object, _trace: object) -> None:
+        self._block.leave()
         if not self.lost.is_set():
             revoke_or_warn(self._executor, self.id, self._revoke_on_exit)
 
@@ -249,4 +286,7 @@ class OwnLease(Lease):
 
     def release(self, *, is_exit: bool) -> None:
         """Revoke the lease. With ``is_exit``, wait only briefly for the cluster."""
-        self._executor.finish(self._revoke_on_exit if is_exit else self._revoke, self.id)
+        if is_exit:
+            self._executor.unwind(self._revoke_on_exit, self.id)
+        else:
+            self._executor.finish(self._revoke, self.id)

@@ -23,6 +23,7 @@ from kvorum.client.http import (
     Origin,
     ResponseReader,
 )
+from kvorum.client.interruptions import raise_interruption
 from kvorum.client.request import Query, Response
 from kvorum.client.retry import NoResponse, Send
 from kvorum.util.dns import AddrInfo, Resolver
@@ -110,6 +111,7 @@ class ConnectionPool:
         try:
             connection = self._acquire(host_pool, step, deadline_s)
         except OSError as error:
+            raise_interruption(error)
             return self.connect_failure(step, error)
         reader = ResponseReader()
         try:
@@ -119,10 +121,12 @@ class ConnectionPool:
                 return http.connection_failure(TimeoutError(), was_sent=False)
             connection.settimeout(left_s)
             _roundtrip(connection, request, reader, step, started_s)
-        except TimeoutError:
+        except TimeoutError as error:
+            raise_interruption(error)
             self._close_idle()
             return http.timeout_failure(step, has_started=reader.has_started)
         except OSError as error:
+            raise_interruption(error)
             return http.read_failure(error)
         finally:
             if not (reader.is_complete or reader.is_reusable):
@@ -138,7 +142,7 @@ class ConnectionPool:
             for host_pool in tuple(self._host_pools.values()):
                 host_pool.wake(wake_all=True)
             for connection in tuple(self._busy):  # The thread that uses it closes it.
-                _shut_down(connection)
+                shut_down(connection)
         self.resolver.close()
 
     def addresses(self, step: Send, deadline_s: float) -> Iterator[tuple[AddrInfo, float]]:
@@ -185,7 +189,8 @@ class ConnectionPool:
             probe, request = http.probe_for(step, time_left_s(within_s, deadline_s))
             with self._open(origin, address[0], address[4], within_s, deadline_s) as connection:
                 _roundtrip(connection, request, reader, probe, started_s)
-        except (OSError, UnexpectedAnswer):
+        except (OSError, UnexpectedAnswer) as error:
+            raise_interruption(error)
             return ""
         return http.cluster_tag_of(reader.response(step.endpoint))
 
@@ -246,6 +251,7 @@ class ConnectionPool:
             try:
                 connection = connect_to(family, address, connect_s)
             except OSError as error:  # Creating the socket fails too if IPv6 is disabled.
+                raise_interruption(error)
                 failure = failure if self._is_tls_error(failure) else error
             else:
                 self.families[origin.host] = family
@@ -280,7 +286,7 @@ class ConnectionPool:
     def _use(self, connection: socket.socket) -> None:
         self._busy.add(connection)
         if self._is_closed:  # close() ran before this connection was registered.
-            _shut_down(connection)
+            shut_down(connection)
 
     def _release(
         self, host_pool: _HostPool, connection: socket.socket, *, is_reusable: bool
@@ -323,6 +329,7 @@ def _roundtrip(
     except TimeoutError:
         raise
     except OSError as error:
+        raise_interruption(error)
         send_error = error
     try:
         while not reader.is_complete:
@@ -335,12 +342,17 @@ def _roundtrip(
             else:
                 reader.end()
     except ConnectionError as error:
+        raise_interruption(error)
         raise send_error or error from error
     if send_error is not None:
         reader.is_reusable = False
 
 
-def _shut_down(connection: socket.socket) -> None:
+def shut_down(connection: socket.socket) -> None:
     """Shut a socket down, which wakes any thread that is blocked reading from it."""
-    with suppress(OSError):
-        socket.socket.shutdown(connection, socket.SHUT_RDWR)
+    shutdown = getattr(socket.socket, "shutdown", None)  # eventlet's class has none.
+    with suppress(OSError):  # Already disconnected, so no reader is blocked.
+        if shutdown is None:
+            connection.shutdown(socket.SHUT_RDWR)
+        else:  # A TLS socket's own method would discard the state that the reader is using.
+            shutdown(connection, socket.SHUT_RDWR)

@@ -23,12 +23,20 @@ from kvorum.client.errors import (
     Unavailable,
 )
 from kvorum.client.feeds import Pager
+from kvorum.client.interruptions import raise_interruption
 from kvorum.client.leasing import ClaimPlan, lease_clock
 from kvorum.client.model import MISSING, Duration, Json
 from kvorum.client.recipes import Callback, MirrorState, Pulse, Retries, current_worker, is_outage
 from kvorum.client.request import frozen_value, to_seconds
+from kvorum.client.sync.background import (
+    Background,
+    contained,
+    is_interruption,
+    run_isolated,
+    watch_for_exit,
+)
 from kvorum.client.sync.claims import Leadership
-from kvorum.client.sync.connections import Background, resolve, run_until_lost
+from kvorum.client.sync.connections import run_until_lost
 from kvorum.client.sync.executor import Executor
 from kvorum.client.sync.lease import Lease, revoke_on_exit, revoke_or_warn
 from kvorum.client.sync.lifecycle import START_WAIT_S, Recipe, Worker
@@ -68,10 +76,11 @@ class _MirrorWorker(Worker):
         retries = Retries(f"{self.name} is disconnected", f"{self.name} is connected again")
         while not self.is_stopped:
             try:
-                self._load_and_watch(retries)
+                with contained():
+                    self._load_and_watch(retries)
             except Exception as error:  # noqa: BLE001 - the mirror must keep running
                 self.pulse.end()
-                if isinstance(error, ClientClosed):
+                if self._executor.is_closed:
                     return
                 if not is_outage(error):
                     self._fail_start(error)
@@ -140,7 +149,7 @@ class _MirrorWorker(Worker):
         for callback in callbacks:
             try:
                 if not self.is_stopped:
-                    resolve(callback())
+                    run_isolated(callback)
             except Exception:  # noqa: BLE001 - the mirror must keep running
                 _log.exception("a callback of %s raised an exception", self.name)
 
@@ -222,18 +231,21 @@ class Mirror(Recipe[_MirrorWorker], Generic[T]):
         self.stop()
 
     def __enter__(self) -> Self:
-        worker = self._worker_for_block()
+        worker = self._runner.reserve()
+        try:
+            self._enter(worker)
+        except BaseException:
+            self._runner.abandon(worker)
+            raise
+        return self
+
+    def _enter(self, worker: _MirrorWorker) -> None:
         worker.read()
         if self._state.error is not None:
             raise self._state.error
         worker.is_loaded = True
         self._runner.launch(worker)
-        try:
-            wait_for(worker.settled, min(START_WAIT_S, self._executor.limits.timeout_s))
-        except BaseException:
-            self.stop()
-            raise
-        return self
+        wait_for(worker.settled, min(START_WAIT_S, self._executor.limits.timeout_s))
 
     def _prepare(self, wait_s: float) -> None:
         try:
@@ -311,7 +323,8 @@ class _Registrant(Worker):
         delay_s = self._ttl_s / 3 if self._is_written else 0.0
         while self.background.pause(delay_s):
             try:
-                self.register()
+                with contained():
+                    self.register()
             except Exception as error:  # noqa: BLE001 - the registration must keep running
                 if self.is_stopped:
                     return
@@ -327,11 +340,9 @@ class _Registrant(Worker):
         self._lease.close()
 
     def finish(self, _since_s: float) -> None:
-        try:
-            self.close()
-        finally:
-            if self._is_granted and not self._executor.is_closed:
-                _revoke(self._executor, self._lease.id, self._ttl_s)
+        self.close()
+        if self._is_granted and not self._executor.is_closed:
+            _revoke(self._executor, self._lease.id, self._ttl_s)
 
 
 def _revoke(executor: Executor, lease_id: str, ttl_s: float) -> None:
@@ -366,12 +377,12 @@ class Registration(Recipe[_Registrant]):
         self._runner.close()
 
     def __enter__(self) -> Self:
-        worker = self._worker_for_block()
+        worker = self._runner.reserve()
         try:
             worker.register()
             self._runner.launch(worker)
         except BaseException:
-            worker.finish(lease_clock())
+            self._runner.abandon(worker)
             raise
         return self
 
@@ -414,11 +425,14 @@ class _Candidacy(Leadership):
         The lease may exist even if it counts as lost, and would then delay the next leader.
         """
         has_left, self._has_left = self._has_left, True
-        own, self._own, self._holder.claim = self._own, None, None
+        acquisition, self._holder.claim = self._acquired.pop(os.getpid(), None), None
+        own = None if acquisition is None else acquisition.own_lease
+        if own or not (has_left or self.plan.keeper is None):
+            self._executor.unwind(partial(self._revoke_lease, own), self.plan.lease)
+
+    def _revoke_lease(self, own: Lease | None) -> None:
         if own is not None:
             own.close()
-        if has_left or self.plan.keeper is None:
-            return
         if not self._executor.is_closed:
             _revoke(self._executor, self.plan.lease, self._ttl_s)
         elif own is not None:  # A job can outlast close(), as when a signal handler calls that.
@@ -454,7 +468,7 @@ class Campaign(Worker, Generic[T]):
         self.settled.set()
 
     def work(self) -> None:
-        self._run(retries_all=True)
+        self._run(in_background=True)
 
     def run(self) -> T | None:
         """Return the job's result once it ends as the leader, or None if the client is closed."""
@@ -462,7 +476,11 @@ class Campaign(Worker, Generic[T]):
         self._has_resigned.clear()
         outer = _running.set(self)
         try:
-            return self._run(retries_all=False)
+            return self._run(in_background=False)
+        except BaseException as error:
+            if not (isinstance(error, Exception) or is_interruption(error)):
+                _log.warning("%s has stopped, because it raised %r", self.name, error)
+            raise
         finally:
             _running.reset(outer)
             try:
@@ -471,25 +489,33 @@ class Campaign(Worker, Generic[T]):
             finally:
                 self._has_resigned.set()
 
-    def _run(self, *, retries_all: bool) -> T | None:
+    def _run(self, *, in_background: bool) -> T | None:
+        """Campaign until the job ends as the leader. In the background, retry after any error."""
         retries = Retries(f"{self.name} failed", limit_s=self._ttl_s)
+        term = self._contained_term if in_background else partial(self._term, self._job)
         while not self.is_stopped:
             started_s = lease_clock()
             try:
-                if (result := self._term()) is not MISSING:
+                if (result := term()) is not MISSING:
                     return result  # type: ignore[no-any-return]  # The job is typed by its caller.
             except Exception as error:
+                if not in_background:
+                    raise_interruption(error)
                 is_closed = isinstance(error, ClientClosed) and self._executor.is_closed
                 if is_closed or self.background.stopped.is_set():
                     break
-                if not (retries_all or (is_outage(error) and self._has_queued)):
+                if not (in_background or (is_outage(error) and self._has_queued)):
                     raise
                 if lease_clock() - started_s > self._ttl_s:
                     retries.succeeded()
                 self.background.pause(retries.delay_s(error))
         return None
 
-    def _term(self) -> Any:
+    def _contained_term(self) -> Any:
+        with contained():
+            return self._term(lambda leadership: run_isolated(partial(self._job, leadership)))
+
+    def _term(self, job: Callable[[Leadership], Any]) -> Any:
         """Wait to be elected and run the job. Return ``MISSING`` unless it ended as the leader."""
         candidacy = self.candidacy = self._new_candidacy()
         try:
@@ -502,9 +528,11 @@ class Campaign(Worker, Generic[T]):
         self._is_idle.clear()
         try:
             if self.is_stopped:
+                candidacy.lost.set()  # This ends the keep-alives, if it has already left.
                 return MISSING
             checks.start(partial(self._check, candidacy, checks), "kvorum-leader-check")
-            return self._lead(candidacy)
+            watch_for_exit(self.interrupt, checks.stopped)
+            return self._lead(job, candidacy)
         finally:
             try:
                 checks.stop()
@@ -513,10 +541,11 @@ class Campaign(Worker, Generic[T]):
                 if not self.is_stopped:  # Otherwise finish() or run() does it.
                     candidacy.leave()
 
-    def _lead(self, leadership: Leadership) -> Any:
+    def _lead(self, job: Callable[[Leadership], Any], leadership: Leadership) -> Any:
         try:
-            result = run_until_lost(partial(self._job, leadership), leadership.lost)
+            result = run_until_lost(partial(job, leadership), leadership.lost)
         except Exception as error:
+            raise_interruption(error)
             if leadership.is_held or (self.is_stopped and isinstance(error, ClientError)):
                 raise
             if not is_outage(error):  # That is why it lost.
@@ -532,9 +561,12 @@ class Campaign(Worker, Generic[T]):
         """Detect that an operator has released the leadership, which leaves its lease alive."""
         read = calls.find(str(leadership.still_held.fields["key"]))
         while checks.pause(self._ttl_s / 3):
-            with suppress(ClientError):  # In an outage, the lease decides.
-                if self._executor.run(read, stop=checks.stopped) is None:
-                    leadership.lost.set()
+            try:
+                with contained(), suppress(ClientError):  # In an outage, the lease decides.
+                    if self._executor.run(read, stop=checks.stopped) is None:
+                        leadership.lost.set()
+            except Exception:  # noqa: BLE001 - the checks must continue
+                _log.exception("cannot check the leadership of %r", leadership.name)
 
     def interrupt(self) -> None:
         super().interrupt()
@@ -552,20 +584,19 @@ class Campaign(Worker, Generic[T]):
 
     def finish(self, since_s: float) -> None:
         self._executor.disown(self)
-        is_in_job = current_worker.get() is self
-        try:
-            if is_in_job:
-                return
-            if wait_for(self._is_idle, since_s + JOB_GRACE_S - lease_clock()):
-                self.background.stop()
-            else:
-                _log.warning(
-                    "resigning from %r although its job is still running after %g s",
-                    self.candidacy.name,
-                    JOB_GRACE_S,
-                )
-        finally:
-            self.candidacy.leave()
+        if current_worker.get() is not self:  # A job cannot wait for itself.
+            self._wait_for_job(since_s + JOB_GRACE_S - lease_clock())
+        self.candidacy.leave()
+
+    def _wait_for_job(self, within_s: float) -> None:
+        if wait_for(self._is_idle, within_s):
+            self.background.stop()
+        else:
+            _log.warning(
+                "resigning from %r although its job is still running after %g s",
+                self.candidacy.name,
+                JOB_GRACE_S,
+            )
 
 
 class LeaderJob(Recipe[Campaign[Any]]):
@@ -583,7 +614,8 @@ class LeaderJob(Recipe[Campaign[Any]]):
         return worker is not None and worker.candidacy.is_held
 
     def __enter__(self) -> Self:
-        return self.start()
+        self._runner.start(is_block=True)
+        return self
 
     def _new_worker(self, _parent: Campaign[Any] | None) -> Campaign[Any]:
         return self._campaign()

@@ -20,7 +20,7 @@ import os
 import sys
 import threading
 from collections.abc import Callable
-from contextlib import AbstractContextManager, nullcontext, suppress
+from contextlib import AbstractContextManager, ExitStack, nullcontext, suppress
 from functools import cache
 from importlib import import_module
 from typing import Any
@@ -47,6 +47,11 @@ def owner() -> object:
     return os.getpid()
 
 
+def has_ended(other: object) -> bool:
+    """Return whether the work of this :func:`owner` can no longer run in this process."""
+    return other != os.getpid()
+
+
 def wait_for(event: threading.Event, within_s: float) -> bool:
     """Wait until ``event`` is set, and return False on timeout."""
     return event.wait(max(0.0, within_s))
@@ -70,7 +75,8 @@ def greenlet_timeout(seconds: float) -> AbstractContextManager[object]:
     """Under gevent, raise ``TimeoutError`` in a block that is still waiting after ``seconds``."""
     if not is_cooperative("socket"):
         return nullcontext()
-    timeout: AbstractContextManager[object] = sys.modules["gevent"].Timeout(seconds, TimeoutError)
+    error = TimeoutError("timed out")
+    timeout: AbstractContextManager[object] = sys.modules["gevent"].Timeout(seconds, error)
     return timeout
 
 
@@ -175,18 +181,34 @@ class _Resumption:
 
 def _resume_all() -> None:
     for runner in tuple(started):
-        with suppress(RuntimeError):  # No thread can start while the interpreter exits.
+        try:
             runner.resume()
+        except Exception:  # noqa: BLE001 - the other recipes must still resume
+            if not is_exiting():  # No thread can start then.
+                _log.exception("cannot resume a %s after a fork", type(runner.recipe).__name__)
+
+
+def is_exiting() -> bool:
+    """Return whether the main thread has ended, and only thread pools keep the process alive.
+
+    Other non-daemon threads may be the application itself, unless Ctrl-C has ended it.
+    """
+    main = threading.main_thread()
+    if main.is_alive() and not getattr(threading, "_SHUTTING_DOWN", False):  # Set before joining.
+        return False
+    if isinstance(getattr(sys, "last_value", None), KeyboardInterrupt):
+        return True
+    pooled = getattr(sys.modules.get("concurrent.futures.thread"), "_threads_queues", ())
+    return all(one.daemon or one is main or one in pooled for one in threading.enumerate())
 
 
 def _stop_all() -> None:
     """Stop all recipes. Their jobs get one grace period together."""
-    runners = tuple(reversed(started))
     since_s = lease_clock()
-    for runner in runners:
-        runner.interrupt()
-    for runner in runners:
-        runner.stop(since_s)
+    with ExitStack() as stops:
+        for runner in tuple(started):
+            stops.callback(runner.stop, since_s)
+            runner.interrupt()
 
 
 atexit.register(_stop_all)

@@ -1,0 +1,80 @@
+"""Exceptions that come from the application, and pass through the client. No I/O.
+
+The sync client treats an ``OSError`` as a network failure, and retries. But a signal handler or a
+gevent timer can raise one too, in the middle of a blocking call, and that one must reach the
+caller. Its class does not show where it came from, so this module reads its traceback.
+"""
+
+import signal
+from collections.abc import Iterator
+from functools import partial
+from itertools import pairwise
+from traceback import walk_tb
+from types import CodeType, FrameType
+
+
+class Aborted(Exception):
+    """Stands for its cause, such as a ``SystemExit``, so that background work can handle it."""
+
+
+def raise_interruption(error: BaseException) -> None:
+    """Raise the exception of a signal handler or gevent timer, if ``error`` is or wraps one."""
+    cause: BaseException | None = error
+    while cause is not None:
+        if is_from_signal_handler(cause) or _is_from_gevent_timer(cause):
+            raise cause
+        cause = _wrapped_by(cause)
+
+
+def _wrapped_by(error: BaseException) -> BaseException | None:
+    """Return the exception that httpx or httpcore has replaced with ``error``, if any."""
+    if not type(error).__module__.startswith(("httpx", "httpcore")):
+        return None
+    wrapped = error.args[0] if error.args else None  # httpcore's pool clears the cause.
+    return wrapped if isinstance(wrapped, BaseException) else error.__cause__
+
+
+def is_from_signal_handler(error: BaseException) -> bool:
+    """Return whether a signal handler that is written in Python has raised ``error``.
+
+    A handler may have uninstalled itself, so one is also recognized by its second argument, which
+    is the frame that it interrupted.
+    """
+    frames = _frames(error)
+    if any(_was_passed(caller, frame) for caller, frame in pairwise(frames)):
+        return True
+    return not {frame.f_code for frame in frames}.isdisjoint(_installed_handlers())
+
+
+def is_thrown_by_gevent(error: BaseException) -> bool:
+    """Return whether ``error`` was thrown into a waiting greenlet, by a timer or by ``kill``."""
+    frames = _frames(error)
+    module = frames[-1].f_globals.get("__name__", "") if frames else ""
+    return module.startswith(("gevent.", "eventlet."))
+
+
+def _is_from_gevent_timer(error: BaseException) -> bool:
+    """Recognize ``gevent.Timeout(seconds, TimeoutError)``. Sockets always say "timed out"."""
+    is_timeout = isinstance(error, TimeoutError) and error.errno is None
+    return is_timeout and "timed out" not in str(error) and is_thrown_by_gevent(error)
+
+
+def _frames(error: BaseException) -> list[FrameType]:
+    return [frame for frame, _ in walk_tb(error.__traceback__)]
+
+
+def _was_passed(caller: FrameType, callee: FrameType) -> bool:
+    for value in tuple(callee.f_locals.values()):
+        is_in_args = type(value) is tuple and bool(value) and value[-1] is caller
+        if value is caller or is_in_args:
+            return True
+    return False
+
+
+def _installed_handlers() -> Iterator[CodeType]:
+    for number in signal.valid_signals():
+        handler = signal.getsignal(number)
+        while isinstance(handler, partial):
+            handler = handler.func
+        if code := getattr(handler, "__code__", None):
+            yield code
