@@ -41,6 +41,7 @@ from kvorum.transport.options import TransportOptions
 
 _UNCHECKED = (RejectionKind.BAD_CERTIFICATE, RejectionKind.BAD_SECRET)
 """The replies of a peer that has presented no records, because it does not trust the caller."""
+_KEEPS_ITS_DATA = frozenset({Cause.DIRECTORY_LOST, Cause.LOST_WRITES, Cause.FORK_SUSPECTED})
 _RELEASED_ADVICE = "It is repaired once a majority of the voters confirms"
 """How releases up to 0.7.0 continue after the reason for a quarantine, whatever its cause."""
 
@@ -165,14 +166,15 @@ def judge_call(own: Receiver, hello: Hello, comparison: Comparison) -> Rejection
 def _accepts_new_id(own: Receiver, hello: Hello, comparison: Comparison) -> bool:
     """Return whether a quarantined node sets its data aside, because its cluster has replaced it.
 
-    The path of a lost directory may lead to other data, so nothing is written there.
+    The path of a lost directory may lead to other data, so nothing is written there. A node with
+    lost writes keeps them too. It may have been replaced while its volume was not mounted.
     """
     return (
         hello.receiver_vacant
         and _is_replaced(own.member, hello)
         and not (hello.quarantine or comparison.is_peer_outdated)
         and not are_other_clusters(own.cluster_uid, hello.cluster_uid)
-        and Cause.DIRECTORY_LOST not in own.condition.causes
+        and _KEEPS_ITS_DATA.isdisjoint(own.condition.causes)
     )
 
 

@@ -222,7 +222,16 @@ def test_a_directory_that_the_cluster_does_not_know_is_not_repaired(registered, 
     assert one.own_node.conditions[TWO].is_unknown is has_quorum
 
 
-@pytest.mark.parametrize("reason", ["another cluster", "lost directory", "outdated caller"])
+@pytest.mark.parametrize(
+    "reason",
+    [
+        "another cluster",
+        "outdated caller",
+        Cause.DIRECTORY_LOST,
+        Cause.LOST_WRITES,
+        Cause.FORK_SUSPECTED,
+    ],
+)
 def test_a_new_member_id_is_declined(reason):
     one, two = member_one(members=(ONE, THREE, TWO_1E), index=0x1F), member_two()
     two.own_node.quarantined = "why"
@@ -232,7 +241,7 @@ def test_a_new_member_id_is_declined(reason):
         one.own_node.process, one.own_node.start = 5, Position(3, 49)
         two.own_node.progress[ONE] = (MemberProgress("uid-1", 4, Position(3, 50)),)
     else:
-        two.own_node.cause = Cause.DIRECTORY_LOST
+        two.own_node.cause = reason
     assert kind_of(two.check(one.hello(TWO_1E))) == RejectionKind.QUARANTINED
 
 

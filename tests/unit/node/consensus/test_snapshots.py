@@ -388,6 +388,23 @@ class CheckedOnAFullDisk(CheckedDuringATick):
         return done(None)
 
 
+class InAnUnreadableDirectory(CheckedDuringATick):
+    def check(self, snapshot: Snapshot) -> "Future[None]":
+        return failed(OSError(errno.EACCES, "Permission denied"))
+
+    mark_corrupt = check
+
+
+async def test_an_unreadable_directory_does_not_stop_the_sender(
+    caplog: pytest.LogCaptureFixture,
+) -> None:
+    peers = RecordingPeers()
+    sender = sender_of(InAnUnreadableDirectory(), peers)
+    await sender._send(ChunkWanted(OTHER, Term(1), SNAPSHOT, 0))
+    assert not peers.sent
+    assert "cannot discard an unreadable snapshot" in caplog.text
+
+
 async def test_a_snapshot_whose_check_hit_a_full_disk_is_sent_later() -> None:
     store, peers = CheckedOnAFullDisk(), RecordingPeers()
     sender = sender_of(store, peers)
