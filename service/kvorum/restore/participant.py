@@ -163,7 +163,8 @@ class Participant:
         """Store the history, and discard staged data that must not be used. Raises OSError."""
         if self.node is None:
             return
-        if not any(map(self._holder, self._open_requests())):
+        requests = self._open_requests()
+        if not any(request.created(self._volume.staged_cluster()) for request in requests):
             self._volume.discard_staged()
         if self.history != self._saved:
             self._volume.write_history(self.history.records())

@@ -54,9 +54,6 @@ class _Agent(Participant):
     def _expire(self, _now_s):
         pass
 
-    def _holder(self, request):
-        return super()._holder(request) if request.is_command else "any Job"
-
     def require_holder(self, request, _attempt):
         self._require_open(request)
 

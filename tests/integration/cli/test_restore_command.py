@@ -1,6 +1,7 @@
 """`kvorum rollout restore-job` and its Job, against real nodes with the chart's files."""
 
 import signal
+import socket
 from collections.abc import Iterator
 from contextlib import contextmanager
 from itertools import count
@@ -243,8 +244,12 @@ def test_an_open_peer_port_does_not_let_every_client_restore(single: Jobs, tmp_p
     words = arguments_of(single.issue(0, f"--from={tmp_path}/any").json)
     query = {"request": words[words.index("--request") + 1], "attempt": "client"}
 
-    agent = f"http://{release.pods.host(0)}:{release.settings['RESTORE_PORT']}"
-    assert httpx.post(f"{agent}/claim", params=query).status_code == 403
+    host, port = release.pods.host(0), int(release.settings["RESTORE_PORT"])
+    with socket.create_connection((host, port)) as connection:
+        connection.sendall(b"GET http://[ HTTP/1.0\r\n\r\n")
+        assert connection.recv(1) == b""
+
+    assert httpx.post(f"http://{host}:{port}/claim", params=query).status_code == 403
 
 
 def test_a_bootstrap_can_be_retried_and_fills_only_empty_nodes(single: Jobs) -> None:

@@ -41,7 +41,7 @@ def claimed() -> Node:
     node = Node()
     assert node.is_open(0)
     node.participant.claim(REQUEST, "job", 0)
-    node.staged = "new"
+    node.staged = REQUEST.new_cluster_id()
     return node
 
 
@@ -96,10 +96,10 @@ def test_a_request_belongs_to_the_operation_that_introduces_it() -> None:
 @pytest.mark.parametrize(("operation", "is_open"), [("2-0", True), ("kept", False)])
 def test_a_request_that_an_earlier_release_has_seen(operation: str, is_open: bool) -> None:
     node = Node()
-    node.history = frozenset({f"open-{REQUEST.digest}"})
+    node.history, node.staged = frozenset({f"open-{REQUEST.digest}"}), REQUEST.new_cluster_id()
     node.restart()
 
-    assert node.is_open(0, operation) == is_open
+    assert node.is_open(0, operation) == bool(node.staged) == is_open
 
 
 @pytest.mark.parametrize("failed", ["1@old/point", "1@uid-old-20270115T0800Z/point"])
@@ -113,7 +113,7 @@ def test_dropping_replaces_does_not_start_a_request_again(failed: str) -> None:
 def commanded() -> Node:
     node = Node()
     node.participant.claim(COMMAND, "job", 0)
-    node.staged = "new"
+    node.staged = COMMAND.new_cluster_id()
     return node
 
 

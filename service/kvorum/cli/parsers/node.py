@@ -166,7 +166,7 @@ join the new one.
 examples:
   kvorum snapshot restore kvorum.snapshot --env-file 1.env
   kvorum snapshot restore kvorum.snapshot --env-file 2.env --restore-id ID
-  kvorum snapshot restore /var/lib/kvorum.old --env-file 1.env
+  kvorum snapshot restore /var/lib/kvorum.before-restore-1 --env-file 1.env
   kvorum snapshot restore etcd.db.gz                 (a snapshot of etcd, with its users)
   kvorum snapshot restore s3://backups/kvorum --until '15m ago' --identity key.txt --env-file 1.env
   kvorum snapshot restore kvorum.snapshot            (a single node, for `kvorum serve`)
