@@ -138,7 +138,10 @@ class DataFiles(Protocol):
     """The verification and repair of the files in the data directory."""
 
     def is_in_place(self) -> "Future[bool]":
-        """Check that the directory has not been deleted, replaced or unmounted."""
+        """Check that the directory has not been deleted, replaced or unmounted.
+
+        Raises ``OSError`` if that is unknown, or ``KvorumError`` if the log has failed.
+        """
 
     def is_replaced(self) -> "Future[bool]":
         """Check whether another data directory is at the path. Raises ``OSError``."""
@@ -160,7 +163,7 @@ class DataFiles(Protocol):
         """Stop writing to a damaged part of the log, and store the hard state after it.
 
         Return the index up to which the log must be released to remove the damage, or None if the
-        disk is full or the directory is lost.
+        directory is lost. Raises ``OSError`` if the log is unchanged, or else ``KvorumError``.
         """
 
 
