@@ -301,7 +301,7 @@ class WatchHub:
                 break
             watch = self._unsynced.popleft()
             watch.is_queued = False
-            if watch.is_waiting:
+            if watch.wants_history:
                 self._advance(watch)
                 events += watch.first_events
         if not self._unsynced:

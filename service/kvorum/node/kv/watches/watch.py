@@ -170,6 +170,14 @@ class Watch:
         return self._waiter is not None and not self._waiter.done()
 
     @property
+    def wants_history(self) -> bool:
+        """Whether a read is in progress that has nothing to return yet, even if it has timed out.
+
+        Otherwise a reader whose timeouts are shorter than a loop iteration would never catch up.
+        """
+        return self._waiter is not None and not self._ready and self._end is None
+
+    @property
     def is_ended(self) -> bool:
         return self._end is not None
 

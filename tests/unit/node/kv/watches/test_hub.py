@@ -3,11 +3,12 @@
 import asyncio
 
 import pytest
+import uvloop
 
 from kvorum.errors import Compacted, InvalidRequest, Overloaded, Rejected, WatchEnded
 from kvorum.mvcc.types import KeyRange, prefix_range, single_key
 from kvorum.node.kv.watches.feed import TAKE_CHANGES_MAX
-from kvorum.node.kv.watches.hub import WAKES_PER_STEP
+from kvorum.node.kv.watches.hub import READS_PER_STEP, WAKES_PER_STEP
 from kvorum.node.kv.watches.watch import Watch
 from tests.support.fake_history import HubKit
 from tests.support.wait import soon
@@ -22,6 +23,25 @@ async def kit() -> HubKit:
 def write_large(kit: HubKit, prefix: bytes) -> None:
     """Write 200 kB in one revision."""
     kit.write(*((prefix + b"%d" % number, b"x" * 10_000) for number in range(20)))
+
+
+@pytest.mark.parametrize("watches", [1, 3 * READS_PER_STEP])
+@pytest.mark.parametrize("key", [b"a", b"unrelated"])
+def test_readers_that_poll_without_a_timeout_catch_up(watches: int, key: bytes) -> None:
+    """On uvloop, a timeout of 0 expires before the hub's next step. Lock queues poll like this."""
+
+    async def poll(watch: Watch) -> int:
+        for _ in range(100):
+            await watch.next(0)
+        return watch.progress
+
+    async def poll_all() -> list[int]:
+        kit = HubKit()
+        kit.put(key)
+        behind = [kit.hub.open(single_key(b"a"), from_revision=1) for _ in range(watches)]
+        return await asyncio.gather(*map(poll, behind))
+
+    assert uvloop.run(poll_all()) == [1] * watches
 
 
 class TestEnds:
