@@ -6,6 +6,7 @@ a node's response time. httpx carries only watches, backups, and calls through a
 user supplied.
 """
 
+import logging
 import os
 import re
 import select
@@ -36,10 +37,13 @@ from kvorum.client.request import Call, Query, Response
 from kvorum.client.retry import PROBE, Cause, NoResponse, Send
 from kvorum.util.dns import LookupFailed, Name
 from kvorum.util.saved_text import with_home
+from kvorum.util.sizes import duration_text
 
 if TYPE_CHECKING:
     import httpx
     from opentelemetry.trace import Tracer, TracerProvider
+
+_log = logging.getLogger("kvorum.client")
 
 
 # --- Connection errors -----------------------------------------------------------------------
@@ -420,6 +424,7 @@ def authorization(user: str = "", password: str = "", token: str = "") -> Query:
 _RENEW_BEFORE_S = 30.0
 """How long before a JWT expires it is renewed. Kubernetes replaces one at least 120 s before."""
 _RENEW_PAUSE_S = 10.0
+_EXPIRES_IN = "kvorum-credential-expires-in"
 
 
 class _Claims(msgspec.Struct):
@@ -441,6 +446,8 @@ class Identity:
 
     def __init__(self, credentials: Query = (), renew_token: RenewToken | None = None) -> None:
         self._renew_token = renew_token
+        self._reload_at_s = -inf
+        self._warned_of: Query = ()
         self._use(credentials)
 
     def _use(self, credentials: Query) -> None:
@@ -464,6 +471,22 @@ class Identity:
         if self.headers == headers:
             self._renew()
         return self.headers != headers
+
+    def check_expiry(self, headers: Query, reply: Response | NoResponse) -> None:
+        """If the node says that ``headers`` expire soon, renew the token, or else warn once."""
+        left = reply.headers.get(_EXPIRES_IN) if isinstance(reply, Response) else None
+        if left is None or not left.isdecimal() or self.headers != headers:
+            return
+        if (now_s := time.monotonic()) >= self._reload_at_s:
+            self._reload_at_s = now_s + _RENEW_PAUSE_S
+            self._renew()
+        if self.headers == headers and self._warned_of != headers:
+            self._warned_of = headers
+            _log.warning(
+                "the %s expires in %s. Replace it before then, or requests will be rejected",
+                "token" if "authorization" in dict(headers) else "client certificate",
+                duration_text(float(left)),
+            )
 
     def _renew(self) -> None:
         try:

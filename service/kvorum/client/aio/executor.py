@@ -204,6 +204,7 @@ class Executor(Connections):
         reply = await self._send(step, headers, streams)
         if self._config.identity.is_renewed(headers, reply):
             return await self._send(step, self._config.identity.headers, streams)
+        self._config.identity.check_expiry(headers, reply)
         return reply
 
     async def _send(

@@ -86,8 +86,8 @@ class Client(OldClientNames):
         user: The user name, if authentication is enabled.
         password: The password of ``user``.
         token: An API token or an OIDC token, instead of ``user`` and ``password``.
-        renew_token: Called to get a new token after a 401 response, and shortly before an OIDC
-            token expires. If there is none yet, it should return "" or raise ``OSError``.
+        renew_token: Called to get a new token after a 401 response, and while the token is
+            about to expire. If there is none yet, it should return "" or raise ``OSError``.
         socket_file: The admin socket in a node's data directory. If given, the client connects to
             it instead of using TCP, and needs no credentials.
         cluster_uid: The UID of the only cluster to use, as ``kvorum status -o json`` shows it. By

@@ -205,6 +205,7 @@ class Executor(Connections):
         reply = self._send(step, headers, streams)
         if self._config.identity.is_renewed(headers, reply):
             return self._send(step, self._config.identity.headers, streams)
+        self._config.identity.check_expiry(headers, reply)
         return reply
 
     def _send(
