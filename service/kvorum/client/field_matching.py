@@ -290,9 +290,8 @@ class Matcher:
             value = self._value(best.value, best.field.choices, is_lax=is_lax)
             for other in others:
                 weaker = self._value(other.value, other.field.choices, is_lax=is_lax)
-                if not isinstance(value, dict) and exact_json.plain(weaker) != exact_json.plain(
-                    value
-                ):
+                is_same = exact_json.plain(weaker) == exact_json.plain(value)
+                if not (isinstance(value, dict) or is_same):
                     self._on_conflict(best.stored_name, other.stored_name)
                 value = _merged(weaker, value)
             found[best.field.name] = value
