@@ -48,10 +48,15 @@ def _backup_state():
 
 @contextmanager
 def _without_a_voter():
-    """Keep the pod kvorum-2 from being scheduled on the machine that has its volume."""
-    machine = pods()["kvorum-2"]["spec"]["nodeName"]
+    """Keep a voter from being scheduled on the machine that has its volume.
+
+    That is not the machine with the backups, where a restore Job must run.
+    """
+    (backup,) = get("pods", "--selector=app.kubernetes.io/component=backup")["items"]
+    machines = {name: pods()[name]["spec"]["nodeName"] for name in ("kvorum-2", "kvorum-1")}
+    name, machine = next(x for x in machines.items() if x[1] != backup["spec"]["nodeName"])
     kubectl("cordon", machine)
-    kubectl("delete", "pod", "kvorum-2")
+    kubectl("delete", "pod", name)
     yield
     kubectl("uncordon", machine)
     wait_until_healthy()
