@@ -63,9 +63,8 @@ def record_repair(fs: FileSystem, path: Path, member_id: str, reason: str, now_s
 
 def _describe(damage: CorruptLog) -> str:
     """Say what is wrong with the log. Unauthenticated clients see this, so it names no path."""
-    if isinstance(damage, MissingLog):
-        return "its wal/ is empty or missing. If that is a volume, mount it and restart the node"
-    return "its log is damaged"
+    is_missing = isinstance(damage, MissingLog)
+    return "its wal/ is empty or missing" if is_missing else "its log is damaged"
 
 
 class RepairFiles:

@@ -22,6 +22,7 @@ from kvorum.mvcc.types import prefix_range
 from kvorum.node.restrictions import Cause
 from kvorum.raft.membership import address_of
 from kvorum.restore.load import load_directory
+from kvorum.storage.datadir import DAMAGED
 from kvorum.storage.layout import IDENTITY
 from kvorum.testing.memory_fs import no_fault
 from kvorum.testing.sim_boot import DATA, SNAPSHOTS, WAL
@@ -99,6 +100,22 @@ def keys_in_directory(fs, path=DATA):
     return set() if backup is None else keys_of(backup.machine)
 
 
+def keys_behind_unreadable_logs(machine):
+    """Return the keys that repairs have set aside because a log was damaged or not mounted."""
+    keys, names = set(), machine.fs.names(DATA) if machine.fs.exists(DATA) else []
+    for archive in (DATA / name for name in names if name.startswith(DAMAGED)):
+        fs = machine.fs.after_exit()
+        backup = read_directory(fs, archive)
+        if backup is not None and not backup.damage:
+            continue
+        keys |= keys_in_directory(fs, archive)
+        if fs.exists(LOG_AWAY):
+            move_aside(fs, archive / WAL.name)
+            move(fs, LOG_AWAY, archive / WAL.name)
+            keys |= keys_in_directory(fs, archive)
+    return keys
+
+
 class _WithPermissions:
     """A process's view of a file system. Open files stay usable when access is denied."""
 
@@ -149,6 +166,7 @@ class Machine(SimulatedMachine):
         self.disk = Disk(self.name, self._random, self._trace)
         self.is_suspect = self.has_led_as_suspect = False
         self.replaced_in_error = self.has_exited = False
+        self.got_volume = False  # since its node started
         self.last_error = ""
         self.rehearsed_as = None  # the member whose rehearsal's disk it has been given
         self.image = self.rehearsal = self.first_image = self.transport = None
@@ -161,6 +179,7 @@ class Machine(SimulatedMachine):
     # --- The node ---
 
     def start(self, ended):
+        self.got_volume = False
         self.is_damaged = True  # It may find damage, or that it runs on a copy.
         if self._has_other_data:
             self._forget_data()
@@ -272,6 +291,7 @@ class Machine(SimulatedMachine):
             # A node that has run on another directory since gets an old copy back.
             self.is_suspect |= self.fs.exists(DATA)
             mount_volumes(self.fs)
+            self.got_volume = True
             self.note_other_data()
             self.is_suspect |= self.node is not None and not self.is_in_place()
 
@@ -281,7 +301,7 @@ class Machine(SimulatedMachine):
     def is_in_place(self):
         """Return whether the directory at the node's path is the one that the node has open."""
         writer = self.node.member.integrity.scrubber._files._log._writer
-        return writer.is_in_place(DATA / IDENTITY)
+        return writer.is_in_place() and self.fs.exists(DATA / IDENTITY)
 
     # --- Its memory ---
 

@@ -14,7 +14,7 @@ from kvorum.client.retry import Cause
 from kvorum.schemas.health_issues import Kind
 from kvorum.storage.recover_cluster import force_new_cluster
 from kvorum.storage.recovery import UnreadableLog
-from kvorum.testing.sim_boot import DATA, WAL
+from kvorum.testing.sim_boot import DATA
 from tests.faults.accidents.machine import (
     keys_in_directory,
     keys_of,
@@ -182,7 +182,7 @@ class Operator:
 
     async def _recover(self, overview):
         texts = [issue.text for issue in overview.issues if issue.kind == Kind.NEEDS_RECOVERY]
-        if texts and self._restart_with_logs(overview):
+        if texts and self._restart_with_volumes(overview):
             return True
         for text in texts:
             if await self._follow_recovery(text, overview):
@@ -221,12 +221,12 @@ class Operator:
             return False
         return True
 
-    def _restart_with_logs(self, overview):
-        """Restart the nodes that report an empty wal/, if it has been mounted since."""
-        text = "^NAMES stopped serving: its wal/ is empty.* mount it and restart"
+    def _restart_with_volumes(self, overview):
+        """Restart the nodes without a readable log that have started without a volume."""
+        text = "^NAMES stopped serving: .*without one of its volumes, mount that and restart it"
         named = [each for issue in overview.issues for each in self._named(text, issue.text)]
         self._put_back(named)
-        if machines := [each for each in named if each.fs.exists(WAL) and each.fs.names(WAL)]:
+        if machines := [machine for machine in named if machine.got_volume]:
             self._restart(machines)
         return bool(machines)
 
@@ -306,7 +306,7 @@ class Operator:
 
     async def _help_a_node(self, overview):
         others_serve = overview.view is not None and bool(overview.view.leader_id)
-        if self._restart_with_logs(overview):
+        if self._restart_with_volumes(overview):
             return True
         for issue in overview.issues:
             machines = self._named("^NAMES is empty: .*`kvorum member add", issue.text)

@@ -52,6 +52,9 @@ SAMPLE = {
     "restored empty_disk:a@2 empty_disk:bc": Outcome.NO_COPY_LEFT,
     "grown damage_log:b@2 unreadable:ac": Outcome.OPERATOR,
     "no_wait damage_memory:abc rehearsal_copy:ab late_mount:bc": Outcome.OPERATOR,
+    "log_unmounted:abc old_image:bc": Outcome.OPERATOR,
+    "damage_log:b@1 rehearsal_copy:ac": Outcome.LOG_UNREADABLE,
+    "start_unmounted:abc damage_log:abc": Outcome.NO_COPY_LEFT,
     "five empty_disk:b@1 damage_log:ac": Outcome.OPERATOR,
 }
 NO_SUSPECT_LEADS = {"no_wait delete:abc restart:ab": 0.3, "grown image_before_scale_up:a": 0.75}

@@ -16,13 +16,14 @@ The checks know what each accident has done, and never ask a node what it has co
 import asyncio
 from enum import StrEnum
 
+from kvorum.node.consensus.snapshots import RETRY_S
 from kvorum.raft.membership import majority
 from kvorum.testing.checks import require
 from kvorum.testing.sim_boot import WAL
 from kvorum.testing.sim_clock import LoopClock
 from kvorum.testing.trace import Trace
 from kvorum.testing.virtual_time import VirtualTimeLoop
-from tests.faults.accidents.machine import Machine, keys_of
+from tests.faults.accidents.machine import Machine, keys_behind_unreadable_logs, keys_of
 from tests.faults.accidents.operator import Operator, is_clean, keys_on_disk, status
 from tests.faults.accidents.site import DEFAULT_SETUP, POLL_S, SETUPS, Site
 
@@ -42,15 +43,16 @@ _REPLACES_DATA = frozenset({"recover", "restore"})
 
 
 class Outcome(StrEnum):
-    """How a sequence ends. The values of the last two are headings in the manual."""
+    """How a sequence ends. The values of the last three are headings in the manual."""
 
     RECOVERED = "recovered"
     OPERATOR = "waited for an operator"
     NO_COPY_LEFT = "No copy is left"
     EVIDENCE_COMPACTED = "The evidence is compacted"
+    LOG_UNREADABLE = "The log is unreadable"
 
 
-UNDETECTABLE = (Outcome.NO_COPY_LEFT, Outcome.EVIDENCE_COMPACTED)
+UNDETECTABLE = (Outcome.NO_COPY_LEFT, Outcome.EVIDENCE_COMPACTED, Outcome.LOG_UNREADABLE)
 
 
 class Trial:
@@ -66,6 +68,7 @@ class Trial:
         self._expected = set()  # the writes that no accident has destroyed
         self._seen = set()  # the writes that were acknowledged when that was last updated
         self._compacted_away = set()  # the writes that a cluster lacked when it compacted its log
+        self._set_aside = set()  # the writes that only a node without a readable log had
         self._run(self._set_up())
 
     def _run(self, work):
@@ -166,7 +169,9 @@ class Trial:
         self._expected |= site.acknowledged - self._seen
         self._seen = set(site.acknowledged)
         lost = self._expected - self._held(self._expected) - rescued
-        require(lost <= self._compacted_away, rule, sorted(lost))
+        if lost:
+            self._set_aside |= lost & set().union(*map(keys_behind_unreadable_logs, site.machines))
+        require(lost <= self._compacted_away | self._set_aside, rule, sorted(lost))
         self._expected -= lost
 
     async def _check_serves(self):
@@ -240,8 +245,11 @@ class Trial:
         return overview
 
     async def _act(self, operator, overview):
-        """Follow the advice. If there is none yet, the cluster must get on by itself."""
-        for _ in range(round(WAIT_S_MAX / 2)):
+        """Follow the advice. If there is none yet, the cluster must get on by itself.
+
+        That may need a snapshot, which a node retries only after ``RETRY_S``.
+        """
+        for _ in range(round((RETRY_S + WAIT_S_MAX) / 2)):
             if is_clean(overview) or await operator.act(overview):
                 return
             await self.site.sleep(2)
@@ -257,6 +265,8 @@ class Trial:
         rule = ADVICE_WORKS if operator.actions else REPORTS_LOST_WRITES
         require(not missing, rule, operator.actions, sorted(missing))
         lost = site.acknowledged - served
+        if lost & self._set_aside:
+            return Outcome.LOG_UNREADABLE
         if lost and {"rescue", *_REPLACES_DATA}.isdisjoint(operator.actions):
             is_compacted = lost & self._compacted_away
             return Outcome.EVIDENCE_COMPACTED if is_compacted else Outcome.NO_COPY_LEFT
