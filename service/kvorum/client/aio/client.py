@@ -9,9 +9,10 @@ from types import UnionType
 from typing import TYPE_CHECKING, Any, Self, TypeVar, Unpack, overload
 
 from kvorum.client import calls
+from kvorum.client.aio.background import resolve
 from kvorum.client.aio.claims import Elections, Leadership, Lock, Locks, Semaphore
 from kvorum.client.aio.cluster import Cluster
-from kvorum.client.aio.connections import Job, leader_job, resolve
+from kvorum.client.aio.connections import Job, leader_job
 from kvorum.client.aio.executor import Executor
 from kvorum.client.aio.lease import Lease, OnLost
 from kvorum.client.aio.leases import Leases
@@ -157,7 +158,8 @@ class AsyncClient(OldClientNames):
     async def close(self) -> None:
         """Stop the started recipes, then close all connections and abort calls in progress.
 
-        Other leases and locks are no longer renewed, and expire after their TTL.
+        Other leases and locks are no longer renewed, and expire after their TTL. If one step
+        raises an exception, the others still run.
         """
         await self._executor.close()
 
@@ -607,6 +609,9 @@ class AsyncClient(OldClientNames):
 
             async with client.lock("jobs/nightly") as lock:
                 await run_job(fencing_token=lock.token)
+
+        Call this once for each holder. An object that is in use raises ``RuntimeError`` for a
+        second caller.
 
         Args:
             name: The name of the lock.

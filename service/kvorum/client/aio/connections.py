@@ -14,8 +14,7 @@ from weakref import WeakSet
 
 import httpx
 
-from kvorum.client.aio.background import UNWIND_S, Cleanups, Work
-from kvorum.client.aio.background import resolve as resolve  # noqa: PLC0414  # for client
+from kvorum.client.aio.background import UNWIND_S, Cleanups, Work, resolve
 from kvorum.client.aio.httpx_adapter import HttpxAdapter  # A lazy import would block the loop.
 from kvorum.client.aio.pool import ConnectionPool
 from kvorum.client.aio.runtime import wait_for
@@ -246,9 +245,6 @@ class Connections(ClientState):
         except TimeoutError:
             pass
         return False
-
-    async def close(self) -> None:
-        await self._run_closing(self._close_connections)
 
     async def _run_closing(self, closing: Work[None]) -> None:
         """Run ``closing`` to completion, even if the caller is cancelled."""

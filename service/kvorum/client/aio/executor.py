@@ -1,7 +1,7 @@
 """The executor, which performs the I/O for the steps that ``retry`` and ``leasing`` yield."""
 
 import asyncio
-from contextlib import suppress
+from contextlib import AsyncExitStack, suppress
 from typing import TYPE_CHECKING, Any, TypeVar
 
 from kvorum.client.aio.connections import Connections
@@ -216,15 +216,21 @@ class Executor(Connections):
 
     async def close(self) -> None:
         """Stop the started recipes, then close all connections and abort calls in progress."""
-        runners = [runner for runner in reversed(tuple(started)) if runner.is_running_for(self)]
+        await self._run_closing(self._close)
+
+    async def _close(self) -> None:
+        async with AsyncExitStack() as steps:  # The last runs first, and an error skips none.
+            steps.push_async_callback(self._stop_recipes)  # Those that have started meanwhile.
+            steps.push_async_callback(self._close_connections)
+            steps.push_async_callback(self._stop_recipes)
+
+    async def _stop_recipes(self) -> None:
         since_s = lease_clock()
-        try:
-            for runner in runners:
-                runner.interrupt()
-            for runner in runners:
-                await runner.stop(since_s)
-        finally:
-            await super().close()
+        async with AsyncExitStack() as stops:
+            for runner in tuple(started):
+                if runner.is_running_for(self):
+                    stops.push_async_callback(runner.stop, since_s)
+                    runner.interrupt()
 
 
 class Namespace:

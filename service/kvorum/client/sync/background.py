@@ -24,7 +24,12 @@ from typing import Any, TypeVar
 from weakref import WeakSet
 
 from kvorum.client.errors import ClientError, Refused
-from kvorum.client.interruptions import Aborted, is_from_signal_handler, is_thrown_by_gevent
+from kvorum.client.interruptions import (
+    Aborted,
+    is_from_signal_handler,
+    is_thrown_by_gevent,
+    raise_interruption,
+)
 from kvorum.client.leasing import sleep_intervals
 from kvorum.client.sync.runtime import is_cooperative, is_exiting, spawn
 
@@ -164,6 +169,7 @@ class _Cleanup:
     def __init__(self, about: Hashable, thread: int | None = None) -> None:
         self.about = about
         self.thread = thread
+        self.is_taken = threading.Lock()  # Acquired by the one thread that runs it.
         self.done = threading.Event()
 
 
@@ -226,37 +232,41 @@ class Cleanups:
     def _start(self, work: Work[object], about: Hashable) -> threading.Event:
         """Run ``work`` in a thread, or here if none can start. Return the event of its end."""
         cleanup = _Cleanup(about)
-
-        def run() -> None:
-            cleanup.thread = threading.get_ident()
-            try:
-                _run_or_warn(work)
-            finally:
-                self._forget(cleanup)
-
         if self._pid != os.getpid():  # A greenlet survives a fork, but the work is the parent's.
             cleanup.done.set()
             return cleanup.done
+        run = partial(self._run, work, cleanup)
         self._pending.add(cleanup)
         try:
-            spawn(partial(copy_context().run, run), "kvorum-cleanup")
-        except RuntimeError:  # The interpreter is exiting, or the process is at its thread limit.
-            self._forget(cleanup)
-            with suppress(ClientError):  # The caller raises the interruption.
-                work()
+            _spawn_or_run(run)
+        except BaseException:  # Interrupted again, and the thread may not have started.
+            _spawn_or_run(run)
+            raise
         return cleanup.done
+
+    def _run(self, work: Work[object], cleanup: _Cleanup) -> None:
+        if not cleanup.is_taken.acquire(blocking=False):
+            return
+        cleanup.thread = threading.get_ident()
+        try:
+            with suppress(Refused):  # Nothing is left to release.
+                work()
+        except Exception as error:  # noqa: BLE001 - the caller raises its own exception
+            raise_interruption(error)
+            _log.warning("a release failed after its caller was interrupted: %s", error)
+        finally:
+            self._forget(cleanup)
 
     def _forget(self, cleanup: _Cleanup) -> None:
         self._pending.discard(cleanup)
         cleanup.done.set()
 
 
-def _run_or_warn(work: Work[object]) -> None:
+def _spawn_or_run(work: Work[None]) -> None:
     try:
-        with contained(), suppress(Refused):  # Nothing is left to release.
-            work()
-    except Exception as error:  # noqa: BLE001 - no caller is waiting for it
-        _log.warning("a release failed after its caller was interrupted: %s", error)
+        spawn(partial(copy_context().run, work), "kvorum-cleanup")
+    except RuntimeError:  # The interpreter is exiting, or the process is at its thread limit.
+        work()
 
 
 _all_cleanups: WeakSet[Cleanups] = WeakSet()

@@ -31,9 +31,10 @@ from kvorum.client.recipes import AlreadyDecided, MirrorState, Once, Tick, Ticks
 from kvorum.client.request import to_seconds, whole_seconds
 from kvorum.client.retry import Limits, parse_endpoints
 from kvorum.client.state import Config, tls_context
+from kvorum.client.sync.background import resolve
 from kvorum.client.sync.claims import Elections, Leadership, Lock, Locks, Semaphore
 from kvorum.client.sync.cluster import Cluster
-from kvorum.client.sync.connections import Job, leader_job, resolve
+from kvorum.client.sync.connections import Job, leader_job
 from kvorum.client.sync.executor import Executor
 from kvorum.client.sync.lease import Lease, OnLost
 from kvorum.client.sync.leases import Leases
@@ -158,7 +159,8 @@ class Client(OldClientNames):
     def close(self) -> None:
         """Stop the started recipes, then close all connections and abort calls in progress.
 
-        Other leases and locks are no longer renewed, and expire after their TTL.
+        Other leases and locks are no longer renewed, and expire after their TTL. If one step
+        raises an exception, the others still run.
         """
         self._executor.close()
 
@@ -606,6 +608,9 @@ class Client(OldClientNames):
 
             with client.lock("jobs/nightly") as lock:
                 run_job(fencing_token=lock.token)
+
+        Call this once for each holder. An object that is in use raises ``RuntimeError`` for a
+        second caller.
 
         Args:
             name: The name of the lock.

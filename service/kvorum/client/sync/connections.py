@@ -28,8 +28,7 @@ from kvorum.client.leasing import (
 from kvorum.client.recipes import takes_argument
 from kvorum.client.request import fork_lock
 from kvorum.client.state import ClientState, Config
-from kvorum.client.sync.background import Cleanups, Work
-from kvorum.client.sync.background import resolve as resolve  # noqa: PLC0414  # for client
+from kvorum.client.sync.background import Cleanups, Work, resolve
 from kvorum.client.sync.gevent_dns import ClientResolver
 from kvorum.client.sync.pool import ConnectionPool
 from kvorum.client.sync.runtime import is_cooperative
@@ -258,9 +257,6 @@ class Connections(ClientState):
         if state is not None:
             with state.lock:
                 state.dependants.discard(dependant)
-
-    def close(self) -> None:
-        self._run_closing(self._close_connections)
 
     def _run_closing(self, closing: Work[None]) -> None:
         """Run ``closing``, which itself completes its steps if one is interrupted."""

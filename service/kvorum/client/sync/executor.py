@@ -2,7 +2,7 @@
 """The executor, which performs the I/O for the steps that ``retry`` and ``leasing`` yield."""
 
 import threading
-from contextlib import suppress
+from contextlib import ExitStack, suppress
 from typing import TYPE_CHECKING, Any, TypeVar
 
 from kvorum.client.errors import (
@@ -217,15 +217,21 @@ class Executor(Connections):
 
     def close(self) -> None:
         """Stop the started recipes, then close all connections and abort calls in progress."""
-        runners = [runner for runner in reversed(tuple(started)) if runner.is_running_for(self)]
+        self._run_closing(self._close)
+
+    def _close(self) -> None:
+        with ExitStack() as steps:  # The last runs first, and an error skips none.
+            steps.callback(self._stop_recipes)  # Those that have started meanwhile.
+            steps.callback(self._close_connections)
+            steps.callback(self._stop_recipes)
+
+    def _stop_recipes(self) -> None:
         since_s = lease_clock()
-        try:
-            for runner in runners:
-                runner.interrupt()
-            for runner in runners:
-                runner.stop(since_s)
-        finally:
-            super().close()
+        with ExitStack() as stops:
+            for runner in tuple(started):
+                if runner.is_running_for(self):
+                    stops.callback(runner.stop, since_s)
+                    runner.interrupt()
 
 
 class Namespace:

@@ -1,0 +1,76 @@
+"""Telling an application's ``OSError`` from a network failure."""
+
+import signal
+import socket
+from collections.abc import Callable, Iterator
+from functools import partial
+from types import SimpleNamespace
+from unittest.mock import Mock
+
+import pytest
+
+from kvorum.client import Client
+from kvorum.client.interruptions import is_from_signal_handler
+from kvorum.client.sync import pool
+from tests.support.client.scripted import make_client, problem_response
+
+
+@pytest.fixture(autouse=True)
+def restore_handler() -> Iterator[None]:
+    previous = signal.getsignal(signal.SIGUSR1)
+    yield
+    signal.signal(signal.SIGUSR1, previous)
+
+
+def fail() -> None:
+    raise TimeoutError("timed out")
+
+
+def uninstalls_itself(number: int, _frame: object) -> None:
+    signal.signal(number, signal.SIG_IGN)
+    fail()
+
+
+def deletes_its_arguments(number: int, frame: object, _extra: object = None) -> None:
+    del number, frame
+    fail()
+
+
+class Alarm:
+    def __call__(self, *_: object) -> None:
+        fail()
+
+
+@pytest.mark.parametrize(
+    "handler",
+    [uninstalls_itself, deletes_its_arguments, partial(deletes_its_arguments, _extra=1), Alarm()],
+)
+def test_the_exception_of_a_signal_handler_is_recognized(handler: Callable[..., None]) -> None:
+    signal.signal(signal.SIGUSR1, handler)
+    with pytest.raises(TimeoutError) as ordinary:
+        fail()
+    with pytest.raises(TimeoutError) as interruption:
+        signal.raise_signal(signal.SIGUSR1)
+    assert is_from_signal_handler(interruption.value)
+    assert not is_from_signal_handler(ordinary.value)
+
+
+def test_a_signal_during_a_token_renewal_reaches_the_caller() -> None:
+    def renew_token() -> str:
+        signal.raise_signal(signal.SIGUSR1)
+        return "new"
+
+    signal.signal(signal.SIGUSR1, Alarm())
+    rejects = Mock(return_value=problem_response(401, "unauthenticated"))
+    client: Client = make_client("sync", rejects, token="old", renew_token=renew_token)
+    with client, pytest.raises(TimeoutError, match=r"^timed out$"):
+        client.get("k")
+
+
+def test_a_socket_of_eventlet_can_be_shut_down(monkeypatch: pytest.MonkeyPatch) -> None:
+    """eventlet replaces the socket class with one that has no ``shutdown`` of its own."""
+    monkeypatch.setattr(pool, "socket", SimpleNamespace(socket=object, SHUT_RDWR=socket.SHUT_RDWR))
+    ours, theirs = socket.socketpair()
+    with ours, theirs:
+        pool.shut_down(ours)
+        assert theirs.recv(1) == b""
