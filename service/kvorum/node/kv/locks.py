@@ -148,7 +148,9 @@ class WaitQueue:
         return Place(position, record, before)
 
     def copy(self) -> "WaitQueue":
-        return WaitQueue(self.keys, self.revision, self.items(len(self)), self._is_entry)
+        copy = WaitQueue(self.keys, self.revision, (), self._is_entry)
+        copy._records, copy._order = self._records.copy(), self._order.copy()
+        return copy
 
     def apply(self, event: Event) -> None:
         previous, record = self._records.pop(event.key, None), event.record
