@@ -13,21 +13,29 @@ from asyncio import AbstractEventLoop, Future
 from collections.abc import Iterator, Sequence
 from typing import Any, Final
 
+from kvorum.mvcc.auth import UsersTable
 from kvorum.mvcc.commands import (
     DELETE_KEYS_MAX,
     Access,
     Change,
+    ChangeUsers,
     Command,
     Compact,
     Compare,
     CompareAndSet,
     DeleteOp,
+    DeleteRole,
+    DeleteUser,
     EtcdTxn,
     Field,
+    GrantPermission,
     Increment,
     KeyCommand,
     LeaseKeepAlives,
     LeaseRevoke,
+    RevokeAllTokens,
+    RevokePermission,
+    SetPassword,
     Txn,
     WriteOp,
     parts_of,
@@ -180,6 +188,8 @@ BEHIND_MAX = 16_384
 """The most later revisions that are charged to a read of the past, which scans them."""
 _COMPARED_BYTES = 4096
 """Comparing this many bytes of JSON weighs 1."""
+_AUTH_ROW = 8
+"""The weight of changing one user, role or token, which is encoded, hashed and indexed."""
 _KEYS_OF_A_RANGE = 8
 """Comparing or reading this many consecutive keys weighs 1."""
 
@@ -209,7 +219,27 @@ def weight_of(command: Command, machine: StateMachine) -> int:
             return 1 + min(lease.key_count, DELETE_KEYS_MAX) if lease is not None else 1
         case Compact():
             return HEAVY
+        case _:
+            return _weight_of_other(command, machine)
+
+
+def _weight_of_other(command: Command, machine: StateMachine) -> int:
+    if isinstance(command, ChangeUsers):
+        return _AUTH_ROW + _weight_of_auth_scan(command.change, machine.users)
     return len(command.leases) if isinstance(command, LeaseKeepAlives) else 1
+
+
+def _weight_of_auth_scan(change: Change, table: UsersTable) -> int:
+    """Estimate the part of an auth change's cost that grows with the table."""
+    if isinstance(change, GrantPermission | RevokePermission):
+        role = table.roles.get(change.role)
+        return 0 if role is None else len(role.permissions) // _KEYS_OF_A_RANGE
+    if isinstance(change, DeleteRole):
+        return len(table.users) // _KEYS_OF_A_RANGE
+    if isinstance(change, DeleteUser | SetPassword | RevokeAllTokens):
+        user = table.users.get(change.user if isinstance(change, RevokeAllTokens) else change.name)
+        return 0 if user is None else _AUTH_ROW * table.tokens.count_of(user.number)
+    return 0
 
 
 def weight_of_page(limit: int, behind: int) -> int:

@@ -2,20 +2,32 @@
 
 import pytest
 
+from kvorum.mvcc.auth import Role
 from kvorum.mvcc.commands import (
     DELETE_KEYS_MAX,
+    AddRole,
+    AddToken,
+    AddUser,
+    Change,
+    ChangeUsers,
     Command,
     Compact,
     Compare,
     CompareAndSet,
     Delete,
     DeleteOp,
+    DeleteRole,
+    DeleteUser,
     Field,
+    GrantPermission,
     LeaseGrant,
     LeaseRevoke,
     Put,
     PutOp,
     Relation,
+    RevokeAllTokens,
+    RevokePermission,
+    SetPassword,
     Stamp,
     Txn,
     encode_batch,
@@ -23,6 +35,7 @@ from kvorum.mvcc.commands import (
 )
 from kvorum.mvcc.state_machine import StateMachine
 from kvorum.node.access import HEAVY, weight_of
+from tests.unit.mvcc.users_bench import READ_A, UsersBench
 
 KEYS = 2000
 LARGE = b'"' + b"x" * (1 << 18) + b'"'
@@ -79,3 +92,35 @@ def test_the_weight_of_a_comparison_grows_with_its_range() -> None:
 
 def test_a_limit_bounds_what_a_deletion_weighs(machine: StateMachine) -> None:
     assert weight_of(Txn("r", (), (DeleteOp(b"k", b"l", 10),)), machine) < 20
+
+
+@pytest.fixture(scope="module")
+def crowded() -> StateMachine:
+    """Return a state with 1,000 users, permissions of the role ``r``, and logins of ``u0``."""
+    bench = UsersBench()
+    bench.do(AddRole("r"), *(AddUser(f"u{number}") for number in range(1000)))
+    bench.do(*(AddToken(f"t{number}", "u0", b"", idle_ms=1000) for number in range(1000)))
+    bench.table.put_role(Role("r", (READ_A,) * 1000))
+    return bench.machine
+
+
+@pytest.mark.parametrize(
+    ("change", "is_heavy"),
+    [
+        (GrantPermission("r", READ_A), True),
+        (RevokePermission("r", READ_A.keys), True),
+        (DeleteRole("r"), True),
+        (DeleteUser("u0"), True),
+        (SetPassword("u0", ""), True),
+        (RevokeAllTokens("u0"), True),
+        (GrantPermission("absent", READ_A), False),
+        (DeleteUser("u1"), False),
+        (RevokeAllTokens("absent"), False),
+        (AddToken("t", "u0", b"", idle_ms=1000), False),
+    ],
+)
+def test_an_auth_change_weighs_as_much_as_it_touches(
+    crowded: StateMachine, change: Change, is_heavy: bool
+) -> None:
+    weight = weight_of(ChangeUsers("r", change), crowded)
+    assert weight > 100 if is_heavy else 1 < weight < 10
