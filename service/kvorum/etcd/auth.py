@@ -25,7 +25,7 @@ from kvorum.etcd.api import METHODS, Headers, Messages, async_unary, service, st
 from kvorum.etcd.convert import key_range
 from kvorum.etcd.errors import EtcdError, raise_unavailable
 from kvorum.etcd.pb import etcd_pb2 as pb
-from kvorum.mvcc.auth import FIXED_ROLES, ROOT
+from kvorum.mvcc.auth import ROOT
 from kvorum.mvcc.commands import (
     Access,
     AddRole,
@@ -138,8 +138,7 @@ class Auth:
         return pb.AuthRoleGetResponse(header=self._headers.now(), perm=permissions)
 
     async def _list_roles(self, _request: pb.EmptyRequest) -> pb.AuthRoleListResponse:
-        names = [role.name for role in await self._node.users.roles()]
-        added = [name for name in names if name not in FIXED_ROLES]
+        added = await self._node.users.role_names()
         return pb.AuthRoleListResponse(header=self._headers.now(), roles=added)
 
     async def _enable(self, _request: pb.EmptyRequest) -> pb.HeaderResponse:
@@ -156,8 +155,11 @@ class Auth:
         change is applied.
         """
         users = self._node.users
-        root = next((user for user in await users.users() if user.name == ROOT), None)
-        if root is None or ROOT not in root.roles or root.has_password:
+        try:
+            root = await users.user(ROOT)
+        except UserChangeRefused:
+            return
+        if ROOT not in root.roles or root.has_password:
             return
         if not await users.tokens(ROOT):
             raise EtcdError.ROOT_WITHOUT_PASSWORD.error()

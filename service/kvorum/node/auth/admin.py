@@ -396,6 +396,11 @@ class AuthAdmin:
         users = self._context.machine.users.users
         return await map_in_batches(user_view, [users[name] for name in sorted(users)])
 
+    async def user_count(self) -> int:
+        """Return the number of users. This needs the same permission as listing them."""
+        await self._check_view(None, None)
+        return len(self._context.machine.users.users)
+
     async def user(self, name: str, *, after_change: bool = False) -> UserView:
         """Return a user. Every user may read its own record.
 
@@ -412,6 +417,11 @@ class AuthAdmin:
         roles = self._context.machine.users.roles
         rows = [roles[name] for name in sorted(roles)]
         return (*await map_in_batches(role_view, rows, ROLES_PER_BATCH), *FIXED_ROLE_VIEWS)
+
+    async def role_names(self) -> list[str]:
+        """Return the sorted names of the custom roles."""
+        await self._check_view(None, None)
+        return sorted(self._context.machine.users.roles)
 
     async def role(self, name: str, *, after_change: bool = False) -> RoleView:
         """Return a role. Users may read their own roles. See :meth:`user` for ``after_change``."""

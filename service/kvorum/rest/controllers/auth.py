@@ -292,7 +292,7 @@ class SessionController(Controller):
     @get("/mode", operation_id="usersMode", responses=_READ)
     async def mode(self, request: Request, kv: Kv) -> ModeResponse:
         """Get the authentication mode."""
-        status, count = await kv.users.status(), len(await kv.users.users())
+        status, count = await kv.users.status(), await kv.users.user_count()
         visitors = [
             VisitorItem(
                 user=seen.client.user or UNSET,
