@@ -52,7 +52,7 @@ async def resolve(result: Awaitable[T] | T) -> T:
 
 def is_interruption(error: BaseException | None) -> bool:
     """Return whether ``error`` was raised because the running task is being cancelled."""
-    return isinstance(error, asyncio.CancelledError) and _is_cancelling()
+    return isinstance(error, asyncio.CancelledError) and _cancellations() > 0
 
 
 def _running_task() -> asyncio.Task[Any] | None:
@@ -61,9 +61,10 @@ def _running_task() -> asyncio.Task[Any] | None:
     return None
 
 
-def _is_cancelling() -> bool:
+def _cancellations() -> int:
+    """Count the requests to cancel this task. Some libraries leave their own in the count."""
     task = _running_task()
-    return task is not None and task.cancelling() > 0
+    return 0 if task is None else task.cancelling()
 
 
 @contextmanager
@@ -72,11 +73,12 @@ def contained() -> Iterator[None]:
 
     ``SystemExit`` and ``KeyboardInterrupt`` also stop the event loop, as they do in any task.
     """
-    task = _running_task()
+    task, earlier = _running_task(), _cancellations()
     try:
         yield
     except BaseException as error:
-        if isinstance(error, Exception) or is_interruption(error) or _running_task() is not task:
+        is_cancelled = isinstance(error, asyncio.CancelledError) and _cancellations() > earlier
+        if isinstance(error, Exception) or is_cancelled or _running_task() is not task:
             raise
         if isinstance(error, SystemExit | KeyboardInterrupt):
             asyncio.get_running_loop().call_soon(_raise, error)
@@ -97,12 +99,13 @@ async def run_isolated(function: Callable[[], Any]) -> Any:
         with contained():
             return await resolve(function())
 
+    earlier = _cancellations()
     task = asyncio.create_task(call(), name="kvorum-callback")
     try:
         with contained():
             return await task
     finally:
-        if _is_cancelling():  # This replaces the result, so an error must be logged here.
+        if _cancellations() > earlier:  # This replaces the result, so an error must be logged here.
             error = task.exception() if task.done() and not task.cancelled() else None
             if error is not None and not isinstance(error, ClientError):
                 _log.error("a job or callback failed while it was being stopped", exc_info=error)

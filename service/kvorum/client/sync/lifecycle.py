@@ -45,10 +45,12 @@ class Worker(ABC):
         self.pid = os.getpid()
         self.owner = owner()
         self.background = Background()
-        self.is_launched = False
         self.is_in_block = False
+        self.is_launched = False
+        """Whether the background work has begun. A ``with`` block first prepares it."""
         self.starts_waiting = 0
         self.has_start_returned = False
+        """Whether the application relies on it, so that a failed ``start`` must not stop it."""
         self.settled = threading.Event()
         self.failure: Exception | None = None
         self._executor = executor
@@ -151,11 +153,7 @@ class Runner(Generic[W]):
             return
         with _replacing:
             running = self.own_worker()
-            if (
-                running is not None
-                and running.is_in_block
-                and (is_block or not running.is_launched)
-            ):
+            if running and running.is_in_block and (is_block or not running.is_launched):
                 raise self._already_running()
             worker = self._mark_started(running)
             worker.is_in_block |= is_block
