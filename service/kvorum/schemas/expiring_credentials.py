@@ -55,7 +55,10 @@ class ExpiringCredential(Struct, frozen=True, rename="camel"):
                 f"the previous secret of {token} is still in use and expires in {left}: give its "
                 "clients the new secret"
             )
-        advice = f"rotate it (ID {self.id})" if names_token else "rotate it"
+        command = f"`kvorum token rotate {self.id} --lasts 90d --overlap 1d`"
+        advice = (
+            f"run {command}, and give its clients the new secret" if names_token else "rotate it"
+        )
         return f"{token} is in use and expires in {left}: {advice}"
 
 

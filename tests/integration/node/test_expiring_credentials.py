@@ -92,8 +92,10 @@ async def test_a_token_in_use_warns_and_its_rejection_names_it(
         (left_s,) = await use(bench, 6, token)
         assert 5 <= left_s <= 6 + CHECK_INTERVAL_S
         assert series(bench, TOKENS) == {("ann", "short"): pytest.approx(6, abs=1)}
-        named = "the token 'shop' of user 'ann' is in use and expires in 6 s: rotate it"
-        assert await notices(bench) == await notices(bench, ANN) == [f"{named} (ID {token.id})"]
+        (named,) = await notices(bench)
+        assert named.startswith("the token 'shop' of user 'ann' is in use and expires in 6 s:")
+        assert f"kvorum token rotate {token.id} --lasts" in named
+        assert await notices(bench, ANN) == [named]
         (hidden,) = await notices(bench, Caller(certificate=PeerCertificate("bob")))
         assert hidden.startswith("a token of user 'ann'")
         assert token.id not in hidden
