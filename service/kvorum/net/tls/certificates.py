@@ -9,11 +9,11 @@ import asyncio
 import logging
 import ssl
 import time
-from collections.abc import Sequence
+from collections.abc import Mapping, Sequence
 from contextlib import suppress
 from datetime import UTC, datetime
 from pathlib import Path
-from typing import TYPE_CHECKING, Final, NamedTuple
+from typing import TYPE_CHECKING, Any, Final, NamedTuple
 
 from kvorum.errors import KvorumError, StartError
 from kvorum.net.tls.peer_certificate import PeerCertificate
@@ -96,7 +96,8 @@ class Credentials(NamedTuple):
 
     - ``contents``: the raw files, for detecting changes.
     - ``expires_s``: the earliest expiry, in Unix seconds, of the file's certificates and the CAs
-      that signed them. ``lifetime_s`` is the total validity period of that certificate.
+      that signed them, and of the longest-lasting client CA. ``lifetime_s`` is the total validity
+      period of that certificate.
     - ``own_s``: the start and end of the leaf certificate's validity.
     - ``contexts``: the server contexts. ``client`` is for outgoing connections with mutual TLS.
     - ``usage_error``, ``host_error``, ``trust_error``: why others will reject the certificate
@@ -153,11 +154,14 @@ def _load(files: Files, protocols: Sequence[Sequence[str]]) -> Credentials:
     contexts = tuple(_server_context(files, offered) for offered in protocols)
     client = _client_context(files, protocols[0]) if files.mutual else None
     trust_error = _trust_error(name, files, contexts[0]) if files.mutual else ""
+    ends = [_first_expiry(parsed.certificates, contexts[0])]
+    if not files.mutual and (client_cas := contexts[0].get_ca_certs()):
+        ends.append(max(map(_ca_expiry, client_cas)))  # The others may be obsolete.
     if contents_of(files) != contents:
         raise UnusableFiles(f"{files.certificate} and {files.key} changed while being read")
     return Credentials(
         contents,
-        *_first_expiry(parsed.certificates, contexts[0]),
+        *min(ends),
         parsed.own_s,
         contexts,
         client,
@@ -212,6 +216,12 @@ def _first_expiry(
 def _expiry(certificate: "Certificate") -> tuple[float, float]:
     end = certificate.not_valid_after_utc
     return end.timestamp(), (end - certificate.not_valid_before_utc).total_seconds()
+
+
+def _ca_expiry(ca: Mapping[str, Any]) -> tuple[float, float]:
+    """Like :func:`_expiry`, for a CA as the ``ssl`` module describes it."""
+    start_s, end_s = (ssl.cert_time_to_seconds(ca[field]) for field in ("notBefore", "notAfter"))
+    return end_s, end_s - start_s
 
 
 def _as_signer(ca: bytes, certificate: "Certificate") -> "Certificate | None":
@@ -433,8 +443,8 @@ class Certificates:
             return
         self._has_warned = True
         _log.warning(
-            "the certificate in %s, or a CA that signed it, expired on %s and will be "
-            "rejected. Replace the file; it is reloaded without a restart",
+            "the certificate in %s, a CA that signed it, or the client CA expired on %s and will "
+            "be rejected. Replace the file; it is reloaded without a restart",
             self._files.certificate_name,
             _date(self._credentials.expires_s),
         )

@@ -217,8 +217,8 @@ class TlsMetrics(Topic):
         self.add(
             "gauge",
             "kvorum_certificate_left_seconds",
-            "Time until the certificate in use expires, or its CA if the node has it and it "
-            "expires first. Negative after expiry.",
+            "Time until the certificate in use expires, or its CA (if the node has it) or the "
+            "client CA, whichever is first. Negative after expiry.",
             lambda: self._samples(lambda sample: sample.left_s),
             _USE,
         )

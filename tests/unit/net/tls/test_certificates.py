@@ -94,6 +94,13 @@ def test_a_certificate_expires_with_the_ca_that_signed_it(tmp_path: Path) -> Non
     assert days_left() == (365, 365)
 
 
+def test_the_expiry_of_the_last_client_ca_is_monitored(tmp_path: Path) -> None:
+    own, users, former = (Authority(tmp_path, name) for name in ("own", "users", "former"))
+    users.ca.write_bytes(former.valid_for(10) + users.valid_for(100))
+    found = Certificates(files(own.node(days=365), users.ca), [("h2",)])
+    assert (round(found.left_s / DAY_S), round(found.lifetime_s / DAY_S)) == (100, 100)
+
+
 async def test_a_node_calls_others_with_its_new_certificate(authority: Authority) -> None:
     named = files(authority.node(), authority.ca)._replace(mutual=True)
     found = Certificates(named, [("h2",)])
