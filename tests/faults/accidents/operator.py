@@ -285,22 +285,23 @@ class Operator:
         """Keep the other nodes' data. That excuses no advice to use a node that is just behind."""
         is_called_newest = "has the newest data" in text
         for machine in self._named("Keep the data of NAMES", text):
-            keys, backup = await self._read(machine), read_directory(machine.fs)
+            backup = read_directory(machine.fs)
             is_damaged = backup is not None and bool(backup.damage)
-            if _LOOK in text and (is_damaged or not (is_called_newest and surviving < keys)):
-                self.rescued |= keys
+            for keys in await self._copies(machine):
+                if _LOOK in text and (is_damaged or not (is_called_newest and surviving < keys)):
+                    self.rescued |= keys
 
     async def _rescue(self, machines, advice=_LOOK, *, with_disk=True):
         """Keep copies. They count only if the advice says what to do with them."""
         for machine in machines if _LOOK in advice.lower() else ():
-            self.rescued |= await self._read(machine, with_disk=with_disk)
+            self.rescued.update(*await self._copies(machine, with_disk=with_disk))
 
-    async def _read(self, machine, *, with_disk=True):
-        """Read a node's data as the runbook says: from a copy of the directory, or a backup."""
+    async def _copies(self, machine, *, with_disk=True):
+        """Return the keys in a backup of a node, and those in a copy of its directory."""
         self._note("rescue", [machine])
         raw = None if machine.node is None else await self._save(machine)
         saved = set() if raw is None else keys_of(load_file(raw).machine)
-        return saved | (keys_in_directory(machine.fs) if with_disk else set())
+        return [saved, keys_in_directory(machine.fs)] if with_disk else [saved]
 
     # --- The other voters serve ---
 
