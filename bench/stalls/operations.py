@@ -293,7 +293,7 @@ def _cluster(peer: str) -> Iterator[Operation]:
 def _destructive() -> Iterator[Operation]:
     yield _fixed("revokeLease (large)", Rest("DELETE", f"/leases/{lease_id(LARGE_LEASE)}"), 0)
     yield _fixed("LeaseRevoke (large)", {"ID": LARGE_LEASE + 1}, 0)
-    yield _fixed("deleteKeys (large)", Rest("DELETE", "/keys?prefix=keys/00"), 0)
+    yield _fixed("deleteKeys (large)", Rest("DELETE", "/keys?prefix=keys/&limit=10000"), 0)
     yield _fixed("DeleteRange (all)", {"key": b"keys/", "range_end": b"keys0"}, 0)
     yield _fixed("deleteRole (of all users)", Rest("DELETE", "/auth/roles/role0"), 0)
     yield Operation("revokeTokens", lambda n: Rest("DELETE", f"/auth/tokens?user=user{n}"))
