@@ -267,4 +267,4 @@ async def _run_or_warn(work: Work[object]) -> None:
         with contained(), suppress(Refused):  # Nothing is left to release.
             await work()
     except Exception as error:  # noqa: BLE001 - no caller is waiting for it
-        _log.warning("a release failed after its caller was cancelled: %s", error)
+        _log.warning("a release failed, so a lock or key may stay until its lease ends: %s", error)

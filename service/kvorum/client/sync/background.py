@@ -253,7 +253,9 @@ class Cleanups:
                 work()
         except Exception as error:  # noqa: BLE001 - the caller raises its own exception
             raise_interruption(error)
-            _log.warning("a release failed after its caller was interrupted: %s", error)
+            _log.warning(
+                "a release failed, so a lock or key may stay until its lease ends: %s", error
+            )
         finally:
             self._forget(cleanup)
 

@@ -194,7 +194,9 @@ class Lease(OldLeaseNames):
         has_failed = self.lost.refusal is not None or keeper.has_ended(lease_clock())
         if has_failed and not self._renewing.stopped.is_set():
             reason = self.lost.refusal or "no keep-alive succeeded within its TTL"
-            _log.warning("lost the lease %s: %s", self.id, reason)
+            is_handled = self._listeners or self.lost.validity.on_lost  # They report it themselves.
+            level = logging.INFO if is_handled else logging.WARNING
+            _log.log(level, "lost the lease %s: %s", self.id, reason)
 
     def _add_listener(self, on_lost: OnLost) -> None:
         self._listeners.append(on_lost)
