@@ -102,7 +102,7 @@ def _summary(
     yield f"  replaces:  {_data_text(pod, node)}"
     yield f"  with:      {source}"
     yield f"The manifest runs once, within {VALID_S // 60} minutes. Each pod keeps its old data."
-    yield f"  follow:    kubectl -n {namespace} logs --follow --pod-running-timeout=5m job/{name}"
+    yield f"  its log:   kubectl -n {namespace} logs --follow job/{name}"
     yield f"  cancel:    kubectl -n {namespace} delete job {name}"
 
 

@@ -89,8 +89,8 @@ def _await_job(name, outcome="Complete"):
 
 def _restore_with_the_command(revision):
     name = _create_job("--until-revision 9000", {"9000": str(revision)})
-    assert "is complete" in _run_guide("logs --follow", {_EXAMPLE_JOB: name})
-    assert "--undo-to" in _await_job(name).splitlines()[-2]
+    _await_job(name)
+    assert "--undo-to" in _run_guide("logs --follow", {_EXAMPLE_JOB: name}).splitlines()[-2]
 
 
 def undo_a_delete(shop, key, restore=_restore_with_the_command):
