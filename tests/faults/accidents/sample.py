@@ -13,6 +13,7 @@ SAMPLE = {
     "upgrade:a crash:c revert:a": Outcome.OPERATOR,
     "upgrade:b crash:c revert:b": Outcome.OPERATOR,
     "delete_snapshots:abc": Outcome.RECOVERED,
+    "restored rehearsal_copy:ab": Outcome.OPERATOR,
     "no_wait delete:abc restart:ab": Outcome.OPERATOR,
     "no_wait crash:abc delete:ab restart:ab": Outcome.OPERATOR,
     "grown image_before_scale_up:a": Outcome.RECOVERED,
