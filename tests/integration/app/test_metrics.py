@@ -141,6 +141,11 @@ def test_every_documented_metric_is_there_and_no_other(nodes: LocalCluster) -> N
 
     if cgroup_memory() is None:  # These have series only under a memory limit.
         documented -= {"kvorum_memory_limit_bytes", "kvorum_memory_used_bytes"}
+    # These have series only near an expiry. test_expiring_credentials.py checks them.
+    documented -= {
+        "kvorum_token_expires_in_seconds",
+        "kvorum_client_certificate_expires_in_seconds",
+    }
 
     def own() -> set[str]:
         found = set[str]().union(*(_with_series(_scrape(node)) for node in nodes.nodes))
