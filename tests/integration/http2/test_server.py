@@ -5,7 +5,7 @@ import ssl
 from collections.abc import AsyncIterator
 from contextlib import asynccontextmanager, suppress
 from pathlib import Path
-from typing import cast
+from typing import Any, cast
 
 import grpc
 import pytest
@@ -13,6 +13,7 @@ import pytest
 from kvorum.net.http2 import frames, server, server_calls
 from kvorum.net.http2.calls import Limits
 from kvorum.net.http2.frames import PREFACE, ErrorCode, Setting
+from kvorum.net.http2.server import HTTP1_STARTS_MAX
 from tests.integration.http2.conftest import Running, running
 from tests.integration.http2.grpc_calls import unary
 from tests.support.net.http2_wire import data, headers, split
@@ -161,3 +162,39 @@ async def test_a_client_that_never_reads_is_disconnected() -> None:
             while await reader.read(1 << 20):
                 pass
         assert not started.server.connections
+
+
+async def test_a_burst_of_http1_clients_is_spread_over_iterations() -> None:
+    """Each gets all of its input in order. One of them is closed while it waits."""
+    count, loop = 3 * HTTP1_STARTS_MAX, asyncio.get_running_loop()
+    recent, most = set[asyncio.Protocol](), 0
+
+    class Echo(asyncio.Protocol):
+        def connection_made(self, transport: Any) -> None:
+            nonlocal most
+            self.transport = transport
+            recent.add(self)
+            most = max(most, len(recent))
+            loop.call_soon(recent.discard, self)
+
+        def data_received(self, data: bytes) -> None:
+            self.transport.write(data)
+
+    async with running(http1=Echo) as server:
+        clients = [await asyncio.open_connection("127.0.0.1", server.port) for _ in range(count)]
+        await soon(lambda: len(server.server.connections) == count)
+        for _, writer in clients:
+            writer.write(b"GET /")
+        async with asyncio.timeout(60):
+            while not server.server._http1_waiting:  # noqa: ASYNC110 - it must see each iteration
+                await asyncio.sleep(0)
+        closed = list(server.server._http1_waiting)[-1].transport
+        closed_address = closed.get_extra_info("peername")
+        closed.abort()
+        for reader, writer in clients:
+            if writer.get_extra_info("sockname") != closed_address:
+                writer.write(b"rest")
+                assert await reader.readexactly(9) == b"GET /rest"
+            writer.close()
+            await writer.wait_closed()
+    assert most <= 2 * HTTP1_STARTS_MAX

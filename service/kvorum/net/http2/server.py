@@ -294,6 +294,8 @@ HOLD_S: Final = 10.0
 """How long a handshake is held before the connection is closed, so the client tries elsewhere."""
 REJECT_S: Final = 0.5
 """How long a rejected connection has to show that it is not a gRPC client."""
+HTTP1_STARTS_MAX: Final = 32
+"""The connections that switch to HTTP/1.1 per event loop iteration. Each takes about 0.2 ms."""
 
 
 class Handshakes(Enum):
@@ -343,6 +345,8 @@ class Server:
         self.is_stopped = False
         self.handshakes = Handshakes.COMPLETE
         self._is_empty = asyncio.Event()
+        self._http1_starts = 0  # in this iteration
+        self._http1_waiting: dict[ServerProtocol, None] = {}
 
     def __call__(self) -> "ServerProtocol":
         return ServerProtocol(self)
@@ -355,6 +359,26 @@ class Server:
         self.handshakes = handshakes
         for protocol in list(self.connections):
             protocol.retry_handshake()
+
+    def start_http1(self, protocol: "ServerProtocol") -> None:
+        """Switch a connection to HTTP/1.1 now, or pause it until a burst of others has switched."""
+        if self._http1_starts >= HTTP1_STARTS_MAX:
+            protocol.transport.pause_reading()
+            self._http1_waiting[protocol] = None
+            return
+        if not self._http1_starts:
+            asyncio.get_running_loop().call_soon(self._start_waiting)
+        self._http1_starts += 1
+        protocol.switch_to_http1()
+
+    def _start_waiting(self) -> None:
+        self._http1_starts = 0
+        while self._http1_waiting and self._http1_starts < HTTP1_STARTS_MAX:
+            protocol = next(iter(self._http1_waiting))
+            del self._http1_waiting[protocol]
+            if not protocol.transport.is_closing():
+                protocol.transport.resume_reading()
+                self.start_http1(protocol)
 
     def remove(self, protocol: "ServerProtocol") -> None:
         if self.shares is not None and protocol in self.connections:
@@ -427,7 +451,7 @@ class ServerProtocol(ConnectionProtocol[ServerConnection]):
         """Choose between HTTP/2 and HTTP/1.1 from the client's first bytes."""
         received = self._received = self._received + data
         if not received.startswith(frames.PREFACE[: len(received)]):
-            self._hand_over(self._server.http1, received)
+            self._server.start_http1(self)
         elif len(received) >= len(frames.PREFACE) and self._admit(data):
             self._cancel_timer()
             self._received = b""
@@ -506,6 +530,9 @@ class ServerProtocol(ConnectionProtocol[ServerConnection]):
         )
         self.keep_alive()
         super().data_received(received[len(frames.PREFACE) :])
+
+    def switch_to_http1(self) -> None:
+        self._hand_over(self._server.http1, self._received)
 
     def _hand_over(self, to: Callable[[], asyncio.Protocol] | None, received: bytes) -> None:
         """Pass the connection and its input to a new protocol, or close it if ``to`` is None."""
