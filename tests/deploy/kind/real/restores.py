@@ -184,17 +184,23 @@ def _recover_from_one_volume(shop):
     received = shop.writes()
     shop.wait_for_writes()
     # The pods must not start again one by one, because the leader would then replace their volumes.
-    machines = [pods()[name]["spec"]["nodeName"] for name in ("kvorum-0", "kvorum-2")]
-    kubectl("cordon", *machines)
+    survivor, *lost = (pods()[f"kvorum-{number}"]["spec"]["nodeName"] for number in (1, 0, 2))
+    kubectl("cordon", survivor, *lost)
     _run_guide("delete pvc")
-    kubectl("uncordon", *machines)
+    kubectl("uncordon", *lost, survivor)
     assert "a node would start" in _run_guide("wal-dump")
     _await_job(_create_job("--from-node"))
     wait_for_rollout()
-    assert wait_until_healthy()["votersWell"] == 3
+    wait_for("three healthy voters", lambda: _status().get("votersWell") == 3)
     assert not shop.missing(received)
     shop.discarded = {each.key for each in shop.missing(shop.writes())}
     yield f"recovered from one volume, which lacked {len(shop.discarded)} writes; {shop.verify()}"
+
+
+def _status():
+    """Return the status even if it has issues, as when new volumes share a machine."""
+    command = ("exec", "kvorum-0", "--", "kvorum", "status", "--output=json")
+    return json.loads(attempt("kubectl", "--namespace=kvorum", *command).stdout or "{}")
 
 
 def bootstrap(image):
