@@ -82,14 +82,15 @@ def restore(
         if job.succeeded is None and world.advance(job) == "Wait":
             world.tick()
     release.judge_commits()
+    is_stopped = interruption in (Interruption.DELETED, Interruption.EVICTED)
+    must_complete = job.has_switched or not is_stopped
     if job.succeeded is None:
         _interrupt(release, job, interruption)
-    is_cancelled = interruption in (Interruption.DELETED, Interruption.EVICTED) and stage <= 7
     if must_succeed and interruption is Interruption.PAUSED:
         release.paused = request
     elif must_succeed and interruption is not Interruption.FORCED:
         _finish(release, job)
-        if job.succeeded is not (not is_cancelled):
+        if job.succeeded is not must_complete:
             world.faults.append(f"a Job that {interruption.value} ended in the wrong way")
 
 
