@@ -166,7 +166,7 @@ class Machine(SimulatedMachine):
         self.disk = Disk(self.name, self._random, self._trace)
         self.is_suspect = self.has_led_as_suspect = False
         self.replaced_in_error = self.has_exited = False
-        self.got_volume = False  # since its node started
+        self.new_volumes = set()  # mounted since its node started
         self.last_error = ""
         self.rehearsed_as = None  # the member whose rehearsal's disk it has been given
         self.image = self.rehearsal = self.first_image = self.transport = None
@@ -174,12 +174,13 @@ class Machine(SimulatedMachine):
         self._waits_for_all_nodes = waits_for_all_nodes
         self._on_suspect = on_suspect
         self._predecessor = self._formation = self._last_member = None
-        self._has_other_data = False
+        self._has_other_data = self._started_unmounted = False
 
     # --- The node ---
 
     def start(self, ended):
-        self.got_volume = False
+        self.new_volumes = set()
+        self._started_unmounted = self.fs.exists(AWAY)
         self.is_damaged = True  # It may find damage, or that it runs on a copy.
         if self._has_other_data:
             self._forget_data()
@@ -290,10 +291,15 @@ class Machine(SimulatedMachine):
         if self.lacks_volume():
             # A node that has run on another directory since gets an old copy back.
             self.is_suspect |= self.fs.exists(DATA)
+            self.new_volumes.update(filter(self.fs.exists, VOLUMES))
             mount_volumes(self.fs)
-            self.got_volume = True
             self.note_other_data()
             self.is_suspect |= self.node is not None and not self.is_in_place()
+
+    def runs_under_mount(self):
+        """Return whether the node's own volume now hides the directory that the node runs on."""
+        has_volume = AWAY in self.new_volumes and self.fs.exists(DATA / IDENTITY)
+        return has_volume and self.node is not None and self._started_unmounted
 
     def has_snapshot(self):
         return self.fs.exists(SNAPSHOTS) and bool(self.fs.names(SNAPSHOTS))
@@ -332,6 +338,7 @@ class Machine(SimulatedMachine):
         self.clock._shown_s -= self._loop.time() - taken.taken_s
         self.tenant = replace(self.tenant, assigned=None)
         self._last_member, self.is_suspect = taken.node.id, True
+        self.new_volumes, self._started_unmounted = set(), False
         self._on_suspect()
         self._network.join(self.name, self.transport)
         self.process.gate.open()

@@ -14,6 +14,7 @@ from kvorum.client.retry import Cause
 from kvorum.schemas.health_issues import Kind
 from kvorum.storage.recover_cluster import force_new_cluster
 from kvorum.storage.recovery import UnreadableLog
+from kvorum.testing.checks import require
 from kvorum.testing.sim_boot import DATA
 from tests.faults.accidents.machine import (
     keys_in_directory,
@@ -25,6 +26,7 @@ from tests.faults.accidents.machine import (
 from tests.faults.accidents.site import load_file
 
 _NAMES = r"(N\d(?:, N\d| and N\d)*)"
+HARMLESS_FIRST = "no data is replaced while a restart could bring it back"
 _LOOK = "look for lost writes"
 
 
@@ -226,7 +228,7 @@ class Operator:
         text = "^NAMES stopped serving: .*without one of its volumes, mount that and restart it"
         named = [each for issue in overview.issues for each in self._named(text, issue.text)]
         self._put_back(named)
-        if machines := [machine for machine in named if machine.got_volume]:
+        if machines := [machine for machine in named if machine.new_volumes]:
             self._restart(machines)
         return bool(machines)
 
@@ -238,8 +240,14 @@ class Operator:
                 return False
         return True
 
+    def _require_no_restart_left(self):
+        """Fail if data is replaced before a node has been restarted on its mounted volume."""
+        late = [machine.name for machine in self._site.machines if machine.runs_under_mount()]
+        require(not late, HARMLESS_FIRST, *late)
+
     def _force_new_cluster(self, survivor):
         """Recover from one node. Adding the others to its cluster is tested elsewhere."""
+        self._require_no_restart_left()
         self._note("recover", [survivor])
         site, cluster = self._site, self._site.cluster
         site.stop_all()
@@ -265,6 +273,7 @@ class Operator:
         self._restore(max(readable, key=lambda load: load().machine.revision))
 
     def _restore(self, load):
+        self._require_no_restart_left()
         self._note("restore")
         self.restored = keys_of(load().machine)
         self._site.restore(load)

@@ -6,6 +6,7 @@ from pathlib import Path
 
 import pytest
 
+from tests.faults.accidents.operator import HARMLESS_FIRST
 from tests.faults.accidents.sample import NO_SUSPECT_LEADS, SAMPLE, check_that_no_suspect_leads
 from tests.faults.accidents.search import forked, run_sequence
 from tests.faults.accidents.site import DEFAULT_SETUP, SETUPS
@@ -39,16 +40,17 @@ def test_sequence(trials, text, outcome):
 
 
 @pytest.mark.parametrize(
-    ("mutant", "text"),
+    ("mutant", "text", "rule"),
     [
-        ("late-mount-restored-from-memory", "away:abc restart:abc back:abc"),
-        ("recovery-before-mount", "crash:c start_unmounted:ab"),
-        ("other-cluster-not-reported", "grown crash:c empty_disk:ab"),
+        ("late-mount-restored-from-memory", "away:abc restart:abc back:abc", HARMLESS_FIRST),
+        ("late-mount-restored-from-memory", "crash:c late_mount:ab", HARMLESS_FIRST),
+        ("recovery-before-mount", "crash:c start_unmounted:ab", ADVICE_WORKS),
+        ("other-cluster-not-reported", "grown crash:c empty_disk:ab", ADVICE_WORKS),
     ],
 )
-def test_the_advice_of_release_0_8_0_fails(trials, mutant, text):
+def test_the_advice_of_release_0_8_0_fails(trials, mutant, text, rule):
     with planted(MUTANTS[mutant]):
-        assert ADVICE_WORKS in run(trials, text).error
+        assert rule in run(trials, text).error
 
 
 @pytest.mark.parametrize("text", NO_SUSPECT_LEADS)
