@@ -181,6 +181,7 @@ def test_the_status_says_how_to_finish_the_restore_of_a_killed_job(three: Jobs) 
     with three.release.client(1) as client:
         client.put("colour", "blue")
 
+    await_status(three, 1, "`kvorum status` on kv-0 says how to finish it")
     log = three.follow_advice(await_status(three, 0, "finish the restore"))
 
     assert colour(three, 2) == "green"

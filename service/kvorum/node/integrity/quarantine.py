@@ -218,7 +218,9 @@ class Quarantine:
         if outsider := self._node_of_another_cluster():
             return (
                 f"{outsider} has the data of another cluster than the serving nodes, and may hold "
-                f"acknowledged writes that they lack. {_REMOUNT}. Otherwise, {RESCUE}"
+                "acknowledged writes that they lack. If a restore Job was interrupted, "
+                f"`kvorum status` on {outsider} says how to finish it. {_REMOUNT}. Otherwise, "
+                f"{RESCUE}"
             )
         if self.has_quorum() and (other := self.reports.member_of_second_cluster()):
             return (
