@@ -132,7 +132,7 @@ def _reported(rows: Sequence[Row], view: ClusterStatus) -> list[HealthIssue]:
 
     A node that is quarantined, removed or cut off may know what the others do not.
     """
-    found = list(view.findings)
+    found = [*view.findings, *_recovery_from_others(rows, view)]
     for row in rows:
         status = row.status
         if status is None or status is view:
@@ -154,6 +154,21 @@ def _reported(rows: Sequence[Row], view: ClusterStatus) -> list[HealthIssue]:
         for issue in check_members(queried)
         if known.isdisjoint({(issue.kind, issue.member), (issue.kind, "")})
     ]
+
+
+def _recovery_from_others(rows: Sequence[Row], view: ClusterStatus) -> list[HealthIssue]:
+    """Return another node's advice for the cluster, if ``view`` has neither that nor a leader.
+
+    The node of ``view`` may run on a copy, and count the voters of an old membership.
+    """
+
+    def advice_of(status: ClusterStatus) -> list[HealthIssue]:
+        issues = (issue for issue in status.findings if issue.kind == Kind.NEEDS_RECOVERY)
+        return [issue for issue in issues if not issue.member]
+
+    if view.leader or advice_of(view):
+        return []
+    return next(filter(None, (advice_of(row.status) for row in rows if row.status)), [])
 
 
 def _check_endpoints(endpoints: Sequence[Endpoint], rows: Sequence[Row]) -> Iterator[HealthIssue]:

@@ -56,6 +56,7 @@ SAMPLE = {
     "log_unmounted:abc old_image:bc": Outcome.OPERATOR,
     "damage_log:b@1 rehearsal_copy:ac": Outcome.LOG_UNREADABLE,
     "start_unmounted:abc damage_log:abc": Outcome.NO_COPY_LEFT,
+    "empty_disk:b@3 rehearsal_copy:a": Outcome.OPERATOR,
     "five empty_disk:b@1 damage_log:ac": Outcome.OPERATOR,
 }
 NO_SUSPECT_LEADS = {"no_wait delete:abc restart:ab": 0.3, "grown image_before_scale_up:a": 0.75}

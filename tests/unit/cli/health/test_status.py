@@ -198,6 +198,12 @@ class TestIssues:
         assert "leader unknown, term 3" in text
         assert "writes fail" not in text
 
+    def test_without_a_leader_the_recovery_advice_of_any_node_is_shown(self) -> None:
+        advice, members = HealthIssue(Kind.NEEDS_RECOVERY, "recover"), [silent(1), *THREE[1:]]
+        advising = node(2, members, findings=(advice,))
+        assert advice in Overview.of([advising, node(3, members, term=9)]).issues
+        assert advice not in Overview.of([advising, node(3, term=9)]).issues
+
     def test_no_leader(self) -> None:
         alone = node(2, [silent(1), member(2), silent(3)])
         assert kinds(alone) == [Kind.NO_LEADER, Kind.SILENT, Kind.SILENT]
