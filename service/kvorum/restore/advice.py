@@ -1,4 +1,4 @@
-"""What operators are told about a restore: what has happened to the cluster, and what to do."""
+"""Messages to operators about a restore: what has happened to the cluster, and what to do."""
 
 from collections.abc import Collection, Sequence
 

@@ -279,7 +279,7 @@ class RestoreAgent:
                     secured = tls.contexts[0].wrap_socket(connection, server_side=True)
                     connection = stack.enter_context(secured)
                 _Call(connection, partial(self._respond, peers))
-        except (OSError, ValueError) as error:  # The latter is for an invalid URL.
+        except (OSError, ValueError) as error:  # An invalid URL raises ValueError.
             _log.debug("a call on RESTORE_PORT ended early: %s", error)
 
     def _respond(self, peers: PeerAuthenticator, call: "_Call") -> None:

@@ -64,7 +64,7 @@ class Operation(NamedTuple):
 
 
 class Manifest(NamedTuple):
-    """The output of `kvorum rollout restore-job`, and what the operator was told it replaces."""
+    """The output of `kvorum rollout restore-job`, and the data that it says it replaces."""
 
     job: Resource
     identity: str
