@@ -189,8 +189,8 @@ def _reason_to_stand_by(attempt: Attempt, survey: Survey, progress: Progress) ->
     only_hooks = "an install or upgrade starts a restore with its hooks, and a rollback never does"
     if survey.has_leader:
         if progress.is_settled:
-            name = attempt.request.name
-            return Finished(f"restore {name} has not started: {only_hooks}{_unready_note(survey)}")
+            fact = f"restore {attempt.request.name} has not run on this cluster"
+            return Finished(f"{fact}: {only_hooks}{_unready_note(survey)}")
         return Wait("the cluster has a leader, so only a hook can start the restore")
     if absence := _absence(survey, survey.voters):
         return absence

@@ -56,7 +56,7 @@ def issue(release: Release, voter: str, options: str, *, is_foreign: bool = Fals
     # A time that is rounded down lets sequences end in the same state.
     now_s = world.now_s // 600 * 600
     request = new_request(f"command{len(release.manifests)}", node, now_s)
-    job = build_job(job_template(release.setup.chart), request, Source(arguments=[option, value]))
+    job = build_job(job_template(), request, Source(arguments=[option, value]))
     args = tuple(job["spec"]["template"]["spec"]["containers"][0]["args"])
     resource = Resource("Job", job["metadata"]["name"], (), False, args=args)
     identity = "another cluster" if is_foreign else world.identity(pod)

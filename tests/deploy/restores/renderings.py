@@ -113,9 +113,9 @@ def _template(chart: Path, source: str, how: str) -> list[Resource]:
 
 
 @cache
-def job_template(chart: Path) -> str:
+def job_template() -> str:
     """Return the template from which `kvorum rollout restore-job` makes its Job."""
-    return one(manifests(template(chart=chart)), "ConfigMap", DESIRED)["data"]["restore-job"]
+    return one(manifests(template()), "ConfigMap", DESIRED)["data"]["restore-job"]
 
 
 def _annotations(manifest: Manifest) -> Mapping[str, str]:

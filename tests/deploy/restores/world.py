@@ -220,7 +220,7 @@ class Job:
         missing = VOTERS if not is_served else {*VOTERS} - world.clusters[world.serving].registered
         facts = {
             "No data was changed": not restored,
-            "has not started": not world.was_committed(self.request.text),
+            "has not run on this cluster": not restored,
             "a node has data": world.has_data,
             "keeps its data": bool(world.serving) and not is_served,
             "The data was replaced, and": restored > 1,

@@ -293,7 +293,7 @@ def unseen_restore(image):
     helm("rollback", "kvorum", "--wait", TIMEOUT)
     wait_for("the restore Job", are_restore_jobs_done)
     log = kubectl("logs", "--selector=app.kubernetes.io/component=restore")
-    assert "has not started" in log, log
+    assert "has not run on this cluster" in log, log
     assert wait_until_healthy()["clusterId"] in restore["replaces"]
     yield f"rolled back to that restore; {shop.verify()}"
 
