@@ -26,7 +26,7 @@ from tests.faults.chaos.waiting import eventually
 pytestmark = [pytest.mark.asyncio(loop_scope="module"), pytest.mark.timeout(300)]
 
 RUNBOOKS = ROOT / "docs/runbooks/README.md"
-PEER_PORT, ETCD_PORT = 8001, 2379
+PEER_PORT, RESTORE_PORT, ETCD_PORT = 8001, 8002, 2379
 NAMED = {"/livez", "/readyz", "/console", "/console/index.html"}
 """The REST paths that are public, apart from the login. The console's files contain no data."""
 NAMED_OF_ETCD = {"/health", "/livez", "/readyz", "/version"}
@@ -48,7 +48,15 @@ async def stage(image: Image, rows: list[Row]) -> AsyncIterator[Stage]:
 async def test_a_pod_listens_where_it_should(stage: Stage) -> None:
     for pod in stage.pods():
         assert pod.container is not None
-        assert scan.ports(pod.container.pid) == {PEER_PORT, REST_PORT, ETCD_PORT}
+        assert scan.ports(pod.container.pid) == {PEER_PORT, RESTORE_PORT, REST_PORT, ETCD_PORT}
+
+
+async def test_the_restore_port_serves_nothing_without_credentials(stage: Stage) -> None:
+    query = "?request=1@empty/command&attempt=1"
+    asked = [("GET", f"/state{query}"), ("POST", f"/claim{query}"), ("GET", f"/backup{query}")]
+    for tls in (None, scan.stranger()):
+        responses = await scan.ask_all(stage.pods()[0].ip, RESTORE_PORT, asked, tls)
+        assert {status for status, _ in responses.values()} <= {0, 403}, responses
 
 
 async def test_rest_serves_only_the_public_routes_without_credentials(stage: Stage) -> None:

@@ -15,6 +15,7 @@ from typing import TypeVar
 
 import pytest
 
+from kvorum.client import Client
 from kvorum.client.errors import Full
 from tests.deploy.rules.rule_file import rules
 from tests.deploy.runbooks.machines import Machine, Page, Site
@@ -161,6 +162,27 @@ def test_the_certificate_is_about_to_expire(site: Site) -> None:
     site.workstation(Page("how-to/secure-a-cluster", "Renew certificates").command("kvorum certs"))
     (renewed,) = install_certificate()
     assert renewed != expiring
+    site.await_recovery()
+
+
+@pytest.mark.long
+@follows("credentials")
+def test_a_token_in_use_is_about_to_expire(site: Site) -> None:
+    site.install()
+    machine = site.founders[0]
+    token = machine("kvorum token create shop --for root --lasts 100s -o raw").split()[-1]
+    ca_file = site.workstation.directory / "certs/ca.crt"
+
+    def has_note() -> bool:
+        client.get("kept")
+        return "the token 'shop'" in machine("kvorum status --once", codes=UNHEALTHY)
+
+    with Client(machine.node.url, ca_file=ca_file, token=token) as client:
+        eventually("the token's last quarter", has_note, within_s=100)
+    note = check(machine, "credentials", "is in use and expires")
+    machine(re.search("`(kvorum token rotate [^`]*)`", note)[1])
+
+    eventually("the note has gone", lambda: "expires" not in machine("kvorum status --once"))
     site.await_recovery()
 
 
