@@ -37,7 +37,6 @@ from kvorum.client.request import Call, Query, Response
 from kvorum.client.retry import PROBE, Cause, NoResponse, Send
 from kvorum.util.dns import LookupFailed, Name
 from kvorum.util.saved_text import with_home
-from kvorum.util.sizes import duration_text
 
 if TYPE_CHECKING:
     import httpx
@@ -481,6 +480,8 @@ class Identity:
             self._reload_at_s = now_s + _RENEW_PAUSE_S
             self._renew()
         if self.headers == headers and self._warned_of != headers:
+            from kvorum.util.sizes import duration_text  # noqa: PLC0415  # slow to import
+
             self._warned_of = headers
             _log.warning(
                 "the %s expires in %s. Replace it before then, or requests will be rejected",

@@ -34,6 +34,7 @@ class MemberView:
     """A model node as the checker sees it. Its state machine is the list of applied entries."""
 
     revision, is_applying = 0, False
+    members = ()  # The core alone registers no members, and records no progress.
 
     def __init__(self, member: Member) -> None:
         self.id, self.core, self.machine = member.node, member.running, self
@@ -43,6 +44,9 @@ class MemberView:
     @property
     def applied_index(self) -> int:
         return len(self.member.applied)
+
+    def progress_of(self, _member: str) -> tuple[()]:
+        return ()
 
     @property
     def state_hash(self) -> int:
