@@ -67,6 +67,7 @@ COMPUTE_JOBS = (
 )
 VIRTUAL_TIME_JOBS = (
     ("tests/integration/etcd", "tests/integration/node"),
+    ("tests/integration/client/interruptions",),
     ("tests/faults/simulation",),
     ("tests/properties",),
 )

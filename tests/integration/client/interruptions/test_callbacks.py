@@ -33,12 +33,7 @@ ERRORS: dict[str, Callable[[], BaseException]] = {
     "BaseExceptionGroup": lambda: BaseExceptionGroup(MARK, [asyncio.CancelledError()]),
 }
 
-_RARE = ("TimeoutError", "KeyboardInterrupt", "GreenletExit", "BaseExceptionGroup")
-
-each_error = pytest.mark.parametrize(
-    "error",
-    [pytest.param(name, marks=pytest.mark.long) if name in _RARE else name for name in ERRORS],
-)
+each_error = pytest.mark.parametrize("error", ERRORS)
 
 
 class Fault:

@@ -1,7 +1,6 @@
 """Every operation is interrupted wherever it waits, once and twice.
 
 The async client's task is cancelled. In the sync client, a signal handler raises an exception.
-The largest cases run in the long tier, and a sample of their points in CI.
 """
 
 import asyncio
@@ -19,8 +18,6 @@ NewApplication = Callable[[], Application]
 
 SILENCE_S = 2.5
 """Longer than the 2 s after which the client gives up waiting for a release."""
-
-long = pytest.mark.long
 
 each_scenario = pytest.mark.parametrize("name", SCENARIOS)
 
@@ -87,12 +84,7 @@ def timeout(kind: str) -> type[BaseException]:
 
 @each_scenario
 @pytest.mark.parametrize(
-    ("error_of", "silence_s", "step"),
-    [
-        pytest.param(timeout, 0, 1, id="healthy"),
-        pytest.param(ctrl_c, SILENCE_S, 7, id="silent-sample"),
-        pytest.param(ctrl_c, SILENCE_S, 1, id="silent", marks=long),
-    ],
+    ("error_of", "silence_s"), [(timeout, 0), (ctrl_c, SILENCE_S)], ids=["healthy", "silent"]
 )
 def test_one_interruption(
     *,
@@ -100,30 +92,27 @@ def test_one_interruption(
     name: str,
     error_of: Callable[[str], type[BaseException]],
     silence_s: float,
-    step: int,
     new_application: NewApplication,
     record_property: Callable[[str, object], None],
 ) -> None:
     """With ``silence_s``, the node falls silent at the moment of the interruption."""
     runs = 0
-    while Run(new_application(), name, error_of(kind), silence_s=silence_s).reaches(runs * step):
+    while Run(new_application(), name, error_of(kind), silence_s=silence_s).reaches(runs):
         runs += 1
     record_property("runs", runs)
     assert runs
 
 
 @each_scenario
-@pytest.mark.parametrize("step", [9, pytest.param(1, marks=long)], ids=["sample", "all"])
 def test_two_interruptions(
     kind: str,
     name: str,
-    step: int,
     new_application: NewApplication,
     record_property: Callable[[str, object], None],
 ) -> None:
     runs = 0
-    for first in count(0, step):
-        for second in count(first + 1, step):
+    for first in count():
+        for second in count(first + 1):
             run = Run(new_application(), name, ctrl_c(kind))
             if not run.reaches(first, second):
                 break

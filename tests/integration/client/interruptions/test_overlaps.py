@@ -1,14 +1,14 @@
 """Every pair of calls overlaps on one object: the second begins wherever the first waits.
 
 A call may be rejected. Afterwards the object's state matches the cluster's, and the application can
-release whatever is held. CI tries the first wait of each call, and the long tier all of them.
+release whatever is held.
 """
 
 from abc import ABC, abstractmethod
-from collections.abc import Callable, Iterable
+from collections.abc import Callable
 from contextlib import suppress
 from functools import partial
-from itertools import product
+from itertools import count, product
 from typing import Any
 
 import pytest
@@ -229,19 +229,15 @@ class Overlap:
 
 
 @pytest.mark.parametrize("subject", SUBJECTS)
-@pytest.mark.parametrize(
-    "points", [(0,), pytest.param(range(1000), marks=pytest.mark.long)], ids=["first", "all"]
-)
 def test_two_calls_overlap(
     subject: type[Subject],
-    points: Iterable[int],
     new_application: Callable[[], Application],
     record_property: Callable[[str, object], None],
 ) -> None:
     runs = 0
     for calls in product((*subject.CALLS, "close_client"), repeat=2):
         for has_begun in (False, True):
-            for point in points:
+            for point in count():
                 run = Overlap(subject(new_application()), calls, has_begun=has_begun)
                 if not run.reaches(point):
                     break
