@@ -155,8 +155,7 @@ def follow(release: Release, advice: str) -> None:
 def check_undos(world: World) -> None:
     """Check that a completed undo serves all that the replaced cluster had, or has warned."""
     for job in world.jobs.values():
-        undone = world.clusters.get(job.options.attempt.undoes)
-        if undone is None or not (job.loaded and job.succeeded):
+        if (undone := job.undone) is None or not (job.loaded and job.succeeded):
             continue
         expected = (undone.first_writes | undone.writes) & world.acknowledged
         has_warned = world.lost_volumes and any("may be missing" in line for line in job.log)

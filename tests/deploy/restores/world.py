@@ -128,6 +128,7 @@ class Job:
     is_stopping: bool = False  # its pod has received SIGTERM
     is_paused: bool = False  # it is in the middle of a long step
     log: tuple[str, ...] = ()
+    undone: Cluster | None = None  # A cluster that forms later may have the same ID.
     saw_unfinished: bool = False  # the restore was not complete when the Job started
     succeeded: bool | None = None
 
@@ -171,6 +172,7 @@ class Job:
             return world.pods[attempt.survivor].writes
         if not attempt.undoes:
             return frozenset()
+        self.undone = world.clusters[attempt.undoes]
         copies = {
             node: [
                 Copy(name, EntryId(1, len(data.writes)))
