@@ -5,7 +5,7 @@ still do under each. A node that may not vote is in *quarantine*: it neither ack
 nor connects to peers, but keeps running, so that it can be inspected and backed up.
 
 Every cause can end without a change to the node's data or membership. Only LOG_DAMAGED and OUTDATED
-can also lead to an automatic repair (:mod:`.integrity.decisions`).
+can also lead to an automatic repair (:mod:`.integrity.quarantine_rules`).
 """
 
 import logging

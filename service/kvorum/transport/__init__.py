@@ -19,6 +19,7 @@ Modules:
 - ``links`` is the sending side, and ``server`` the receiving side. ``connections`` opens the
   connections of both.
 - ``hello``, ``handshake``, ``members`` and ``processes`` decide which nodes may talk to each other.
+- ``membership_changes`` decides how a rejected handshake changes this node or the membership.
 - ``codec`` converts Raft messages to and from protobuf.
 - ``grpcio_bridge`` passes everything except peer streams to grpcio.
 - ``watch`` serves client watches on the same port. The rules for peers do not apply to them.

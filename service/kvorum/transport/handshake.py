@@ -20,7 +20,8 @@ A node that is behind may not know a new member or leader yet. It accepts such a
 (``Handshake.recheck``).
 
 The rules about members and data directories are in ``members``, and those about copies of a data
-directory in ``processes``. ``effects`` decides how a rejection changes this node or the membership.
+directory in ``processes``. ``membership_changes`` decides how a rejection changes this node or the
+membership.
 """
 
 from collections.abc import Iterable
@@ -33,7 +34,17 @@ from kvorum.node.transport_view import Assignment, LocalNodeState
 from kvorum.raft.membership import address_of
 from kvorum.raft.types import NodeId
 from kvorum.transport.codec import shown
-from kvorum.transport.effects import (
+from kvorum.transport.hello import Hello, HelloReply, Identification, Rejection, RejectionKind
+from kvorum.transport.members import (
+    KnownDisks,
+    KnownMembers,
+    KnownNames,
+    MemberRules,
+    how_to_join,
+    is_successor,
+    name,
+)
+from kvorum.transport.membership_changes import (
     Effect,
     Exclude,
     Include,
@@ -45,16 +56,6 @@ from kvorum.transport.effects import (
     effects_of_new_id,
     effects_of_reply,
     rejected_text,
-)
-from kvorum.transport.hello import Hello, HelloReply, Identification, Rejection, RejectionKind
-from kvorum.transport.members import (
-    KnownDisks,
-    KnownMembers,
-    KnownNames,
-    MemberRules,
-    how_to_join,
-    is_successor,
-    name,
 )
 from kvorum.transport.options import PROTOCOL_VERSION, TransportOptions
 from kvorum.transport.processes import ProcessRules

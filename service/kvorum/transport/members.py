@@ -14,7 +14,7 @@ from collections.abc import Collection, Sequence
 from contextlib import suppress
 from typing import Final
 
-from kvorum.node.integrity.decisions import REPLACE
+from kvorum.node.integrity.quarantine_rules import REPLACE
 from kvorum.node.transport_view import LocalNodeState
 from kvorum.raft.membership import address_of
 from kvorum.raft.types import Index, NodeId

@@ -5,7 +5,7 @@ Each process therefore also states its random *incarnation*, and three more rule
 
 - Both sides compare their histories (:mod:`kvorum.node.integrity.history`). If one is an old copy,
   or they have forked, they exchange no messages. Each node decides for itself whether it must stop
-  (:mod:`kvorum.node.integrity.decisions`).
+  (:mod:`kvorum.node.integrity.quarantine_rules`).
 - A quarantined node is accepted by no peer, and accepts none.
 - While a node's link reaches one process of a member, it rejects calls from any other. If the first
   has died, the link fails within the keepalive timeout. If it is alive, it acknowledges an entry
@@ -20,7 +20,6 @@ from msgspec import Struct
 from msgspec.structs import replace
 
 from kvorum.mvcc.member_progress import MemberProgress
-from kvorum.node.integrity.decisions import REPAIRABLE, RESCUE
 from kvorum.node.integrity.history import (
     Comparison,
     PeerHistory,
@@ -30,6 +29,7 @@ from kvorum.node.integrity.history import (
 )
 from kvorum.node.integrity.peers import Condition
 from kvorum.node.integrity.quarantine import Reporter
+from kvorum.node.integrity.quarantine_rules import REPAIRABLE, RESCUE
 from kvorum.node.restrictions import RUNBOOK, Cause
 from kvorum.node.transport_view import LocalNodeState
 from kvorum.raft.membership import address_of

@@ -3,7 +3,7 @@
 from kvorum.mvcc import member_progress
 from kvorum.node.consensus.driver import Driver
 from kvorum.node.consensus.membership import MembershipChanges
-from kvorum.node.integrity import decisions, history
+from kvorum.node.integrity import history, quarantine_rules
 from kvorum.node.integrity.peers import SuspectPeers
 from kvorum.node.integrity.progress import ProgressTracker
 from kvorum.node.integrity.quarantine import Quarantine
@@ -28,8 +28,10 @@ COPIES = (
     _accident(
         "lost-directory-repaired",
         "a node whose data directory is unavailable requests a repair, and loses its vote",
-        Edit(decisions, "_operator_advice", "if Cause.DIRECTORY_LOST in causes:", "if False:"),
-        Edit(decisions, "plan_repair", "is_confirmed or", "True or"),
+        Edit(
+            quarantine_rules, "_operator_advice", "if Cause.DIRECTORY_LOST in causes:", "if False:"
+        ),
+        Edit(quarantine_rules, "plan_repair", "is_confirmed or", "True or"),
         Edit(processes, "asks_for_repair", " and reply.quarantine_cause in REPAIRABLE", ""),
     ),
     _accident(
@@ -40,8 +42,10 @@ COPIES = (
     _accident(
         "mark-on-one-report",
         "one peer's report of a fork marks a node permanently",
-        Edit(decisions, "assess_history", "if report.is_confirmed:", "if True:"),
-        Edit(decisions, "_is_history_accepted", "return bool(sharing) and", "return False and"),
+        Edit(quarantine_rules, "assess_history", "if report.is_confirmed:", "if True:"),
+        Edit(
+            quarantine_rules, "_is_history_accepted", "return bool(sharing) and", "return False and"
+        ),
     ),
     _accident(
         "snapshot-directory-needed",
@@ -95,7 +99,10 @@ COPIES = (
         ("correlated",),
         (
             Edit(
-                decisions, "assess_history", "[] if is_accepted else _reported_forks(facts)", "[]"
+                quarantine_rules,
+                "assess_history",
+                "[] if is_accepted else _reported_forks(facts)",
+                "[]",
             ),
             Edit(history, "compare", "is_forked=is_forked", "is_forked=False"),
         ),
@@ -163,7 +170,7 @@ COPIES = (
     _mutant(
         "forbidden-repair-made",
         "a node requests a repair that its limits forbid",
-        Edit(decisions, "plan_repair", "if blocked_by:", "if False:"),
+        Edit(quarantine_rules, "plan_repair", "if blocked_by:", "if False:"),
     ),
     _mutant(
         "repairs-overlap",

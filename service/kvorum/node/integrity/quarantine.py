@@ -1,4 +1,4 @@
-"""Collects the evidence of handshakes, and carries out what :mod:`.decisions` makes of it."""
+"""Collects the evidence of handshakes, and carries out what :mod:`.quarantine_rules` decides."""
 
 import logging
 from asyncio import Future
@@ -9,7 +9,10 @@ from typing import Final
 from msgspec import Struct
 
 from kvorum.node.consensus.context import NodeContext
-from kvorum.node.integrity.decisions import (
+from kvorum.node.integrity.history import Comparison
+from kvorum.node.integrity.peers import PEERS_MAX, REPORT_S, Condition, SuspectPeers
+from kvorum.node.integrity.progress import ProgressTracker
+from kvorum.node.integrity.quarantine_rules import (
     HISTORY_CAUSES,
     RESCUE,
     Assessment,
@@ -21,9 +24,6 @@ from kvorum.node.integrity.decisions import (
     includes_majority,
     plan_repair,
 )
-from kvorum.node.integrity.history import Comparison
-from kvorum.node.integrity.peers import PEERS_MAX, REPORT_S, Condition, SuspectPeers
-from kvorum.node.integrity.progress import ProgressTracker
 from kvorum.node.integrity.scrub import Scrubber
 from kvorum.node.ports import RepairStore
 from kvorum.node.restrictions import RUNBOOK, Cause

@@ -14,8 +14,8 @@ from typing import Final
 from msgspec import Struct
 from msgspec.structs import replace
 
-from kvorum.node.integrity.decisions import NO_BACKUP, REPLACE, RESCUE
 from kvorum.node.integrity.peers import Condition
+from kvorum.node.integrity.quarantine_rules import NO_BACKUP, REPLACE, RESCUE
 from kvorum.node.restrictions import RUNBOOK, Cause
 from kvorum.raft.membership import address_of, majority
 from kvorum.raft.types import EntryId, NodeId

@@ -4,14 +4,14 @@ from itertools import combinations
 
 import pytest
 
-from kvorum.node.integrity.decisions import (
+from kvorum.node.integrity.history import Comparison
+from kvorum.node.integrity.quarantine_rules import (
     HistoryFacts,
     Report,
     allows_backup,
     assess_history,
     plan_repair,
 )
-from kvorum.node.integrity.history import Comparison
 from kvorum.node.ports import OutdatedMark
 from kvorum.node.restrictions import ALLOWED, Cause
 
