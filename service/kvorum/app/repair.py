@@ -2,7 +2,7 @@
 
 A node whose log is damaged starts all the same, quarantined and on empty scratch storage. It can
 then report the damage through its probes and metrics, and ask its peers for a repair
-(:mod:`kvorum.node.integrity.quarantine_rules`). Its own files are not touched until they confirm it.
+(:mod:`kvorum.node.integrity.quarantine_rules`). Its files are not touched until they confirm it.
 
 The simulator calls the same functions, with its own file system and clock.
 """
