@@ -12,7 +12,7 @@ on ext4 with Linux 7.3. Reading it through the page cache raises EIO; a ``Reader
 
 import errno
 from collections.abc import Callable, Sequence
-from copy import deepcopy
+from functools import cache
 from pathlib import Path
 
 from msgspec import Struct
@@ -53,6 +53,13 @@ class _Content:
         self._dirty: set[int] = set()  # Offsets of the sectors that the next sync writes.
         self._written = set(_sectors(0, len(data)))  # The others are only allocated.
         self.unreadable: set[int] = set()
+
+    def copy(self) -> "_Content":
+        copy = _Content(self.path)
+        copy.data, copy.durable = self.data.copy(), self.durable.copy()
+        copy._dirty, copy._written = self._dirty.copy(), self._written.copy()
+        copy.unreadable = self.unreadable.copy()
+        return copy
 
     def write(self, buffers: Sequence[bytes], offset: int) -> int:
         """Write to the page cache and return the end offset."""
@@ -276,9 +283,15 @@ class MemoryFileSystem:
         No data is lost, and unsynced data stays unsynced.
         """
         survivor = MemoryFileSystem()
-        survivor._files, survivor._durable_files, survivor._name_changes = deepcopy(
-            (self._files, self._durable_files, self._name_changes)
-        )
+        copy_of = cache(_Content.copy)  # A file stays one file under all of its names.
+        survivor._files = {path: copy_of(file) for path, file in self._files.items()}
+        survivor._durable_files = {
+            path: copy_of(file) for path, file in self._durable_files.items()
+        }
+        survivor._name_changes = [
+            _NameChange(change.old, change.new, copy_of(change.content))
+            for change in self._name_changes
+        ]
         survivor._directories = set(self._directories)
         survivor._new_directories = list(self._new_directories)
         return survivor
@@ -324,8 +337,10 @@ class MemoryFileSystem:
         return bytes(self._on_disk(path).durable)
 
     def names(self, directory: Path) -> list[str]:
-        paths = (*self._files, *self._directories)
-        return [path.name for path in paths if path.parent == directory and path != directory]
+        # Simulations call this often, and strings are much quicker to compare than paths.
+        inside = str(directory).rstrip("/")
+        split = (str(path).rpartition("/") for path in (*self._files, *self._directories))
+        return [name for parent, _, name in split if parent == inside and name]
 
     def exists(self, path: Path) -> bool:
         return path in self._files or path in self._directories

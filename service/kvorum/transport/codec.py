@@ -60,7 +60,9 @@ _Wire = TypeVar("_Wire", bound=ProtobufMessage)
 def shown(text: str, characters_max: int = SHOWN_CHARACTERS_MAX) -> str:
     """Truncate text from the network and replace unprintable characters, so it is safe to log."""
     cut = text[:characters_max]
-    return "".join(c if c.isprintable() else "?" for c in cut) + "…" * (len(text) > len(cut))
+    if not cut.isprintable():
+        cut = "".join(c if c.isprintable() else "?" for c in cut)
+    return cut + "…" * (len(text) > len(cut))
 
 
 class MalformedMessage(Exception):

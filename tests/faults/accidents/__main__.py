@@ -5,6 +5,7 @@ python -m tests.faults.accidents --random 3 --seconds 60
 python -m tests.faults.accidents grown crash:a old_image:bc
 """
 
+import os
 import sys
 from argparse import ArgumentParser
 from functools import partial
@@ -24,6 +25,7 @@ def _parser():
     add("--singles", action="store_true", help="run only the single steps")
     add("--random", type=int, metavar="LENGTH", help="run only random sequences of this length")
     add("--seed", type=int, default=0, help="the seed of --random")
+    add("--jobs", type=int, default=os.cpu_count(), help="processes at a time; all cores")
     return parser
 
 
@@ -37,7 +39,9 @@ def main():
             parser.error(str(error))
         print(play(setup, sequence, write=print))
         return 0
-    search = Search(arguments.setup or SETUPS, partial(print, flush=True))
+    if arguments.jobs < 1:
+        parser.error("--jobs must be at least 1")
+    search = Search(arguments.setup or SETUPS, arguments.jobs, partial(print, flush=True))
     if arguments.random:
         search.run_random(arguments.random, arguments.seconds, arguments.seed)
     elif arguments.singles:

@@ -9,17 +9,19 @@ With less time, a random search samples sequences of any one length.
 
 import gc
 import os
-import pickle
-import traceback
 from collections import Counter
 from functools import partial
-from itertools import count
+from itertools import count, takewhile
+from operator import attrgetter
 from random import Random
 
 from msgspec import Struct
 
+from tests.faults.accidents.forking import forked, forked_side_by_side
 from tests.faults.accidents.steps import Step, next_steps
 from tests.faults.accidents.trial import Trial
+
+RANDOM_PER_REPORT = 100
 
 
 class Result(Struct, frozen=True):
@@ -33,27 +35,6 @@ class Result(Struct, frozen=True):
 
     def __str__(self):
         return f"{self.setup} {' '.join(map(str, self.sequence))}: {self.error or self.outcome}"
-
-
-def forked(work):
-    """Return the result of ``work``, which runs in a copy of this process."""
-    reading, writing = os.pipe()
-    if child := os.fork():
-        os.close(writing)
-        with os.fdopen(reading, "rb") as pipe:
-            result = pipe.read()
-        _, status = os.waitpid(child, 0)
-        assert not status, "a child process has failed"
-        return pickle.loads(result)
-    code = 1
-    try:
-        with os.fdopen(writing, "wb") as pipe:
-            pickle.dump(work(), pipe)
-        code = 0
-    except BaseException:  # noqa: BLE001 - the child must not return into the parent's code
-        traceback.print_exc()
-    finally:
-        os._exit(code)
 
 
 def _failure(trial, error):
@@ -108,7 +89,8 @@ def _triples(trial, pair):
     return _extend(trial, 0)
 
 
-def _random_sequence(trial, length, random):
+def _random_sequence(trials, length, random):
+    trial = random.choice(trials)
     try:
         for left in reversed(range(length)):
             steps = next_steps(trial.site, trial.sequence)
@@ -116,65 +98,76 @@ def _random_sequence(trial, length, random):
                 steps = [step for step in steps if _is_searched(trial, step)]
             trial.take(random.choice(steps))
     except Exception as error:  # noqa: BLE001 - reported with its sequence
-        return _failure(trial, error)
-    return _finish(trial)
+        return [_failure(trial, error)]
+    return [_finish(trial)]
 
 
 def _cpu_s():
     return sum(os.times()[:4])
 
 
-class Search:
-    """A search in the named set-ups. ``report`` receives lines of progress, and each failure."""
+def _within(cpu_s, works):
+    """Yield works until ``cpu_s`` more seconds of CPU time are spent."""
+    until_s = _cpu_s() + cpu_s
+    return takewhile(lambda _work: _cpu_s() < until_s, works)
 
-    def __init__(self, setups, report):
+
+class Search:
+    """A search in the named set-ups, by ``jobs`` processes at a time.
+
+    ``report`` receives lines of progress, and each failure.
+    """
+
+    def __init__(self, setups, jobs, report):
+        self._jobs = jobs
         self._report = report
         self.results = []
         self._trials = {setup: Trial(setup) for setup in setups}
-        gc.freeze()
+        gc.disable()  # Each child lives briefly, and a collection would copy all of its pages.
 
-    def _add(self, results):
-        self.results += results
-        for result in results:
-            if result.error:
-                self._report(f"FAILED {result}")
+    def _run(self, works):
+        """Keep the results of each work as it ends, and yield how many have ended."""
+        for number, results in enumerate(forked_side_by_side(works, self._jobs), 1):
+            self.results += results
+            for result in results:
+                if result.error:
+                    self._report(f"FAILED {result}")
+            yield number
 
     def _report_progress(self, what):
         self._report(f"{what}: {len(self.results)} sequences in {_cpu_s():.0f} s of CPU time")
 
     def run_all(self, length):
         """Run all sequences of up to ``length`` steps."""
-        firsts = [
-            (trial, step) for trial in self._trials.values() for step in next_steps(trial.site, ())
+        works = [
+            partial(_continue, trial, step, length - 1)
+            for trial in self._trials.values()
+            for step in next_steps(trial.site, ())
         ]
-        for number, (trial, step) in enumerate(firsts, 1):
-            self._add(forked(partial(_continue, trial, step, length - 1)))
-            self._report_progress(f"first step {number} of {len(firsts)}")
+        for number in self._run(works):
+            self._report_progress(f"first step {number} of {len(works)}")
 
     def run_triples(self, cpu_s):
         """Extend one pair of each class, for ``cpu_s`` more seconds of CPU time."""
-        firsts, until_s = {}, _cpu_s() + cpu_s
-        for result in self.results:
+        firsts = {}
+        for result in sorted(self.results, key=attrgetter("setup", "sequence")):
             if len(result.sequence) == 2 and not result.error:
                 firsts.setdefault(result.state, result)
-        pairs = list(firsts.values())
-        Random(0).shuffle(pairs)
-        for number, pair in enumerate(pairs, 1):
-            if _cpu_s() >= until_s:
-                break
-            self._add(forked(partial(_triples, self._trials[pair.setup], pair.sequence)))
-            self._report_progress(f"triples of class {number} of {len(pairs)}")
+        works = [
+            partial(_triples, self._trials[pair.setup], pair.sequence) for pair in firsts.values()
+        ]
+        Random(0).shuffle(works)
+        for number in self._run(_within(cpu_s, works)):
+            self._report_progress(f"triples of class {number} of {len(works)}")
 
     def run_random(self, length, cpu_s, seed):
         """Run random sequences of ``length`` steps, for ``cpu_s`` more seconds of CPU time."""
-        until_s = _cpu_s() + cpu_s
-        for number in count():
-            if _cpu_s() >= until_s:
-                break
-            random = Random(f"{seed} {number}")
-            trial = random.choice(list(self._trials.values()))
-            self._add([forked(partial(_random_sequence, trial, length, random))])
-        self._report_progress("random")
+        randoms = (Random(f"{seed} {number}") for number in count())
+        trials = list(self._trials.values())
+        works = (partial(_random_sequence, trials, length, random) for random in randoms)
+        for number in self._run(_within(cpu_s, works)):
+            if number % RANDOM_PER_REPORT == 0:
+                self._report_progress("random")
 
     def summary(self):
         """Count the sequences by their length and outcome."""

@@ -6,9 +6,10 @@ from pathlib import Path
 
 import pytest
 
+from tests.faults.accidents.forking import forked, forked_side_by_side
 from tests.faults.accidents.operator import HARMLESS_FIRST
 from tests.faults.accidents.sample import NO_SUSPECT_LEADS, SAMPLE, check_that_no_suspect_leads
-from tests.faults.accidents.search import forked, run_sequence
+from tests.faults.accidents.search import run_sequence
 from tests.faults.accidents.site import DEFAULT_SETUP, SETUPS
 from tests.faults.accidents.steps import KINDS, STAGES, Step, next_steps, parse_sequence
 from tests.faults.accidents.trial import ADVICE_WORKS, UNDETECTABLE, Trial
@@ -73,6 +74,13 @@ def test_mirror_images_are_left_out_only_while_the_followers_are_alike(trials):
 
     assert crashes() == crashes(Step.parse("clone:bc")) == {"a", "b", "ab", "bc", "abc"}
     assert len(crashes(Step.parse("clone:b"))) == 7
+
+
+@pytest.mark.parametrize("jobs", [1, 3, 20])
+def test_every_work_that_runs_side_by_side_returns_its_result(jobs):
+    sizes = [0, 1 << 20, *range(1, 8)]  # One is larger than a pipe's buffer.
+    results = forked_side_by_side((partial(bytes, size) for size in sizes), jobs)
+    assert sorted(map(len, results)) == sorted(sizes)
 
 
 def test_the_manual_lists_exactly_the_outcomes_that_cannot_be_detected():
