@@ -19,6 +19,7 @@ import pytest
 from kvorum.client import Client
 from kvorum.client.errors import Full
 from tests.support.cli.command_line import CommandLine
+from tests.support.examples import COMMAND_S, commands, fits, run_in_shell
 from tests.support.nodes import NodeProcess
 from tests.support.ports import free_port
 from tests.support.wait import eventually
@@ -29,13 +30,6 @@ RECIPES = DOCS.parent / "examples/recipes.md"
 _BLOCK = re.compile(r"^```(console|python)\n(.*?)^```$", re.MULTILINE | re.DOTALL)
 _PRINTED = re.compile(r"# → (.*)$", re.MULTILINE)
 _NEEDS_A_SHELL = re.compile(r"[|$<>]| -- ")
-_COMMAND_S = 60.0
-
-
-def commands(block: str) -> list[tuple[str, str]]:
-    """Return each command of a console block with its expected output."""
-    parts = re.split(r"^\$ ", block, flags=re.MULTILINE)[1:]
-    return [(part.partition("\n")[0], part.partition("\n")[2]) for part in parts]
 
 
 def run(command: str, environ: dict[str, str]) -> str:
@@ -45,24 +39,6 @@ def run(command: str, environ: dict[str, str]) -> str:
     else:
         printed, code = run_in_shell(command, environ)
     return printed.rstrip("\n") + (f"\n[{code}]" if code else "") + "\n"
-
-
-def run_in_shell(command: str, environ: dict[str, str]) -> tuple[str, int]:
-    done = subprocess.run(
-        ["sh", "-c", f"exec 2>&1; {command}"],
-        capture_output=True,
-        text=True,
-        env=environ,
-        timeout=_COMMAND_S,
-        check=False,
-    )
-    return done.stdout, done.returncode
-
-
-def fits(expected: str, printed: str) -> bool:
-    """Return whether the output matches ``expected``, in which ``…`` is a wildcard."""
-    pattern = ".*".join(map(re.escape, expected.strip("\n").split("…")))
-    return re.fullmatch(pattern, printed.strip("\n"), re.DOTALL) is not None
 
 
 def is_given(command: str) -> bool:
@@ -242,7 +218,7 @@ def test_the_job_of_the_day_waits_for_the_cluster(tmp_path: Path) -> None:
             assert process.stderr is not None
             assert "gave up" in process.stderr.readline()
             node.start()
-            printed, _ = process.communicate(timeout=_COMMAND_S)
+            printed, _ = process.communicate(timeout=COMMAND_S)
         finally:
             process.kill()
             node.close()

@@ -1,11 +1,17 @@
-"""The Python example of the README runs and prints what it says."""
+"""The examples of the README run, and print what they show."""
 
+import os
 import re
+import sys
+from base64 import b64decode, b64encode
 from pathlib import Path
 
+import httpx
 import pytest
 
+from tests.support.examples import commands, fits, run_in_shell
 from tests.support.nodes import NodeProcess
+from tests.support.ports import free_port
 
 README = Path(__file__).resolve().parents[3] / "README.md"
 
@@ -22,3 +28,38 @@ def test_the_python_example_runs(tmp_path: Path, capsys: pytest.CaptureFixture[s
     finally:
         node.close()
     assert capsys.readouterr().out == f"{expected}\n"
+
+
+def etcdctl_get(address: str, key: str) -> str:
+    """Return what `etcdctl get` prints, through the JSON gateway, since CI has no etcdctl."""
+    request = {"key": b64encode(key.encode()).decode()}
+    response = httpx.post(f"http://{address}/v3/kv/range", json=request, trust_env=False)
+    (pair,) = response.json()["kvs"]
+    return "".join(f"{b64decode(pair[field]).decode()}\n" for field in ("key", "value"))
+
+
+@pytest.mark.deploy  # The examples run curl.
+def test_the_console_examples_print_what_they_show(tmp_path: Path) -> None:
+    """One node stands for those of `make cluster`. Their etcd API decides the first revision."""
+    blocks = re.findall(
+        r"^```console\n(.*?)^```$", README.read_text("utf-8"), re.MULTILINE | re.DOTALL
+    )
+    assert len(blocks) == 3
+    environ = {"PATH": f"{Path(sys.executable).parent}:{os.environ['PATH']}"}
+    node, etcd_address = NodeProcess(tmp_path), f"localhost:{free_port()}"
+    examples = re.sub(r"localhost:808\d", node.environ["REST_ADDRESS"], "".join(blocks))
+    exports = ""
+    try:
+        node.start(ETCD_ADDRESS=etcd_address)
+        for command, expected in commands(examples):
+            if command.startswith("export "):
+                exports += f"{command}; "
+            elif command.startswith("etcdctl get "):
+                assert etcdctl_get(etcd_address, command.removeprefix("etcdctl get ")) == expected
+            else:
+                quiet = command.replace("curl ", "curl -sS ")  # no progress meter
+                printed, code = run_in_shell(exports + quiet, environ)
+                assert code == 0, printed
+                assert fits(expected, printed), f"$ {command}\n{printed}"
+    finally:
+        node.close()
