@@ -430,10 +430,11 @@ def describe_variables() -> str:
     others = [name for name in FIELDS if name not in CLUSTER_VARIABLES]
     return "\n".join(
         [
-            "# These eight variables define a cluster member. A standalone node needs none.",
+            "# A cluster member needs SELF_ID, SELF_ADDRESS and OTHER_NODES.",
+            "# A standalone node needs no variable.",
             *_lines(CLUSTER_VARIABLES),
             "",
-            "# All other variables are optional. Each shows its default, or else an example.",
+            "# Further variables. Each shows its default, or else an example.",
             "# Sizes and durations may have a unit, as in 2GiB or 1h.",
             *_lines(others, mark="# "),
         ]
