@@ -450,5 +450,5 @@ def _incomplete(errors: Sequence[ToolError], revision: int) -> ToolError:
             if not (error.hint or isinstance(error, InvalidOption)):
                 error.hint = _RETRY
             return error
-    hint = f"This chain can be restored up to --until-revision {revision}."
+    hint = f"This timeline can be restored up to --until-revision {revision}."
     return FileLost(str(errors[-1]) if errors else "a segment is missing", hint=hint)

@@ -92,7 +92,7 @@ def choose(timelines: Sequence[Timeline], request: Request) -> Plan:
         raise OutOfRange(request, is_later=is_later)
     if len(found) > 1:
         raise InvalidOption(
-            f"{request} is ambiguous, because the target has the histories of several clusters; "
+            f"{request} is ambiguous, because the target has the timelines of several clusters; "
             "choose one with --chain",
             hint="\n  ".join(f"--chain {described(timeline)}" for timeline in found),
         )

@@ -187,7 +187,7 @@ class Feed:
             )
         elif timelines:
             self._reporter.warn(
-                "the cluster is a different one: it continues none of the histories in the "
+                "the cluster is a different one: it continues none of the timelines in the "
                 f"target, and starts the timeline {timeline}"
             )
         self._users = self._users_index = None

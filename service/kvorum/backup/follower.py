@@ -125,7 +125,7 @@ class Follower:
             self._marked_series, self._mark_due_ms = file.series, 0
         now_ms = self._clock.monotonic_ms()
         if self._mark_due_ms is not None and now_ms >= self._mark_due_ms:
-            is_marked = self._attempt("writing the timeline's mark", self._feed.renew_mark)
+            is_marked = self._attempt("writing the timeline's key", self._feed.renew_mark)
             self._mark_due_ms = None if is_marked else now_ms + IDLE_MS
 
     def poll(self) -> bool:
@@ -166,7 +166,7 @@ class Follower:
         """Return False if a full backup is still needed."""
         has_chain = self._attempt("the full backup", self._ensure_chain) and self.is_restorable
         if not self.is_stopping:
-            self._attempt("deleting old chains", self._remove_expired)
+            self._attempt("deleting old backups", self._remove_expired)
             if self._options.merged_segments:
                 self._attempt("merging segments", self._merge)
         return has_chain
@@ -201,7 +201,7 @@ class Follower:
                 self._reporter.warn(
                     f"this cluster does not continue {described(other)}. {self._rescue(other)} "
                     "Restores need --chain, and the backup is reported as behind, until you "
-                    f"restore that history or move the files *-{other.end.timeline}* elsewhere"
+                    f"restore that timeline or move the files *-{other.end.timeline}* elsewhere"
                 )
         return runs[-1].fulls[-1]
 
@@ -297,7 +297,7 @@ class Follower:
                 return  # A full backup is more urgent.
             self._catalog.remove(file)
             if file.is_full:
-                self._reporter.event("removed", f"removing the chain of {file.name}", file)
+                self._reporter.event("removed", f"removing {file.name} with its changes", file)
 
     def _merge(self) -> None:
         own, started_ms = self._own(), self._clock.monotonic_ms()

@@ -159,7 +159,7 @@ def run_status(arguments: Namespace, console: Console) -> int:
     elif problems:
         console.warn("\n".join(f"kvorum: {problem}" for problem in problems))
     elif verifies:
-        console.say("verified: every file was read, and every chain replayed")
+        console.say("verified: every file was read, and all changes replayed")
     else:
         console.say(
             "not verified: that requires --identity" if arguments.verify else "not verified"

@@ -79,7 +79,7 @@ def survivor_warnings(fs: FileSystem, data_dir: Path) -> Iterator[str]:
     mark = read_outdated(fs, data_dir, identity.member_id)
     if mark is not None and mark.has_lost_writes:
         yield (
-            f"FORKED DATA: {identity.node_id} was quarantined, because {mark.reason}. It lacks "
+            f"LOST WRITES: {identity.node_id} was quarantined, because {mark.reason}. It lacks "
             f"the cluster's later writes. To save the lost ones, run `{rescue_command(data_dir)}` "
             "with the URL of a node that serves.\n"
         )

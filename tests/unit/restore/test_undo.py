@@ -35,7 +35,7 @@ def choose(*copies: Copy | None) -> tuple[str, bool]:
 
 def test_the_most_up_to_date_trusted_log_is_chosen() -> None:
     longer, later = Copy("1", EntryId(2, 9)), Copy("1", EntryId(3, 5))
-    forked = Copy("1", EntryId(9, 99), ("FORKED DATA",), is_trusted=False)
+    forked = Copy("1", EntryId(9, 99), ("LOST WRITES",), is_trusted=False)
     damaged = Copy("1", None, ("damaged",))
 
     assert choose(longer, later, forked) == ("b", False)

@@ -265,7 +265,11 @@ def add_point_choice(parser: Arguments, *, has_until: bool = True) -> None:
         )
         summary = "use a continuous backup's state at revision N"
         until.add("--until-revision N", summary, type=number("revision", 0))
-    parser.add("--chain NAME", "use only this timeline, or the full backups whose names start so")
+    parser.add(
+        "--chain NAME",
+        "use only this timeline (one cluster's history since its creation or restore, as `kvorum "
+        "snapshot status` lists it), or only the full backups whose names start with NAME",
+    )
 
 
 _AGO_PART = re.compile(r"(\d+(?:\.\d+)?) ?([smhd])(?:ec(?:ond)?s?|in(?:ute)?s?|(?:ou)?rs?|ays?)? ?")

@@ -337,7 +337,7 @@ class Quarantine:
         if not is_due or self._restrictions.has(Cause.DIRECTORY_LOST):
             return
         if mark is None and self._stored_mark is not None:
-            _log.warning("a majority has accepted this node's data, so its mark is removed")
+            _log.warning("a majority has accepted this node's data, so outdated.json is removed")
         self._stored_mark, self._retry_mark_s = mark, inf
         if self._store is not None:
             self._store.mark_outdated(mark).add_done_callback(self._retry_if_failed)
@@ -345,7 +345,7 @@ class Quarantine:
     def _retry_if_failed(self, stored: "Future[None]") -> None:
         if not stored.cancelled() and (error := stored.exception()) is not None:
             self._retry_mark_s = self._now_s() + MARK_RETRY_S
-            message = "cannot update the data directory's mark: it may be wrong after a restart"
+            message = "cannot update outdated.json: it may be wrong after a restart"
             _log.error(message, extra={"why": str(error), "retry_s": MARK_RETRY_S})
 
     def _plan_repair(self) -> None:

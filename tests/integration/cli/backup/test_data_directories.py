@@ -321,7 +321,7 @@ def test_a_secured_cluster_is_compared_only_with_permission_to_read(
 def test_recover_does_not_advise_replacing_the_nodes_that_serve(data: Path) -> None:
     member = read_identity(FS, data).member_id
     write_outdated(FS, data, OutdatedMark(member, "it holds lost writes", has_lost_writes=True))
-    assert "FORKED DATA" in offline("snapshot", "status", str(data)).err
+    assert "LOST WRITES" in offline("snapshot", "status", str(data)).err
     advice = CommandLine("").shown("recover", "--data-dir", str(data), "--yes")[0]
     assert "member add" not in advice
     assert f"\n  kvorum export lost.jsonl --from '{data}' --diff --endpoint URL\n" in advice

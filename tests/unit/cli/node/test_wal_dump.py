@@ -171,7 +171,7 @@ def test_a_recovery_does_not_call_a_directory_with_lost_writes_outdated() -> Non
     mark = b'{"member_id": "localhost:8001", "reason": "a fork", "has_lost_writes": true}'
     write_file(fs, DATA / "outdated.json", mark)
     [warning] = survivor_warnings(fs, DATA)
-    assert warning.startswith("FORKED DATA")
+    assert warning.startswith("LOST WRITES")
 
 
 def test_a_truncated_log_shows_what_recover_would_keep() -> None:
