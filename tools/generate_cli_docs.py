@@ -25,15 +25,16 @@ def render() -> str:
 
 def _rows() -> Iterator[str]:
     commands = _subcommands(make_parser())
-    yield "| Topic | Command | Purpose | Subcommands |"
-    yield "|---|---|---|---|"
+    yield "| Topic | Command | Purpose |"
+    yield "|---|---|---|"
     for topic, names in TOPICS.items():
         for name in names:
             summary, parser = commands[name]
             heading = topic if name == names[0] else ""
             mark = " †" if name in NEEDS_SERVER_PACKAGE else ""
             children = ", ".join(f"`{child}`" for child in _subcommands(parser))
-            yield f"| {heading} | `{name}`{mark} | {summary} | {children} |"
+            purpose = f"{summary} ({children})" if children else summary
+            yield f"| {heading} | `{name}`{mark} | {purpose} |"
 
 
 def _subcommands(parser: ArgumentParser) -> dict[str, tuple[str, ArgumentParser]]:

@@ -25,10 +25,16 @@ _INTRODUCTION = """\
 
 This page lists the signatures of `kvorum.client`. See [Python client](python.md) for examples, and
 `help()` on any class or method for its arguments and exceptions. `AsyncClient` has the same methods
-as `Client`, for use with `await`, `async with` and `async for`. Signatures omit `self`.
-A `Duration` is a number of seconds or a `timedelta`. `timeout_s=None` is an optional `Duration`
-that overrides the client's timeout. Every type can be imported from `kvorum.client`; those of
-`AsyncClient` start with `Async`, such as `AsyncMirror`.
+as `Client`, for use with `await`, `async with` and `async for`. Every type can be
+imported from `kvorum.client`; those of `AsyncClient` start with `Async`, such as `AsyncMirror`.
+
+Signatures omit `self`, and the types that follow from a default or from this table.
+
+| Argument | Type |
+|---|---|
+| a name that ends in `_s` | `Duration`: a number of seconds or a `timedelta` |
+| `timeout_s=None` | an optional `Duration` that overrides the client's timeout |
+| `prefix=None`, `start=None`, `end=None` | an optional `str` |
 
 Generated from the source by `make generate`; do not edit.
 """
@@ -56,6 +62,8 @@ _CLASSES: dict[str, type] = {
 
 _INTERNAL = {"TypedDictionary", "Leased", "Page", "many", "many_of", "wire_operation"}
 """Names without a leading underscore that only the client itself uses."""
+
+_RANGE_ARGUMENTS = ("prefix", "start", "end")
 
 _WIDTH = 100
 
@@ -154,9 +162,20 @@ def _arguments(node: ast.arguments) -> list[str]:
 
 
 def _argument(node: ast.arg, default: ast.expr | None) -> str:
-    annotation = ": " + _source(node.annotation).strip('"') if node.annotation else ""
-    text = node.arg + annotation + (f" = {_source(default)}" if default else "")
-    return "timeout_s=None" if text == "timeout_s: Duration | None = None" else text
+    annotation = _source(node.annotation).strip('"') if node.annotation else ""
+    if default and _is_implied(annotation, node.arg, default):
+        return f"{node.arg}={_source(default)}"
+    text = f"{node.arg}: {annotation}" if annotation else node.arg
+    return f"{text} = {_source(default)}" if default else text
+
+
+def _is_implied(annotation: str, name: str, default: ast.expr) -> bool:
+    """Return whether an argument's type follows from its default or from the page's first table."""
+    if name.endswith("_s"):
+        return annotation in ("Duration", "Duration | None")
+    if name in _RANGE_ARGUMENTS:
+        return annotation == "str | None"
+    return isinstance(default, ast.Constant) and annotation == type(default.value).__name__
 
 
 def _source(node: ast.expr) -> str:

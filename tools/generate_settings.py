@@ -44,7 +44,8 @@ _INTRODUCTION = """\
 # Settings
 
 A node reads its settings from environment variables, and from the file in
-`kvorum serve --env-file node.env`. A single node needs none. For one of three machines:
+`kvorum serve --env-file node.env`. A single node needs none, and a cluster member needs `SELF_ID`,
+`SELF_ADDRESS` and `OTHER_NODES`. For one of three machines:
 
 ```sh
 SELF_ID=node1
