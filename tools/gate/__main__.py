@@ -9,9 +9,9 @@ from contextlib import ExitStack, contextmanager
 from pathlib import Path
 
 from tools.gate.checkout import Checkout, GateError
-from tools.gate.report import table, totals
+from tools.gate.report import has_passed, report
 from tools.gate.runner import Runner, say
-from tools.gate.schedule import Schedule
+from tools.gate.schedule import Outcome, Schedule
 from tools.gate.steps import COMPILE, STEPS, Step
 from tools.release.common import ROOT
 
@@ -46,15 +46,20 @@ def run_gate(root: Path, steps: Sequence[Step], selected: Sequence[str]) -> bool
         raise GateError(f"there is no step {unknown[0]!r}; choose from: {' '.join(names)}")
     checkout = Checkout(root)
     with exclusive(checkout):
-        schedule = Schedule(steps, selected or names, checkout.recorded_passes())
+        recorded = checkout.recorded_results().items()
+        passed = {name: result for name, result in recorded if result.outcome is Outcome.PASSED}
+        schedule = Schedule(steps, selected or names, passed)
         say(f"the logs and records are in {checkout.directory}")
         runner = Runner(checkout, schedule)
         with forwarding_signals(runner):
             runner.run()
-    verdict = "has passed" if schedule.has_passed else "has NOT passed"
-    print(f"\n{table(schedule.results)}\n")
-    print(f"{checkout.commit} {verdict} the gate: {totals(schedule.results)}", flush=True)
-    return schedule.has_passed
+        # A step that failed in an earlier run must not be reported as "not run".
+        records = checkout.recorded_results()
+        results = {step: records.get(step.name, own) for step, own in schedule.results.items()}
+        text = report(checkout.commit, results)
+        checkout.report.write_text(text, encoding="utf-8")
+    print(f"\n{text}", end="", flush=True)
+    return has_passed(result.outcome for result in results.values())
 
 
 def main() -> int:

@@ -2,6 +2,7 @@
 
 import json
 import subprocess
+from collections.abc import Iterator
 from datetime import UTC, datetime
 from pathlib import Path
 
@@ -23,6 +24,7 @@ class Checkout:
             raise GateError(f"the gate tests a commit; commit or stash the changes to {files}")
         self.cache = root / ".cache" / "gate"
         self.directory = self.cache / self.commit
+        self.report = self.directory / "report.md"
         self.directory.mkdir(parents=True, exist_ok=True)
 
     def first_change(self) -> str | None:
@@ -35,19 +37,27 @@ class Checkout:
     def log(self, step: str) -> Path:
         return self.directory / f"{step}.log"
 
-    def record_pass(self, step: str, duration_s: float) -> None:
+    def record(self, step: str, outcome: Outcome, duration_s: float) -> None:
+        """Record a pass or a failure. A pass does not remove the record of an earlier failure."""
         record = {"at": f"{datetime.now(UTC):%Y-%m-%d %H:%M} UTC", "duration_s": duration_s}
         partial = self.directory / f"{step}.partial"
         partial.write_text(json.dumps(record), encoding="utf-8")
-        partial.replace(self.directory / f"{step}.passed")
+        partial.replace(self.directory / f"{step}.{outcome.name.lower()}")
 
-    def recorded_passes(self) -> dict[str, Result]:
-        passes = {}
-        for file in self.directory.glob("*.passed"):
+    def recorded_results(self) -> dict[str, Result]:
+        """Return the result of each step that has passed or failed on this commit."""
+        results = {}
+        for step, _at, duration_s in self._records(Outcome.FAILED):
+            results[step] = Result(Outcome.FAILED, f"see {step}.log", duration_s)
+        for step, at, duration_s in self._records(Outcome.PASSED):
+            detail = f"recorded {at}, after a failure" if step in results else f"recorded {at}"
+            results[step] = Result(Outcome.PASSED, detail, duration_s)
+        return results
+
+    def _records(self, outcome: Outcome) -> Iterator[tuple[str, str, float]]:
+        for file in self.directory.glob(f"*.{outcome.name.lower()}"):
             record = json.loads(file.read_text(encoding="utf-8"))
-            detail = f"recorded {record['at']}"
-            passes[file.stem] = Result(Outcome.PASSED, detail, record["duration_s"])
-        return passes
+            yield file.stem, record["at"], record["duration_s"]
 
     def _head(self) -> str:
         return self._git("rev-parse", "HEAD")

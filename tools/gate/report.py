@@ -1,10 +1,13 @@
-"""Format the gate's results."""
+"""Format the gate's results, and read them back."""
 
-from collections import Counter
-from collections.abc import Mapping
+import re
+from collections.abc import Iterable, Mapping
 
 from tools.gate.schedule import Outcome, Result
 from tools.gate.steps import COMPILE, Step
+
+_OUTCOMES = "|".join(outcome.value for outcome in Outcome)
+_ROW = re.compile(rf"^\| (\S+) +\|[^|]*\| ({_OUTCOMES}) +\|", re.MULTILINE)
 
 
 def duration(seconds: float | None) -> str:
@@ -33,6 +36,27 @@ def table(results: Mapping[Step, Result]) -> str:
     )
 
 
-def totals(results: Mapping[Step, Result]) -> str:
-    counts = Counter(result.outcome for result in results.values())
-    return ", ".join(f"{counts[outcome]} {outcome.value.lower()}" for outcome in Outcome)
+def has_passed(outcomes: Iterable[Outcome]) -> bool:
+    return all(outcome is Outcome.PASSED for outcome in outcomes)
+
+
+def verdict(commit: str, outcomes: Mapping[str, Outcome]) -> str:
+    """Return one line that counts the outcomes, and names each step that has not passed."""
+    totals = []
+    for outcome in Outcome:
+        names = [name for name in outcomes if outcomes[name] is outcome]
+        listed = f" ({', '.join(names)})" if names and outcome is not Outcome.PASSED else ""
+        totals.append(f"{len(names)} {outcome.value.lower()}{listed}")
+    state = "has passed" if has_passed(outcomes.values()) else "has NOT passed"
+    return f"{commit} {state} the gate: {', '.join(totals)}"
+
+
+def report(commit: str, results: Mapping[Step, Result]) -> str:
+    """Return the verdict and the table, which are also the message of a release's tag."""
+    outcomes = {step.name: result.outcome for step, result in results.items()}
+    return f"{verdict(commit, outcomes)}\n\n{table(results)}\n"
+
+
+def parse_outcomes(text: str) -> dict[str, Outcome]:
+    """Return the outcome of each step in a report's table."""
+    return {name: Outcome(outcome) for name, outcome in _ROW.findall(text)}

@@ -17,7 +17,8 @@ PROGRESS_INTERVAL_S = 60
 
 MAKE_OPTIONS = {"MAKEFLAGS", "GNUMAKEFLAGS", "MAKELEVEL"}
 PYTHON_OPTIONS = {"KVORUM_NODE_PYTHON", "PYTEST_ADDOPTS", "PYTHONOPTIMIZE", "PYTHONPATH"}
-TARGET_OPTIONS = {"ARGS", "CHAOS", "COMPILED", "IMAGES", "MUTANTS", "SECONDS", "TIME", "UPGRADE"}
+TARGET_OPTIONS = {"ARGS", "CHAOS", "COMPILED", "MUTANTS", "SECONDS", "TIME", "UPGRADE"}
+RELEASE_OPTIONS = {"IMAGES", "RELEASE_TAG"}
 EXPLORER_BOUNDS = {
     "CHANGES",
     "CRASHES",
@@ -32,7 +33,9 @@ EXPLORER_BOUNDS = {
     "TICKS",
     "TRANSFERS",
 }
-IGNORED_VARIABLES = MAKE_OPTIONS | PYTHON_OPTIONS | TARGET_OPTIONS | EXPLORER_BOUNDS
+IGNORED_VARIABLES = (
+    MAKE_OPTIONS | PYTHON_OPTIONS | TARGET_OPTIONS | RELEASE_OPTIONS | EXPLORER_BOUNDS
+)
 """Variables that would shorten a step or change what it tests, while it still counts as passed."""
 
 
@@ -120,11 +123,13 @@ class Runner:
             reason = f"{change} changed during the run"
             self._schedule.cancel(reason)
             return Result(Outcome.NOT_RUN, reason, job.elapsed_s)
-        if job.process.returncode != 0:
-            return Result(Outcome.FAILED, f"see {job.step.name}.log", job.elapsed_s)
+        if job.process.returncode == 0:
+            result = Result(Outcome.PASSED, duration_s=job.elapsed_s)
+        else:
+            result = Result(Outcome.FAILED, f"see {job.step.name}.log", job.elapsed_s)
         if job.step != COMPILE:
-            self._checkout.record_pass(job.step.name, job.elapsed_s)
-        return Result(Outcome.PASSED, duration_s=job.elapsed_s)
+            self._checkout.record(job.step.name, result.outcome, job.elapsed_s)
+        return result
 
     def _finish(self, step: Step, result: Result) -> None:
         self._schedule.finish(step, result)

@@ -1,4 +1,4 @@
-"""Decide which step starts next, and whether the gate has passed."""
+"""Decide which step starts next."""
 
 from collections.abc import Collection, Mapping, Sequence
 from enum import Enum
@@ -22,18 +22,18 @@ class Result(NamedTuple):
 class Schedule:
     """The steps of one run. Each is waiting, is running, or has a result.
 
-    ``recorded`` has the results of the steps that passed on this commit before. A failed step does
+    ``passed`` has the results of the steps that passed on this commit before. A failed step does
     not stop the others, so that one run finds as many failures as it can.
     """
 
     def __init__(
-        self, steps: Sequence[Step], selected: Collection[str], recorded: Mapping[str, Result]
+        self, steps: Sequence[Step], selected: Collection[str], passed: Mapping[str, Result]
     ) -> None:
         results = {}
         checks = [step for step in steps if step != COMPILE]
         for step in checks:
-            if step.name in recorded:
-                results[step.name] = recorded[step.name]
+            if step.name in passed:
+                results[step.name] = passed[step.name]
             elif step.name not in selected:
                 results[step.name] = Result(Outcome.NOT_RUN, "not selected")
         builds = {step.build for step in checks if step.name not in results}
@@ -51,10 +51,6 @@ class Schedule:
     def results(self) -> dict[Step, Result]:
         """The result of each step, in order. No step may remain."""
         return {step: self._results[step.name] for step in self._steps}
-
-    @property
-    def has_passed(self) -> bool:
-        return all(result.outcome is Outcome.PASSED for result in self.results.values())
 
     def start_next(self) -> Step | None:
         """Return a step that can start now, and count it as running until :meth:`finish`."""

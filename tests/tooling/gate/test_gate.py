@@ -82,13 +82,27 @@ def compile_step(tmp_path_factory, monkeypatch) -> Step:
 def test_a_failure_does_not_stop_other_steps_and_only_it_is_repeated(repository):
     (repository.root / "ignored/break-first").touch()
     assert not repository.gate(FIRST, SECOND)
-    assert repository.rows == {"first": ("FAILED", "see first.log"), "second": ("passed", "")}
+    assert repository.rows["first"] == ("FAILED", "see first.log")
+    assert repository.rows["second"][0] == "passed"
     assert "it broke" in Checkout(repository.root).log("first").read_text()
 
     (repository.root / "ignored/break-first").unlink()
     assert repository.gate(FIRST, SECOND)
     assert repository.ran == ["first"]
-    assert repository.rows["second"][1].startswith("recorded")
+    assert repository.rows["first"][1].endswith("UTC, after a failure")
+    assert repository.rows["second"][1].endswith("UTC")
+
+
+def test_a_run_of_other_steps_still_reports_a_failure(repository):
+    (repository.root / "ignored/break-first").touch()
+    steps = (FIRST, SECOND, Step("third", Lane.PROCESSES))
+    assert not repository.gate(*steps, selected=("first",))
+    assert not repository.gate(*steps, selected=("second",))
+    assert repository.rows["first"] == ("FAILED", "see first.log")
+    checkout = Checkout(repository.root)
+    totals = "1 passed, 1 failed (first), 1 not run (third)"
+    verdict = checkout.report.read_text().splitlines()[0]
+    assert verdict == f"{checkout.commit} has NOT passed the gate: {totals}"
 
 
 def test_a_pass_counts_only_for_its_commit(repository):
@@ -154,7 +168,7 @@ def test_an_interrupted_step_cleans_up_and_is_not_recorded(repository):
     assert not repository.gate(FIRST, interrupt, SECOND)
     assert repository.ran == ["first", "cleaned up"]
     assert repository.rows["interrupt"] == repository.rows["second"] == ("not run", "interrupted")
-    assert list(Checkout(repository.root).recorded_passes()) == ["first"]
+    assert list(Checkout(repository.root).recorded_results()) == ["first"]
 
 
 @pytest.mark.parametrize("name", ["Makefile", "untracked"])

@@ -7,7 +7,7 @@ PASSED = Result(Outcome.PASSED)
 
 
 def schedule_of(*steps: Step) -> Schedule:
-    return Schedule(steps, [step.name for step in steps], recorded={})
+    return Schedule(steps, [step.name for step in steps], passed={})
 
 
 def start_all(schedule: Schedule) -> list[Step]:
@@ -29,4 +29,4 @@ def test_nothing_runs_beside_a_step_that_needs_an_idle_machine():
     for step in steps:
         assert start_all(schedule) == [step]
         schedule.finish(step, PASSED)
-    assert schedule.has_passed
+    assert schedule.results == dict.fromkeys(steps, PASSED)
