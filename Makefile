@@ -24,7 +24,7 @@ UNCOMPILED_BY_DEFAULT = $(if $(COMPILED),,--build-arg COMPILED=0)
 .DEFAULT_GOAL := help
 .PHONY: compiled-package programs runtime run-tiers types rules
 .PHONY: image image-test kind kind-down kind-test compose-test systemd-test dist installs wheels test-compiled soak
-.PHONY: gate ci check-workflows release release-image site publish github-release
+.PHONY: gate ci check-workflows release release-image site publish pypi github-release audit
 .PHONY: console console-scale help setup cluster test test-system test-deploy test-long etcd sim sim-coverage chaos upgrade coverage check fix generate lock clean accidents explore mutants pods bench
 
 ##@ Everyday targets
@@ -177,7 +177,7 @@ RELEASE = $(PYTHON) -m tools.release --registry='$(REGISTRY)' --tag='$(RELEASE_T
   --engine='$(ENGINE)' --build='$(IMAGE_ARGS)' --images='$(IMAGES)'
 
 release: setup ## build a release in dist/: packages, chart, image, SBOM, notes and manual (REGISTRY=host/path)
-	@$(RELEASE) build
+	@$(RELEASE) build $(if $(filter 1,$(PYPI)),--pypi)
 
 release-image: ## build only the image's OCI archive in dist/, for this machine's architecture
 	@$(RELEASE) image
@@ -188,11 +188,17 @@ site: ## build the manual as a static site in build/site; fails on broken links
 publish: setup $(filter release,$(MAKECMDGOALS)) ## push the image and the chart in dist/ to REGISTRY=host/path (SIGN=1, PLAIN_HTTP=1)
 	@$(RELEASE) publish $(if $(filter 1,$(SIGN)),--sign) $(if $(filter 1,$(PLAIN_HTTP)),--plain-http)
 
+pypi: setup ## upload PACKAGE=kvorum or kvorum-client from dist/ to PyPI; works only in the release workflow
+	@$(RELEASE) pypi --package='$(PACKAGE)'
+
 github-release: ## create the GitHub release of the version's tag from dist/ (needs gh)
 	@$(RELEASE) github
 
 check-workflows: ## check the GitHub workflows with actionlint and zizmor
 	@$(RELEASE) workflows
+
+audit: ## look up the locked Python and npm packages in the OSV vulnerability database
+	@$(RELEASE) audit
 
 # Internal targets, which `make help` does not list.
 

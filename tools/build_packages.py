@@ -1,8 +1,9 @@
 """Build kvorum and kvorum-client, each as an sdist and as a pure wheel: `make dist`.
 
-Run it as `python -m tools.build_packages DIRECTORY`. It needs no `.venv`: the build runs in a
-temporary environment that has only the locked version of setuptools. Each wheel is built from its
-sdist, so that it cannot contain files of an earlier build, or files that the sdist lacks.
+Run it as `python -m tools.build_packages DIRECTORY [SOURCES]`, where SOURCES defaults to this
+checkout. It needs no `.venv`: the build runs in a temporary environment that has only the locked
+version of setuptools. Each wheel is built from its sdist, so that it cannot contain files of an
+earlier build, or files that the sdist lacks.
 """
 
 import os
@@ -20,7 +21,6 @@ from tools.bootstrap import (
     run_with_retries,
 )
 
-PROJECTS = (ROOT, ROOT / "client")
 CALL_BACKEND = """
 import os, sys
 hook, source, destination = sys.argv[1:]
@@ -43,7 +43,7 @@ def build(python: Path, project: Path, scratch: Path) -> list[Path]:
     return [sdist, *scratch.glob("*.whl")]
 
 
-def main(destination: Path) -> int:
+def main(destination: Path, sources: Path = ROOT) -> int:
     with tempfile.TemporaryDirectory() as scratch:
         venv = Path(scratch, "venv")
         try:
@@ -52,7 +52,7 @@ def main(destination: Path) -> int:
             install_backend(venv)
             files = [
                 file
-                for number, project in enumerate(PROJECTS)
+                for number, project in enumerate((sources, sources / "client"))
                 for file in build(venv / "bin" / "python", project, Path(scratch, str(number)))
             ]
         except SetupError as error:
@@ -66,4 +66,4 @@ def main(destination: Path) -> int:
 
 if __name__ == "__main__":
     os.environ.pop("PYTHONPATH", None)  # It must not leak packages into the build.
-    sys.exit(main(Path(sys.argv[1])))
+    sys.exit(main(*map(Path, sys.argv[1:])))

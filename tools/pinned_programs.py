@@ -65,6 +65,13 @@ ACTIONLINT = Package(
     (f"{CONDA_FORGE}/actionlint-1.7.12-h8bc977c_0.conda",),
     "1fff5ee0d83045ef90104ca83f52b4c44feb4ab2036fc7903fe9733f50721209",
 )
+OSV_SCANNER = Package(
+    "osv-scanner",
+    "2.2.2",
+    ("bin/osv-scanner",),
+    (f"{CONDA_FORGE}/osv-scanner-2.2.2-hfc2019e_0.conda",),
+    "c2299c6fae8f56728af112ab161ea10e04abab49c315a3a9b419f6892f5a659c",
+)
 
 
 def _debian_package(name: str, program: str, sha256: str) -> Package:

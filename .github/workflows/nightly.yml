@@ -12,6 +12,16 @@ concurrency:
   group: ${{ github.workflow }}
 
 jobs:
+  audit:
+    name: Known vulnerabilities in the locked dependencies
+    runs-on: ubuntu-24.04
+    timeout-minutes: 10
+    steps:
+      - uses: actions/checkout@3d3c42e5aac5ba805825da76410c181273ba90b1 # v7.0.1
+        with:
+          persist-credentials: false
+      - run: make audit
+
   simulator:
     name: New simulator seeds
     runs-on: ubuntu-24.04

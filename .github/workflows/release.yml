@@ -15,6 +15,7 @@ env:
   RELEASE_TAG: ${{ github.ref_name }}
   SOURCE: ${{ github.server_url }}/${{ github.repository }}
   REGISTRY: ${{ vars.REGISTRY_HOST }}/${{ github.repository }}
+  PYPI: ${{ vars.PYPI }}
 
 jobs:
   image:
@@ -36,13 +37,13 @@ jobs:
           if-no-files-found: error
 
   publish:
-    name: Publish
+    name: Build, sign and push
     needs: image
     runs-on: ubuntu-24.04
     timeout-minutes: 30
     permissions:
-      contents: write # to create the release
-      id-token: write # to sign the images without a key
+      contents: read
+      id-token: write # to sign without a key
       packages: write # to push the images and the chart
     steps:
       - uses: actions/checkout@3d3c42e5aac5ba805825da76410c181273ba90b1 # v7.0.1
@@ -62,6 +63,58 @@ jobs:
           username: ${{ github.actor }}
           password: ${{ github.token }}
       - run: make publish SIGN=1
+      - uses: actions/upload-artifact@043fb46d1a93c77aae656e7c1c64a875d1fc6a0a # v7.0.1
+        with:
+          name: release
+          path: dist/
+          if-no-files-found: error
+
+  pypi:
+    name: Upload ${{ matrix.package }} to PyPI
+    needs: publish
+    if: vars.PYPI == '1'
+    strategy:
+      fail-fast: false
+      matrix:
+        package: [kvorum, kvorum-client]
+    # PyPI accepts only one pending publisher for each workflow and environment.
+    environment: pypi-${{ matrix.package }}
+    runs-on: ubuntu-24.04
+    timeout-minutes: 15
+    permissions:
+      contents: read
+      id-token: write # for trusted publishing
+    steps:
+      - uses: actions/checkout@3d3c42e5aac5ba805825da76410c181273ba90b1 # v7.0.1
+        with:
+          persist-credentials: false
+      - uses: actions/download-artifact@3e5f45b2cfb9172054b4087a40e8e0b5a5461e7c # v8.0.1
+        with:
+          name: release
+          path: dist
+      - run: make pypi
+        env:
+          PACKAGE: ${{ matrix.package }}
+
+  # This comes last, because the release notes say what is published.
+  github:
+    name: Create the release
+    needs: [publish, pypi]
+    if: >-
+      !cancelled() && needs.publish.result == 'success'
+      && (needs.pypi.result == 'success' || needs.pypi.result == 'skipped')
+    runs-on: ubuntu-24.04
+    timeout-minutes: 15
+    permissions:
+      contents: write # to create the release
+    steps:
+      - uses: actions/checkout@3d3c42e5aac5ba805825da76410c181273ba90b1 # v7.0.1
+        with:
+          persist-credentials: false
+      - uses: actions/download-artifact@3e5f45b2cfb9172054b4087a40e8e0b5a5461e7c # v8.0.1
+        with:
+          name: release
+          path: dist
       - run: make github-release
         env:
           GH_TOKEN: ${{ github.token }}

@@ -8,13 +8,23 @@ import sys
 from pathlib import Path
 
 from tools.ensure_programs import MissingError, ensure_helm
-from tools.pinned_programs import ACTIONLINT, UnavailableError, fetch
-from tools.release.build import CHECKSUMS, NOTES, build_files, check_source, checksums, verify
+from tools.pinned_programs import ACTIONLINT, OSV_SCANNER, UnavailableError
+from tools.release.build import (
+    CHECKSUMS,
+    NOTES,
+    build_files,
+    check_source,
+    checksums,
+    verify,
+    write_notes,
+)
 from tools.release.chart import parse_registry
-from tools.release.common import ROOT, ReleaseError, build_version, git, run, say, tool
+from tools.release.common import ROOT, ReleaseError, build_version, git, program, run, say, tool
 from tools.release.image import build_image, find_engine, image_archives
+from tools.release.packages import upload
 from tools.release.publish import publish
 from tools.release.site import build_site
+from tools.release.tag import gate_report
 
 DIST = ROOT / "dist"
 
@@ -28,7 +38,7 @@ def source_url() -> str:
 def run_build(arguments: argparse.Namespace, version: str) -> None:
     """Build in a fresh directory, so that a failed build leaves dist/ as it was."""
     check_source(version, arguments.tag)
-    repository = f"{parse_registry(arguments.registry)}/kvorum" if arguments.registry else "kvorum"
+    registry = parse_registry(arguments.registry) if arguments.registry else ""
     archives = image_archives(Path(arguments.images), version) if arguments.images else []
     if arguments.images and not archives:
         raise ReleaseError(f"IMAGES={arguments.images} has no image archive of {version}")
@@ -37,7 +47,11 @@ def run_build(arguments: argparse.Namespace, version: str) -> None:
     if staged.exists():
         shutil.rmtree(staged)
     staged.mkdir(parents=True)
-    build_files(staged, version, repository, source_url())
+    source = source_url()
+    write_notes(
+        staged, version, source, registry=registry, tag=arguments.tag, is_on_pypi=arguments.pypi
+    )
+    build_files(staged, version, f"{registry}/kvorum" if registry else "kvorum", source)
     for archive in archives:
         shutil.copy(archive, staged)
     if not archives and (engine := arguments.engine or find_engine()) not in (None, "none"):
@@ -54,6 +68,8 @@ def run_build(arguments: argparse.Namespace, version: str) -> None:
 
 def run_image(arguments: argparse.Namespace, version: str) -> None:
     check_source(version, arguments.tag)
+    if arguments.tag:
+        gate_report(arguments.tag)  # The release workflow starts here, so reject a bad tag now.
     engine = arguments.engine or find_engine()
     if engine is None:
         raise ReleaseError("no container engine responds; install buildah, podman or docker")
@@ -71,6 +87,11 @@ def run_publish(arguments: argparse.Namespace, version: str) -> None:
     publish(DIST, version, registry, plain_http=arguments.plain_http, sign=arguments.sign)
 
 
+def run_pypi(arguments: argparse.Namespace, version: str) -> None:
+    verify(DIST, version)
+    upload(DIST, arguments.package, version)
+
+
 def run_github(_arguments: argparse.Namespace, version: str) -> None:
     verify(DIST, version)
     options = ("--verify-tag", f"--title=kvorum {version}", f"--notes-file={DIST / NOTES}")
@@ -78,12 +99,16 @@ def run_github(_arguments: argparse.Namespace, version: str) -> None:
 
 
 def run_workflows(_arguments: argparse.Namespace, _version: str) -> None:
-    zizmor = tool("zizmor")
-    actionlint = zizmor.with_name(f"actionlint-{ACTIONLINT.version}") / "actionlint"
-    if not actionlint.exists():
-        fetch(ACTIONLINT, actionlint.parent)
-    run(actionlint)
-    run(zizmor, "--offline", "--quiet", ".github")
+    run(program(ACTIONLINT))
+    run(tool("zizmor"), "--offline", "--quiet", ".github")
+
+
+def run_audit(_arguments: argparse.Namespace, _version: str) -> None:
+    """Look up every locked package in the OSV database, and fail if one has a vulnerability."""
+    # The prefix names the format, which the scanner cannot tell from these file names.
+    locks = [f"requirements.txt:{lock.name}" for lock in sorted(ROOT.glob("requirements*.lock"))]
+    options = [f"--lockfile={lock}" for lock in (*locks, "console/package-lock.json")]
+    run(program(OSV_SCANNER), "scan", "source", "--no-resolve", *options)
 
 
 STEPS = {
@@ -91,17 +116,19 @@ STEPS = {
     "image": run_image,
     "site": run_site,
     "publish": run_publish,
+    "pypi": run_pypi,
     "github": run_github,
     "workflows": run_workflows,
+    "audit": run_audit,
 }
 
 
 def main() -> int:
     parser = argparse.ArgumentParser(prog="python -m tools.release", description=__doc__)
     parser.add_argument("step", choices=STEPS)
-    for option in ("--registry", "--tag", "--engine", "--build", "--images"):
+    for option in ("--registry", "--tag", "--engine", "--build", "--images", "--package"):
         parser.add_argument(option, default="")
-    for flag in ("--plain-http", "--sign"):
+    for flag in ("--plain-http", "--sign", "--pypi"):
         parser.add_argument(flag, action="store_true")
     arguments = parser.parse_args()
     try:

@@ -3,7 +3,6 @@
 import hashlib
 import json
 import shutil
-import sys
 import tempfile
 from collections.abc import Iterator
 from pathlib import Path
@@ -12,9 +11,13 @@ from urllib.parse import quote
 from tools.release.chart import package_chart
 from tools.release.common import ROOT, ReleaseError, git, is_development, run, say, tool
 from tools.release.markdown import release_notes, relink
+from tools.release.notes import GATE_REPORT, format_notes
+from tools.release.packages import build_packages
 from tools.release.site import build_site
+from tools.release.tag import gate_report
 
 CHECKSUMS = "SHA256SUMS"
+SIGNATURE = f"{CHECKSUMS}.sigstore.json"
 NOTES = "RELEASE_NOTES.md"
 
 
@@ -28,13 +31,23 @@ def check_source(version: str, tag: str) -> None:
         say(f"warning: {version} includes uncommitted changes")
 
 
-def build_files(destination: Path, version: str, repository: str, source_url: str) -> None:
-    """Build everything but the image and the checksums."""
-    changelog = (ROOT / "CHANGELOG.md").read_text(encoding="utf-8")
-    notes = release_notes(changelog, version)
-    notes = relink(notes, "CHANGELOG.md", root=ROOT, kept=(), source_url=source_url)
+def write_notes(
+    destination: Path, version: str, source_url: str, *, registry: str, tag: str, is_on_pypi: bool
+) -> None:
+    """Write the release notes and, for a tagged release, the gate's report."""
+    report = gate_report(tag) if tag else ""
+    if report:
+        (destination / GATE_REPORT).write_text(report, encoding="utf-8")
+    changes = release_notes((ROOT / "CHANGELOG.md").read_text(encoding="utf-8"), version)
+    changes = relink(changes, "CHANGELOG.md", root=ROOT, kept=(), source_url=source_url)
+    notes = format_notes(
+        version, changes, registry=registry, is_on_pypi=is_on_pypi, gate_report=report
+    )
     (destination / NOTES).write_text(notes, encoding="utf-8")
 
+
+def build_files(destination: Path, version: str, repository: str, source_url: str) -> None:
+    """Build the manual, the packages, the chart and the SBOM."""
     say("building the manual")
     with tempfile.TemporaryDirectory() as scratch:
         name = f"kvorum-manual-{version}"
@@ -42,7 +55,7 @@ def build_files(destination: Path, version: str, repository: str, source_url: st
         shutil.make_archive(str(destination / name), "gztar", scratch, name)
 
     say("building the wheels, the sdists, the chart and the SBOM")
-    run(sys.executable, "-m", "tools.build_packages", destination)
+    build_packages(destination, source_url)
     package_chart(ROOT / "deploy/helm/kvorum", destination, version, repository)
     write_sbom(destination / f"kvorum-{version}.cdx.json", version)
 
@@ -74,7 +87,7 @@ def checksums(directory: Path) -> str:
     """Return the SHA-256 of each file in the format of `sha256sum`."""
     lines = []
     for file in sorted(directory.iterdir()):
-        if file.is_file() and file.name != CHECKSUMS:
+        if file.is_file() and file.name not in (CHECKSUMS, SIGNATURE):
             with file.open("rb") as contents:
                 digest = hashlib.file_digest(contents, "sha256").hexdigest()
             lines.append(f"{digest}  {file.name}\n")

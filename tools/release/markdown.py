@@ -1,4 +1,4 @@
-"""Adapt the repository's Markdown, which is written for GitHub, to the site and release notes."""
+"""Adapt the repository's Markdown, which is written for GitHub, to the site, PyPI and the notes."""
 
 import posixpath
 import re
@@ -8,7 +8,7 @@ from urllib.parse import unquote
 
 from tools.release.common import ReleaseError, is_development
 
-_LINK = re.compile(r"\[((?:[^\[\]]|\[[^\[\]]*\])*)\]\((?![a-z]+:|#)([^)\s]+)\)")
+_LINK = re.compile(r"(!?)\[((?:[^\[\]]|\[[^\[\]]*\])*)\]\((?![a-z]+:|#)([^)\s]+)\)")
 _ITEM = re.compile(r"(-|\d+\.) ")
 _FENCED = re.compile(r"(^ *```.*?^ *```)", re.DOTALL | re.MULTILINE)
 
@@ -20,13 +20,18 @@ def relink(text: str, page: str, *, root: Path, kept: Container[str], source_url
     """
 
     def replace(link: re.Match[str]) -> str:
-        path, mark, anchor = link[2].partition("#")
+        image_mark, label, address = link.groups()
+        path, mark, anchor = address.partition("#")
         target = posixpath.normpath(posixpath.join(posixpath.dirname(page), path.replace("\\", "")))
         if not (root / unquote(target)).exists():
-            raise ReleaseError(f"{page} links to {link[2]}, which does not exist")
+            raise ReleaseError(f"{page} links to {address}, which does not exist")
         if target in kept:
             return link[0]
-        return f"[{link[1]}]({source_url}/{target}{mark}{anchor})" if source_url else link[1]
+        if not source_url:
+            return label
+        if image_mark:  # Without the query, GitHub returns a page that shows the image.
+            return f"![{label}]({source_url}/{target}?raw=true)"
+        return f"[{label}]({source_url}/{target}{mark}{anchor})"
 
     parts = _FENCED.split(text)
     parts[::2] = [_LINK.sub(replace, prose) for prose in parts[::2]]

@@ -1,14 +1,15 @@
-"""Push the image and the chart of a built release to an OCI registry."""
+"""Push the image and the chart of a built release to an OCI registry, and sign the release."""
 
+import re
 import shutil
 import tempfile
 import uuid
 from collections.abc import Sequence
 from pathlib import Path
 
-from tools.release.build import verify
+from tools.release.build import CHECKSUMS, SIGNATURE, verify
 from tools.release.chart import package_chart
-from tools.release.common import BIN, ReleaseError, run, say
+from tools.release.common import BIN, ReleaseError, output, run, say
 from tools.release.image import find_engine, image_archives
 
 
@@ -20,18 +21,31 @@ def publish(dist: Path, version: str, registry: str, *, plain_http: bool, sign: 
         raise ReleaseError(f"{dist} has no image; run `make release` with a container engine")
     if sign and shutil.which("cosign") is None:
         raise ReleaseError("SIGN=1 needs cosign on the PATH")
-    repository = f"{registry}/kvorum"
+    if sign:  # This comes first, so that nothing is pushed if signing does not work.
+        run("cosign", "sign-blob", "--yes", f"--bundle={dist / SIGNATURE}", dist / CHECKSUMS)
+    repository, charts = f"{registry}/kvorum", f"{registry}/charts"
     digest = push_images(archives, f"{repository}:{version}", plain_http=plain_http)
     if sign:
         run("cosign", "sign", "--yes", "--recursive", f"{repository}@{digest}")
+    options = ["--plain-http"] if plain_http else []
     with tempfile.TemporaryDirectory() as scratch:
         # The release may have been built for another registry, or for none.
         run("tar", "-xzf", dist / f"kvorum-{version}.tgz", "-C", scratch)
         chart = package_chart(Path(scratch) / "kvorum", Path(scratch), version, repository)
-        options = ["--plain-http"] if plain_http else []
-        run(BIN / "helm", "push", chart, f"oci://{registry}/charts", *options)
-    say(f"published {repository}:{version} ({digest}) and its chart. To install them:")
-    print(f"helm install kvorum oci://{registry}/charts/kvorum --version {version}", *options)
+        chart_digest = push_chart(chart, charts, options)
+    if sign:
+        run("cosign", "sign", "--yes", f"{charts}/kvorum@{chart_digest}")
+    say(f"published {repository}:{version} ({digest}) and its chart ({chart_digest})")
+    print(f"helm install kvorum oci://{charts}/kvorum --version {version}", *options)
+
+
+def push_chart(chart: Path, location: str, options: Sequence[str]) -> str:
+    """Push a packaged chart, and return its digest."""
+    printed = output(BIN / "helm", "push", chart, f"oci://{location}", *options)
+    found = re.search(r"^Digest: (sha256:[0-9a-f]{64})$", printed, re.MULTILINE)
+    if found is None:
+        raise ReleaseError(f"helm reported no digest for the chart: {printed.strip()}")
+    return found[1]
 
 
 def push_images(archives: Sequence[Path], image: str, *, plain_http: bool) -> str:

@@ -24,6 +24,14 @@ def test_links_to_source_files_leave_the_site(
     assert linked == f"{expected} {unchanged}"
 
 
+@pytest.mark.parametrize(
+    ("source_url", "expected"), [("", "a"), ("https://s", "![a](https://s/a.png?raw=true)")]
+)
+def test_an_image_points_at_the_raw_file(source_url: str, expected: str, tmp_path: Path) -> None:
+    (tmp_path / "a.png").touch()
+    assert relink("![a](a.png)", "b.md", root=tmp_path, kept=(), source_url=source_url) == expected
+
+
 def test_a_link_to_a_missing_file_fails(tmp_path: Path) -> None:
     with pytest.raises(ReleaseError, match=r"page\.md links to gone\.py"):
         relink("[a](gone.py)", "page.md", root=tmp_path, kept=(), source_url="")
