@@ -11,6 +11,7 @@ from collections.abc import Callable, Sequence
 from contextlib import suppress
 from datetime import UTC, datetime, timedelta
 from ipaddress import ip_address
+from itertools import count
 from pathlib import Path
 from typing import Final, NamedTuple
 
@@ -199,23 +200,38 @@ def make_node(
     """
     former = _former_hosts(directory)
     names = tuple(hosts) or former or tuple(dict.fromkeys((*LOCAL, socket.gethostname().lower())))
-    _require_former_hosts(directory / f"{NODE}.crt", former, names)
     ca = _load_or_create_ca(directory, NODES, "kvorum authority")
     validity = _check_validity(ca, directory / f"{NODES}.crt", days, warn)
-    certificate = _write(directory, NODE, for_node(ca, names, days))
+    pair = for_node(ca, names, days)
+    if dropped := _dropped_hosts(former, names):
+        copy = _keep_node_files(directory)
+        every = shlex.quote(",".join([*dropped, *names]))
+        warn(
+            f"kvorum: the new certificate is not valid for {printable(', '.join(dropped))}. The "
+            f"previous one is kept as {printable(str(copy))}. If the nodes share one "
+            f"certificate, run this command again with --host {printable(every)}"
+        )
+    certificate = _write(directory, NODE, pair)
     return f"{printable(str(certificate))}: for {', '.join(names)}, {validity}"
 
 
-def _require_former_hosts(certificate: Path, former: Sequence[str], hosts: Sequence[str]) -> None:
-    """Raise ToolError if a certificate for ``hosts`` would drop a host of the one it replaces."""
+def _dropped_hosts(former: Sequence[str], hosts: Sequence[str]) -> list[str]:
     kept = {_host(host.lower()) for host in hosts}
-    if dropped := [host for host in former if _host(host.lower()) not in kept]:
-        every = shlex.quote(",".join([*dropped, *hosts]))
-        raise ToolError(
-            f"{certificate} is valid for {', '.join(dropped)}, which --host does not list",
-            hint=f"To add hosts, pass --host {every}. To drop hosts, or to give each node its "
-            f"own certificate, first move {NODE}.crt and {NODE}.key away.",
-        )
+    return [host for host in former if _host(host.lower()) not in kept]
+
+
+def _keep_node_files(directory: Path) -> Path:
+    """Copy the node certificate and its key to ``tls.crt.N`` and ``tls.key.N``. Return the first.
+
+    Such names match neither a user's files nor a script's ``*.crt`` and ``*.key``.
+    """
+    number = next(number for number in count(1) if not any(directory.glob(f"{NODE}.*.{number}")))
+    certificate, key = directory / f"{NODE}.crt", directory / f"{NODE}.key"
+    if key.exists():  # A script may have moved it to its machine.
+        _replace(Path(f"{key}.{number}"), key.read_bytes(), _SECRET)
+    copy = Path(f"{certificate}.{number}")
+    _replace(copy, certificate.read_bytes(), _PUBLIC)
+    return copy
 
 
 def _make_users(
