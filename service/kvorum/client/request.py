@@ -11,6 +11,7 @@ import re
 import threading
 from base64 import b64decode, b64encode
 from collections.abc import Callable, Mapping
+from dataclasses import dataclass
 from datetime import timedelta
 from typing import Any, Generic, TypeVar, overload
 from urllib.parse import quote, urlencode
@@ -46,6 +47,9 @@ class Response(Struct, frozen=True):
         return self.headers.get("idempotent-replayed") == "true"
 
 
+# Callers of `Client.run` copy a call with `dataclasses.replace` or `msgspec.structs.replace`,
+# depending on the release that they were written for. This decorator only registers the fields.
+@dataclass(init=False, repr=False, eq=False, match_args=False)
 class Call(Struct, Generic[T], frozen=True):
     """A request, with the function that parses its response and its retry properties.
 
