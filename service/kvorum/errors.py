@@ -13,6 +13,9 @@
       SnapshotDamaged    a snapshot file is corrupt
       StartError         the node cannot start
         ConfigurationError  DataDirectoryError
+
+A client error derives from the class of the same name here, without calling its constructor. So
+mypyc must not compile this module, and code that uses the client must not catch those classes.
 """
 
 from enum import StrEnum
@@ -67,6 +70,8 @@ class LeaseNotFound(InvalidRequest):
 
 class Full(InvalidRequest):
     """The store has reached its quota or its limit on leases. Deletes are still allowed."""
+
+    is_lease_limit = False
 
     def __init__(self, *args: object, is_lease_limit: bool = False) -> None:
         super().__init__(*args)
@@ -153,6 +158,8 @@ class OutcomeUnknown(KvorumError):
     ``is_told`` is false if looking up the request ID would not settle the result, as when the
     question is whether a lock is held.
     """
+
+    is_told = True
 
     def __init__(self, message: str, *, request_id: str, is_told: bool = True) -> None:
         super().__init__(message)
