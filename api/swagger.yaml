@@ -7938,6 +7938,12 @@ components:
           - 9000
           type: integer
           format: int64
+        reason:
+          description: 'Rejected requests about users: `not-found` if the user, role or token does not
+            exist, and otherwise `conflict`.'
+          examples:
+          - not-found
+          type: string
         lastContactMs:
           description: 'Stale reads: milliseconds since this node last heard from a leader. 0 on the leader,
             and null if there has been no contact since the node started.'
@@ -9385,7 +9391,7 @@ components:
             type: string
           example: 'true'
     UserChangeRefused:
-      description: The request conflicts with the current users, roles or tokens.
+      description: The request conflicts with the current users, roles or tokens; see `reason`.
       content:
         application/problem+json:
           schema:
@@ -9394,9 +9400,9 @@ components:
             type: urn:kvorum:problem:user-change-refused
             title: Change of users refused
             status: 409
-            detail: The request conflicts with the current users, roles or tokens.
+            detail: The request conflicts with the current users, roles or tokens; see `reason`.
             instance: /key/colour
-            error: The request conflicts with the current users, roles or tokens.
+            error: The request conflicts with the current users, roles or tokens; see `reason`.
             isLeader: true
             leaderId: Node-1
       headers:
@@ -9715,7 +9721,7 @@ tags:
     | 409 | `urn:kvorum:problem:value-mismatch` | The key''s value is not `oldValue`. |
 
     | 409 | `urn:kvorum:problem:user-change-refused` | The request conflicts with the current users, roles
-    or tokens. |
+    or tokens; see `reason`. |
 
     | 410 | `urn:kvorum:problem:compacted` | The revision has been compacted; see `oldestRevision`. |
 

@@ -45,6 +45,11 @@ def credentials_of(arguments: Namespace) -> ClientOptions:
     return ClientOptions(token=token) if token else ClientOptions()
 
 
+def token_file_of(arguments: Namespace) -> str | None:
+    """Return the file whose token the command sends, if any. `login` and `logout` ignore it."""
+    return None if arguments.command in _SIGNING_IN else getattr(arguments, "token_file", None)
+
+
 def add_credentials(arguments: Namespace, environment: Environment) -> None:
     """Fill in the certificates and the user or token file, unless an option sets them."""
     files = {"cacert": "ca_file", "cert_file": "cert_file", "key_file": "key_file"}

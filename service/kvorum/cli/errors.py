@@ -1,17 +1,14 @@
 """Command errors: their exit codes, hints, and rendering as text or JSON."""
 
-import re
-
 import msgspec
 
 from kvorum.cli.console import Console, Exit
+from kvorum.client import errors
 from kvorum.client.errors import (
     ClientError,
     Compacted,
-    Conflict,
     DeadlineExceeded,
     InvalidRequest,
-    LeaseNotFound,
     NotFound,
     NotSignedIn,
     OutcomeUnknown,
@@ -27,6 +24,16 @@ _TOOL_CODES: dict[type[ToolError], Exit] = {
     Unavailable: Exit.UNAVAILABLE,
     UnknownOutcome: Exit.UNKNOWN,
 }
+_EXIT_KINDS: dict[int, str] = {
+    Exit.FAILED: "failed",
+    Exit.USAGE: "usage",
+    Exit.NOT_FOUND: "not-found",
+    Exit.CONFLICT: "conflict",
+    Exit.UNAVAILABLE: "unavailable",
+    Exit.UNKNOWN: "unknown",
+    Exit.INTERRUPTED: "interrupted",
+}
+"""The JSON ``kind`` of an error that does not come from the client, by exit code."""
 
 
 class CommandFailed(ToolError):
@@ -47,8 +54,7 @@ def report_failure(error: ToolError, console: Console, *, as_json: bool) -> int:
         code = _TOOL_CODES.get(type(error), Exit.FAILED)
         error = CommandFailed(code, str(error), hint=error.hint)
     if as_json:
-        name = error.code.name if isinstance(error.code, Exit) else "other"
-        kind = name.lower().replace("_", "-")  # such as "not-found"
+        kind = _EXIT_KINDS.get(error.code, "other")
         payload = {"error": str(error), "kind": kind, "exitCode": int(error.code)}
         console.warn(msgspec.json.encode(payload | error.fields).decode())
     else:
@@ -60,21 +66,38 @@ def report_failure(error: ToolError, console: Console, *, as_json: bool) -> int:
 
 # --- Client errors ---------------------------------------------------------------------------
 
-_CODES: tuple[tuple[type[ClientError], Exit], ...] = (
-    (NotFound, Exit.NOT_FOUND),
-    (LeaseNotFound, Exit.NOT_FOUND),
-    (PreconditionFailed, Exit.CONFLICT),
-    (Conflict, Exit.CONFLICT),
-    (OutcomeUnknown, Exit.UNKNOWN),  # before DeadlineExceeded: WriteUnconfirmed is both
-    (DeadlineExceeded, Exit.UNAVAILABLE),
-)
+_CLIENT_FAILURES: dict[type, tuple[str, Exit]] = {
+    errors.ClientError: ("client-error", Exit.FAILED),
+    errors.Refused: ("refused", Exit.FAILED),
+    errors.InvalidRequest: ("invalid-request", Exit.FAILED),
+    errors.TooLarge: ("too-large", Exit.FAILED),
+    errors.Forbidden: ("forbidden", Exit.FAILED),
+    errors.NotSignedIn: ("not-signed-in", Exit.FAILED),
+    errors.PermissionDenied: ("permission-denied", Exit.FAILED),
+    errors.FutureRevision: ("future-revision", Exit.FAILED),
+    errors.NotFound: ("not-found", Exit.NOT_FOUND),
+    errors.LeaseNotFound: ("lease-not-found", Exit.NOT_FOUND),
+    errors.PreconditionFailed: ("precondition-failed", Exit.CONFLICT),
+    errors.Conflict: ("conflict", Exit.CONFLICT),
+    errors.ValueMismatch: ("value-mismatch", Exit.CONFLICT),
+    errors.Taken: ("taken", Exit.CONFLICT),
+    errors.Compacted: ("compacted", Exit.FAILED),
+    errors.Full: ("full", Exit.FAILED),
+    errors.OutcomeUnknown: ("outcome-unknown", Exit.UNKNOWN),
+    errors.DeadlineExceeded: ("deadline-exceeded", Exit.UNAVAILABLE),
+    errors.Unavailable: ("unavailable", Exit.UNAVAILABLE),
+    errors.WrongCluster: ("wrong-cluster", Exit.UNAVAILABLE),
+    errors.WriteUnconfirmed: ("write-unconfirmed", Exit.UNKNOWN),
+    errors.TypeMismatch: ("type-mismatch", Exit.FAILED),
+    errors.ServerFault: ("server-fault", Exit.FAILED),
+    errors.UnexpectedAnswer: ("unexpected-answer", Exit.FAILED),
+    errors.ClientClosed: ("client-closed", Exit.FAILED),
+    errors.WriteCutOff: ("write-cut-off", Exit.UNKNOWN),
+}
+"""The JSON ``kind`` and the exit code of each client error. Scripts depend on both."""
 
-_MISSING = frozenset({"user name not found", "role name not found", "token not found"})
-"""Details of `user-change-refused` responses that mean "not found", and so exit with code 3.
-
-The text has to be compared: nodes send the same status, type and fields for every rejected change
-of users. The first two are etcd's messages, which its client libraries also compare.
-"""
+_OLD_NOT_FOUND = frozenset({"user name not found", "role name not found", "token not found"})
+"""The details by which nodes up to 0.8, which send no ``reason``, report "not found"."""
 
 CACERT_HINT = "Pass the CA certificate with --cacert FILE or KVORUM_CACERT."
 
@@ -101,10 +124,10 @@ _FIELDS = (
 )
 
 
-def exit_of(error: ClientError) -> Exit:
-    if _is_missing(error):
-        return Exit.NOT_FOUND
-    return next((code for kind, code in _CODES if isinstance(error, kind)), Exit.FAILED)
+def classify(error: ClientError) -> tuple[str, Exit]:
+    """Return the JSON ``kind`` and the exit code of a client error."""
+    classes = (NotFound,) if _is_missing(error) else type(error).__mro__
+    return next(_CLIENT_FAILURES[base] for base in classes if base in _CLIENT_FAILURES)
 
 
 def report(
@@ -113,13 +136,20 @@ def report(
     *,
     as_json: bool,
     takes_request_id: bool = False,
+    token_file: str | None = None,
 ) -> int:
     """Print an error to stderr and return its exit code.
 
     ``takes_request_id`` is true if the command has --request-id, which the hint can then suggest.
+    ``token_file`` is the file from which the command read its token, if any.
     """
-    if isinstance(error, ToolError):
-        return report_failure(error, console, as_json=as_json)
+    failure = error if isinstance(error, ToolError) else _failure_of(error, takes_request_id)
+    if token_file and failure.hint == _LOGIN_HINT:  # The file would override a saved login.
+        failure.hint = f"Put a valid token into {token_file}, or pass --user NAME instead."
+    return report_failure(failure, console, as_json=as_json)
+
+
+def _failure_of(error: ClientError, takes_request_id: bool) -> CommandFailed:
     hint = hint_of(error)
     if isinstance(error, DeadlineExceeded) and not (
         is_unreachable(error) or isinstance(error, WrongCluster)
@@ -129,10 +159,8 @@ def report(
         hint = (
             f"Retry with --request-id {error.request_id}, so that the write is applied only once."
         )
-    name = (NotFound if _is_missing(error) else type(error)).__name__
-    kind = re.sub(r"(?<!^)(?=[A-Z])", "-", name).lower()  # NotFound becomes "not-found"
-    failure = CommandFailed(exit_of(error), _text(error), hint=hint, kind=kind, **_fields(error))
-    return report_failure(failure, console, as_json=as_json)
+    kind, code = classify(error)
+    return CommandFailed(code, _text(error), hint=hint, kind=kind, **_fields(error))
 
 
 def hint_of(error: ClientError) -> str:
@@ -155,9 +183,11 @@ def _is_revision_known(error: PreconditionFailed) -> bool:
 def _is_missing(error: ClientError) -> bool:
     """Return whether the error means that a user, role or token does not exist."""
     problem = error.problem
-    return (
-        problem is not None and problem.kind == "user-change-refused" and problem.detail in _MISSING
-    )
+    if problem is None or problem.kind != "user-change-refused":
+        return False
+    if "reason" in problem.fields:
+        return problem.fields["reason"] == "not-found"
+    return problem.detail in _OLD_NOT_FOUND
 
 
 def has_unknown_ca(error: ClientError) -> bool:

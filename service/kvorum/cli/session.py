@@ -6,7 +6,7 @@ from collections.abc import Callable
 from functools import wraps
 
 from kvorum.cli.console import Console, Exit
-from kvorum.cli.credentials import credentials_of
+from kvorum.cli.credentials import credentials_of, token_file_of
 from kvorum.cli.errors import report
 from kvorum.client.environment import ClientOptions
 from kvorum.client.errors import ClientError
@@ -55,8 +55,13 @@ def reports_errors(work: Callable[[Namespace, Console], int | None]) -> Run:
             cause = error if isinstance(error, ClientError) else error.__cause__
             if isinstance(cause, ClientError):
                 warn_of_replay(cause, arguments, console)
-            has_id = hasattr(arguments, "request_id")
-            return report(error, console, as_json=as_json, takes_request_id=has_id)
+            return report(
+                error,
+                console,
+                as_json=as_json,
+                takes_request_id=hasattr(arguments, "request_id"),
+                token_file=token_file_of(arguments),
+            )
         except KvorumError as error:  # of settings, data directories and backups
             kind = InvalidOption if isinstance(error, ConfigurationError) else ToolError
             return report(kind(str(error)), console, as_json=as_json)

@@ -15,6 +15,7 @@ from msgspec import Struct
 from kvorum import errors
 from kvorum.errors import InvalidRequest, KvorumError, OutcomeUnknown
 from kvorum.mvcc.apply import RELIEF_PERCENT
+from kvorum.mvcc.auth import AuthReason
 from kvorum.mvcc.types import Outcome, Repeated, Status
 from kvorum.net.asgi import CLOSE, PROBLEM_TYPE, EncodedResponse, Headers, encode_json
 from kvorum.node.api import (
@@ -90,7 +91,7 @@ VALUE_MISMATCH = _define(
 USER_CHANGE_REJECTED = _define(
     409,
     "user-change-refused",
-    "The request conflicts with the current users, roles or tokens.",
+    "The request conflicts with the current users, roles or tokens; see `reason`.",
     "Change of users refused",
 )
 COMPACTED = _define(410, "compacted", "The revision has been compacted; see `oldestRevision`.")
@@ -169,6 +170,9 @@ BY_STATUS: Final[Mapping[Status, ProblemType]] = {
     Status.FUTURE_REVISION: FUTURE_REVISION,
     Status.USERS_REFUSED: USER_CHANGE_REJECTED,
 }
+_NOT_FOUND: Final = frozenset(
+    {AuthReason.USER_NOT_FOUND, AuthReason.ROLE_NOT_FOUND, AuthReason.TOKEN_NOT_FOUND}
+)
 RETRY_SOON: Final[Headers] = ((b"retry-after", b"1"),)
 _REPLAYED: Final[Headers] = ((b"idempotent-replayed", b"true"),)
 
@@ -238,6 +242,9 @@ def _translate(error: Exception) -> RequestFailed:
         return _outcome_unknown(error)
     if isinstance(error, errors.Compacted):
         return RequestFailed(COMPACTED, str(error), oldest_revision=error.oldest_revision)
+    if isinstance(error, errors.UserChangeRefused):
+        reason = "not-found" if error.reason in _NOT_FOUND else "conflict"
+        return RequestFailed(USER_CHANGE_REJECTED, str(error), reason=reason)
     if isinstance(error, errors.Rejected):
         headers.append((b"retry-after", b"%d" % max(1, math.ceil(error.retry_after_s))))
         if problem_type is REJECTED:  # A load balancer picks another node only on reconnection.

@@ -176,6 +176,14 @@ class Problem(Model, frozen=True, kw_only=True):
     oldest_revision: Annotated[
         int | UnsetType, doc("Compacted revisions: the oldest revision available.", 9000)
     ] = UNSET
+    reason: Annotated[
+        str | UnsetType,
+        doc(
+            "Rejected requests about users: `not-found` if the user, role or token does not exist, "
+            "and otherwise `conflict`.",
+            "not-found",
+        ),
+    ] = UNSET
     last_contact_ms: LastContactMs | UnsetType = UNSET
     behind_ms: BehindMs | UnsetType = UNSET
     applied_index: AppliedIndex | UnsetType = UNSET

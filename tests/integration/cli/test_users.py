@@ -166,6 +166,25 @@ def test_an_application_with_its_own_prefix(node: NodeProcess, tmp_path: Path) -
     assert "%2F" not in left
 
 
+def test_the_hint_after_an_expired_token_names_its_file(node: NodeProcess, tmp_path: Path) -> None:
+    node.start()
+    run = command_line(node)
+    run("user", "add", "root", "--role", "root", stdin=ROOT.encode())
+    token = run("token", "create", "brief", "--for", "root", "--lasts", "1s").out.strip()
+    run("auth", "enable", "--open-peers", stdin=ROOT.encode())
+    file = secret(tmp_path, "token", token)
+    expired = command_line(node, KVORUM_TOKEN_FILE=file)
+    eventually("the token has expired", lambda: expired("whoami", code=None).code == 1)
+    for command in ("get a", "status", "member list"):
+        hint = expired(*command.split(), code=1).err.splitlines()[-1]
+        assert hint == f"  Put a valid token into {file}, or pass --user NAME instead."
+    assert file not in expired("login", "root", stdin=ANN.encode(), code=1).err
+
+    expired.environ["KVORUM_PASSWORD_FILE"] = secret(tmp_path, "root", ROOT)
+    secret(tmp_path, "token", expired("token", "create", "new", "--user", "root").out.strip())
+    expired("whoami")
+
+
 def test_a_watch_reloads_a_renewed_token_file(node: NodeProcess, tmp_path: Path) -> None:
     node.start()
     run = command_line(node)

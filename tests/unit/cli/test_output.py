@@ -12,10 +12,11 @@ from hypothesis import given
 from hypothesis import strategies as st
 
 from kvorum.cli.console import Console, Exit
-from kvorum.cli.errors import CommandFailed, exit_of, report
+from kvorum.cli.errors import CommandFailed, classify, report
 from kvorum.cli.output import as_fields, columns, json_line, printable, shortened, value_text
 from kvorum.cli.progress import progress
 from kvorum.cli.waiting import InterruptibleEvent
+from kvorum.client import errors
 from kvorum.client.errors import (
     ClientError,
     Compacted,
@@ -57,7 +58,35 @@ from kvorum.client.model import KeyValue
     ],
 )
 def test_exit_codes(error: ClientError, code: Exit) -> None:
-    assert exit_of(error) == code
+    assert classify(error)[1] == code
+
+
+def test_every_client_error_has_its_own_kind() -> None:
+    classes = [kind for kind in vars(errors).values() if isinstance(kind, type)]
+    kinds = [classify(kind("x"))[0] for kind in classes if issubclass(kind, ClientError)]
+    assert len(set(kinds)) == len(kinds) > 20
+
+
+def test_the_name_of_a_class_does_not_decide_the_kind() -> None:
+    class Renamed(LeaseNotFound): ...
+
+    assert classify(Renamed("x")) == ("lease-not-found", Exit.NOT_FOUND)
+
+
+@pytest.mark.parametrize(
+    ("detail", "fields", "code"),
+    [
+        ("there is no such user", {"reason": "not-found"}, Exit.NOT_FOUND),
+        ("user name not found", {"reason": "conflict"}, Exit.CONFLICT),
+        ("user name not found", {}, Exit.NOT_FOUND),  # Nodes up to 0.8 send no reason.
+        ("user name already exists", {}, Exit.CONFLICT),
+    ],
+)
+def test_the_reason_of_a_rejected_user_change_decides_the_exit_code(
+    detail: str, fields: dict[str, str], code: Exit
+) -> None:
+    problem = Problem(409, "user-change-refused", detail, fields=fields)
+    assert classify(errors.Conflict(detail, problem=problem))[1] == code
 
 
 def printed_error(error: ClientError | CommandFailed, *, as_json: bool) -> str:

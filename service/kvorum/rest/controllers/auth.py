@@ -647,7 +647,8 @@ class TokenController(Controller):
                     "user is missing, and this request is not authenticated as one"
                 )
             user = own.name
-        with _rephrased(AuthReason.AUTH_FAILED, AuthReason.USER_NOT_FOUND.value):
+        missing = UserChangeRefused.because(AuthReason.USER_NOT_FOUND)
+        with _replaced(AuthReason.AUTH_FAILED, missing):
             token = await kv.users.create_token(
                 user, data.name, lasts_ms=lasts_ms, request_id=request_id
             )
@@ -721,7 +722,7 @@ async def _change(kv: KvService, request_id: str, change: Change) -> DoneRespons
     reason = "roles whose names start with kvorum: are built in, and cannot be changed"
     if change in _LOCKOUTS:
         reason = "while authentication is enabled, the user root must exist and keep the role root"
-    with _rephrased(AuthReason.INVALID, reason):
+    with _replaced(AuthReason.INVALID, UserChangeRefused(reason, reason=AuthReason.INVALID)):
         await kv.users.change(change, request_id)
     return _done(kv, request_id)
 
@@ -747,14 +748,14 @@ async def _revoke(
 
 
 @contextmanager
-def _rephrased(stored: AuthReason, message: str) -> Iterator[None]:
-    """Re-raise the user or role error ``stored`` with the more helpful ``message``."""
+def _replaced(stored: AuthReason, clearer: UserChangeRefused) -> Iterator[None]:
+    """Raise ``clearer`` instead of the user or role error ``stored``."""
     try:
         yield
     except UserChangeRefused as error:
         if error.reason is not stored:
             raise
-        raise UserChangeRefused(message, reason=stored) from error
+        raise clearer from error
 
 
 def _milliseconds(seconds: int, name: str) -> int:
