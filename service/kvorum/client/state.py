@@ -36,6 +36,7 @@ if TYPE_CHECKING:
 T = TypeVar("T")
 
 _log = logging.getLogger("kvorum.client")
+_RECOVERED = "the cluster is available again"
 
 _importing = fork_lock()
 """Held while ssl is imported, because a child forked during an import would wait for it forever."""
@@ -87,12 +88,9 @@ class ClientState:
         self._span = span_maker(config.tracer_provider)
         self.is_closed = False
         self._close_deadline_s: float | None = None
-        self.outage_log = OutageLog("the cluster is available again")
+        self.outage_log = OutageLog(_RECOVERED)
         if predecessor is None:
-            cluster = KnownCluster(config.cluster_uid)
-            self.router = Router(config.endpoints, jitter=SystemRandom().random, cluster=cluster)
-            self.outage = RecentOutage()
-            self.address_book = AddressBook(_log)
+            self._forget_cluster()
             client_hooks.created(self, is_from_env=False)
         else:
             self.router = predecessor.router
@@ -102,8 +100,18 @@ class ClientState:
     def redirect(self, endpoints: tuple[str, ...]) -> None:
         """Make an open client use other nodes, without credentials. The pytest plugin does this."""
         if not self.is_closed and self._config.endpoints != endpoints:
-            config = self._config._replace(endpoints=endpoints, identity=Identity(), cluster_uid="")
-            ClientState.__init__(self, config)
+            self._config = self._config._replace(
+                endpoints=endpoints, identity=Identity(), cluster_uid=""
+            )
+            self.outage_log = OutageLog(_RECOVERED)
+            self._forget_cluster()
+
+    def _forget_cluster(self) -> None:
+        """Start with no knowledge of the configured nodes, their addresses or their outages."""
+        cluster = KnownCluster(self._config.cluster_uid)
+        self.router = Router(self._config.endpoints, jitter=SystemRandom().random, cluster=cluster)
+        self.outage = RecentOutage()
+        self.address_book = AddressBook(_log)
 
     def check_open(self) -> None:
         """Raise ``ClientClosed`` if the client has been closed."""
