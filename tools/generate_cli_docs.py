@@ -25,22 +25,22 @@ def render() -> str:
 
 def _rows() -> Iterator[str]:
     commands = _subcommands(make_parser())
-    yield "| Topic | Command | Purpose |"
-    yield "|---|---|---|"
+    yield "| Topic | Commands (subcommands) |"
+    yield "|---|---|"
     for topic, names in TOPICS.items():
-        for name in names:
-            summary, parser = commands[name]
-            heading = topic if name == names[0] else ""
-            mark = " †" if name in NEEDS_SERVER_PACKAGE else ""
-            children = ", ".join(f"`{child}`" for child in _subcommands(parser))
-            purpose = f"{summary} ({children})" if children else summary
-            yield f"| {heading} | `{name}`{mark} | {purpose} |"
+        yield f"| {topic} | {', '.join(_entry(name, commands[name]) for name in names)} |"
 
 
-def _subcommands(parser: ArgumentParser) -> dict[str, tuple[str, ArgumentParser]]:
-    """Return the summary and parser of each subcommand. argparse has no public API for this."""
+def _entry(name: str, parser: ArgumentParser) -> str:
+    entry = f"`{name}`†" if name in NEEDS_SERVER_PACKAGE else f"`{name}`"
+    children = ", ".join(f"`{child}`" for child in _subcommands(parser))
+    return f"{entry} ({children})" if children else entry
+
+
+def _subcommands(parser: ArgumentParser) -> dict[str, ArgumentParser]:
+    """Return the parser of each subcommand. argparse has no public API for this."""
     return {
-        command.dest: (command.help or "", action.choices[command.dest])
+        command.dest: action.choices[command.dest]
         for action in parser._actions  # noqa: SLF001
         if isinstance(action, _SubParsersAction)
         for command in action._get_subactions()  # noqa: SLF001

@@ -21,8 +21,9 @@ _INTRODUCTION = f"""\
 # Metrics
 
 `GET /metrics` returns the Prometheus text format, or OpenMetrics if the client requests it. Each
-node reports its own metrics. Store metrics are equal on all nodes that are caught up. For the most
-important metrics, see [Monitor a cluster](../how-to/monitor.md#metrics).
+node reports its own metrics. Store metrics are equal on all nodes that are caught up. The
+dashboards say which values are normal, and the [runbooks](../runbooks/README.md) what to do about
+others.
 
 Label values come from fixed lists and the current members, so the number of series does not grow
 with keys, clients or former members.

@@ -22,8 +22,7 @@ _LIMITS = (
 _MEMORY_GAUGES = {
     "memory_limit_bytes": "Memory limit of this node's cgroup, such as its container; absent if it "
     "has none, or with `MEMORY_GUARD=false`.",
-    "memory_used_bytes": "Memory in use in that cgroup, without the page cache. From 90 % of the "
-    "limit, large reads and growing writes are rejected.",
+    "memory_used_bytes": "Memory in use in that cgroup, without the page cache.",
 }
 
 
@@ -33,8 +32,7 @@ class LimitMetrics(SampledTopic[LimitSample]):
     def _declare(self) -> None:
         self.gauges(
             "kvorum_limit_usage_ratio",
-            "Used share of a limit that all clients of this node share. From 0.8, `kvorum status` "
-            "names the largest holder.",
+            "Used share of a limit that all clients of this node share.",
             Label("limit", f"{_LIMITS}, `history`"),
             lambda sample: [((name,), share) for name, share in sample.shares.items()],
         )

@@ -39,16 +39,14 @@ class ProcessMetrics(Topic):
         self.add(
             "gauge",
             "kvorum_build_info",
-            "Always 1, labelled with the kvorum version. Different versions in a cluster mean "
-            "that an upgrade is in progress or incomplete.",
+            "Always 1, labelled with the kvorum version.",
             lambda: [((self._version,), 1)],
             Label("version", "the kvorum version"),
         )
         self.add(
             "gauge",
             "kvorum_placement_info",
-            "Always 1, labelled with where this node runs. Voters with the same machine or zone "
-            "can fail together.",
+            "Always 1, labelled with where this node runs.",
             lambda: [(self._placement, 1)],
             Label("machine", "`SELF_MACHINE` or its default; empty if unknown"),
             Label("zone", "`SELF_ZONE`; empty if unknown"),
@@ -57,7 +55,7 @@ class ProcessMetrics(Topic):
             "counter",
             "kvorum_log_lines_dropped_total",
             "Log lines dropped because standard error was not read in time or could not be "
-            "written. The node never waits for its log.",
+            "written.",
             lambda: [((), dropped_lines())],
         )
 
@@ -130,8 +128,7 @@ class LoopLag(Topic):
     def _declare(self) -> None:
         self._lag = self.histogram(
             "kvorum_event_loop_lag_seconds",
-            "Scheduling delay of the event loop, which affects all work on the node. A p99 above "
-            "50 ms indicates too much work for one core, or a busy machine.",
+            "Scheduling delay of the event loop, which affects all work on the node.",
             LAG_BUCKETS_S,
         )
 
@@ -157,8 +154,7 @@ class SpanMetrics(Topic):
             "counter",
             "kvorum_spans_total",
             "Spans that were sent to the collector (exported), could not be sent (failed), or did "
-            "not fit in the queue (dropped). Present only if OTEL_EXPORTER_OTLP_ENDPOINT is set. "
-            "Lost spans leave traces incomplete but do not affect requests; check the collector.",
+            "not fit in the queue (dropped). Present only if OTEL_EXPORTER_OTLP_ENDPOINT is set.",
             lambda: [((result,), count) for result, count in self._counts.items()],
             Label("result", "`exported`, `failed`, `dropped`"),
         )
@@ -233,15 +229,13 @@ class TlsMetrics(Topic):
         self.add(
             "counter",
             "kvorum_certificate_reload_failures_total",
-            "Failed reloads of changed certificate files. The previous certificate stays in use; "
-            "see the log.",
+            "Failed reloads of changed certificate files.",
             lambda: self._samples(lambda sample: sample.failures),
             _USE,
         )
         self._connections = self.counters(
             "kvorum_client_connections_total",
-            "Client connections with and without TLS, if TLS_MODE is optional or required. "
-            "Require TLS only after those without it have stopped.",
+            "Client connections with and without TLS, if TLS_MODE is optional or required.",
             PORT,
             _TLS,
         )

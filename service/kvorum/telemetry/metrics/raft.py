@@ -25,8 +25,7 @@ class RaftMetrics(Topic):
     def _declare(self) -> None:
         self.leader_changes = self.counter(
             "kvorum_leader_changes_total",
-            "Leader changes seen by this node, including its own election. Several per hour "
-            "without restarts indicate slow disks, overload or network problems.",
+            "Leader changes seen by this node, including its own election.",
         )
         self._elections = self.counters(
             "kvorum_elections_total",
@@ -50,8 +49,7 @@ class RaftMetrics(Topic):
         )
         self.batch_commands = self.histogram(
             "kvorum_proposal_batch_commands",
-            "Commands per batch proposed by this node. Each batch is one log entry. Batches grow "
-            "with load, up to 1024 commands.",
+            "Commands per log entry proposed by this node.",
             BATCH_BUCKETS,
         )
         self.inbox_dropped = self.counter(
@@ -128,20 +126,18 @@ class ReplicationMetrics(SampledTopic[ReplicationSample]):
         self.commits = self.histogram(
             "kvorum_commit_duration_seconds",
             "Time from appending an entry to committing it; leader only. Normally one log fsync "
-            "and one round trip to a majority. It grows if the network or a majority of the disks "
-            "is slow.",
+            "and one round trip to a majority.",
             LATENCY_BUCKETS_S,
         )
         self.applies = self.histogram(
             "kvorum_apply_duration_seconds",
-            "Time to apply one committed entry (a batch of commands) to the store. This blocks "
-            "the node. Above 20 ms, look for large ranges, transactions or deletes.",
+            "Time to apply one committed entry (a batch of commands) to the store. This blocks the "
+            "node.",
             APPLY_BUCKETS_S,
         )
         self.gauges(
             "kvorum_peer_match_lag_entries",
-            "Log entries that the peer has not acknowledged; leader only. A few are normal under "
-            "load. Steady growth means that the peer is down or too slow.",
+            "Log entries that the peer has not acknowledged; leader only.",
             PEER,
             lambda sample: [
                 ((follower.peer,), follower.lag_entries) for follower in sample.followers
@@ -149,8 +145,7 @@ class ReplicationMetrics(SampledTopic[ReplicationSample]):
         )
         self.gauges(
             "kvorum_peer_in_flight_messages",
-            "Append messages with entries that the peer has not acknowledged; leader only. A "
-            "constantly high value indicates a slow network or a slow disk on the peer.",
+            "Append messages with entries that the peer has not acknowledged; leader only.",
             PEER,
             lambda sample: [
                 ((follower.peer,), follower.in_flight_messages) for follower in sample.followers
@@ -215,49 +210,37 @@ class NodeSample(Struct, frozen=True, kw_only=True):
 
 
 _GAUGES: dict[str, str] = {
-    "term": "Current Raft term. It increases with every election, and is equal on all nodes of a "
-    "healthy cluster.",
-    "commit_index": "Index of the last log entry known to be committed. A node that falls behind "
-    "the others is slow or partitioned.",
-    "applied_index": "Index of the last log entry applied to the store. If it is far behind "
-    "kvorum_commit_index, this node is overloaded; see kvorum_apply_duration_seconds.",
+    "term": "Current Raft term. It is equal on all nodes of a healthy cluster.",
+    "commit_index": "Index of the last log entry known to be committed.",
+    "applied_index": "Index of the last log entry applied to the store.",
     "first_index": "Index of the first log entry in memory. Earlier entries are already applied.",
     "last_index": "Index of the last entry in this node's log, committed or not.",
-    "log_memory_bytes": "Size of the log entries in memory, normally up to 16 MiB or 3 % of the "
-    "store. While a member lags or is down, the leader keeps the entries that it lacks, back to "
-    "shortly before the last snapshot.",
-    "is_leader": "1 if this node is the leader, else 0. The sum over a healthy cluster is 1.",
-    "is_learner": "1 if this node is a learner (a non-voting member), else 0. A learner should be "
-    "promoted, unless it is a read replica.",
+    "log_memory_bytes": "Size of the log entries in memory, which grows on the leader while a "
+    "member lags or is down.",
+    "is_leader": "1 if this node is the leader, else 0.",
+    "is_learner": "1 if this node is a learner (a non-voting member), else 0.",
     "is_read_replica": "1 if this node was started as a read replica (a permanent learner), else "
     "0.",
-    "has_leader": "1 if this node knows a leader, else 0. Without one it serves neither writes "
-    "nor linearizable reads. If it is 0 for more than a few seconds, check that a majority is up "
-    "and connected.",
+    "has_leader": "1 if this node knows a leader, else 0.",
     "is_serving": "1 if this node is serving. 0 if it was removed from the cluster or its data "
     "is in doubt; see its log.",
-    "is_disk_stalled": "1 while a log write has taken longer than an election timeout, else 0. "
-    "Meanwhile a follower does not campaign, and a leader hands over if other voters are faster.",
+    "is_disk_stalled": "1 while a log write has taken longer than an election timeout, else 0.",
     "is_committing_early": "1 on a follower whose writes take one round trip to the leader instead "
-    "of two, else 0. This needs two or three voters, format level 9 and syncs within 10 ms. If it "
-    "is often 0 on such a follower, check its disk.",
+    "of two, else 0. This needs two or three voters, format level 9 and "
+    "syncs within 10 ms.",
     "election_timeout_seconds": "MAX_ELECTION_TIMEOUT_MS plus the extension for measured disk and "
-    "network latency. Above the configured value, the cluster is slow and failover takes longer.",
+    "network latency.",
     "request_timeout_seconds": "REQUEST_TIMEOUT_MS plus the extension for measured commit and "
     "network latency, at most twice the configured value.",
     "voters": "Number of voting members, as known to this node.",
     "learners": "Number of non-voting members.",
-    "active_voters": "Voters that respond to the leader, including itself; leader only. Below "
-    "kvorum_voters, a voter is down, partitioned or unresponsive.",
+    "active_voters": "Voters that respond to the leader, including itself; leader only.",
     "quorum_margin": "How many voters can fail while the others can still elect a leader, as in "
-    "`kvorum status`; leader only. Broken links between voters lower it, and so do voters that "
-    "are down, not serving or have a stalled disk. At 0, the next failure can stop writes. Below "
-    "0, the leader was just elected or has too few healthy followers.",
-    "proposals_pending": "Client writes that are waiting for a result. Steady growth indicates no "
-    "leader, no quorum, or overload.",
+    "`kvorum status`; leader only. Below 0, the leader was just elected or has "
+    "too few healthy followers.",
+    "proposals_pending": "Client writes that are waiting for a result.",
     "reads_pending": "Linearizable client reads that are waiting for a result.",
-    "users_mode": "Authentication mode: 0 off, 1 optional, 2 on. Below 2, any client that reaches "
-    "this node has full access.",
+    "users_mode": "Authentication mode: 0 off, 1 optional, 2 on.",
 }
 
 
@@ -268,8 +251,7 @@ class NodeMetrics(SampledTopic[NodeSample]):
         self.gauges_of_fields(_GAUGES)
         self.gauges(
             "kvorum_leader",
-            "1 for the leader that this node knows; absent if it knows none. Nodes that disagree "
-            "for longer than an election cannot reach each other.",
+            "1 for the leader that this node knows; absent if it knows none.",
             Label("leader", "`SELF_ID` of the leader"),
             lambda sample: [((sample.leader,), 1)] if sample.leader else [],
         )
@@ -282,8 +264,8 @@ _LINK_COUNTERS: dict[str, str] = {
     "sent_bytes": "Bytes of Raft messages sent to the peer.",
     "received_messages": "Raft messages received from the peer.",
     "received_bytes": "Bytes of Raft messages received from the peer.",
-    "dials": "Attempts to connect to the peer. Growth means that the peer is down or unreachable.",
-    "connections": "Connections established to the peer. Growth means reconnects.",
+    "dials": "Attempts to connect to the peer.",
+    "connections": "Connections established to the peer.",
 }
 
 
@@ -346,8 +328,7 @@ class PeerMetrics(Topic):
         )
         self._refused = self.counters(
             "kvorum_peer_refused_calls_total",
-            "Calls from other nodes that were rejected or terminated; the log has details. Growth "
-            "means that a misconfigured node, or one from another cluster, keeps trying.",
+            "Calls from other nodes that were rejected or terminated; the log has details.",
             Label("kind", _REJECTION_KINDS),
         )
 

@@ -16,11 +16,9 @@ class RepairSample(Struct, frozen=True, kw_only=True):
 
 _GAUGES = {
     "is_quarantined": "1 if this node neither serves nor votes, because its data is missing, "
-    "damaged or not the cluster's. `kvorum status` says whether it is repaired, or what to do.",
-    "duplicate_members": "Members of which this node is called by two processes. One of them runs "
-    "on a copy of the data directory, and should be stopped.",
-    "last_repair_timestamp_seconds": "Unix time of this node's last automatic repair, or 0. "
-    "Check its disk and memory.",
+    "damaged or not the cluster's.",
+    "duplicate_members": "Members of which this node is called by two processes.",
+    "last_repair_timestamp_seconds": "Unix time of this node's last automatic repair, or 0.",
 }
 
 

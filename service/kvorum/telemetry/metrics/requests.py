@@ -39,9 +39,7 @@ class RestMetrics(Topic):
         self.add(
             "counter",
             "kvorum_http_requests_total",
-            "Completed HTTP requests. 429: overloaded. 503: no leader, or the node is stopping. "
-            "504: outcome unknown. 507: the store is full. 500 is never expected; see the node's "
-            "log.",
+            "Completed HTTP requests.",
             self._counts,
             _ROUTE,
             _METHOD,
@@ -169,8 +167,7 @@ class ClientMetrics(Topic):
         self.add(
             "gauge",
             "kvorum_clients_max",
-            "Maximum client connections: this port's share of the open file limit. Further "
-            "clients are rejected; existing ones are not affected.",
+            "Maximum client connections: this port's share of the open file limit.",
             lambda: self._samples(lambda sample: sample.connected_max),
             PORT,
         )

@@ -49,18 +49,16 @@ _STORE_GAUGES: dict[str, str] = {
     "store_bytes": "Store size as counted for the quota: keys, values, 256 bytes per key, and "
     "320 per lease.",
     "store_quota_bytes": "Value of kvorum_store_bytes at which writes are rejected. 0: no limit.",
-    "store_is_full": "1 while writes are rejected because of the quota, else 0. Deletes still "
-    "work. It returns to 0 at 90 % of the quota.",
-    "revision": "Current revision of the store, which increases with each write that changes it.",
+    "store_is_full": "1 while writes are rejected because of the quota, else 0.",
+    "revision": "Current revision of the store.",
     "outcomes": "Number of write outcomes kept to deduplicate retries.",
     "leases": "Number of active leases, including those of keys with a TTL.",
-    "compacted_revision": "Oldest revision that can be read. Earlier history is compacted.",
+    "compacted_revision": "Oldest revision that can be read.",
     "history_revisions": "Number of past revisions that can be read and watched.",
     "history_bytes": "Size of the history: its keys and values, and an overhead for each change.",
-    "format_level": "Format level of the stored data. It increases once all members run a "
-    "release that supports the next one.",
+    "format_level": "Format level of the stored data.",
 }
-_BACKUP_NOTE = "Read from the key _backups/last, which `kvorum backup` writes; absent without it."
+_BACKUP_NOTE = "Read from the key _backups/last; absent without it."
 
 
 class StoreMetrics(SampledTopic[StoreSample]):
@@ -72,26 +70,24 @@ class StoreMetrics(SampledTopic[StoreSample]):
         self.gauges_of_fields(_STORE_GAUGES)
         self._backup_gauge(
             "kvorum_backup_last_success_timestamp_seconds",
-            "Unix time of the last successful backup. If it is much older than the schedule "
-            "allows, check the backup job.",
+            "Unix time of the last successful backup.",
             "time",
         )
         self._backup_gauge(
             "kvorum_backup_last_revision",
-            "Revision of the last backup. A restore would lose the revisions between this and "
-            "kvorum_revision.",
+            "Revision of the last backup.",
             "revision",
         )
         self._backup_gauge(
             "kvorum_backup_last_size_bytes",
-            "Size of the last backup. Investigate if it is much smaller than earlier ones.",
+            "Size of the last backup.",
             "bytes",
         )
         self.gauge(
             "kvorum_backup_restorable_timestamp_seconds",
             "Unix time of the newest point that the continuous backup can restore, updated every "
-            "30 s. If it is minutes old, check the log of `kvorum backup --follow`. Read from the "
-            "key _backups/continuous; absent without it, and 0 until the first success.",
+            "30 s. Read from the key _backups/continuous; absent without it, and 0 until the first "
+            "success.",
             lambda sample: None if sample.restorable is None else sample.restorable.time,
         )
 
@@ -125,8 +121,7 @@ class StateMetrics(Topic):
         )
         self.snapshot_failures = self.counter(
             "kvorum_snapshot_failures_total",
-            "Snapshots that could not be written, read, sent or installed; see the node's log. "
-            "The write-ahead log grows until a snapshot succeeds.",
+            "Snapshots that could not be written, read, sent or installed; see the node's log.",
         )
         self.snapshot_bytes_sent = self.counter(
             "kvorum_snapshot_sent_bytes_total",
@@ -134,8 +129,7 @@ class StateMetrics(Topic):
         )
         self.snapshots_installed = self.counter(
             "kvorum_snapshots_installed_total",
-            "Snapshots installed from the leader because this node was too far behind. If this "
-            "happens after short outages, raise SNAPSHOT_KEEP_ENTRIES.",
+            "Snapshots installed from the leader because this node was too far behind.",
         )
         self.checks = self.counter(
             "kvorum_state_checks_total",
@@ -144,8 +138,7 @@ class StateMetrics(Topic):
         )
         self.mismatches = self.counter(
             "kvorum_state_mismatches_total",
-            "Nodes found with a different state at the same log index; normally 0. A node that "
-            "differs from the majority stops serving, and waits for an operator.",
+            "Nodes found with a different state at the same log index; normally 0.",
         )
         self.stalls = self.counters_by(
             "kvorum_stalls_total",
@@ -187,8 +180,7 @@ class ScrubMetrics(Topic):
         )
         self.corruptions = self.counters_by(
             "kvorum_corruptions_total",
-            "Damage that this node found in its own data; normally 0. It replaces a damaged "
-            "snapshot or log file from memory, and stops serving otherwise. Check the hardware.",
+            "Damage that this node found in its own data; normally 0.",
             "location",
             ("memory", "snapshot", "log", "directory"),
         )
@@ -225,12 +217,11 @@ class DiskSample(Struct, frozen=True, kw_only=True):
 
 _DISK_GAUGES: dict[str, str] = {
     "wal_size_bytes": "Size of the write-ahead log on disk, including preallocated space. It "
-    "shrinks after snapshots; steady growth means that snapshots are failing.",
-    "data_free_bytes": "Free space available to this node in the file system of DATA_DIR. The "
-    "node stops if it cannot write its log.",
+    "shrinks after snapshots.",
+    "data_free_bytes": "Free space available to this node in the file system of DATA_DIR.",
     "data_size_bytes": "Size of the file system of DATA_DIR.",
     "snapshot_last_index": "Last log index in the latest snapshot on disk; absent if there is "
-    "none. A restart replays the entries between this and kvorum_applied_index.",
+    "none.",
     "snapshot_last_timestamp_seconds": "Unix time at which the latest snapshot was written on "
     "this node; absent if there is none. With few writes, snapshots are rare.",
 }
@@ -247,14 +238,13 @@ class DiskMetrics(SampledTopic[DiskSample]):
     def _declare(self) -> None:
         self._fsync = self.histogram(
             "kvorum_wal_fsync_duration_seconds",
-            "Time to write and fsync one batch of the log. With a p99 above 10 ms, the disk "
-            "dominates write latency.",
+            "Time to write and fsync one batch of the log.",
             FSYNC_BUCKETS_S,
         )
         self._written = self.counter("kvorum_wal_written_bytes_total", "Bytes appended to the log.")
         self._entries = self.histogram(
             "kvorum_wal_batch_entries",
-            "Log entries per fsync. Each entry holds a batch of commands.",
+            "Log entries per fsync.",
             BATCH_BUCKETS,
         )
         self.gauges_of_fields(_DISK_GAUGES)
@@ -289,9 +279,8 @@ class WatchMetrics(Topic):
         self.ended = self.counters_by(
             "kvorum_watches_ended_total",
             "Ended watches: closed by the client (closed), the revision was compacted (compacted, "
-            "including watches rejected with 410; raise the HISTORY_ limits), the client read too "
-            "slowly (lagging), the node is stopping (stopping), or a permission was revoked "
-            "(forbidden).",
+            "including watches rejected with 410), the client read too slowly (lagging), the node "
+            "is stopping (stopping), or a permission was revoked (forbidden).",
             "reason",
             ("closed", "compacted", "forbidden", "lagging", "stopping"),
         )
