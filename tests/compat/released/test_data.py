@@ -36,6 +36,7 @@ MEMBERS = {
     "01887309": 1,
     "b2bd5afe": 1,
     "1d03bc7f": 1,
+    "01dfb9ed": 1,
 }
 """The number of data directories in each data set."""
 

@@ -1,20 +1,23 @@
-"""Keys above the last release's default limit are safe in a cluster that still runs it."""
+"""Keys above the default limit of 0.7 are safe in a cluster that still runs it."""
 
 from pathlib import Path
 
-from tests.compat.released.kept import Released
+import pytest
+
+from tests.compat.released.kept import AFTER_0_7, Released
 from tests.support.nodes import LocalCluster
 
 KEY = "k" * 4096
 
 
+@pytest.mark.parametrize("old_release", [AFTER_0_7], indirect=True, ids=[AFTER_0_7.name])
 def test_released_nodes_replicate_and_keep_a_long_key(
-    latest_release: Released, tmp_path: Path
+    old_release: Released, tmp_path: Path
 ) -> None:
     with LocalCluster(tmp_path) as cluster:
         upgraded, *released = cluster.nodes
         for node in released:
-            node.environ["PYTHONPATH"] = str(latest_release.path)
+            node.environ["PYTHONPATH"] = str(old_release.path)
         cluster.start_all()
         assert upgraded.put(KEY, "long").status_code == 200
         for node in released:
@@ -23,5 +26,5 @@ def test_released_nodes_replicate_and_keep_a_long_key(
 
         # A rollback keeps the key reachable with the setting that the upgrade notes give.
         upgraded.stop()
-        upgraded.start(PYTHONPATH=str(latest_release.path), KEY_BYTES_MAX="4096")
+        upgraded.start(PYTHONPATH=str(old_release.path), KEY_BYTES_MAX="4096")
         assert upgraded.request("GET", f"/key/{KEY}").json()["value"] == "long"
