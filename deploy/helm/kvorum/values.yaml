@@ -19,8 +19,7 @@ clusterDomain: cluster.local
 # Image ------------------------------------------------------------------------------------------
 
 image:
-  # -- Image repository. There is no public image. A chart from `make publish` names the one that
-  # was pushed with it.
+  # -- Image repository. A published chart names the image that was pushed with it.
   repository: kvorum
   # -- Image tag. Defaults to the chart's appVersion.
   tag: ""
