@@ -25,6 +25,7 @@ node reports its own metrics. Store metrics are equal on all nodes that are caug
 dashboards say which values are normal, and the [runbooks](../runbooks/README.md) what to do about
 others.
 
+A name that ends in `_total` is a counter. The others are gauges, unless they are called histograms.
 Label values come from fixed lists and the current members, so the number of series does not grow
 with keys, clients or former members.
 
@@ -52,8 +53,8 @@ def render() -> str:
 
 def _section(topic: Topic) -> Iterator[str]:
     yield f"## {topic.title}\n"
-    yield "| metric | type | meaning |"
-    yield "|---|---|---|"
+    yield "| metric | meaning |"
+    yield "|---|---|"
     values_above: dict[str, str] = {}
     for family in topic.families:
         yield _row(family, values_above)
@@ -67,7 +68,8 @@ def _row(family: Family, values_above: Mapping[str, str]) -> str:
     for label in family.labels:
         values = "as above" if values_above.get(label.name) == label.values else label.values
         labels += f"<br>`{label.name}`: {_escaped(values)}."
-    return f"| `{family.name}` | {family.kind} | {_escaped(family.text)}{labels} |"
+    kind = "Histogram. " if family.kind == "histogram" else ""
+    return f"| `{family.name}` | {kind}{_escaped(family.text)}{labels} |"
 
 
 def _escaped(text: str) -> str:

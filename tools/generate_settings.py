@@ -102,10 +102,11 @@ def _sections() -> dict[str, list[str]]:
 
 
 def _table(names: Iterable[str]) -> Iterator[str]:
-    yield "| Variable | Default | Description |"
+    yield "| Variable | Default (range) | Description |"
     yield "|---|---|---|"
     for name in names:
-        yield f"| `{name}` | {_default(FIELDS[name])} | {_description(FIELDS[name])} |"
+        field = FIELDS[name]
+        yield f"| `{name}` | {_default(field)}{_range(field)} | {_description(field)} |"
 
 
 def _default(field: FieldInfo) -> str:
@@ -116,13 +117,16 @@ def _default(field: FieldInfo) -> str:
     return f"`{str(field.default).lower() if isinstance(field.default, bool) else field.default}`"
 
 
-def _description(field: FieldInfo) -> str:
-    text = str(field.description).replace("<", "&lt;").replace("*", r"\*")
+def _range(field: FieldInfo) -> str:
     low = [f"{bound.ge:,}" for bound in field.metadata if isinstance(bound, Ge)]
     high = [f"{bound.le:,}" for bound in field.metadata if isinstance(bound, Le)]
-    if low and high:
-        return f"{text} Range: {low[0]} to {high[0]}."
-    if field.examples and _default(field) == "none":
+    return f" ({low[0]}\N{EN DASH}{high[0]})" if low and high else ""
+
+
+def _description(field: FieldInfo) -> str:
+    """Return the description, with an example if no default shows the form and it is not a path."""
+    text = str(field.description).replace("<", "&lt;").replace("*", r"\*")
+    if field.examples and _default(field) == "none" and not field.examples[0].startswith("/"):
         return f"{text} Example: `{field.examples[0]}`."
     return text
 

@@ -24,3 +24,10 @@ def test_nothing_is_registered_beside_the_topics() -> None:
     reported = {family.name.removesuffix("_total") for topic in topics for family in topic.families}
     names = {family.name for family in registry.collect()}
     assert {name for name in names if not name.startswith(("process_", "python_"))} == reported
+
+
+def test_exactly_the_counters_end_in_total() -> None:
+    """The reference gives this rule instead of each metric's type."""
+    for topic in ServiceMetrics(CollectorRegistry(), version="").topics:
+        for family in topic.families:
+            assert family.name.endswith("_total") == (family.kind == "counter"), family.name

@@ -49,9 +49,7 @@ def is_given(command: str) -> bool:
 @pytest.mark.parametrize(
     "page",
     [
-        pytest.param(
-            "getting-started/tutorial.md", marks=pytest.mark.deploy
-        ),  # Its examples run curl.
+        "getting-started/tutorial.md",
         "reference/cli.md",
         "reference/python.md",
         "../examples/recipes.md",
