@@ -159,7 +159,7 @@ def _span(tracer: "Tracer", call: Call[Any]) -> Iterator[OnSend]:
     ) as span:
 
         def on_send(endpoint: str) -> None:
-            url = urlsplit(endpoint)
+            url = urlsplit(base_url(endpoint))
             span.set_attribute("server.address", url.hostname or "")
             span.set_attribute("server.port", url.port or (443 if url.scheme == "https" else 80))
 
@@ -207,6 +207,7 @@ _RECONNECT_STATUSES = (421, 503, 504)
 
 Behind a load balancer, only a new connection reaches another.
 """
+_UNIX = "unix:"
 _NO_LINGER = struct.pack("HH" if sys.platform == "win32" else "ii", 1, 0)
 
 
@@ -227,10 +228,20 @@ class Origin(NamedTuple):
         return self.host, self.port
 
 
+def socket_endpoint(socket_file: str | Path) -> str:
+    """Return the endpoint by which routing, results and messages name a Unix socket."""
+    return f"{_UNIX}{socket_file}"
+
+
+def base_url(endpoint: str) -> str:
+    """Return the URL for requests to an endpoint. A Unix socket has no host of its own."""
+    return "http://localhost" if endpoint.startswith(_UNIX) else endpoint
+
+
 @lru_cache(1000)
 def parse_origin(endpoint: str) -> Origin:
     """Parse an endpoint URL. Raise ``InvalidRequest`` if the host name is not valid IDNA."""
-    url = urlsplit(endpoint)
+    url = urlsplit(base_url(endpoint))
     host = url.hostname or ""
     if not host.isascii():
         import idna  # noqa: PLC0415  # rarely needed; a dependency of httpx

@@ -7,7 +7,7 @@ commands take to run.
 import httpx
 
 from kvorum.client.errors import InvalidRequest
-from kvorum.client.http import NO_REST_PORT, connection_failure, context_headers
+from kvorum.client.http import NO_REST_PORT, base_url, connection_failure, context_headers
 from kvorum.client.request import Query, Response
 from kvorum.client.retry import NoResponse, Send
 
@@ -30,7 +30,7 @@ def build_request(
     try:
         request = client.build_request(
             call.method,
-            step.endpoint + call.target,
+            base_url(step.endpoint) + call.target,
             headers=[*default_headers, *call.header_list(), *step.headers, *context_headers()],
             content=call.content,
             timeout=httpx.Timeout(step.read_timeout_s, connect=step.connect_s, pool=step.connect_s),

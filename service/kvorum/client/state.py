@@ -9,7 +9,7 @@ from typing import TYPE_CHECKING, Any, NamedTuple, TypeVar
 
 from kvorum.client.cluster_tag import KnownCluster
 from kvorum.client.errors import ClientClosed, InvalidRequest
-from kvorum.client.http import FileName, Identity, parse_origin, span_maker
+from kvorum.client.http import FileName, Identity, parse_origin, socket_endpoint, span_maker
 from kvorum.client.leasing import RecentOutage, lease_clock
 from kvorum.client.mirror_cache import Origin
 from kvorum.client.model import Duration
@@ -69,6 +69,13 @@ class Config(NamedTuple):
     tracer_provider: "TracerProvider | None"
     cluster_uid: str = ""
 
+    @property
+    def targets(self) -> tuple[str, ...]:
+        """The endpoints that requests really go to. A socket file replaces the URLs."""
+        if self.socket_file is None or self.transport is not None:
+            return self.endpoints
+        return (socket_endpoint(self.socket_file),)
+
 
 class ClientState:
     """The base class of both executors."""
@@ -109,7 +116,7 @@ class ClientState:
     def _forget_cluster(self) -> None:
         """Start with no knowledge of the configured nodes, their addresses or their outages."""
         cluster = KnownCluster(self._config.cluster_uid)
-        self.router = Router(self._config.endpoints, jitter=SystemRandom().random, cluster=cluster)
+        self.router = Router(self._config.targets, jitter=SystemRandom().random, cluster=cluster)
         self.outage = RecentOutage()
         self.address_book = AddressBook(_log)
 
@@ -124,7 +131,7 @@ class ClientState:
 
     def origin(self) -> Origin:
         """Return what the client knows about the identity of its cluster."""
-        return Origin(self.router.endpoints, self.router.cluster.uid)
+        return Origin(self._config.endpoints, self.router.cluster.uid)
 
     def _known_cluster(self) -> KnownCluster:
         return self.router.cluster

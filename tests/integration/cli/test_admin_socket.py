@@ -1,0 +1,51 @@
+"""Output and errors name the admin socket, not the default endpoint that it stands in for."""
+
+import signal
+from collections.abc import Iterator
+from pathlib import Path
+
+import pytest
+
+from kvorum.client import AsyncClient, Unavailable
+from tests.support.cli.command_line import CommandLine
+from tests.support.nodes import NodeProcess
+
+
+@pytest.fixture
+def node(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Iterator[NodeProcess]:
+    monkeypatch.setenv("XDG_CONFIG_HOME", str(tmp_path / "config"))  # no saved login
+    users = tmp_path / "users"
+    users.mkdir()
+    (users / "root").write_text("correct horse battery\n")
+    node = NodeProcess(tmp_path)
+    try:
+        node.start(AUTH_SETUP_DIR=str(users))
+        yield node
+    finally:
+        node.close()
+
+
+def test_commands_name_the_socket(node: NodeProcess, monkeypatch: pytest.MonkeyPatch) -> None:
+    monkeypatch.chdir(node.environ["DATA_DIR"])  # A long path would be shown through /proc.
+    run = CommandLine(node.url)
+    run.environ["DATA_DIR"] = "."
+    run("put", "a", "1")
+    assert "a = 1" in run("watch", "a", "--from-revision", "1", "--changes", "1").out
+    shown = [run.shown("status", "--once")[0], run.shown("status", "--once", "-o", "json")[0]]
+    node.stop(signal.SIGKILL)  # This leaves the socket's file behind.
+    for command in (["get", "a"], ["status", "--once"], ["snapshot", "save", "../backup"]):
+        printed, code = run.shown(*command, "--timeout", "200ms")
+        assert code == 5, printed
+        shown.append(printed)
+    for printed in shown:
+        assert "unix:kvorum.sock" in printed
+        assert "localhost:8081" not in printed
+
+
+async def test_the_client_names_the_socket(tmp_path: Path) -> None:
+    socket = tmp_path / "kvorum.sock"
+    async with AsyncClient(socket_file=socket, timeout_s=0.2) as client:
+        with pytest.raises(Unavailable) as raised:
+            await client.get("a")
+    assert f"unix:{socket}" in str(raised.value)
+    assert "localhost" not in str(raised.value)
