@@ -35,6 +35,7 @@ from kvorum.app.options import (
     transport_options,
 )
 from kvorum.app.repair import (
+    allows_assignment,
     apply_assignment,
     fail_if_alone,
     open_or_stand_in,
@@ -207,18 +208,25 @@ def _run_once(settings: Settings, agent: RestoreAgent) -> int | None:
         directory = stack.enter_context(closing(_open_directory(settings)))
         process = _Process(settings, directory, _Sockets(rest, etcd), agent)
         code = uvloop.run(process.run())
-        if process.assignment is not None and process.assignment.replaces_cluster:
-            agent.rejoin(process.assignment.cluster_id)
-        elif process.assignment is not None:
-            segment_bytes = settings.wal_segment_bytes
-            apply_assignment(directory, process.assignment, _new_uid(), segment_bytes, time.time())
+        if process.assignment is not None and allows_assignment(directory):
+            _join(process.assignment, directory, settings, agent)
     if process.is_signalled:
         return code
-    if (assignment := process.assignment) is not None:
-        extra = {"member": assignment.member_id, "cluster": assignment.cluster_id}
-        _log.info("joining the cluster", extra=extra)
+    if process.assignment is not None:
         return None
     return None if _awaits_restore(agent, cannot_start=process.is_damaged) else code
+
+
+def _join(
+    assignment: Assignment, directory: DataDirectory, settings: Settings, agent: RestoreAgent
+) -> None:
+    """Prepare the stopped node's directory for a start as the assigned member."""
+    if assignment.replaces_cluster:
+        agent.rejoin(assignment.cluster_id)
+    else:
+        apply_assignment(directory, assignment, _new_uid(), settings.wal_segment_bytes, time.time())
+    extra = {"member": assignment.member_id, "cluster": assignment.cluster_id}
+    _log.info("joining the cluster", extra=extra)
 
 
 def _awaits_restore(agent: RestoreAgent, *, cannot_start: bool) -> bool:

@@ -148,6 +148,22 @@ async def fail_if_alone(quarantine: Quarantine, damage: CorruptLog) -> None:
         raise damage
 
 
+def allows_assignment(directory: DataDirectory) -> bool:
+    """Return whether a stopped node may change its directory as its cluster has asked.
+
+    A volume may have been mounted while the node stopped, and the request was not about that data.
+    The node then starts on whatever is at the path, and the cluster decides again.
+    """
+    try:
+        if directory.is_in_place():
+            return True
+        why = f"{directory.path} is no longer the directory that the node started on"
+    except OSError as error:
+        why = describe_error(error, directory.path)
+    _log.warning("restarting without the new member id", extra={"why": why})
+    return False
+
+
 def apply_assignment(
     directory: DataDirectory, assignment: Assignment, uid: str, segment_bytes: int, now_s: float
 ) -> None:

@@ -244,9 +244,13 @@ class DataDirectory:
             write_identity(self.fs, self.path, identity)
             self.identity = identity
 
+    def is_in_place(self) -> bool:
+        """Return whether the path still leads to this directory. Raises ``OSError``."""
+        return self._lock.is_at(self.path / LOCK)
+
     def is_replaced(self) -> bool:
         """Return whether the path now leads to another data directory. Raises ``OSError``."""
-        return self.fs.exists(self.path / IDENTITY) and not self._lock.is_at(self.path / LOCK)
+        return self.fs.exists(self.path / IDENTITY) and not self.is_in_place()
 
     def close(self) -> None:
         """Release the lock on the data directory."""

@@ -48,17 +48,21 @@ class Tenant(Struct, frozen=True):
 
 
 class Booted(Struct, frozen=True):
-    """The identity, recovered state and open storage that a node starts with.
+    """The directory, recovered state and open storage that a node starts with.
 
     If its log has ``damage``, the state and the storage are empty stand-ins.
     """
 
-    identity: Identity
+    directory: DataDirectory
     origin: Origin
     storage: Storage[StateMachine]
     durable: Durable
     repairs: RepairFiles | None = None
     damage: CorruptLog | None = None
+
+    @property
+    def identity(self) -> Identity:
+        return self.directory.identity
 
 
 async def boot(disk: SimulatedDisk, gate: Gate, tenant: Tenant) -> Booted:
@@ -110,7 +114,7 @@ async def boot(disk: SimulatedDisk, gate: Gate, tenant: Tenant) -> Booted:
     )
     terms = [entry.term for entry in recovered.entries]
     durable = Durable(recovered.hard_state, origin.base, terms)
-    return Booted(directory.identity, origin, storage, durable, repairs, damage)
+    return Booted(directory, origin, storage, durable, repairs, damage)
 
 
 def _wall_clock_s(ahead_s: float) -> float:

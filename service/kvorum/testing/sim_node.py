@@ -13,6 +13,7 @@ from random import Random
 from msgspec.structs import replace
 from prometheus_client import CollectorRegistry
 
+from kvorum.app.repair import allows_assignment
 from kvorum.mvcc.state_machine import StateMachine
 from kvorum.node.authenticator import Authenticator
 from kvorum.node.member import Member, Ports
@@ -23,6 +24,7 @@ from kvorum.node.service import KvService
 from kvorum.node.transport_view import Assignment
 from kvorum.raft.core import Core
 from kvorum.raft.types import Entry, EntryId, HardState, Index, NodeId
+from kvorum.storage.datadir import DataDirectory
 from kvorum.storage.layout import Identity
 from kvorum.telemetry.metrics.all_metrics import MemberMetrics
 from kvorum.testing.checks import Durable, Invariants, require
@@ -68,6 +70,7 @@ class NodeProcess:
         self.gate = gate
         self.disk_failures = disk_failures  # The errors that the disk had before this start.
         self.task: Task[None] | None = None
+        self.directory: DataDirectory | None = None  # Set once it has been opened.
         self._on_exit: list[Callable[[], None]] = []
 
     def when_gone(self, tell: Callable[[], None]) -> None:
@@ -149,6 +152,7 @@ class SimulatedMachine:
     async def _live(self, process: NodeProcess) -> None:
         """Recover the node from disk and run it."""
         booted = await boot(self.disk, process.gate, self.tenant)
+        process.directory = booted.directory
         identity, durable = booted.identity, booted.durable
         member_id = NodeId(identity.member_id)
         if booted.damage is not None:
@@ -212,7 +216,15 @@ class SimulatedMachine:
         if self.process is not process:
             return
         self._trace.tell(self.name, "is assigned", assignment.member_id)
+        assert process.directory is not None, "only a running node is assigned an ID"
+        is_allowed = allows_assignment(process.directory)
         self.crash(power=False)
+        if is_allowed:
+            self._take(assignment)
+        self._restart(self)
+
+    def _take(self, assignment: Assignment) -> None:
+        """Let the next start apply an assignment to the data directory."""
         if assignment.discards_data:
             what = "repair" if assignment.repair_reason else "begins anew"
             self._trace.fault(what, self.name, assignment.member_id)
@@ -220,7 +232,6 @@ class SimulatedMachine:
             uid = f"{self._random.getrandbits(64):016x}"
             self.tenant = replace(self.tenant, uid=uid)
         self.tenant = replace(self.tenant, assigned=assignment)
-        self._restart(self)
 
     def _member(self, booted: Booted, transport: SimulatedTransport) -> Member:
         identity = booted.identity

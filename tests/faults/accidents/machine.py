@@ -241,10 +241,9 @@ class Machine(SimulatedMachine):
     def _continues_history(self, node):
         return not (self.is_suspect and node.id == self.rehearsed_as)
 
-    def _restart_with_new_id(self, process, assignment):
-        if self.process is process and assignment.discards_data:
-            self.replaced_in_error |= not self.is_suspect
-        super()._restart_with_new_id(process, assignment)
+    def _take(self, assignment):
+        self.replaced_in_error |= assignment.discards_data and not self.is_suspect
+        super()._take(assignment)
 
     @property
     def member(self):

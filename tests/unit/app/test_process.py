@@ -8,6 +8,7 @@ import sys
 from collections.abc import AsyncIterator
 from pathlib import Path
 from typing import Any, cast
+from zlib import crc32
 
 import pytest
 
@@ -45,6 +46,17 @@ def recorded(path: Path) -> Identity:
     return directory.identity
 
 
+def settings_for(path):
+    variables = {
+        "SELF_ID": "Node-1",
+        "SELF_ADDRESS": ADDRESS,
+        "OTHER_NODES": "",
+        "REST_ADDRESS": "localhost:8081",
+        "DATA_DIR": str(path),
+    }
+    return load_settings(None, variables)
+
+
 @pytest.mark.parametrize("is_reported", [False, True])
 def test_a_stop_signal_cancels_the_restart(
     tmp_path: Path, monkeypatch: pytest.MonkeyPatch, is_reported: bool
@@ -59,22 +71,37 @@ def test_a_stop_signal_cancels_the_restart(
 
     monkeypatch.setattr(process._Process, "run", run)
     monkeypatch.setattr(process, "bind", lambda _host, _port: [])
-    settings = load_settings(
-        None,
-        {
-            "SELF_ID": "Node-1",
-            "SELF_ADDRESS": ADDRESS,
-            "OTHER_NODES": "",
-            "REST_ADDRESS": "localhost:8081",
-            "DATA_DIR": str(tmp_path),
-        },
-    )
+    settings = settings_for(tmp_path)
     assert process._run_once(settings, RestoreAgent(settings)) == (
         process.STOPPED if is_reported else None
     )
     assert recorded(tmp_path).member_id == JOINED.member_id, (
         "the next start continues as that member"
     )
+
+
+@pytest.mark.parametrize("flags", [{}, {"discards_data": True}, {"replaces_cluster": True}])
+def test_a_volume_that_is_mounted_while_the_node_stops_is_not_changed(tmp_path, monkeypatch, flags):
+    data, volume = tmp_path / "data", tmp_path / "volume"
+
+    def files_in(path):
+        files = filter(Path.is_file, path.rglob("*"))
+        return {file.relative_to(path): crc32(file.read_bytes()) for file in files}
+
+    async def run(self):
+        self._on_assigned(Assignment(JOINED.member_id, JOINED.cluster_id, **flags))
+        data.rename(tmp_path / "hidden")
+        volume.rename(data)
+        return process.STOPPED
+
+    monkeypatch.setattr(process._Process, "run", run)
+    monkeypatch.setattr(process, "bind", lambda _host, _port: [])
+    monkeypatch.setattr(RestoreAgent, "rejoin", lambda *_: pytest.fail("its data is set aside"))
+    settings = settings_for(data)
+    process._open_directory(settings_for(volume)).close()
+    before = files_in(volume)
+    assert process._run_once(settings, RestoreAgent(settings)) is None, "it starts again"
+    assert files_in(data) == before
 
 
 def test_frozen_objects_are_released_before_a_restart(monkeypatch: pytest.MonkeyPatch) -> None:
