@@ -137,7 +137,7 @@ class Settings(BaseSettings):
     """Machine that this node runs on, used to report voters that would fail together. Empty: the
     host of SELF_ADDRESS, or unknown if that is a loopback address."""
     self_zone: str = Field("", max_length=253, examples=["eu-west-1a"])
-    """Zone or rack of that machine, used in the same way. Empty: unknown."""
+    """Zone or rack of that machine, used in the same way."""
     other_nodes: PeerAddresses = Field((), examples=["localhost:8002,localhost:8003"])
     """Comma-separated SELF_ADDRESS of the other nodes, used at the first start. Empty for a single
     node."""
@@ -145,11 +145,11 @@ class Settings(BaseSettings):
     """UID that a new cluster takes, up to 64 letters, digits, dashes or underscores. Set it on
     all nodes if clients should accept the cluster after it was created again. Empty: random."""
     wait_for_all_nodes: bool = Field(False, examples=["true"])
-    """If true, a new cluster forms only when all of OTHER_NODES are running, not just a majority.
-    Nodes that are added to the list later then cannot form a second cluster."""
+    """Form a new cluster only when all of OTHER_NODES are running, not just a majority. Nodes that
+    are added to the list later then cannot form a second cluster."""
     read_replica: bool = Field(False, examples=["true"])
-    """If true, this node joins the running cluster of OTHER_NODES automatically, serves reads and
-    watches, and does not vote. Do not list it in OTHER_NODES of the other nodes."""
+    """Join the running cluster of OTHER_NODES automatically, to serve reads and watches without
+    voting. The other nodes must not list this one in OTHER_NODES."""
     broadcast_time_ms: int = Field(100, ge=1, le=60_000, examples=["100"])
     """Interval between the leader's heartbeats."""
     min_election_timeout_ms: int = Field(500, ge=2, le=600_000, examples=["500"])
@@ -157,30 +157,27 @@ class Settings(BaseSettings):
     max_election_timeout_ms: int = Field(700, ge=2, le=600_000, examples=["700"])
     """Maximum time without a leader before a node starts an election."""
     rest_address: ListenAddress = Field("localhost:8081", examples=["localhost:8081"])
-    """Address on which this node serves the REST API."""
+    """Listen address of the REST API."""
 
     listen_address: ListenAddress = Field(
         default_factory=lambda data: data.get("self_address", ""), examples=["0.0.0.0:8001"]
     )
-    """Address on which this node listens for peers (default: SELF_ADDRESS)."""
+    """Listen address for peers (default: SELF_ADDRESS)."""
     peer_alias: AliasPattern = Field("", examples=["{}-peer.kv.example"])
     """A second host name at which each peer is dialled, with {} for the first label of its own
-    name. Use names whose IP addresses never change, so that DNS caches cannot delay a reconnection.
-    Empty: none."""
+    name. Use names whose IP addresses never change, so that DNS caches cannot delay a
+    reconnection."""
     rest_url: OptionalUrl = Field("", examples=["https://node1.kv.example/"])
-    """URL at which browsers reach this particular node, for links in the console. Empty: no
-    link."""
+    """URL at which browsers reach this particular node, for links in the console."""
     etcd_address: OptionalAddress = Field("", examples=["localhost:2379"])
-    """Address on which this node serves the etcd v3 API. Empty: disabled."""
+    """Listen address of the etcd v3 API. Empty: disabled."""
     etcd_advertise_address: OptionalPeerAddress = Field("", examples=["node1.kv.example:2379"])
     """Address at which clients reach this node's etcd API, for member lists. Empty: ETCD_ADDRESS,
     with the host of SELF_ADDRESS in place of 0.0.0.0 or [::]."""
     etcd_max_txn_ops: int = Field(128, ge=1, le=100_000)
-    """Maximum comparisons, and operations per branch, in an etcd transaction. More fail with `too
-    many operations in txn request`."""
+    """Maximum comparisons, and operations per branch, in an etcd transaction."""
     etcd_max_request_bytes: int = Field(1_572_864, ge=1024, le=10 * MIB)
-    """Maximum size of an etcd put or transaction. A larger one fails with `request is too large`.
-    VALUE_BYTES_MAX also applies to each value."""
+    """Maximum size of an etcd put or transaction. VALUE_BYTES_MAX also applies to each value."""
     etcd_progress_interval_s: int = Field(5, ge=1, le=3600)
     """Interval in seconds between progress notifications, for etcd watches that request them."""
     tls_cert_file: OptionalPath = Field(None, examples=["/etc/kvorum/tls/tls.crt"])
@@ -192,8 +189,8 @@ class Settings(BaseSettings):
     """PEM file with the CAs that sign client certificates. If unset, client certificates are not
     requested."""
     tls_client_cert_required: bool = Field(False, examples=["true"])
-    """If true, reject clients without a certificate signed by TLS_CLIENT_CA_FILE. Only /livez,
-    /readyz and /metrics at REST_ADDRESS are exempt."""
+    """Reject clients without a certificate signed by TLS_CLIENT_CA_FILE. Only /livez, /readyz and
+    /metrics at REST_ADDRESS are exempt."""
     tls_mode: TlsMode = Field(
         default_factory=lambda data: "required" if data.get("tls_cert_file") else "off",
         examples=["optional"],
@@ -214,20 +211,19 @@ class Settings(BaseSettings):
     """TLS between nodes: off, optional (with peers that support it) or required (default: required
     if PEER_TLS_CERT_FILE is set)."""
     cluster_secret_file: OptionalPath = Field(None, examples=["/etc/kvorum/peers/secret"])
-    """File with shared secrets that authenticate peers without TLS. The first line is sent to
-    peers, and every line is accepted from them. A line with only - also accepts peers without a
-    secret."""
+    """File with shared secrets that authenticate peers without TLS. The first line is sent, and
+    every line is accepted. A line with only - also accepts peers without a secret."""
     data_dir: Annotated[Path, BeforeValidator(_not_blank)] = Field(
         default_factory=lambda data: Path("data") / data.get("self_id", ""),
         examples=["/var/lib/kvorum"],
     )
     """Directory for this node's data (default: data/<SELF_ID>, or kvorum-data without SELF_ID).
-    Relative to the env file, if there is one."""
+    Relative to the env file."""
     allowed_hosts: HostNames = Field((), examples=["kv.example"])
     """Host names accepted in HTTP requests, besides the node's own, localhost and IP addresses. *:
     any. Empty: any, unless REST_ADDRESS is reachable only from this machine."""
     allowed_origins: Origins = Field((), examples=["https://console.example"])
-    """Comma-separated origins whose web pages may read and write through this node (CORS)."""
+    """Comma-separated origins whose web pages may use this node (CORS)."""
     auth_setup_dir: OptionalPath = Field(None, examples=["/etc/kvorum/users"])
     """Directory with the initial users of a new cluster: one file per user, containing the
     password. root is required; jobs may change members and take backups."""
@@ -252,14 +248,13 @@ class Settings(BaseSettings):
     """With authentication enabled, a node that may be more than this many seconds out of date
     rejects stale reads and new watches, because permissions may have been revoked. 0: no limit."""
     user_requests_per_s_max: int = Field(0, ge=0, le=10_000_000)
-    """Maximum requests per second for each user on each node. Further requests get 429. 0: no
-    limit."""
+    """Maximum requests per second for each user on each node. 0: no limit."""
     user_watches_max: int = Field(0, ge=0, le=1_000_000)
-    """Maximum open watches for each user on each node. Further watches get 429. 0: no limit."""
+    """Maximum open watches for each user on each node. 0: no limit."""
     audit_log: str = Field("", examples=["/var/log/kvorum/audit.jsonl"])
     """File for the audit log, in JSON lines. -: standard output. Empty: disabled."""
     audit_reads: bool = False
-    """If true, AUDIT_LOG also records reads and watches."""
+    """Also record reads and watches in AUDIT_LOG."""
     key_bytes_max: int = Field(4096, ge=1, le=65_535)
     """Maximum size of a key, in UTF-8 bytes."""
     value_bytes_max: int = Field(1_572_864, ge=1, le=4 * MIB)
@@ -267,41 +262,40 @@ class Settings(BaseSettings):
     request_timeout_ms: int = Field(5000, ge=10, le=600_000)
     """Time after which the node gives up on a request."""
     outcomes_count_max: int = Field(100_000, ge=1000, le=100_000_000)
-    """Maximum number of write outcomes kept to deduplicate retries."""
+    """Maximum write outcomes kept to deduplicate retries."""
     outcomes_age_s_max: int = Field(3600, ge=1, le=366 * 86_400)
     """Seconds for which write outcomes are kept. They are always kept for at least 20."""
     # The minimum is more revisions than one log entry can create.
     history_revisions_max: int = Field(100_000, ge=2000, le=100_000_000)
-    """Maximum number of past revisions kept for reads and watches."""
+    """Maximum past revisions kept for reads and watches."""
     history_age_s_max: int = Field(3600, ge=1, le=366 * 86_400)
-    """Maximum age of past revisions, in seconds. If it is unset and ETCD_ADDRESS is set, they are
-    kept for a year, because etcd does not compact by age either."""
+    """Maximum age of past revisions, in seconds. With ETCD_ADDRESS, the default is a year, because
+    etcd does not compact by age."""
     history_bytes_max: int = Field(64 * MIB, ge=MIB, le=1 << 40)
-    """Maximum size of past revisions: their keys and values, and an overhead for each change."""
+    """Maximum size of past revisions, including an overhead for each change."""
     history_age_s_min: int = Field(30, ge=0, le=86_400)
     """Seconds for which revisions are kept beyond HISTORY_REVISIONS_MAX and HISTORY_BYTES_MAX, so
-    that a burst of writes does not break lists and watches. If it is unset and one of those is
-    below its default, it is 0."""
+    that a burst of writes does not break lists and watches. The default is 0 if one of those is
+    lowered."""
     history_recent_bytes_max: int = Field(256 * MIB, ge=MIB, le=1 << 40)
     """Size of the history at which revisions younger than HISTORY_AGE_S_MIN are compacted too."""
     quota_bytes: int = Field(2048 * MIB, ge=0, le=1 << 44)
     """Store size in bytes at which writes are rejected until keys are deleted. 0: no limit. Use the
     same value on all nodes."""
     memory_guard: bool = True
-    """If false, the node ignores its cgroup's memory limit: it rejects no request because of it,
-    and does not report it."""
+    """Report the cgroup's memory limit, and reject requests near it."""
     lease_checkpoint_ms: int = Field(1000, ge=50, le=600_000)
     """Maximum time by which a leader change can extend a lease."""
     watchers_max: int = Field(20_000, ge=1, le=1_000_000)
-    """Maximum open watches on this node. Further watches get 429."""
+    """Maximum open watches on this node."""
     watch_buffer_events_max: int = Field(10_000, ge=16, le=10_000_000)
     """Maximum events buffered for one watch. A slower reader is disconnected."""
     pending_writes_max: int = Field(10_000, ge=1, le=10_000_000)
-    """Maximum number of pending writes. Further writes get 429."""
+    """Maximum pending writes."""
     pending_bytes_max: int = Field(64 * MIB, ge=1, le=16 << 30)
-    """Maximum bytes of pending writes. Further writes get 429."""
+    """Maximum bytes of pending writes."""
     pending_reads_max: int = Field(20_000, ge=1, le=10_000_000)
-    """Maximum number of pending reads. Further reads get 429."""
+    """Maximum pending reads."""
     wal_segment_bytes: int = Field(64 * MIB, ge=64 << 10, le=1 << 30)
     """Size of one segment file of the write-ahead log."""
     snapshot_entries: int = Field(100_000, ge=1, le=1_000_000_000)
@@ -310,8 +304,8 @@ class Settings(BaseSettings):
     """Bytes of log after which a snapshot is taken. For a larger store, the threshold is the size
     of the last snapshot, or of the next one if that would be smaller."""
     snapshot_keep_entries: int = Field(10_000, ge=0, le=1_000_000_000)
-    """Maximum number of log entries kept before a snapshot, so that slightly lagging nodes can
-    catch up without one."""
+    """Maximum log entries kept before a snapshot, so that slightly lagging nodes can catch up
+    without one."""
     state_check_interval_s: int = Field(10, ge=0, le=86_400)
     """Interval in seconds at which nodes compare hashes of their state. 0: disabled. Use the same
     value on all nodes."""
@@ -337,7 +331,7 @@ class Settings(BaseSettings):
     slow_request_bytes: int = Field(MIB, ge=0, le=1 << 40)
     """Log requests that transfer at least this many bytes. 0: none."""
     slow_request_keys: bool = True
-    """If false, the log lines about slow requests and shared limits omit keys and prefixes."""
+    """Include keys and prefixes in log lines about slow requests and shared limits."""
 
     otel_exporter_otlp_endpoint: OtlpEndpoint = Field("", examples=["http://localhost:4317"])
     """URL of the trace collector (OTLP over gRPC). Empty: tracing is disabled. Headers,
