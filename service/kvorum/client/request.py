@@ -33,6 +33,15 @@ _REQUEST_ID = re.compile(r"[!#-\[\]-~]{1,128}")  # Excludes " and \, which need 
 Query = tuple[tuple[str, str], ...]
 
 
+def also_dataclass(kind: type[T]) -> type[T]:
+    """Let the functions of ``dataclasses``, such as ``replace``, accept a Struct.
+
+    Callers of ``Client.run`` handle these types, which were dataclasses up to 0.7.
+    """
+    return dataclass(init=False, repr=False, eq=False, match_args=False)(kind)
+
+
+@also_dataclass
 class Response(Struct, frozen=True):
     """An HTTP response. Header names are lower case."""
 
@@ -47,9 +56,7 @@ class Response(Struct, frozen=True):
         return self.headers.get("idempotent-replayed") == "true"
 
 
-# Callers of `Client.run` copy a call with `dataclasses.replace` or `msgspec.structs.replace`,
-# depending on the release that they were written for. This decorator only registers the fields.
-@dataclass(init=False, repr=False, eq=False, match_args=False)
+@also_dataclass
 class Call(Struct, Generic[T], frozen=True):
     """A request, with the function that parses its response and its retry properties.
 

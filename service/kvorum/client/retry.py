@@ -37,7 +37,7 @@ from msgspec.structs import replace
 from kvorum.client import errors
 from kvorum.client.cluster_tag import KnownCluster, cluster_id_of
 from kvorum.client.errors import ClientError, InvalidRequest, OutcomeUnknown, Problem
-from kvorum.client.request import Call, Query, Response, from_json
+from kvorum.client.request import Call, Query, Response, also_dataclass, from_json
 
 # --- Endpoint selection ----------------------------------------------------------------------
 
@@ -350,6 +350,7 @@ class Send(Struct, frozen=True):
     headers: Query = ()
 
 
+@also_dataclass
 class Pause(Struct, frozen=True):
     """A step: sleep, and reply with None."""
 

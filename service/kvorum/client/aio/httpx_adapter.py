@@ -152,7 +152,7 @@ class OpenStream:
 
     def __init__(self, head: Response, response: httpx.Response) -> None:
         self.head = head
-        self._response = response
+        self.response = response  # Callers of the frozen `open` method may read it.
         events = EventSource(response).aiter_sse()
         self._events = cast("AsyncGeneratorType[ServerSentEvent, None]", events)
         self._parts: AsyncIterator[bytes] | None = None
@@ -176,7 +176,7 @@ class OpenStream:
     async def next_part(self) -> bytes:
         """Return the next chunk of a raw stream, or b"" at the end. Raise ``StreamInterrupted``."""
         if self._parts is None:
-            self._parts = self._response.aiter_raw()
+            self._parts = self.response.aiter_raw()
         try:
             return await anext(self._parts, b"")
         except _STREAM_ERRORS as error:
@@ -184,10 +184,10 @@ class OpenStream:
 
     async def interrupt(self) -> None:
         """Close the response, so that a task blocked reading the stream wakes with an error."""
-        await self._response.aclose()
+        await self.response.aclose()
 
     async def close(self) -> None:
         """Close the stream. Only the reading task may call this."""
         if not self._events.ag_running:
             await self._events.aclose()
-        await self._response.aclose()
+        await self.response.aclose()

@@ -121,7 +121,7 @@ class OpenStream:
 
     def __init__(self, head: Response, response: httpx.Response) -> None:
         self.head = head
-        self._response = response
+        self.response = response  # Callers of the frozen `open` method may read it.
         self._events = EventSource(response).iter_sse()
         self._parts: Iterator[bytes] | None = None
         self._pid = os.getpid()
@@ -142,7 +142,7 @@ class OpenStream:
         if self.is_inherited:
             self.leave()
         else:
-            self._response.close()  # The iterator was abandoned without close().
+            self.response.close()  # The iterator was abandoned without close().
 
     def next_event(self) -> ServerSentEvent | None:
         """Return the next server-sent event, or None at the end. Raise ``StreamInterrupted``."""
@@ -155,7 +155,7 @@ class OpenStream:
     def next_part(self) -> bytes:
         """Return the next chunk of a raw stream, or b"" at the end. Raise ``StreamInterrupted``."""
         if self._parts is None:
-            self._parts = self._response.iter_raw()
+            self._parts = self.response.iter_raw()
         try:
             return next(self._parts, b"")
         except (httpx.RequestError, httpx.StreamError) as error:
@@ -173,9 +173,9 @@ class OpenStream:
 
     def close(self) -> None:
         """Close the stream. Only the reading thread may call this."""
-        self._response.close()
+        self.response.close()
 
     def _socket(self) -> socket.socket | None:
-        network = self._response.extensions.get("network_stream")
+        network = self.response.extensions.get("network_stream")
         sock = network.get_extra_info("socket") if network is not None else None
         return sock if isinstance(sock, socket.socket) else None
