@@ -230,7 +230,7 @@ types:
 	$(BIN)/mypy service tools bench examples/shop.py
 
 # tools/generate_*.py, in the order in which they must run.
-GENERATORS := version proto openapi client chart_docs metrics cli_docs python_docs settings dashboards runbooks
+GENERATORS := version proto openapi client chart_docs metrics cli_docs python_docs frozen_names settings dashboards runbooks
 
 rules:
 	$(BIN)/ruff check .

@@ -14,7 +14,7 @@ from collections.abc import Iterator
 from functools import cache
 from types import ModuleType
 
-from kvorum.client import Client, errors, model, txn
+from kvorum.client import Client, errors, feeds, model, txn
 from kvorum.client.sync import backup, claims, cluster, lease, leases, recipes, streams, users
 from tools.generated_files import ROOT, bring_up_to_date
 
@@ -39,7 +39,7 @@ Signatures omit `self`, and the types that follow from a default or from this ta
 Generated from the source by `make generate`; do not edit.
 """
 
-_CLASSES: dict[str, type] = {
+CLASSES: dict[str, type] = {
     "Client": Client,
     "client.leases": leases.Leases,
     "client.locks": claims.Locks,
@@ -58,6 +58,7 @@ _CLASSES: dict[str, type] = {
     "Registration": recipes.Registration,
     "LeaderJob": recipes.LeaderJob,
     "Backup": backup.Backup,
+    "BackupHead": feeds.BackupHead,
 }
 
 _INTERNAL = {"TypedDictionary", "Leased", "Page", "many", "many_of", "wire_operation"}
@@ -72,11 +73,13 @@ def render() -> str:
     """Return the whole page."""
     parts = [_INTRODUCTION]
     shown_in: dict[ast.FunctionDef, str] = {}
-    for title, kind in _CLASSES.items():
+    for title, kind in CLASSES.items():
         methods = [node for node in _methods(kind) if node.name != "__init__" or kind is Client]
         own = [node for node in methods if shown_in.setdefault(node, title) == title]
         shared = [node for node in methods if node not in own]
         parts += [f"## `{title}`\n", f"{_summary(_definition(kind))}\n"]
+        if fields := _fields(kind):
+            parts.append(f"Attributes: {', '.join(f'`{name}`' for name in fields)}.\n")
         if shared:
             names = ", ".join(f"`{node.name}`" for node in shared)
             parts.append(f"Same as in `{shown_in[shared[0]]}`: {names}.\n")
@@ -128,6 +131,14 @@ def _methods(kind: type) -> list[ast.FunctionDef]:
             if node.name == "__init__" or not node.name.startswith("_"):
                 methods.setdefault(node.name, node)
     return list(methods.values())
+
+
+def _fields(kind: type) -> list[str]:
+    """Return the names of the attributes that are not properties, including inherited ones."""
+    bases = [base for base in kind.__mro__ if base.__module__.startswith("kvorum.")]
+    names = (text.partition(":")[0] for base in bases for text in _attributes(_definition(base)))
+    properties = {node.name for node in _methods(kind)}
+    return [name for name in dict.fromkeys(names) if _is_public(name) and name not in properties]
 
 
 def _summary(node: ast.ClassDef | ast.FunctionDef) -> str:

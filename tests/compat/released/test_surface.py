@@ -1,20 +1,28 @@
-"""No name, parameter or field of a released commit has been removed or narrowed."""
+"""No name, type, parameter or field of a released commit has been removed or narrowed."""
 
 import json
+import re
 from collections.abc import Mapping
+from dataclasses import dataclass
 from pathlib import Path
 from typing import Any
 
 import pytest
 import yaml
+from msgspec import Struct
 
+from kvorum.cli.errors import classify
+from kvorum.client import errors
 from kvorum.rest.api import openapi_document
-from tests.compat.released.kept import COMMITS, read, unpack_documents
+from tests.compat.released.kept import COMMITS, V_0_8, read, unpack_documents
 from tests.compat.released.surface.names import lost_commands, lost_metrics, lost_names
-from tests.compat.released.surface.record import look_up, surface
+from tests.compat.released.surface.python_types import changed_types, types_of
+from tests.compat.released.surface.record import look_up, offered_names, resolve, surface
 from tests.compat.released.surface.routes import lost_routes
 from tests.compat.released.surface.schemas import Comparison
 from tests.deploy.chart.helm import CHART
+from tools.generate_frozen_names import released_names
+from tools.public_names import is_public
 
 Surface = Mapping[str, Any]
 
@@ -47,10 +55,67 @@ def test_no_python_name_or_parameter_is_removed(then: Surface) -> None:
     assert not list(lost_names(then["python"], look_up(then["python"])))
 
 
+def test_no_class_changes_its_kind_and_no_function_its_return_type(commit: Path) -> None:
+    released = read(commit / "types.json.xz")
+    changes = changed_types(released, types_of(released, resolve))
+    assert not [change for change in changes if not change.endswith(SAME_VALUES)]
+
+
+SAME_VALUES = (
+    ".lost gave Event, not Lost",  # a subclass
+    ".open gave Opened, not OpenStream",  # renamed, and never exported
+    ".guard gave Guard, not Authenticator",  # likewise
+    "RangeItems.revision gave int | None, not int | Any",  # still None before the first page
+)
+"""Changed annotations that a running program cannot notice."""
+
+
+def test_changed_types_are_noticed() -> None:
+    @dataclass(frozen=True)
+    class Before:
+        def count(self) -> int | None: ...
+        def find(self) -> int: ...
+        def close(self) -> None: ...
+
+    class After(Struct, frozen=True):
+        def count(self) -> int: ...
+        def find(self) -> int | None: ...
+        async def close(self) -> None: ...
+
+    def described(kind: type) -> dict[str, Any]:
+        things = {"m.C": kind} | {f"m.C.{n}": getattr(kind, n) for n in ("count", "find", "close")}
+        return types_of(things, things.get)
+
+    assert list(changed_types(described(Before), described(After))) == [
+        "m.C is no dataclass any more",
+        "m.C.find gave int, not int | None",
+        "m.C.close is no function any more",
+    ]
+
+
+def test_every_client_error_keeps_the_kind_that_its_name_gave_it() -> None:
+    """Up to 0.8, the CLI derived the JSON `kind` from the name of the class."""
+    for name, described in read(V_0_8 / "types.json.xz").items():
+        module, _, own = name.rpartition(".")
+        if module == errors.__name__ and "exception" in described["kinds"]:
+            kind, _ = classify(getattr(errors, own)("why"))
+            assert kind == "-".join(re.findall("[A-Z][a-z]*", own)).lower()
+
+
+def test_a_new_name_is_documented_or_starts_with_an_underscore() -> None:
+    undocumented = {name for name in offered_names() - released_names() if not is_public(name)}
+    assert not {name for name in undocumented if not name.endswith(FROM_KVORUM_ERRORS)}
+
+
+FROM_KVORUM_ERRORS = (".is_lease_limit", ".is_told")
+"""Frozen attributes that the client's errors inherit."""
+
+
 def test_only_stable_names_are_recorded(now: Surface) -> None:
     stable = {
         "kvorum.client.Client.put",
         "kvorum.client.AsyncLease.lost",
+        "kvorum.client.Lock.name",
         "kvorum.client.settings.KvorumSettingsSource",
         "kvorum.client.txn.key",
         "kvorum.testing.cluster.LocalCluster.kill_leader",
@@ -58,7 +123,10 @@ def test_only_stable_names_are_recorded(now: Surface) -> None:
     }
     frozen = {
         "kvorum.client.Client.router",
+        "kvorum.client.Lost.validity",
+        "kvorum.client.Put.fields",
         "kvorum.client.sync.lease.Lease",
+        "kvorum.errors.LeaseNotFound",
         "kvorum.client.txn.wire_operation",
         "kvorum.testing.simulation.run_seed",
     }

@@ -1,7 +1,7 @@
 """Record the public surface: modules, commands, variables and metrics.
 
-``python -m tests.compat.released.surface.record FILE.xz [MODULE...]`` writes it to a file. Its
-Python names are the stable ones of docs/reference/compatibility.md, and those of each MODULE.
+``python -m tests.compat.released.surface.record FILE.xz`` writes it to a file. Its Python names are
+the documented ones, as docs/reference/compatibility.md defines them.
 """
 
 import ast
@@ -10,7 +10,6 @@ import builtins
 import inspect
 import json
 import pkgutil
-import re
 import sys
 from argparse import SUPPRESS, Action, ArgumentParser, _SubParsersAction
 from collections.abc import Iterable, Iterator
@@ -31,10 +30,10 @@ from kvorum.settings import Settings
 from kvorum.telemetry.metrics.all_metrics import ServiceMetrics
 from tests.compat.released.kept import compress
 from tests.compat.released.surface.names import INTERNAL_BASES
+from tools.public_names import is_public, public_modules
 
 Surface = dict[str, dict[str, Any]]
 
-REFERENCE = Path(__file__).parents[4] / "docs" / "reference"
 PROTOCOLS = frozenset(
     f"__{name}__"
     for name in (
@@ -44,11 +43,10 @@ PROTOCOLS = frozenset(
 )
 
 
-def surface(*modules: str) -> Surface:
+def surface() -> Surface:
     """Return the description of everything that is stable, grouped by topic."""
-    names = {*_stable_names(), *(name for module in modules for name in _names_in(module))}
-    described = look_up(names | {member for name in names for member in _members(name)})
-    classes = {name.rpartition(".")[2] for name in names} | set(dir(builtins))
+    described = look_up(filter(is_public, offered_names()))
+    classes = {name.rpartition(".")[2] for name in described} | set(dir(builtins))
     for one in described.values():
         if "bases" in one:  # A base class is stable only if it is itself.
             one["bases"] = [base for base in one["bases"] if base in classes]
@@ -68,11 +66,11 @@ def look_up(names: Iterable[str]) -> dict[str, Any]:
     found = {}
     for name in names:
         with suppress(ImportError, AttributeError):
-            found[name] = _described(_resolve(name))
+            found[name] = _described(resolve(name))
     return found
 
 
-def _resolve(name: str) -> object:
+def resolve(name: str) -> object:
     """Return what ``getattr`` finds on the module, on the class or else on an instance."""
     try:
         return pkgutil.resolve_name(name)
@@ -100,16 +98,11 @@ def _instances() -> dict[type, object]:
     return {type(one): one for one in found}
 
 
-def _stable_names() -> Iterator[str]:
-    """Yield the names in the page's table. The Python API page selects those of the client."""
-    page = (REFERENCE / "compatibility.md").read_text(encoding="utf-8")
-    documented = set(re.findall(r"\w+", (REFERENCE / "python-api.md").read_text(encoding="utf-8")))
-    for name, extent in re.findall(r"^\| `(kvorum\.[\w.]+)` \|(.*)", page, re.MULTILINE):
-        yield name
-        if inspect.ismodule(pkgutil.resolve_name(name)):
-            for own in _names_in(name):
-                if "python-api.md" not in extent or own.rpartition(".")[2] in documented:
-                    yield own
+def offered_names() -> set[str]:
+    """Return the names that look public: the client's exports, and members of public classes."""
+    names = {name for module in public_modules() for name in _names_in(module) if is_public(name)}
+    names.update(_names_in("kvorum.client"))
+    return names | {member for name in names for member in _members(name)}
 
 
 def _names_in(module: str) -> list[str]:
@@ -230,6 +223,6 @@ def _metrics() -> Iterator[tuple[str, Any]]:
 
 
 if __name__ == "__main__":
-    TEXT = json.dumps(surface(*sys.argv[2:]), indent=1, sort_keys=True)
+    TEXT = json.dumps(surface(), indent=1, sort_keys=True)
     compress(Path(sys.argv[1]), TEXT.encode())
     print(f"{kvorum.client.__file__}: {len(TEXT)} characters")
