@@ -425,7 +425,8 @@ certificate (tls.crt, tls.key), which all nodes can share. Keep the keys secret:
 ca.key can impersonate a node.
 
 Run the command again to renew the certificate with the same CA and hosts. Running nodes reload it
-automatically. To add a host, pass --host with the new one and all that the certificate has.
+automatically. To add a host, pass --host with the new one and all that the certificate has. If the
+list drops a host, the old files are kept as tls.crt.N and tls.key.N.
 
 With --user, create client certificates instead. They are signed by a separate CA, users-ca.crt,
 which you configure as the nodes' TLS_CLIENT_CA_FILE.
