@@ -77,7 +77,9 @@ def render() -> str:
         methods = [node for node in _methods(kind) if node.name != "__init__" or kind is Client]
         own = [node for node in methods if shown_in.setdefault(node, title) == title]
         shared = [node for node in methods if node not in own]
-        parts += [f"## `{title}`\n", f"{_summary(_definition(kind))}\n"]
+        parts.append(f"## `{title}`\n")
+        if not title.startswith("client."):  # Their summaries only repeat the title.
+            parts.append(f"{_summary(_definition(kind))}\n")
         if fields := _fields(kind):
             parts.append(f"Attributes: {', '.join(f'`{name}`' for name in fields)}.\n")
         if shared:
