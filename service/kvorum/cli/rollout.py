@@ -21,6 +21,7 @@ from kvorum.client.model import Members
 from kvorum.client.request import Call
 from kvorum.rollout.phases import NodeSet, Phases, RolloutOptions, may_exist, nothing_to_prepare
 from kvorum.rollout.plan import REPLICAS_MAX, Ordinals, Reported
+from kvorum.schemas.peer_releases import is_older_than_peers
 from kvorum.util.addresses import short_name
 from kvorum.util.reporting import InvalidOption, ToolError, Unavailable
 from kvorum.util.text import json_line, printable
@@ -64,7 +65,7 @@ class LeaderView:
     def read_status(self) -> Reported:
         status = self._cluster.send(status_call())
         if status is None:
-            return Reported()
+            return Reported(too_old=("all nodes",))
         found = {}
         for member in status.members:
             if member.refusal:
@@ -74,7 +75,12 @@ class LeaderView:
         links = tuple(
             (member.id, other) for member in status.members for other in member.unreachable
         )
-        return Reported(found, status.store.get("formatLevel") or 0, links)
+        too_old = [
+            member.name or member.id
+            for member in status.members
+            if is_older_than_peers(member.release or "")
+        ]
+        return Reported(found, status.store.get("formatLevel") or 0, links, too_old)
 
     def drain(self, address: str, member: str, seconds: float) -> None:
         self._direct(address, "must be drained").send(calls.drain_member(member, seconds))
@@ -143,6 +149,7 @@ def run_before(arguments: Namespace, console: Console) -> None:
             may_move_lead=not arguments.no_lead,
             force=arguments.force,
             drain_s=arguments.drain,
+            is_hook=bool(wanted),
             restores=request not in (None, os.environ.get(_RESTORE_APPLIED)),
         )
 

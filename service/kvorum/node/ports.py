@@ -223,7 +223,10 @@ class Peers(Protocol):
         """Return the newest format level that a member supports, or 0 if it is disconnected."""
 
     def release_of(self, member: NodeId) -> str:
-        """Return a member's kvorum version, or "" if it never connected or does not report one."""
+        """Return a member's kvorum version, or "" if it never connected or is simulated.
+
+        Status notes go only to members with a version, which keeps them out of simulations.
+        """
 
 
 class Clock(Protocol):

@@ -13,7 +13,6 @@ from typing import BinaryIO
 import httpx
 import msgspec
 from msgspec import Struct
-from msgspec.structs import replace
 
 from kvorum.errors import KvorumError
 from kvorum.mvcc.auth import AuthChangeRejected
@@ -37,6 +36,7 @@ from kvorum.restore.request import Copy, NodeState, first_history
 from kvorum.restore.survey import Survey
 from kvorum.restore.undo import copy_to_bring_back
 from kvorum.restore.users import reset_initial_users
+from kvorum.schemas.peer_releases import explain_old_peers
 from kvorum.settings import Settings
 from kvorum.settings.credentials import read_users
 from kvorum.storage.fs import OsFileSystem
@@ -171,10 +171,10 @@ class _Agents:
 
     def state(self, node: str) -> NodeState:
         with self._call(node, "GET /state", {}) as response:
-            state = msgspec.json.decode(response.read(), type=NodeState)
-        # A node of release 0.6.0 closes no request, and reports a failure for later requests too.
-        is_closed = self._options.attempt.request.digest in state.past.closed
-        return state if is_closed else replace(state, failure="")
+            fields = msgspec.json.decode(response.read(), type=dict[str, object])
+        if "holder" not in fields:  # Such a node would let two Jobs restore at once.
+            raise Unavailable(explain_old_peers(["it"], "this Job"))
+        return msgspec.convert(fields, NodeState)
 
     def claim(self, node: str) -> None:
         self._post(node, "/claim", {})

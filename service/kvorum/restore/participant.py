@@ -129,12 +129,11 @@ class Participant:
         self._expire(now_s)
 
     def _close_earlier(self) -> None:
-        current = set()
+        current = None
         if self.configured is not None and self._operation != _KEPT:
-            # Release 0.7.0 records no operation, and may have run earlier in this upgrade.
-            current = {self._opening(self.configured), Opening(self.configured.digest)}
+            current = self._opening(self.configured)
         for opening in self.history.openings:
-            if _command_of(opening) is None and replace(opening, attempt="") not in current:
+            if _command_of(opening) is None and replace(opening, attempt="") != current:
                 self._record_closed(opening.digest)
 
     def _expire(self, now_s: float) -> None:

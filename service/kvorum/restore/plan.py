@@ -223,7 +223,7 @@ def _before_commit(attempt: Attempt, survey: Survey, loaded: str) -> Step:
     if is_evident and (why := objection(request, survey, attempt.started_s)):
         return Abort(why)
     for node in needed:
-        if node in states and states[node].holder == "":
+        if node in states and not states[node].holder:
             return Claim(node)
     if absence:
         return absence
@@ -276,10 +276,9 @@ def staged_directories(survey: Survey, cluster_id: str) -> dict[str, str]:
     """Return the UIDs of the voters' new data directories, for the first snapshot to register.
 
     A voter that never starts with its staged data then counts as one that has lost its disk, and
-    the leader replaces it. Nodes of release 0.7.0 are left out, because they choose a random UID.
+    the leader replaces it.
     """
-    voters = [voter for voter in survey.voters if survey.states[voter].holder is not None]
-    return {voter: directory_uid(cluster_id, voter) for voter in voters}
+    return {voter: directory_uid(cluster_id, voter) for voter in survey.voters}
 
 
 # --- After the commit point ------------------------------------------------------------------

@@ -137,7 +137,7 @@ class NodeState(Struct, frozen=True, kw_only=True):
     last_index: int = 0
     voters: tuple[str, ...] = ()  # the peer addresses in its membership
     failure: str = ""  # why the caller's request has failed, until the node restarts
-    holder: str | None = None  # the attempt that holds that request, or ""; None up to 0.7.0
+    holder: str = ""  # the attempt that holds that request, or ""
 
     @property
     def past(self) -> History:

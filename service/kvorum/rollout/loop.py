@@ -64,7 +64,7 @@ class Leader(Protocol):
         """Return the leader's own member list, which shows who is active and how far they lag."""
 
     def read_status(self) -> Reported:
-        """Return what the members report. It is empty for releases without ``/cluster/status``."""
+        """Return what the members report about themselves."""
 
     def change(self, call: Call[T]) -> T: ...
 

@@ -61,11 +61,18 @@ class Phases:
     pause: Callable[[float], object]
 
     def before(
-        self, *, may_move_lead: bool, force: bool, drain_s: float, restores: bool = False
+        self,
+        *,
+        may_move_lead: bool,
+        force: bool,
+        drain_s: float,
+        is_hook: bool = False,
+        restores: bool = False,
     ) -> None:
         """Prepare the cluster, and return when its pods can be changed.
 
-        An upgrade that ``restores`` the cluster does not need it to be available.
+        ``is_hook`` means that the pods are about to get this release. An upgrade that ``restores``
+        the cluster does not need it to be available.
         """
         limits = Limits(
             timeout_s=self.options.timeout_s or BEFORE_S,
@@ -76,7 +83,7 @@ class Phases:
             way_out=NO_HOOKS,
             no_cluster=NO_CLUSTER,
         )
-        plan = partial(next_before, may_move_lead=may_move_lead, force=force)
+        plan = partial(next_before, may_move_lead=may_move_lead, force=force, is_hook=is_hook)
         try:
             self._run(plan, limits, removes=True)
         except Unavailable:

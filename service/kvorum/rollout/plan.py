@@ -12,6 +12,7 @@ from msgspec import Struct
 
 from kvorum.client.model import Member, Members
 from kvorum.mvcc.format_level import NEWEST_LEVEL
+from kvorum.schemas.peer_releases import explain_old_peers
 from kvorum.util.addresses import canonical_address, is_wildcard, pod_of, short_name, split_address
 from kvorum.util.text import counted_voters
 
@@ -111,6 +112,7 @@ class Reported(NamedTuple):
     problems: Mapping[str, str] = {}
     format_level: int = 0
     broken_links: Sequence[tuple[str, str]] = ()
+    too_old: Sequence[str] = ()
 
 
 class View(Struct, frozen=True):
@@ -118,7 +120,8 @@ class View(Struct, frozen=True):
 
     ``beside`` is the other set of nodes in the rollout (voters or read replicas). ``problems`` maps
     member IDs to self-reported problems. ``broken_links`` has the pairs of running voters in which
-    the first cannot connect to the second, by ID.
+    the first cannot connect to the second, by ID. ``too_old`` names the members that cannot be
+    peers of this release.
     """
 
     ordinals: Ordinals
@@ -128,6 +131,7 @@ class View(Struct, frozen=True):
     problems: Mapping[str, str] = {}
     format_level: int = 0
     broken_links: Sequence[tuple[str, str]] = ()
+    too_old: Sequence[str] = ()
 
     @property
     def nodes(self) -> Sequence[Replica]:
@@ -225,10 +229,11 @@ _SAFE_VOTERS = 3
 """The fewest voters with which writes continue while one of them restarts."""
 
 
-def next_before(view: View, *, may_move_lead: bool, force: bool) -> Step:
+def next_before(view: View, *, may_move_lead: bool, force: bool, is_hook: bool = False) -> Step:
     """Return the next step before pods change: check health, move leadership, remove, add."""
     return (
         _unreadable_format(view)
+        or (_skipped_release(view) if is_hook else None)
         or _blocking_step(view)
         or _leaving_leader_cuts_off(view)
         or (None if force else _disconnected(view, may_wait=False))
@@ -288,6 +293,16 @@ def _unreadable_format(view: View) -> Abort | None:
         f"the cluster uses format level {view.format_level}, but this release only reads "
         f"levels up to {NEWEST_LEVEL}, so its nodes would not start. Do not skip the hooks. Use "
         "a release that reads this format, or restore a backup from before the upgrade"
+    )
+
+
+def _skipped_release(view: View) -> Abort | None:
+    """Return an Abort step if the first pod with this release could not join the others."""
+    if not view.too_old or view.replicas == 1:
+        return None
+    return Abort(
+        f"{explain_old_peers(view.too_old, 'this release')}. Nothing was changed. To upgrade all "
+        "pods at once, run `helm upgrade --no-hooks` without `--wait`, and then delete the pods"
     )
 
 

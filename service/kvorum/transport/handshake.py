@@ -15,6 +15,9 @@ log, and the ``uid`` of its data directory. Each stream starts with one round tr
 3. The caller checks the reply in ``Handshake.check_reply``, and sends messages only if both sides
    accept. Otherwise it retries later.
 
+A peer of a release that is too old is rejected in both directions, before its statements can change
+this node or the membership. The node only notes that the peer may have data.
+
 A node that is behind may not know a new member or leader yet. It accepts such a caller as a
 *guest*, since it could not catch up otherwise. Open streams are checked again as the log advances
 (``Handshake.recheck``).
@@ -33,6 +36,7 @@ from kvorum.node.restrictions import RUNBOOK
 from kvorum.node.transport_view import Assignment, LocalNodeState
 from kvorum.raft.membership import address_of
 from kvorum.raft.types import NodeId
+from kvorum.schemas.peer_releases import explain_old_peers
 from kvorum.transport.codec import shown
 from kvorum.transport.hello import Hello, HelloReply, Identification, Rejection, RejectionKind
 from kvorum.transport.members import (
@@ -151,6 +155,8 @@ class Handshake:
         )
         if hello is None:
             return reply
+        if hello.is_too_old:  # An old leader would replace a member that reports an empty log.
+            return replace(reply, has_empty_log=False)
         history, theirs = self.own_node.own_history(hello.member), hello.committed_entry
         comparable = committed_entry(history.log, None if theirs is None else theirs.index)
         return replace(reply, caller_progress=history.records, committed_entry=comparable)
@@ -164,14 +170,21 @@ class Handshake:
         address, if there is one. ``linked_to`` is the incarnation that this node's own link to the
         caller's member has reached, or 0.
         """
-        rules = self._rules
-        rejection = (
-            self._check_version(hello)
-            or rules.check_identity(hello)
-            or self._check_addresses(hello)
-            or self._processes.check_self(hello, linked_to)
-        )
+        if (rejection := self._check_hello(hello)) is not None:
+            return rejection
+        if hello.is_too_old:
+            self._processes.note_old_peer(hello.member, hello)
+            return self._too_old(name(hello))
+        rejection = self._processes.check_self(hello, linked_to)
         return rejection or self._check_as_member(hello, streaming_as, linked_to)
+
+    def _check_hello(self, hello: Hello) -> Rejection | None:
+        """Reject a hello that is not well-formed, or that is not meant for this node."""
+        return (
+            self._check_version(hello)
+            or self._rules.check_identity(hello)
+            or self._check_addresses(hello)
+        )
 
     def _check_as_member(
         self, hello: Hello, streaming_as: str | None, linked_to: int
@@ -205,12 +218,11 @@ class Handshake:
         Its certificate proves only that address, so it can neither add itself to the cluster,
         assign this node an id nor report on its data.
         """
-        own, rules = self.options, self._rules
+        own = self.options
         restricted = replace(hello, receiver_vacant=False, asks_to_join=False, quarantine="")
         rejection = (
-            self._check_version(hello)
-            or rules.check_identity(hello)
-            or self._check_addresses(hello)
+            self._check_hello(hello)
+            or (self._too_old(name(hello)) if hello.is_too_old else None)
             or self._processes.check_quarantine()
             or self._check_as_member(restricted, streaming_as, linked_to=0)
         )
@@ -261,6 +273,8 @@ class Handshake:
 
     def check_reply(self, peer: NodeId, reply: HelloReply) -> Rejection | None:
         """Check and act on a peer's handshake reply. Return None if both sides accept."""
+        if reply.is_too_old and reply.protocol_version == PROTOCOL_VERSION:
+            return self._reject_old_receiver(peer, reply)
         if (rejection := self._processes.check_self_by_reply(peer, reply)) is not None:
             return rejection
         is_newest = self.known.at(address_of(peer)) == peer
@@ -272,6 +286,14 @@ class Handshake:
         if rejection is None:
             return None
         return Rejection(rejection.kind, f"this node refuses peer {peer}: {rejection.text}")
+
+    def _reject_old_receiver(self, peer: NodeId, reply: HelloReply) -> Rejection:
+        address = address_of(reply.member)
+        if address == address_of(peer):  # A stale DNS record can lead to another node.
+            self._processes.note_old_peer(peer, reply)
+        rejection = self._too_old(f"{shown(reply.node_id)} ({shown(address)})")
+        self.own_node.on_refused(rejection.text)
+        return rejection
 
     def _own_state(self) -> OwnState:
         return OwnState(
@@ -344,11 +366,13 @@ class Handshake:
             "nodes",
         )
 
-    def _check_level(self, who: str, level_max: int) -> Rejection | None:
-        """Reject a node that does not support the cluster's format level.
+    def _too_old(self, who: str) -> Rejection:
+        """Reject an old release. Each of them recognises this kind, and reports the reason."""
+        text = explain_old_peers([who], self.options.node_id)
+        return Rejection(RejectionKind.PROTOCOL_VERSION, text)
 
-        The kind is PROTOCOL_VERSION because every release recognises it and reports the reason.
-        """
+    def _check_level(self, who: str, level_max: int) -> Rejection | None:
+        """Reject a node that does not support the cluster's format level."""
         level = self.own_node.level()
         if level <= level_max:
             return None

@@ -39,12 +39,21 @@ class Identification(Struct, frozen=True, kw_only=True, rename="camel"):
     causes: tuple[str, ...] = ()
     last_entry: EntryId | None = None
     cluster_uid: str = ""
-    started_at: Position | None = None
+    started_at: Position = Position(0, 0)
     committed: Position = Position(0, 0)
     committed_entry: EntryDigest | None = None
     started_round: int = 0
     confirmed_round: int = 0
     has_other_directory: bool = False
+
+    @property
+    def is_too_old(self) -> bool:
+        """Whether its release is older than 0.8.0, and so is not supported as a peer.
+
+        A hello names no release. But from 0.8.0 on, a node states either the end of its log or why
+        it does not serve. Earlier ones state no causes, and the end only in a quarantine.
+        """
+        return not self.causes and (self.last_entry is None or bool(self.quarantine_cause))
 
 
 class Hello(Identification, frozen=True, kw_only=True):
@@ -178,11 +187,8 @@ def _encoded(value: Any) -> Any:
 def _from_protobuf(kind: type[_Handshake], wire: pb.Hello | pb.HelloReply) -> _Handshake:
     log_index(wire.membershipIndex)
     found = {name: _decoded(getattr(wire, name)) for name in kind.__struct_encode_fields__}
-    found["levelMax"] = wire.levelMax or FIRST_LEVEL
     last = EntryId(Term(wire.lastEntry.term), Index(wire.lastEntry.lastIndex))
     found["lastEntry"] = last if wire.HasField("lastEntry") else None
-    if not wire.HasField("startedAt"):
-        found["startedAt"] = None
     if not wire.HasField("committedEntry"):
         found["committedEntry"] = None
     return convert(found, kind)

@@ -183,13 +183,13 @@ class OutgoingLink:
         self._uses_fallback = False  # in the current attempt
         self._attempts = 0  # since the last connection, whether they failed or were rejected
         self.incarnation = 0
-        """The connected peer's process, or 0 while disconnected or if its release has none."""
+        """The connected peer's process, or 0 while disconnected."""
         self.level_max = 0
         """The newest format level that the peer supports, or 0 while disconnected."""
         self.etcd_address = ""
         """Where the peer serves etcd's API, according to the last handshake."""
         self.release = ""
-        """The peer's release at the last handshake, or "" if it is too old to report it."""
+        """The peer's release at the last handshake, or "" before the first."""
         self._retry = asyncio.Event()
         self._backoff = Backoff(
             min_s=options.reconnect_min_ms / 1000,

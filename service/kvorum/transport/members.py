@@ -416,8 +416,7 @@ class MemberRules:
         return Rejection(
             RejectionKind.REMOVED,
             f"{removed}. Its address was added again, as member {member}: the node moves its data "
-            "aside and starts over automatically. If its release is too old for that, "
-            f"{REPLACE}",
+            "aside and starts over automatically",
             is_joining=True,
             assigned=member,
         )

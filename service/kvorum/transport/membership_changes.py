@@ -132,12 +132,10 @@ def effects_of_reply(
 def _shows_missed_restore(reply: HelloReply) -> bool:
     """Return whether a working cluster has replaced this node's cluster.
 
-    Release 0.8.0 also claims that just after its start, without a leader. Earlier releases report
-    no quorum rounds.
+    Release 0.8.0 also claims that just after its start, without a leader.
     """
     is_claimed = reply.refusal == RejectionKind.OTHER_CLUSTER and bool(reply.assigned)
-    lacks_quorum = bool(reply.started_round) and not reply.confirmed_round
-    return is_claimed and not (reply.has_empty_log or lacks_quorum)
+    return is_claimed and bool(reply.confirmed_round) and not reply.has_empty_log
 
 
 def _shows_lost_disk(own: OwnState, peer: NodeId, reply: HelloReply) -> bool:

@@ -11,8 +11,6 @@ Each process therefore also states its random *incarnation*, and three more rule
   has died, the link fails within the keepalive timeout. If it is alive, it acknowledges an entry
   that the rejection causes, and the second process then fails the first rule permanently.
 
-Releases before format level 9 state no incarnation, and are exempt.
-
 The functions decide, and ``ProcessRules`` passes facts and results between them and the node.
 """
 
@@ -30,7 +28,7 @@ from kvorum.node.integrity.history import (
 from kvorum.node.integrity.peers import Condition
 from kvorum.node.integrity.quarantine import Reporter
 from kvorum.node.integrity.quarantine_rules import REPAIRABLE, RESCUE
-from kvorum.node.restrictions import RUNBOOK, Cause
+from kvorum.node.restrictions import Cause
 from kvorum.node.transport_view import LocalNodeState
 from kvorum.raft.membership import address_of
 from kvorum.raft.types import ORIGIN, NodeId
@@ -42,38 +40,35 @@ from kvorum.transport.options import TransportOptions
 _UNCHECKED = (RejectionKind.BAD_CERTIFICATE, RejectionKind.BAD_SECRET)
 """The replies of a peer that has presented no records, because it does not trust the caller."""
 _KEEPS_ITS_DATA = frozenset({Cause.DIRECTORY_LOST, Cause.LOST_WRITES, Cause.FORK_SUSPECTED})
-_RELEASED_ADVICE = "It is repaired once a majority of the voters confirms"
-"""How releases up to 0.7.0 continue after the reason for a quarantine, whatever its cause."""
 
 # --- Reading a handshake --------------------------------------------------------------------------
 
 
 def condition_of(peer: Identification, quarantine: str) -> Condition:
-    """Return a peer's condition, completed with what releases up to 0.7.0 leave out."""
-    causes = peer.causes or ((peer.quarantine_cause,) if peer.quarantine_cause else ())
-    is_empty = peer.has_empty_log and not quarantine
+    """Return the condition that a peer states, limited in size and safe to log."""
     return Condition(
         name=shown(peer.node_id),
         member=shown(peer.member),
-        causes=tuple(shown(cause) for cause in causes[: len(Cause)]),
-        quarantine=shown(_with_current_advice(peer, quarantine), REASON_CHARACTERS_MAX),
-        last_entry=ORIGIN if is_empty else peer.last_entry,
+        causes=tuple(shown(cause) for cause in peer.causes[: len(Cause)]),
+        quarantine=shown(quarantine, REASON_CHARACTERS_MAX),
+        last_entry=peer.last_entry,
         has_quorum=bool(peer.confirmed_round),
         has_other_directory=peer.has_other_directory,
     )
 
 
-def _with_current_advice(peer: Identification, quarantine: str) -> str:
-    """Correct an older release that expects a repair which :func:`asks_for_repair` denies.
-
-    Release 0.6.0 states no cause, so that is every repair of its nodes.
-    """
-    reason, advice, _ = quarantine.partition(_RELEASED_ADVICE)
-    if not advice or peer.quarantine_cause in REPAIRABLE:
-        return quarantine
-    return (
-        f"{reason}It runs an older release, and an upgraded leader does not repair it. If the "
-        f"other voters serve, upgrade it; see {RUNBOOK}"
+def condition_of_old_peer(peer: Hello | HelloReply) -> Condition:
+    """Return what is believed of a peer whose release is too old: only whether it is empty."""
+    is_quarantined = (
+        bool(peer.quarantine)
+        if isinstance(peer, Hello)
+        else peer.refusal == RejectionKind.QUARANTINED
+    )
+    return Condition(
+        name=shown(peer.node_id),
+        member=shown(peer.member),
+        last_entry=ORIGIN if peer.has_empty_log and not is_quarantined else None,
+        is_too_old=True,
     )
 
 
@@ -109,8 +104,6 @@ def history_of_receiver(reply: HelloReply) -> PeerHistory:
 
 
 def _reporter(member: NodeId, peer: Hello | HelloReply) -> Reporter:
-    # Releases up to 0.7.0 show a quorum only by this reply, and never confirm it.
-    claims_majority = isinstance(peer, HelloReply) and peer.refusal == RejectionKind.FORKED
     return Reporter(
         member=member,
         name=shown(peer.node_id),
@@ -119,7 +112,7 @@ def _reporter(member: NodeId, peer: Hello | HelloReply) -> Reporter:
         is_dialled=isinstance(peer, HelloReply),
         started_round=peer.started_round,
         confirmed_round=peer.confirmed_round,
-        has_quorum=claims_majority or bool(peer.confirmed_round),
+        has_quorum=bool(peer.confirmed_round),
     )
 
 
@@ -129,7 +122,7 @@ def _is_replaced(member: NodeId, hello: Hello) -> bool:
 
 
 def _is_second(hello: Hello, linked_to: int) -> bool:
-    return bool(hello.incarnation) and linked_to not in (0, hello.incarnation)
+    return linked_to not in (0, hello.incarnation)
 
 
 # --- Decisions ------------------------------------------------------------------------------------
@@ -217,7 +210,7 @@ def is_own_directory(
 
 
 def asks_for_repair(reply: HelloReply) -> bool:
-    """Return whether a reply asks to replace useless data. Releases up to 0.7.0 ask more often."""
+    """Return whether a reply asks to replace useless data."""
     is_quarantined = reply.refusal == RejectionKind.QUARANTINED
     return is_quarantined and reply.wants_repair and reply.quarantine_cause in REPAIRABLE
 
@@ -243,7 +236,7 @@ class ProcessRules:
         own, node = self._options, self._own_node
         if _is_second(hello, linked_to):
             return self.check_quarantine()
-        self._note_condition(hello.member, hello, hello.quarantine)
+        self._note_condition(hello.member, hello, condition_of(hello, hello.quarantine))
         if hello.cluster_id != own.cluster_id:
             return self.check_quarantine()
         history = history_of_caller(hello, own.member_id, node.incarnation())
@@ -260,7 +253,8 @@ class ProcessRules:
         is_at_address = address_of(reply.member) == address_of(peer)
         if is_at_address:
             is_quarantined = reply.refusal == RejectionKind.QUARANTINED
-            self._note_condition(peer, reply, reply.reason if is_quarantined else "")
+            condition = condition_of(reply, reply.reason if is_quarantined else "")
+            self._note_condition(peer, reply, condition)
         if is_at_address and reply.cluster_id == own.cluster_id:
             comparison = compare(node.own_history(reply.member), history_of_receiver(reply))
             if is_report(own.member_id, reply, comparison):
@@ -310,7 +304,11 @@ class ProcessRules:
         text = f"{name(hello)} started from an old or cloned copy of its data directory"
         return Rejection(RejectionKind.CALLER_QUARANTINED, text)
 
-    def _note_condition(self, member: NodeId, peer: Identification, quarantine: str) -> None:
+    def note_old_peer(self, member: NodeId, peer: Hello | HelloReply) -> None:
+        """Report a peer whose release is too old, so that no new cluster forms beside its data."""
+        self._note_condition(member, peer, condition_of_old_peer(peer))
+
+    def _note_condition(self, member: NodeId, peer: Identification, stated: Condition) -> None:
         """Report a peer's condition, unless it is a node of an unrelated cluster.
 
         The cluster id of an empty node says nothing, because it is derived from its settings. A
@@ -326,7 +324,7 @@ class ProcessRules:
         if is_other_cluster and (not is_dialled or node.has_replaced(peer.cluster_id)):
             return
         condition = replace(
-            condition_of(peer, quarantine),
+            stated,
             is_other_cluster=is_other_cluster,
             has_lost_disk=any(node.uid_of(each) not in (None, peer.uid) for each in listed),
         )

@@ -1,4 +1,4 @@
-"""``make upgrade``: upgrade one cluster after another from a release to the current code."""
+"""``make upgrade``: upgrade one cluster after another from the latest release to this code."""
 
 import argparse
 import asyncio
@@ -9,8 +9,8 @@ import time
 from collections.abc import Sequence
 from pathlib import Path
 
-from tests.compat.released.kept import LEVELS, Released, unpack_program
-from tests.compat.released.upgrade import NODES, former_data, go_back, upgrade, upgrade_at_random
+from tests.compat.released.kept import COMMITS, Released, unpack_for_nodes
+from tests.compat.released.upgrade import NODES, go_back, upgrade, upgrade_at_random
 from tests.faults.chaos.arena import FAILURES, Row, Scenario, play
 from tests.faults.chaos.places import Loopback
 from tests.faults.chaos.processes import Processes
@@ -20,21 +20,14 @@ def main() -> int:
     parser = argparse.ArgumentParser(prog="python -m tests.compat.released", description=__doc__)
     parser.add_argument("--time", type=float, default=300.0, help="seconds in which one may begin")
     parser.add_argument("--seed", type=int, default=int(time.time()), help="of the first cluster")
-    parser.add_argument(
-        "--from", dest="releases", nargs="+", choices=LEVELS, default=LEVELS, help="commits"
-    )
     arguments = parser.parse_args()
     rows: list[Row] = []
     ends_s = time.monotonic() + arguments.time
     with tempfile.TemporaryDirectory() as directory:
-        programs = [unpack_program(name, Path(directory) / name) for name in arguments.releases]
-        scenarios = [
-            (released, make(released))
-            for released in programs
-            for make in (upgrade, upgrade_at_random)
-        ]
+        released = unpack_for_nodes(COMMITS[-1].name, Path(directory))
+        scenarios = upgrade(released), upgrade_at_random(released)
         while time.monotonic() < ends_s or len(rows) < len(scenarios):
-            released, scenario = scenarios[len(rows) % len(scenarios)]
+            scenario = scenarios[len(rows) % len(scenarios)]
             rows.append(_upgraded(scenario, released, seed=arguments.seed + len(rows)))
     print(f"\n{format_report(rows)}")
     return 1 if any(row.problems for row in rows) else 0
@@ -61,7 +54,7 @@ def _upgraded(scenario: Scenario, released: Released, *, seed: int) -> Row:
     with Processes(Loopback(NODES), service=released.path) as processes:
         processes.start()
         row = asyncio.run(play(scenario, processes, seconds=0.0, seed=seed))
-        if former_data(processes).exists() and not row.problems:
+        if not row.problems:
             try:
                 asyncio.run(go_back(processes, released))
             except FAILURES as error:

@@ -5,7 +5,14 @@ from pathlib import Path
 
 import pytest
 
-from tests.compat.released.kept import COMMITS, V_0_1, V_0_3, Released, unpack_program
+from tests.compat.released.kept import (
+    COMMITS,
+    V_0_1,
+    V_0_3,
+    Released,
+    unpack_for_nodes,
+    unpack_program,
+)
 from tests.compat.released.mixed import PODS, MixedCluster
 from tests.support.nodes import PodCluster
 
@@ -22,7 +29,7 @@ def release_with_users(tmp_path_factory: pytest.TempPathFactory) -> Released:
 
 @pytest.fixture(scope="session")
 def latest_release(tmp_path_factory: pytest.TempPathFactory) -> Released:
-    return unpack_program(COMMITS[-1].name, tmp_path_factory.mktemp(COMMITS[-1].name))
+    return unpack_for_nodes(COMMITS[-1].name, tmp_path_factory.mktemp(COMMITS[-1].name))
 
 
 @pytest.fixture(scope="session")
@@ -30,10 +37,10 @@ def old_release(
     request: pytest.FixtureRequest, tmp_path_factory: pytest.TempPathFactory
 ) -> Released:
     """Unpack the commit that a test passes as an indirect parameter."""
-    return unpack_program(request.param.name, tmp_path_factory.mktemp(request.param.name))
+    return unpack_for_nodes(request.param.name, tmp_path_factory.mktemp(request.param.name))
 
 
 @pytest.fixture
-def mixed(old_release: Released, tmp_path: Path) -> Iterator[MixedCluster]:
+def mixed(latest_release: Released, tmp_path: Path) -> Iterator[MixedCluster]:
     with PodCluster(tmp_path, len(PODS)) as pods:
-        yield MixedCluster(pods, tmp_path, old_release)
+        yield MixedCluster(pods, tmp_path, latest_release)

@@ -21,7 +21,7 @@ V_0_5, AFTER_0_5 = HERE / "c0d5370", HERE / "f4641ce"
 V_0_6, V_0_7, AFTER_0_7 = HERE / "01887309", HERE / "b2bd5afe", HERE / "1d03bc7f"
 V_0_8 = HERE / "01dfb9ed"
 COMMITS = (V_0_1, V_0_3, V_0_4, V_0_5, AFTER_0_5, V_0_6, V_0_7, AFTER_0_7, V_0_8)
-"""The oldest first."""
+"""The oldest first. Only the last one is supported as a peer."""
 
 
 class Released(NamedTuple):
@@ -47,28 +47,32 @@ LEVELS = {
 }
 
 
-def unpack(archive: Path, directory: Path) -> Path:
-    """Extract the archive into ``directory`` and return that directory."""
-    with tarfile.open(archive) as files:
+def unpack(archive: Path, directory: Path, only: str = "") -> Path:
+    """Extract the archive, or ``only`` one directory of it, and return ``directory``."""
+    with tarfile.open(archive, "r|xz") as files:
         if hasattr(tarfile, "data_filter"):  # older patch releases of Python 3.11 have none
             files.extraction_filter = tarfile.data_filter
-        files.extractall(directory)
+        for member in files:
+            if not only or Path(member.name).is_relative_to(only):
+                files.extract(member, directory)
     return directory
 
 
 def unpack_program(name: str, directory: Path) -> Released:
-    """Unpack a released package, which runs against the currently installed dependencies.
+    """Unpack a released package, which runs against the currently installed dependencies."""
+    return Released(unpack(HERE / "programs.tar.xz", directory, name) / name, LEVELS[name])
 
-    It is byte-compiled here, so that three nodes do not all compile it when they start.
-    """
-    program = unpack(HERE / "programs.tar.xz", directory) / name
-    assert compile_dir(program, quiet=1), "it compiles"
-    return Released(program, LEVELS[name])
+
+def unpack_for_nodes(name: str, directory: Path) -> Released:
+    """Unpack and byte-compile a package, so that three nodes do not all compile it at once."""
+    released = unpack_program(name, directory)
+    assert compile_dir(released.path, quiet=1), "it compiles"
+    return released
 
 
 def unpack_documents(commit: Path, directory: Path) -> Path:
     """Unpack a release's OpenAPI document and chart, and return their root directory."""
-    return unpack(HERE / "documents.tar.xz", directory) / commit.name
+    return unpack(HERE / "documents.tar.xz", directory, commit.name) / commit.name
 
 
 def decompress(file: Path, directory: Path) -> Path:

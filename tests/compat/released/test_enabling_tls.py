@@ -1,4 +1,4 @@
-"""Secure a running cluster of the first release, and then remove the security again.
+"""Secure a running cluster of the latest release, and then remove the security again.
 
 Enabling or disabling TLS on all ports takes two rolling restarts. Authentication takes none.
 """
@@ -67,10 +67,10 @@ def restart(nodes: PodCluster, settings: Mapping[str, str]) -> None:
 
 
 @pytest.fixture
-def nodes(tmp_path: Path, first_release: Released) -> Iterator[PodCluster]:
+def nodes(tmp_path: Path, latest_release: Released) -> Iterator[PodCluster]:
     with PodCluster(tmp_path, len(NODES)) as found:
         for number in NODES:
-            found.start(number, PYTHONPATH=str(first_release.path))
+            found.start(number, PYTHONPATH=str(latest_release.path))
         found.await_ready(NODES)
         yield found
 

@@ -13,15 +13,13 @@ from kvorum.storage.fs import OsFileSystem
 from kvorum.storage.layout import WAL
 from kvorum.storage.recovery import recover
 from kvorum.storage.wal import continue_log
-from tests.compat.released.kept import AFTER_0_7, V_0_6
 from tests.compat.released.mixed import MixedCluster
 from tests.support.wait import eventually
 
-pytestmark = pytest.mark.timeout(300)
+pytestmark = [pytest.mark.long, pytest.mark.timeout(300)]
 
 LEADER, THIRD, VICTIM = 0, 1, 2
 PROMISE = "It is repaired once"
-OLDER_RELEASE = "runs an older release"
 
 
 class Versions(NamedTuple):
@@ -38,18 +36,8 @@ NEW_UNDER_OLD = Versions("new-pod-old-leader", (THIRD, VICTIM))
 NEW_UNDER_NEW = Versions("new-pod-new-leader", (LEADER, VICTIM))
 
 
-def cases(*, v_0_6=(), after_0_7=()):
-    """Parametrize a test with the versions to run for each release, in `make test-long`."""
-    rows = [
-        pytest.param(commit, versions, id=f"{commit.name}-{versions.name}", marks=pytest.mark.long)
-        for commit, listed in ((V_0_6, v_0_6), (AFTER_0_7, after_0_7))
-        for versions in listed
-    ]
-    return pytest.mark.parametrize(("old_release", "versions"), rows, indirect=["old_release"])
-
-
-def for_both(*versions):
-    return cases(v_0_6=versions, after_0_7=versions)
+def cases(*versions: Versions):
+    return pytest.mark.parametrize("versions", versions, ids=lambda each: each.name)
 
 
 # --- Accidents ---------------------------------------------------------------------------------
@@ -155,10 +143,7 @@ def assert_waits(mixed: MixedCluster, versions: Versions, *parts: str) -> str:
 # --- A damaged log -----------------------------------------------------------------------------
 
 
-@cases(
-    v_0_6=(OLD_UNDER_OLD, NEW_BESIDE_OLD, NEW_UNDER_NEW),
-    after_0_7=(OLD_BESIDE_NEW, NEW_BESIDE_OLD),
-)
+@cases(OLD_BESIDE_NEW, OLD_UNDER_OLD, NEW_BESIDE_OLD, NEW_UNDER_NEW)
 def test_a_damaged_log_is_repaired(mixed: MixedCluster, versions: Versions) -> None:
     mixed.start_upgrade(versions.upgraded, leader=LEADER)
     segment, damaged = mixed.pods[VICTIM].wal.name, damage_log(mixed)
@@ -166,54 +151,20 @@ def test_a_damaged_log_is_repaired(mixed: MixedCluster, versions: Versions) -> N
     assert (archives(mixed)[0] / WAL / segment).read_bytes() == damaged
 
 
-@cases(v_0_6=(OLD_BESIDE_NEW,))
-@pytest.mark.parametrize(
-    ("accident", "cause"),
-    [(damage_log, "is damaged at byte"), (return_to_old_image, "old or cloned copy")],
-    ids=["damaged-log", "old-image"],
-)
-def test_a_new_leader_repairs_a_pod_of_0_6_once_that_is_upgraded(
-    mixed: MixedCluster, versions: Versions, accident, cause: str
-) -> None:
-    """That release reports no cause, so the leader cannot know that the data is useless."""
-    mixed.start_upgrade(versions.upgraded, leader=LEADER)
-    accident(mixed)
-    assert PROMISE not in assert_waits(mixed, versions, cause, OLDER_RELEASE)
-    mixed.upgrade(VICTIM)
-    assert_repaired(mixed)
-
-
 # --- An old image ------------------------------------------------------------------------------
 
 
-@cases(
-    v_0_6=(OLD_UNDER_OLD, NEW_UNDER_OLD),
-    after_0_7=(OLD_BESIDE_NEW, NEW_UNDER_OLD, NEW_UNDER_NEW),
-)
+@cases(OLD_BESIDE_NEW, OLD_UNDER_OLD, NEW_BESIDE_OLD, NEW_UNDER_OLD, NEW_UNDER_NEW)
 def test_an_old_image_is_repaired(mixed: MixedCluster, versions: Versions) -> None:
     mixed.start_upgrade(versions.upgraded, leader=LEADER)
     return_to_old_image(mixed)
     assert_repaired(mixed)
 
 
-@for_both(NEW_BESIDE_OLD)
-def test_an_upgraded_pod_on_an_old_image_waits_for_an_upgraded_peer(
-    mixed: MixedCluster, versions: Versions
-) -> None:
-    mixed.start_upgrade(versions.upgraded, leader=LEADER)
-    return_to_old_image(mixed)
-    assert_waits(mixed, versions, "old or cloned copy")
-    mixed.upgrade(THIRD)
-    assert_repaired(mixed)
-
-
 # --- A lost directory --------------------------------------------------------------------------
 
 
-@cases(
-    v_0_6=(NEW_BESIDE_OLD,),
-    after_0_7=(NEW_BESIDE_OLD, OLD_BESIDE_NEW),
-)
+@cases(NEW_BESIDE_OLD, OLD_BESIDE_NEW)
 def test_a_pod_waits_for_its_directory(mixed: MixedCluster, versions: Versions) -> None:
     mixed.start_upgrade(versions.upgraded, leader=LEADER)
     mixed.pods.data(VICTIM).rename(mixed.directory / "away")
@@ -226,7 +177,7 @@ def test_a_pod_waits_for_its_directory(mixed: MixedCluster, versions: Versions) 
 # --- A state that differs ----------------------------------------------------------------------
 
 
-@for_both(OLD_BESIDE_NEW, NEW_BESIDE_OLD)
+@cases(OLD_BESIDE_NEW, OLD_UNDER_OLD, NEW_BESIDE_OLD)
 def test_a_pod_whose_state_differs_waits_for_an_operator(
     mixed: MixedCluster, versions: Versions
 ) -> None:
@@ -238,14 +189,3 @@ def test_a_pod_whose_state_differs_waits_for_an_operator(
     mixed.replace_volume(VICTIM)
     mixed.start(VICTIM)
     mixed.assert_intact()
-
-
-@for_both(OLD_UNDER_OLD)
-def test_an_old_leader_still_repairs_an_old_pod_whose_state_differs(
-    mixed: MixedCluster, versions: Versions
-) -> None:
-    mixed.settings["STATE_CHECK_INTERVAL_S"] = "1"
-    mixed.start_upgrade(versions.upgraded, leader=LEADER)
-    change_state(mixed)
-    await_state_check(mixed)
-    assert_repaired(mixed)

@@ -4,26 +4,19 @@ import os
 import subprocess
 import sys
 import time
-from pathlib import Path
 from unittest.mock import patch
 
 import pytest
 
 from kvorum.restore import job
 from kvorum.schemas.replace_token import LIFETIME_S, ReplaceToken
-from tests.compat.released.kept import AFTER_0_7, V_0_6, Released
 from tests.compat.released.mixed import PODS, MixedCluster
-from tests.support.nodes import PodCluster
-from tests.support.restore_in_place import Release, save_backup
+from tests.support.restore_in_place import save_backup
 
-pytestmark = pytest.mark.timeout(300)
+pytestmark = [pytest.mark.long, pytest.mark.timeout(300)]
 
 OTHER = "0123456789abcdef"
 """The ID or UID of another cluster."""
-
-each_release = pytest.mark.parametrize(
-    "old_release", [V_0_6, AFTER_0_7], indirect=True, ids=lambda commit: commit.name
-)
 
 
 class Backup:
@@ -45,13 +38,16 @@ class Backup:
         self._mixed.assert_intact()
         assert not list(self._mixed.directory.glob("node-*/data/before-restore-*"))
 
+    def assert_used(self) -> None:
+        self._mixed.written = dict(self._keys)
+        self._mixed.assert_intact()
+
     def assert_restored(self, request: str) -> str:
         """Run this version's Job, which must restore all pods, and only once. Return its output."""
         mixed = self._mixed
         code, output = mixed.restore(request, "--from", self.file)
         assert (code, "is complete" in output) == (0, True), output
-        mixed.written = dict(self._keys)
-        mixed.assert_intact()
+        self.assert_used()
         code, again = mixed.restore(request, "--from", self.file)
         assert (code, "does not run again" in again) == (0, True), again
         mixed.assert_intact()
@@ -61,28 +57,6 @@ class Backup:
         return output
 
 
-@pytest.mark.parametrize("old_release", [V_0_6], indirect=True, ids=[V_0_6.name])
-def test_a_failure_that_a_pod_of_0_6_remembers_does_not_fail_the_next_request(
-    old_release: Released, tmp_path: Path
-) -> None:
-    with PodCluster(tmp_path, 1) as pods:
-        release = Release(pods, tmp_path, 1)
-        pods[0].environ["PYTHONPATH"] = str(old_release.path)
-        release.start(0)
-        with release.client(0) as client:
-            client.put("colour", "green")
-            backup = save_backup(pods[0], tmp_path / "backup")
-            client.put("colour", "mistake")
-        code, output = release.restore(f"1@{OTHER}/a", "--from", backup)
-        assert (code, "but this is cluster" in output) == (1, True), output
-        code, output = release.restore("2/a", "--from", backup)
-        assert code == 0, output
-        with release.client(0) as client:
-            assert client.value("colour") == "green"
-
-
-@pytest.mark.long
-@each_release
 @pytest.mark.parametrize(
     ("upgraded", "leader"), [((2,), 0), ((0, 1), 0)], ids=["old-leader", "new-leader"]
 )
@@ -110,8 +84,6 @@ def test_only_a_token_of_this_cluster_restores_it(
     mixed.assert_intact()
 
 
-@pytest.mark.long
-@each_release
 def test_a_bare_cluster_id_still_names_the_cluster(mixed: MixedCluster) -> None:
     mixed.start_upgrade((2,), leader=2)
     backup, cluster_id = Backup(mixed), mixed.status(0)["clusterId"]
@@ -119,18 +91,11 @@ def test_a_bare_cluster_id_still_names_the_cluster(mixed: MixedCluster) -> None:
     assert "do not expire" in backup.assert_restored(f"2@{cluster_id}/a")
 
 
-@pytest.mark.long
-@each_release
-def test_without_an_upgraded_pod_only_a_token_without_a_uid_works(mixed: MixedCluster) -> None:
+def test_the_job_restores_a_cluster_without_an_upgraded_pod(mixed: MixedCluster) -> None:
     mixed.start_upgrade((), leader=0)
-    backup = Backup(mixed)
-    backup.assert_rejected(f"1@{mixed.token(0)}/a", "no node reports the cluster's UID")
-    token = ReplaceToken.issue("", mixed.status(0)["clusterId"], time.time())
-    backup.assert_restored(f"2@{token}/a")
+    Backup(mixed).assert_restored(f"1@{mixed.token(0)}/a")
 
 
-@pytest.mark.long
-@each_release
 def test_a_pod_that_is_upgraded_after_the_commit_point_uses_its_staged_data(
     mixed: MixedCluster,
 ) -> None:
@@ -146,16 +111,12 @@ def test_a_pod_that_is_upgraded_after_the_commit_point_uses_its_staged_data(
         backup.assert_restored(f"1@{mixed.token(2)}/a")
 
 
-@pytest.mark.long
-@each_release
-def test_the_job_of_the_release_fails_without_changing_data(mixed: MixedCluster) -> None:
-    """It stages data on the old pods, and the upgraded one does not accept it."""
+def test_the_job_of_the_release_restores_upgraded_pods_too(mixed: MixedCluster) -> None:
     mixed.start_upgrade((2,), leader=0)
-    backup = Backup(mixed)
-    words = (*mixed.place("1/a"), "--from", backup.file, "--attempt", "1", "--timeout", "10s")
+    backup, request = Backup(mixed), f"1@{mixed.token(0)}/a"
     own = {"DATA_DIR": str(mixed.directory), "PYTHONPATH": str(mixed.released.path)}
     done = subprocess.run(
-        [sys.executable, "-m", "kvorum.cli.main", *words],
+        [sys.executable, "-m", "kvorum.cli.main", *mixed.place(request), "--from", backup.file],
         env={**os.environ, **mixed.settings, **own},
         stdout=subprocess.PIPE,
         stderr=subprocess.STDOUT,
@@ -163,8 +124,5 @@ def test_the_job_of_the_release_fails_without_changing_data(mixed: MixedCluster)
         timeout=120,
         check=False,
     )
-    assert done.returncode == 1, done.stdout
-    for part in ("staged the data on", "runs an older release", "No data was changed"):
-        assert part in done.stdout
-    backup.assert_unused()
-    backup.assert_restored(f"2@{mixed.token(2)}/a")
+    assert (done.returncode, "is complete" in done.stdout) == (0, True), done.stdout
+    backup.assert_used()

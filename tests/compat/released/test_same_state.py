@@ -1,7 +1,7 @@
 """The same log produces the same states in the current and in released programs.
 
-During an upgrade, members apply the same entries with different programs. A member that reached a
-different state would be quarantined by the hash comparison.
+Members apply the same entries with different programs, during an upgrade or in the replay after it.
+A member that reached a different state would be quarantined by the hash comparison.
 """
 
 import json

@@ -17,29 +17,23 @@ from tests.faults.chaos.processes import Processes
 from tests.support.ports import free_port
 
 
-@pytest.fixture(scope="module")
-def released(latest_release: Released) -> Released:
-    """Only the latest release is upgraded here. `make upgrade` tests all of them."""
-    return latest_release
-
-
-def test_the_released_package_is_imported_from_the_archive(released: Released) -> None:
+def test_the_released_package_is_imported_from_the_archive(latest_release: Released) -> None:
     """The archive takes precedence over the installed package."""
     found = subprocess.run(
         [sys.executable, "-c", "import kvorum.cli.main as main; print(main.__file__)"],
-        env={"PYTHONPATH": str(released.path)},
+        env={"PYTHONPATH": str(latest_release.path)},
         capture_output=True,
         text=True,
         check=True,
     )
-    assert Path(found.stdout.strip()).is_relative_to(released.path)
+    assert Path(found.stdout.strip()).is_relative_to(latest_release.path)
 
 
 @pytest.fixture(scope="module")
-def cluster(released: Released, request: pytest.FixtureRequest) -> Iterator[Processes]:
+def cluster(latest_release: Released, request: pytest.FixtureRequest) -> Iterator[Processes]:
     """Start a cluster of the released program. Keep its logs and data if a test fails."""
     failed = request.session.testsfailed
-    with Processes(Loopback(NODES), service=released.path) as processes:
+    with Processes(Loopback(NODES), service=latest_release.path) as processes:
         processes.etcd_ports = {node: free_port() for node in NODES}
         processes.start()
         yield processes
@@ -50,9 +44,9 @@ def cluster(released: Released, request: pytest.FixtureRequest) -> Iterator[Proc
 
 
 @pytest.fixture(scope="module")
-def upgraded(cluster: Processes, released: Released) -> Row:
+def upgraded(cluster: Processes, latest_release: Released) -> Row:
     """Upgrade the cluster under load and return the result."""
-    return asyncio.run(play(upgrade(released), cluster, seconds=0.0, seed=1))
+    return asyncio.run(play(upgrade(latest_release), cluster, seconds=0.0, seed=1))
 
 
 def test_a_cluster_is_upgraded_under_load(upgraded: Row) -> None:
@@ -61,7 +55,7 @@ def test_a_cluster_is_upgraded_under_load(upgraded: Row) -> None:
 
 
 @pytest.mark.usefixtures("upgraded")
-def test_a_downgrade_works_until_the_format_level_rises(
-    cluster: Processes, released: Released
+def test_a_node_can_be_rolled_back_after_the_upgrade(
+    cluster: Processes, latest_release: Released
 ) -> None:
-    asyncio.run(go_back(cluster, released))
+    asyncio.run(go_back(cluster, latest_release))

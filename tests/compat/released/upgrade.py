@@ -1,34 +1,24 @@
-"""Upgrade a cluster under load from a released program to the current one, node by node."""
+"""Upgrade a cluster under load from the latest release to the current one, node by node."""
 
 import asyncio
 import os
-import shutil
 import sys
 import tempfile
 from asyncio.subprocess import DEVNULL, PIPE
-from functools import partial
 from pathlib import Path
 
-import httpx
-
-from kvorum.mvcc.format_level import FIRST_LEVEL, INCREMENT_LEVEL, NEWEST_LEVEL
+from kvorum.mvcc.format_level import NEWEST_LEVEL
 from tests.compat.released.bystanders import bystanders
 from tests.compat.released.kept import Released
 from tests.faults.chaos.arena import Arena, Scenario, Step
 from tests.faults.chaos.member_faults import hand_over
 from tests.faults.chaos.process_faults import no_failed_requests
 from tests.faults.chaos.processes import SERVICE, Processes
-from tests.faults.chaos.waiting import eventually
 from tests.faults.chaos.workload import Habits
 
 NODES = (1, 2, 3)
 LAST = NODES[-1]
 """The member that :func:`one_by_one` upgrades last."""
-
-
-def former_data(processes: Processes) -> Path:
-    """Return the path of the copy of the last node's data from before its upgrade."""
-    return processes.directory / "former"
 
 
 # --- one node ------------------------------------------------------------------------------
@@ -53,21 +43,7 @@ async def change_program(arena: Arena, node: int, program: Path) -> None:
     await start(arena, node, program)
 
 
-# --- the format level --------------------------------------------------------------------
-
-
-async def levels(arena: Arena) -> set[int]:
-    """Return the format levels of the running nodes. One that reports none has the first."""
-    infos = [
-        await eventually(f"node {node} responds", partial(arena.processes.info, node))
-        for node in arena.processes.running
-    ]
-    return {info["store"].get("formatLevel", FIRST_LEVEL) for info in infos}
-
-
-async def can_go_back(arena: Arena, released: Released) -> None:
-    found = await levels(arena)
-    assert found == {released.level}, f"levels {found} while a member runs the released program"
+# --- going back ----------------------------------------------------------------------------
 
 
 async def can_be_backed_up(arena: Arena, node: int, released: Released) -> None:
@@ -86,54 +62,13 @@ async def can_be_backed_up(arena: Arena, node: int, released: Released) -> None:
         assert command.returncode == 0, f"{words[0]} by the released command: {reported.decode()}"
 
 
-async def cannot_increment(arena: Arena, node: int) -> None:
-    """Check that a command of format 8 is rejected, and that the error gives the reason."""
-    async with httpx.AsyncClient(timeout=30) as http:
-        url = "http://{}:{}/increment/n".format(*arena.processes.places.clients[node])
-        response = await http.post(url)
-    assert response.status_code == 409, response.text
-    assert f"increment requires format level {INCREMENT_LEVEL}" in response.text, response.text
-    assert f"Node-{LAST} runs a release without support for it" in response.text, response.text
-
-
-async def reaches_todays_level(arena: Arena) -> None:
-    async def all_tell_it() -> bool:
-        return await levels(arena) == {NEWEST_LEVEL}
-
-    await eventually(f"all nodes are at level {NEWEST_LEVEL}", all_tell_it)
-
-
 async def go_back(processes: Processes, released: Released) -> None:
-    """Downgrade one node after the upgrade, which must work only if the format allows it."""
-    if released.level < NEWEST_LEVEL:
-        await refuse(processes, released)
-        return
+    """Downgrade one node after the upgrade."""
+    assert released.level == NEWEST_LEVEL, "a new format level ends rollbacks: test that instead"
     await processes.terminate(LAST)
     processes.run_program(LAST, released.path)
     processes.start([LAST])
     await processes.ready([LAST])
-    processes.rest.close()
-
-
-async def refuse(processes: Processes, released: Released) -> None:
-    """Check that the released program can neither open upgraded data nor rejoin with old data."""
-    node = LAST
-    await processes.terminate(node)
-    processes.run_program(node, released.path)
-    processes.start([node])
-    code = await processes.exit_code(node, within_s=40.0)
-    words = processes.last_words(node)
-    assert code == 1, f"the released program ended with {code}: {words}"
-    assert f" {NEWEST_LEVEL}, this release knows only up to" in words, words
-    processes.move_data(node, former_data(processes))
-    processes.start([node])
-    rejection = f"up to {released.level}, but the cluster uses level {NEWEST_LEVEL}"
-
-    async def is_told() -> bool:
-        return rejection in processes.said(node)
-
-    await eventually("the released program reports why its peers reject it", is_told)
-    assert not await processes.is_ready(node), "it belongs to nobody"
     processes.rest.close()
 
 
@@ -154,15 +89,8 @@ def one_by_one(released: Released) -> Step:
             await hand_over(arena, first)
             for program in (SERVICE, released.path, SERVICE):
                 await change_program(arena, second, program)
-                await can_go_back(arena, released)
             await can_be_backed_up(arena, first, released)
-            if released.level < INCREMENT_LEVEL:
-                await cannot_increment(arena, first)
-            await stop(arena, last)
-            shutil.copytree(arena.processes.data(last), former_data(arena.processes))
-            await can_go_back(arena, released)
-            await start(arena, last, SERVICE)
-            await reaches_todays_level(arena)
+            await change_program(arena, last, SERVICE)
             await can_be_backed_up(arena, first, released)
 
     return step
@@ -176,7 +104,6 @@ def in_any_order(released: Released) -> Step:
         old = set(processes.places.nodes)
         async with bystanders(arena):
             while old:
-                await can_go_back(arena, released)
                 node = arena.random.choice(processes.places.nodes)
                 back = node not in old and arena.random.random() < 0.5
                 (old.add if back else old.discard)(node)
@@ -188,7 +115,6 @@ def in_any_order(released: Released) -> Step:
                     processes.kill([node])
                     await arena.workload.progress(20)
                 await start(arena, node, program)
-            await reaches_todays_level(arena)
 
     return step
 

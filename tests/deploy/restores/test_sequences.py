@@ -2,12 +2,11 @@
 
 import logging
 from collections.abc import Iterator
-from pathlib import Path
 
 import pytest
 
+from kvorum.restore.participant import Participant
 from tests.deploy.chart.helm import CHART
-from tests.deploy.restores import released
 from tests.deploy.restores.commands import BACKUP, UNDO, check_undos, restore
 from tests.deploy.restores.operations import Form, Release, Setup, Tool
 from tests.deploy.restores.renderings import Values
@@ -90,14 +89,9 @@ def test_a_switch_that_keeps_no_copy_is_found(monkeypatch: pytest.MonkeyPatch) -
 
 @pytest.mark.long
 @pytest.mark.timeout(600)
-def test_the_faults_of_release_0_7_0_are_found(tmp_path: Path) -> None:
-    result = explore(Setup(*released.load(tmp_path), Tool.HELM, Form.CLUSTER_ID), 3, 1)
+def test_nodes_that_never_close_a_request_are_found(monkeypatch: pytest.MonkeyPatch) -> None:
+    monkeypatch.setattr(Participant, "_record_closed", lambda _self, _digest: None)
 
-    assert result.faults.keys() >= {
-        "a rollback started a restore",
-        "a later operation ran a request that nodes had seen",
-        "a restore replaced served data after its operation",
-        "an empty voter never joins",
-        "a false message: is complete",
-    }, str(result)
-    assert "another cluster's values replaced data" in result.limits
+    result = explore(Setup(CHART, Program(), Tool.HELM, Form.CLUSTER_ID), 3, 1)
+
+    assert "a restore replaced served data after its operation" in result.faults, str(result)

@@ -38,11 +38,8 @@ _START_S = 1_800_000_000.0
 
 
 class Program(NamedTuple):
-    """The logic of one release."""
+    """The logic that a test can replace with a faulty version."""
 
-    participant: Callable[..., Participant] = Participant
-    coordinator: Callable[..., Coordinator] = Coordinator
-    directories: Callable[[Survey, str], dict[str, str]] = staged_directories
     copy: Callable[..., tuple[str, Copy]] = copy_to_bring_back
 
 
@@ -159,7 +156,7 @@ class Job:
         replaced, name = replaced_cluster(self.request, survey), self.options.attempt.name
         record = Replacement(self.loaded, replaced, int(_START_S), 0, name, self.options.source)
         history = first_history(self.request, survey.history, record)
-        registered = set(world.program.directories(survey, self.loaded))
+        registered = set(staged_directories(survey, self.loaded))
         world.clusters[self.loaded] = Cluster(
             "uid1", set(history.records()), registered, self.request.text, False, self._read(survey)
         )
@@ -325,7 +322,7 @@ class World:
 
     def start_pod(self, voter: str) -> None:
         pod = self.pods[voter]
-        pod.participant, pod.is_restarting = self.program.participant(pod), True
+        pod.participant, pod.is_restarting = Participant(pod), True
 
     def stop_pod(self, voter: str) -> None:
         self.pods[voter].participant = None
@@ -430,7 +427,7 @@ class World:
         attempt = replace(job.options.attempt, started_s=self.now_s)
         job.options = replace(job.options, attempt=attempt)
         job.loaded, job.is_stopping, job.succeeded = "", False, None
-        job.coordinator = self.program.coordinator(
+        job.coordinator = Coordinator(
             attempt,
             job,
             voters=job.options.voters,

@@ -37,17 +37,6 @@ SETTINGS = {
     "LOG_FORMAT": "json",
 }
 _DISK_FAILURE = re.compile(r'"level":"critical".*"stopping after a fatal error.*\[Errno (5|28)\]')
-_CANCELLED_AT_STOP = "Task cancelled, timeout graceful shutdown exceeded"
-
-
-def _is_expected(traceback: str) -> bool:
-    """Return whether a disk failed, or an old release cancelled a slow request as it stopped."""
-    if _DISK_FAILURE.search(traceback):
-        return True
-    # A frame of a compiled module has a relative path, which does not identify its build.
-    files = re.findall(r'File \\"(/[^"]*/kvorum/rest/[^"]*)\\"', traceback)
-    is_released = bool(files) and not Path(files[0]).is_relative_to(SERVICE)
-    return is_released and _CANCELLED_AT_STOP in traceback
 
 
 class Processes:
@@ -193,7 +182,7 @@ class Processes:
             found += [
                 f"node {node} logged a traceback: {each}"
                 for each in tracebacks(new.decode(errors="replace"))
-                if not _is_expected(each)
+                if not _DISK_FAILURE.search(each)
             ]
         return found
 

@@ -218,6 +218,7 @@ def hello_to(node: Peer) -> bytes:
             member=NodeId(peer_of(node)),
             uid="uid-2",
             has_empty_log=False,
+            last_entry=EntryId(Term(1), Index(1)),
             sender_address=peer_of(node),
             receiver_address=node.address,
             receiver_member=node.member,

@@ -34,7 +34,7 @@ class FakeOwnFacts(LocalNodeState):
         self.refused: list[str] = []
         self.is_excluded = False
         self.replaced: set[str] = set()
-        self.process = 0  # Its incarnation. 0 is a release before format level 9.
+        self.process = 0  # its incarnation
         self.start = Position(0, 0)
         self.progress: dict[NodeId, tuple[MemberProgress, ...]] = {}
         self.log = log_of()

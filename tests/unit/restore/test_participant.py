@@ -93,13 +93,13 @@ def test_a_request_belongs_to_the_operation_that_introduces_it() -> None:
         claimed().participant.admit(REQUEST, "3-0", "job", 1)
 
 
-@pytest.mark.parametrize(("operation", "is_open"), [("2-0", True), ("kept", False)])
-def test_a_request_that_an_earlier_release_has_seen(operation: str, is_open: bool) -> None:
+def test_a_request_that_release_0_7_has_seen_is_closed() -> None:
     node = Node()
     node.history, node.staged = frozenset({f"open-{REQUEST.digest}"}), REQUEST.new_cluster_id()
     node.restart()
 
-    assert node.is_open(0, operation) == bool(node.staged) == is_open
+    assert not node.is_open(0, "2-0")
+    assert not node.staged
 
 
 @pytest.mark.parametrize("failed", ["1@old/point", "1@uid-old-20270115T0800Z/point"])

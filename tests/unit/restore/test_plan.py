@@ -132,11 +132,11 @@ def test_an_earlier_request_does_not_finish_a_later_one() -> None:
 
 def test_a_second_restore_needs_a_new_id() -> None:
     assert isinstance(step(RESTORED, RESTORED, RESTORED, request="1/another point"), Abort)
-    assert step(RESTORED, RESTORED, RESTORED, request="2/point") == Load()
+    assert step(RESTORED, RESTORED, RESTORED, request="2/point") == Claim("a")
 
 
 def test_a_request_applies_only_to_the_cluster_that_it_names() -> None:
-    stale = NodeState(cluster_id="older")
+    stale = NodeState(cluster_id="older", holder="job")
 
     assert step(OLD, OLD, stale, request="1@old/point") == Load()
     assert step(EMPTY, EMPTY, EMPTY, request="1@old/point") == Load()
@@ -209,10 +209,6 @@ def test_a_job_leaves_the_request_to_its_holder() -> None:
     assert isinstance(step(held, OLD, UNCLAIMED), Abort)
     assert step(ALONE, STAGED, STAGED, role=Role.FINISH) == Switch("b", NEW)
     assert isinstance(step(ALONE, STAGED, STAGED, role=Role.FOLLOW), Wait)
-
-
-def test_nodes_of_an_earlier_release_need_no_claim() -> None:
-    assert step(*[replace(OLD, holder=None)] * 3) == Load()
 
 
 def test_a_restore_is_complete_only_when_its_empty_voters_have_joined() -> None:

@@ -1,10 +1,8 @@
 """The handshake admits one process per member, and none that is quarantined."""
 
 import pytest
-from msgspec.structs import replace
 
 from kvorum.mvcc.member_progress import MemberProgress, Position
-from kvorum.node.integrity.history import Comparison
 from kvorum.node.restrictions import ALLOWED, Cause
 from kvorum.node.transport_view import Assignment
 from kvorum.raft.types import EntryId
@@ -62,17 +60,6 @@ def test_a_caller_that_is_not_authenticated_learns_nothing_about_the_log():
     two = member_two()
     two.handshake.check_reply(ONE, reply)
     assert not two.own_node.compared, "so the reply withdraws no report"
-
-
-def test_a_handshake_of_an_older_release_is_accepted():
-    one, two = member_one(), member_two()
-    one.own_node.process = 5
-    two.own_node.progress[ONE] = (MemberProgress("uid-1", 4, Position(3, 50)),)
-    missing = {"started_at": None, "last_entry": None, "started_round": 0, "committed_entry": None}
-    reply = decode_reply(encode_reply(replace(one.answer(two.hello(ONE)), **missing)))
-    accepted = replace(reply, accepted=True, refusal="")
-    assert two.handshake.check_reply(ONE, accepted) is None
-    assert two.own_node.compared[-1][1] == Comparison()
 
 
 def test_another_cluster_or_an_unverified_caller_reports_nothing():
@@ -152,7 +139,7 @@ def test_a_quarantined_node_sends_its_causes_and_its_last_entry():
 
 @pytest.mark.parametrize(
     ("incarnation", "linked_to", "expected"),
-    [(8, 7, RejectionKind.SECOND_PROCESS), (8, 8, None), (8, 0, None), (0, 7, None)],
+    [(8, 7, RejectionKind.SECOND_PROCESS), (8, 8, None), (8, 0, None)],
 )
 def test_a_second_process_is_rejected_while_the_first_is_linked(incarnation, linked_to, expected):
     one, hello = member_one(), member_two(incarnation).hello(ONE)
@@ -191,24 +178,11 @@ def test_only_the_process_at_the_members_address_gets_a_repair():
 
 
 @pytest.mark.parametrize("cause", [cause for cause in Cause if not ALLOWED[cause].vote])
-def test_only_useless_data_is_repaired_whatever_an_older_release_asks_for(cause):
+def test_only_useless_data_is_repaired_whatever_a_peer_asks_for(cause):
     one, two = member_one(), member_two()
     two.own_node.quarantined, two.own_node.cause = "why", cause
     dial(one, two)
     assert bool(one.own_node.repairs) == (cause in (Cause.LOG_DAMAGED, Cause.OUTDATED))
-
-
-@pytest.mark.parametrize("cause", ["", *(cause for cause in Cause if not ALLOWED[cause].vote)])
-def test_an_older_release_is_reported_to_expect_a_repair_only_if_it_gets_one(cause):
-    one, two = member_one(), member_two()
-    released = "why. It is repaired once a majority of the voters confirms that without it"
-    two.own_node.quarantined, two.own_node.cause = released, cause
-    dial(one, two)
-    reported = one.own_node.conditions[TWO].quarantine
-    if one.own_node.repairs:
-        assert reported == released
-    else:
-        assert reported.startswith("why. It runs an older release, and an upgraded leader does not")
 
 
 @pytest.mark.parametrize("registered", [{}, {TWO: "uid-of-another-directory"}])

@@ -7,8 +7,8 @@ other voters, so a report reaches a member as long as any path to it works.
 ``survey`` turns the reports into a ``Connectivity``. The cluster status, the metric and the check
 of a removal all take their failure margin (:mod:`.margin`) from it. Elections do not use it.
 
-Releases up to 0.7 ignore these reports and send none. The outgoing links of such a voter are
-assumed to work while it responds to the leader.
+Until a voter's report arrives, its outgoing links are assumed to work while it responds to the
+leader.
 """
 
 import logging
@@ -90,7 +90,7 @@ def survey(
     """Combine the voters' recent reports. ``leader`` is the one that this node knows, if any.
 
     ``others`` has the members that are otherwise known to respond, and whether each is healthy.
-    It stands in for the reports that learners and older releases do not send.
+    It stands in for the reports that have not arrived, and that learners do not send.
     """
     leader = leader or _leader_of_majority(membership, reports)
     responding = _responding(leader, reports, others)

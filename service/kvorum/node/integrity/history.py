@@ -72,7 +72,7 @@ class PeerHistory(Struct, frozen=True, kw_only=True):
     uid: str
     incarnation: int
     cluster_uid: str = ""
-    started_at: Position | None = None
+    started_at: Position = Position(0, 0)
     committed: Position = Position(0, 0)
     committed_entry: EntryDigest | None = None
     last_entry: EntryId | None = None
@@ -82,7 +82,21 @@ class PeerHistory(Struct, frozen=True, kw_only=True):
 
 
 class Comparison(Struct, frozen=True, kw_only=True):
-    """The result of :func:`compare`. The defaults mean that nothing is known either way."""
+    """The result of :func:`compare`, in which only these combinations of fields occur.
+
+    ================  ======================  ===============================================
+    result            is set                  may also be set
+    ================  ======================  ===============================================
+    nothing is known
+    one history       ``is_shared``
+    the peer is old   ``is_peer_outdated``
+    this node is old  ``lost_progress``       ``is_rewound``
+    a fork            ``is_forked``           ``has_conflict``, ``is_peer_outdated``, and
+                                              ``lost_progress`` with or without ``is_rewound``
+    ================  ======================  ===============================================
+
+    So ``is_forked`` takes precedence: if it is set, neither node's data is merely an old copy.
+    """
 
     lost_progress: str = ""
     """Why this node's data is an old copy, or ""."""
@@ -130,14 +144,12 @@ def describe_lost(
 
 
 def started_behind(
-    records: tuple[MemberProgress, ...], uid: str, incarnation: int, started_at: Position | None
+    records: tuple[MemberProgress, ...], uid: str, incarnation: int, started_at: Position
 ) -> bool:
     """Return whether a peer's process started without what another one has acknowledged.
 
     Whether it still has what it acknowledged itself is something that only the process can judge.
     """
-    if started_at is None or not incarnation:  # an older release
-        return False
     others = [record for record in records if record.incarnation != incarnation]
     process = MemberProgress(uid, incarnation, started_at)
     return find_lost_progress(others, process, started_at) is not None

@@ -32,12 +32,13 @@ class Condition(Struct, frozen=True, kw_only=True):
 
     ``causes`` are the values of :class:`~kvorum.node.restrictions.Cause` that stop it from serving.
     ``quarantine`` says why it is quarantined and what happens next, or is "". ``last_entry`` is the
-    end of its log, and None if that is unreadable or its release does not report it.
+    end of its log, and None if that is unreadable or unknown.
     ``has_other_directory`` means that a restart would open another data directory.
 
     The receiver of the report adds the rest. ``is_unknown`` means that this cluster cannot tell
     whether that data is its own, and ``is_other_cluster`` that it is not. ``has_lost_disk`` means
-    that a member at the node's address is registered with another directory.
+    that a member at the node's address is registered with another directory. ``is_too_old`` means
+    that its release is not supported as a peer, so that only an empty log is known of it.
     """
 
     name: str
@@ -50,6 +51,7 @@ class Condition(Struct, frozen=True, kw_only=True):
     is_unknown: bool = False
     is_other_cluster: bool = False
     has_lost_disk: bool = False
+    is_too_old: bool = False
 
     @property
     def is_empty(self) -> bool:

@@ -132,7 +132,7 @@ class ProgressTracker:
     # --- Observing ---------------------------------------------------------------------
 
     def on_connected(self, member: NodeId, uid: str, incarnation: int) -> None:
-        """Attribute a member's messages to this process from now on. 0 is an older release."""
+        """Attribute a member's messages to this process from now on."""
         known = self._processes.get(member)
         if known is not None and (known.uid, known.incarnation) == (uid, incarnation):
             return
@@ -170,7 +170,7 @@ class ProgressTracker:
         self._note(state.node, MemberProgress(options.uid, options.incarnation, own))
         for member, progress in state.progress.items():
             process = self._processes.get(member)
-            if process is None or not process.incarnation or not progress.match:
+            if process is None or not progress.match:
                 continue
             if (term, progress.match) > process.inherited:
                 position = Position(term, min(commit, progress.match))

@@ -45,6 +45,7 @@ from kvorum.schemas import health_issues
 from kvorum.schemas.expiring_credentials import ExpiringCredential, check_credentials
 from kvorum.schemas.health_issues import HealthIssue, Kind, LimitIssue, worst_first
 from kvorum.schemas.member_status import MemberStatusItem, MemberStoreItem, RoleChangeItem
+from kvorum.schemas.peer_releases import explain_old_peers
 
 # --- This node's report ---------------------------------------------------------------
 
@@ -321,8 +322,8 @@ class Reports:
     def is_connected(self, peer: NodeId) -> bool:
         return self._peers.level_max_of(peer) > 0
 
-    def runs_old_release(self, peer: NodeId) -> bool:
-        """Return whether the peer is connected, but its release is too old to report its status."""
+    def is_connected_without_reports(self, peer: NodeId) -> bool:
+        """Return whether a connected peer exchanges no status notes, as in simulations."""
         return self.is_connected(peer) and not self._peers.release_of(peer)
 
     def _settle(self) -> None:
@@ -338,8 +339,6 @@ class Reports:
 
 FRESH_MS = 2000
 """A report older than this no longer describes the member's current state."""
-OLD_RELEASE = "0.2.0 or older"
-"""The release shown for a member that is too old to report its own."""
 
 
 class Overview(Struct, frozen=True):
@@ -398,6 +397,9 @@ class Overviews:
             *self._integrity_issues(members, reports, own.lost_writes, condition, heard),
             *self._issues(membership, members, reports, margin),
         ]
+        if too_old := sorted(peer.name for peer in heard.values() if peer.is_too_old):
+            text = explain_old_peers(too_old, condition.name)
+            issues.append(HealthIssue(Kind.VERSIONS, text, condition.name))
         if condition.quarantine:  # It ignores its peers, so their silence means nothing.
             issues = [issue for issue in issues if issue.kind is not Kind.SILENT]
             if any(peer.has_quorum for peer in heard.values()):
@@ -455,7 +457,7 @@ class Overviews:
         if member == self._reports.node:
             return with_report(status, own, age_ms=0), own
         if follower is None:
-            status = replace(status, answers=self._reports.runs_old_release(member))
+            status = replace(status, answers=self._reports.is_connected_without_reports(member))
         else:
             answers, age_ms = follower.answers, follower.silent_ms
             status = replace(status, answers=answers, age_ms=age_ms, lag=follower.lag)
@@ -498,26 +500,19 @@ class Overviews:
             yield from health_issues.check_limits(
                 member.name or member.id, map(self._visible, report.limits)
             )
-        releases = (self._release(member) for member in members if member.answers)
-        yield from health_issues.check_releases([release for release in releases if release])
+        releases = [member.release for member in members if member.answers and member.release]
+        yield from health_issues.check_releases(releases)
 
     def _visible(self, issue: LimitIssue) -> LimitIssue:
         """Remove an issue's key or prefix unless the caller may read it."""
         keys = prefix_range(issue.prefix or b"") if issue.key is None else single_key(issue.key)
         return issue if self._may_read_keys(keys) else LimitIssue(issue.kind, issue.text)
 
-    def _release(self, status: MemberStatusItem) -> str | None:
-        member = NodeId(status.id)
-        is_old = member != self._reports.node and self._reports.runs_old_release(member)
-        return OLD_RELEASE if is_old else status.release
-
 
 def _condition(status: MemberStatusItem, report: MemberReport) -> Condition:
     """Return the condition of a member that exchanges messages, and so is not quarantined."""
     last = EntryId(Term(report.last_term), Index(report.last_index))
-    is_known = report.last_term or not report.last_index  # Releases up to 0.6.0 report no term.
-    name = status.name or status.id
-    return Condition(name=name, member=status.id, last_entry=last if is_known else None)
+    return Condition(name=status.name or status.id, member=status.id, last_entry=last)
 
 
 def with_report(status: MemberStatusItem, report: MemberReport, *, age_ms: int) -> MemberStatusItem:
@@ -556,7 +551,7 @@ def _with_links(
         status = replace(status, answers=True)
         if member == leader:
             status = replace(status, state=Role.LEADER)
-    # Learners and older releases send no link reports, but may respond to this node.
+    # Learners send no link reports, but may respond to this node.
     is_unheard = report is not None and leader is not None and not is_responding
     is_cut_off = member in connectivity.cut_off or (
         is_unheard and member not in connectivity.stopped

@@ -15,7 +15,8 @@ and indexes start at 1; 0 means "before the first entry".
 
 Compatibility: field numbers are never reused and never change their meaning. A receiver
 ignores unknown fields. A change that an older node would misinterpret increments
-Hello.protocolVersion.
+Hello.protocolVersion. Peers of releases before 0.8.0 are rejected. They are recognized by
+sending no Hello.causes, and Hello.lastEntry only in a quarantine.
 
 A member id is the member's peer address. Unless it is an initial member, that is followed by
 `#` and the hexadecimal index of the log entry that added it. `candidateId`, `leaderId` and
@@ -644,9 +645,7 @@ Global___StateHash: _TypeAlias = StateHash  # noqa: Y015
 
 @_typing.final
 class StatusNote(_message.Message):
-    """Any member → any member: monitoring data. Nodes whose HelloReply has no release predate this
-    message and ignore it.
-    """
+    """Any member → any member: monitoring data."""
 
     DESCRIPTOR: _descriptor.Descriptor
 
@@ -820,7 +819,7 @@ class Hello(_message.Message):
     receiverVacant: _builtins.bool
     """an empty data directory at that address may take that id"""
     levelMax: _builtins.int
-    """newest format level that the caller supports; 0 means 3"""
+    """newest format level that the caller supports"""
     asksToJoin: _builtins.bool
     """the caller is a read replica that asks to be added"""
     directHost: _builtins.str
@@ -830,7 +829,7 @@ class Hello(_message.Message):
     movedTo: _builtins.str
     """where to dial the caller, if its membership says that it has moved"""
     incarnation: _builtins.int
-    """random id of the caller's process; 0 before format level 9"""
+    """random id of the caller's process"""
     quarantine: _builtins.str
     """why the caller is quarantined; it then only calls to report that"""
     listensAt: _builtins.str
@@ -850,7 +849,7 @@ class Hello(_message.Message):
     """the incarnation whose last reply showed a fork, or 0"""
     hasOtherDirectory: _builtins.bool
     """The caller's DATA_DIR now leads to another data directory than the one that it has open.
-    Releases up to 0.8.0 do not report it.
+    Release 0.8.0 does not report it.
     """
     @_builtins.property
     def members(self) -> _containers.RepeatedScalarFieldContainer[_builtins.str]:
@@ -876,9 +875,7 @@ class Hello(_message.Message):
 
     @_builtins.property
     def committedEntry(self) -> Global___EntryDigest:
-        """Releases up to 0.7.0 send none of the following, and lastEntry only in a quarantine.
-        the caller's newest committed entry
-        """
+        """the caller's newest committed entry"""
 
     @_builtins.property
     def causes(self) -> _containers.RepeatedScalarFieldContainer[_builtins.str]:
@@ -1002,7 +999,7 @@ class HelloReply(_message.Message):
     etcdAddress: _builtins.str
     """where the receiver serves etcd's API; empty if it does not"""
     release: _builtins.str
-    """the receiver's release; empty for 0.2.0 or older"""
+    """the receiver's release"""
     incarnation: _builtins.int
     """as in Hello, for the receiver"""
     wantsRepair: _builtins.bool
@@ -1010,7 +1007,7 @@ class HelloReply(_message.Message):
     quarantineCause: _builtins.str
     """as in Hello, for the receiver"""
     clusterUid: _builtins.str
-    """Releases up to 0.7.0 send none of the following. They are as in Hello, for the receiver."""
+    """The following are as in Hello, for the receiver."""
     startedRound: _builtins.int
     confirmedRound: _builtins.int
     hasOtherDirectory: _builtins.bool

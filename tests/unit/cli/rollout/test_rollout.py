@@ -70,6 +70,7 @@ class FakeCluster:
         self.undrainable: set[str] = set()
         self.told: Mapping[str, str] = {}
         self.level = NEWEST_LEVEL
+        self.too_old: Sequence[str] = ()
 
     def read_members(self) -> Members:
         look = self.at_first.pop(0) if self.at_first else self.states[0]
@@ -78,7 +79,7 @@ class FakeCluster:
         return look
 
     def read_status(self) -> Reported:
-        return Reported(self.told, self.level)
+        return Reported(self.told, self.level, too_old=self.too_old)
 
     def drain(self, address: str, member: str, seconds: float) -> None:
         assert address == member, "members of this test have their first ids"
@@ -398,6 +399,25 @@ def test_a_release_that_cannot_read_the_format_is_rejected(*, force: bool) -> No
     assert not run.cluster.asked
 
 
+@pytest.mark.parametrize("force", [False, True])
+def test_the_hook_rejects_an_upgrade_that_skips_a_release(*, force: bool) -> None:
+    run = Run(THREE, replicas=5)
+    run.cluster.too_old = ["kv-1"]
+    plan = partial(next_before, may_move_lead=True, force=force, is_hook=True)
+    failure = run.fails(lambda: run._carry_out(plan, LIMITS, removes=True))
+    assert "kv-1 must run release 0.8.0 or later" in str(failure)
+    assert not run.cluster.asked
+
+
+@pytest.mark.parametrize(("replicas", "is_hook"), [(1, True), (3, False)])
+def test_old_members_block_neither_a_single_pod_nor_an_operator(
+    replicas: int, *, is_hook: bool
+) -> None:
+    view = View(ORDINALS, replicas, THREE)
+    plan = partial(next_before, may_move_lead=True, force=False, is_hook=is_hook)
+    assert plan(replace(view, too_old=["kv-1"])) == plan(view)
+
+
 # --- Finding the leader ----------------------------------------------------------------------
 
 MEMBERS = [
@@ -448,6 +468,7 @@ def test_problems_come_from_the_status_of_each_member(
     well.update(refusal=None, isDiskStalled=False, unreachable=[stalled["id"]])
     refuses.update(refusal="its state differs", isDiskStalled=False)
     stalled.update(refusal=None, isDiskStalled=True)
+    well["release"], refuses["release"], stalled["release"] = "0.7.0", "0.8.0", "0.10.0"
 
     def handler(request: httpx.Request) -> httpx.Response:
         assert request.url.path == "/cluster/status"
@@ -458,10 +479,11 @@ def test_problems_come_from_the_status_of_each_member(
 
     monkeypatch.setattr(members, "ToolClient", client)
     status["store"]["formatLevel"] = 99
-    problems, level, links = LeaderView(
+    problems, level, links, too_old = LeaderView(
         {"endpoints": ["http://localhost:8081"]}, 8081
     ).read_status()
     assert list(links) == [(well["id"], stalled["id"])] * knows_status
+    assert list(too_old) == ([well["name"]] if knows_status else ["all nodes"])
     assert level == (99 if knows_status else 0)
     assert problems == (
         {

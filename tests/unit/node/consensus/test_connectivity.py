@@ -57,13 +57,13 @@ async def test_an_unreadable_report_is_ignored(data: bytes) -> None:
         assert bench.member.driver.links.connectivity() == before
 
 
-def test_the_links_of_an_older_release_are_assumed_to_work() -> None:
+def test_the_links_of_a_voter_without_a_report_are_assumed_to_work() -> None:
     leader = LinkReport(leader=SELF, followers=(OTHER, THIRD))
     assert survey(THREE, SELF, {SELF: leader}, {}).margin() == 1
     assert survey(THREE, SELF, {SELF: leader}, {THIRD: False}).margin() == 0, "it is unhealthy"
 
 
-def test_a_link_to_an_older_release_is_known_from_the_other_end() -> None:
+def test_a_link_to_a_voter_without_a_report_is_known_from_the_other_end() -> None:
     own = LinkReport(leader=OTHER, unreachable=(THIRD,))
     found = survey(THREE, OTHER, {SELF: own}, {OTHER: True, THIRD: True})
     assert (found.broken, found.margin()) == (((SELF, THIRD),), 0)

@@ -1,5 +1,7 @@
 """The comparison of two nodes' histories in a handshake."""
 
+from itertools import product
+
 import pytest
 
 from kvorum.mvcc.member_progress import MemberProgress, Position
@@ -86,3 +88,24 @@ def test_an_old_copy_that_has_committed_entries_as_a_sole_voter_has_forked():
     records = (MemberProgress("uid-a", 7, AHEAD),)
     assert compared(log_of("1a 2b 2c 3d"), records=records, is_sole_voter=True).is_forked
     assert not compared(records=records, is_sole_voter=True).is_forked
+
+
+def test_only_the_documented_combinations_occur():
+    inputs = {
+        "records": [(), *((MemberProgress("uid-a", each, AHEAD),) for each in (1, 7))],
+        "own_records": [(), (MemberProgress("uid-b", 8, AHEAD),)],
+        "committed_entry": [None, *map(committed_entry, (log_of("1a 2b 2c"), log_of("1x")))],
+        "reports_fork": [False, True],
+    }
+    found = set()
+    for values in product(*inputs.values()):
+        comparison = compared(**dict(zip(inputs, values, strict=True)))
+        found.add(tuple(name for name in comparison.__struct_fields__ if getattr(comparison, name)))
+    old_copies = [("lost_progress",), ("lost_progress", "is_rewound")]
+    forks = {
+        (*own, *peer, "is_forked", *proof)
+        for own in ((), *old_copies)
+        for peer in ((), ("is_peer_outdated",))
+        for proof in ((), ("has_conflict",))
+    }
+    assert found == {(), ("is_shared",), ("is_peer_outdated",), *old_copies, *forks}

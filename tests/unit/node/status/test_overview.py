@@ -121,14 +121,11 @@ async def test_a_request_gets_a_report() -> None:
         assert (report.state, report.up_ms) == ("follower", 100)
 
 
-async def test_an_old_release_is_shown_by_name() -> None:
+async def test_a_peer_without_a_release_is_not_asked_for_a_report() -> None:
     async with OverviewBench(old=[OTHER]) as cluster:
         overview = await cluster.look(third=LEADER)
         assert [note.to for note in cluster.notes()] == [THIRD]
-        old = by_id(overview)[OTHER]
-        assert (old.answers, old.state, old.release, old.age_ms) == (True, "unknown", None, None)
-        assert kinds(overview) == [Kind.VERSIONS]
-        assert "0.2.0 or older, 0.3.0" in overview.findings[0].text
+        assert (by_id(overview)[OTHER].answers, kinds(overview)) == (True, [])
 
 
 async def test_an_unresponsive_member_delays_only_one_round() -> None:

@@ -1,7 +1,6 @@
 """Collects the load of all members for ``GET /cluster/load``.
 
-Members exchange rankings only on request, in ``StatusNote`` messages. An older release cannot
-decode these notes as status reports, and ignores them.
+Members exchange rankings only on request, in ``StatusNote`` messages.
 """
 
 import asyncio
