@@ -110,7 +110,7 @@ COPIES = (
     _mutant(
         "second-process-accepted",
         "a clone is accepted while its original is connected",
-        Edit(processes, "_is_second", "return bool(", "return False and bool("),
+        Edit(processes, "_is_second", "return ", "return False and "),
     ),
     _mutant(
         "clone-not-outdated",
