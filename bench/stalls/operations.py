@@ -8,8 +8,12 @@ from base64 import b64encode
 from collections.abc import Callable, Iterator, Mapping
 from typing import Any, NamedTuple
 
+from google.protobuf.json_format import MessageToDict
+
 from bench.stalls.state import LARGE_LEASE, PASSWORD, ROOT_TOKEN_ID, Sizes, key, token, token_id
+from kvorum.etcd.api import METHODS
 from kvorum.etcd.convert import lease_id
+from kvorum.etcd.gateway import ROUTES
 
 FEW = 3
 """The burst of an operation that takes seconds, or that hashes a password."""
@@ -23,6 +27,7 @@ class Rest(NamedTuple):
     target: str
     body: object = None
     authorization: str = f"Bearer {token(ROOT_TOKEN_ID)}"
+    port: str = "REST_ADDRESS"
 
 
 Fields = Mapping[str, Any]
@@ -32,7 +37,9 @@ Fields = Mapping[str, Any]
 class Operation(NamedTuple):
     """``name`` is an OpenAPI operation ID or an etcd method, and may be followed by a remark.
 
-    ``errors`` are the HTTP or gRPC statuses that are expected besides success.
+    ``errors`` are the HTTP or gRPC statuses that are expected besides success. ``waiting`` is
+    another operation and a number of its requests, which stay open while this one is measured.
+    Opening and abandoning them is measured too.
     """
 
     name: str
@@ -40,6 +47,7 @@ class Operation(NamedTuple):
     burst_max: int | None = None
     errors: tuple[str, ...] = ()
     is_endless: bool = False
+    waiting: "tuple[Operation, int] | None" = None
 
     @property
     def id(self) -> str:
@@ -55,11 +63,13 @@ def operations(sizes: Sizes, peer: str) -> list[Operation]:
         *_rest_queues(sizes, "Lock"),
         *_rest_queues(sizes, "Election"),
         *_etcd_queues(sizes),
+        *_open_requests(sizes),
         *_tokens(sizes),
         *_rest_users(),
         *_etcd_users(),
+        *_gateway(),
         *_cluster(peer),
-        *_destructive(),
+        *_destructive(sizes),
     ]
 
 
@@ -83,6 +93,8 @@ def _rest_keys() -> Iterator[Operation]:
 
     swap = {"oldValue": 2, "newValue": 3}
     compare = [{"prefix": "keys/000", "target": "version", "op": ">", "value": 0}]
+    yield Operation("batch", lambda n: Rest("POST", "/batch", {"operations": puts(n)}), SOME)
+    yield _get("clusterLog (of batches)", "/cluster/log?limit=1000", FEW)
     yield Operation("getKey", lambda n: Rest("GET", f"/key/{key(n)}"))
     yield Operation("putKey", lambda n: Rest("POST", f"/key/new/{n}", {"value": 1}))
     yield Operation("putKeyAgain", lambda n: Rest("PUT", f"/key/{key(n)}", {"value": 2}))
@@ -94,7 +106,6 @@ def _rest_keys() -> Iterator[Operation]:
     yield _get("listKeys (search)", "/keys?prefix=keys/&contains=absent", SOME)
     yield Operation("keyHistory", lambda n: Rest("GET", f"/history?key={key(n)}"))
     yield _get("keyUsage", "/usage?prefix=keys/", 1)
-    yield Operation("batch", lambda n: Rest("POST", "/batch", {"operations": puts(n)}), SOME)
     yield Operation(
         "txn", lambda n: Rest("POST", "/txn", {"compare": compare, "then": puts(n)}), SOME
     )
@@ -194,6 +205,67 @@ def _etcd_queues(sizes: Sizes) -> Iterator[Operation]:
     yield Operation("Resign", lambda n: {"leader": leader(n)})
 
 
+def _etcd_waiters(sizes: Sizes) -> tuple[Operation, int]:
+    """Return an open request for each waiter of the crowded etcd lock."""
+    return Operation("Lock", lambda n: {"name": b"crowded", "lease": n}), sizes.waiters
+
+
+def _open_requests(sizes: Sizes) -> Iterator[Operation]:
+    """Wake many open requests at once."""
+
+    def wait(n: int) -> Rest:
+        return Rest("POST", "/locks/crowded", {"lease": lease_id(n), "waitSeconds": 60})
+
+    def release(n: int) -> Rest:
+        return Rest("DELETE", f"/locks/crowded?lease={lease_id(n + 1)}")
+
+    def proclaim(n: int) -> Rest:
+        return Rest("PUT", "/elections/crowded", {"lease": lease_id(1), "value": -n})
+
+    def put(n: int) -> Rest:
+        return Rest("PUT", "/key/watched", {"value": n})
+
+    def open_burst(operation: Operation) -> tuple[Operation, int]:
+        return operation, sizes.burst
+
+    rest_waiters = open_burst(Operation("acquireLock", wait))
+    rest_observers = open_burst(_get("observeElection", "/elections/crowded/observe"))
+    rest_watchers = open_burst(_get("watchKeys", "/watch?prefix=watched"))
+    observers = open_burst(_fixed("Observe", {"name": b"crowded"}))
+    watchers = open_burst(_fixed("Watch", {"create_request": {"key": b"watched"}}))
+    leader_key = {"key": b"crowded/1", "ignore_lease": True}
+    yield Operation("releaseLock (awaited)", release, waiting=rest_waiters)
+    yield Operation("proclaim (observed)", proclaim, SOME, waiting=rest_observers)
+    yield Operation("putKeyAgain (watched)", put, SOME, waiting=rest_watchers)
+    yield Operation(
+        "Put (observed)", lambda n: leader_key | {"value": b"%d" % n}, SOME, waiting=observers
+    )
+    yield _fixed("Put (watched)", {"key": b"watched"}, SOME, waiting=watchers)
+    yield _fixed("Unlock (awaited)", {"key": b"crowded/2"}, 0, waiting=_etcd_waiters(sizes))
+
+
+def _gateway() -> Iterator[Operation]:
+    def json(name: str, fields: Fields, burst_max: int | None = None, **options: Any) -> Operation:
+        method = name.partition(" ")[0]
+        path = next(path for path, routed in ROUTES.items() if routed == method)
+        body = MessageToDict(METHODS[method].request(**fields))
+        request = Rest("POST", path, body, port="ETCD_ADDRESS")
+        return _fixed(f"{name} (JSON)", request, burst_max, **options)
+
+    every = {"key": b"keys/", "range_end": b"keys0"}
+    puts = [{"request_put": {"key": b"json/%d" % at}} for at in range(128)]
+    yield json("Put", {"key": b"json/0"})
+    yield json("Range", {"key": b"json/0"})
+    yield json("Range (page)", every | {"limit": 500}, SOME)
+    yield json("Range (all)", every, 0)
+    yield json("Txn", {"success": puts}, SOME)
+    yield json("Watch", {"create_request": every}, is_endless=True)
+    yield json("Observe", {"name": b"crowded"}, is_endless=True)
+    yield json("LeaseTimeToLive (large)", {"ID": LARGE_LEASE, "keys": True}, FEW)
+    yield json("UserList", {}, SOME)
+    yield json("RoleGet", {"role": "role0"}, SOME)
+
+
 def _tokens(sizes: Sizes) -> Iterator[Operation]:
     def create(n: int) -> Rest:
         return Rest("POST", "/auth/tokens", {"name": "new", "user": f"user{sizes.users - 1 - n}"})
@@ -280,7 +352,7 @@ def _cluster(peer: str) -> Iterator[Operation]:
     yield change("addMember", Rest("POST", "/cluster/members", {"address": peer}))
     yield change("promoteMember", Rest("POST", f"/cluster/members/{peer}/promote"))
     yield change("drainMember", Rest("POST", f"/cluster/members/{peer}/drain", {"seconds": 1}))
-    yield change("transferLeadership", Rest("POST", "/cluster/transfer", {}))
+    yield change("transferLeadership", Rest("POST", "/cluster/transfer", {"target": peer}))
     yield change("removeMember", Rest("DELETE", f"/cluster/members/{peer}"))
     yield change("MemberAdd", {"peerURLs": [f"http://{peer}"], "isLearner": True})
     yield change("MemberPromote", {"ID": 1})
@@ -290,7 +362,9 @@ def _cluster(peer: str) -> Iterator[Operation]:
     yield change("Downgrade", {"version": "3.5"}, "UNIMPLEMENTED")
 
 
-def _destructive() -> Iterator[Operation]:
+def _destructive(sizes: Sizes) -> Iterator[Operation]:
+    queue = {"key": b"crowded/", "range_end": b"crowded0"}
+    yield _fixed("DeleteRange (awaited)", queue, 0, waiting=_etcd_waiters(sizes))
     yield _fixed("revokeLease (large)", Rest("DELETE", f"/leases/{lease_id(LARGE_LEASE)}"), 0)
     yield _fixed("LeaseRevoke (large)", {"ID": LARGE_LEASE + 1}, 0)
     yield _fixed("deleteKeys (large)", Rest("DELETE", "/keys?prefix=keys/&limit=10000"), 0)

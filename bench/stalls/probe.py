@@ -2,9 +2,11 @@
 
 A timer reads the CPU time of the loop's thread. If more than ``RECORDED_S`` passed between two
 readings, it appends a line to FILE: the seconds, and the function that was sampled most often.
+If garbage collection took most of the time, its oldest generation is named instead.
 """
 
 import asyncio
+import gc
 import signal
 import sys
 import time
@@ -33,11 +35,21 @@ class Probe:
         self._output = output
         self._cpu_s = time.thread_time()
         self._samples = Counter[str]()
+        self._collected_s = self._collecting_since_s = 0.0
+        self._generation = 0
 
     def start(self) -> None:
         signal.signal(signal.SIGVTALRM, self._sample)
         signal.setitimer(signal.ITIMER_VIRTUAL, _SAMPLE_S, _SAMPLE_S)
+        gc.callbacks.append(self._on_collection)
         self._tick()
+
+    def _on_collection(self, phase: str, details: dict[str, int]) -> None:
+        if phase == "start":
+            self._collecting_since_s = time.thread_time()
+        else:
+            self._collected_s += time.thread_time() - self._collecting_since_s
+            self._generation = max(self._generation, details["generation"])
 
     def _tick(self) -> None:
         self.read()
@@ -56,7 +68,10 @@ class Probe:
         samples, self._samples = self._samples, Counter()
         if stall_s > RECORDED_S:
             where = max(samples, key=samples.__getitem__, default="-")
+            if self._collected_s > stall_s / 2:
+                where = f"gc:generation{self._generation}"
             print(f"{stall_s:.4f} {where}", file=self._output, flush=True)
+        self._collected_s, self._generation = 0.0, 0
 
 
 def main() -> int:

@@ -1,14 +1,17 @@
-"""Starts the probed node, sends it operations, and collects their stalls."""
+"""Starts the probed nodes, sends operations to their leader, and collects their stalls."""
 
 import asyncio
 import json
+import os
 import signal
 import socket
 import subprocess
 import sys
 import tempfile
+import time
 from collections.abc import AsyncIterator, Collection, Coroutine, Iterator, Sequence
-from contextlib import closing, contextmanager
+from contextlib import ExitStack, asynccontextmanager, closing, contextmanager, nullcontext
+from itertools import permutations
 from pathlib import Path
 from typing import Any, NamedTuple, TextIO
 
@@ -19,14 +22,23 @@ from bench.stalls.operations import Fields, Operation, Rest, operations
 from bench.stalls.state import ROOT_TOKEN_ID, Sizes, key, token, write_backup
 from kvorum.etcd.api import METHODS
 from kvorum.etcd.pb import etcd_pb2 as pb
+from kvorum.restore.load import new_restore_id
 from tests.support.nodes import NodeProcess
 from tests.support.ports import free_port
 
 _METADATA = (("token", token(ROOT_TOKEN_ID)),)
 _SEND_S = 0.0005
 """How long the node stays paused for each gRPC call, whose client does not say when it is sent."""
+_PAUSED_MAX = 2000
 _IDLE_S = 0.05
-_IDLE_CHECKS_MAX = 600
+_IDLE_CHECKS_MAX = 2400
+_CLIENT_PORTS = ("REST_ADDRESS", "ETCD_ADDRESS")
+_TIMEOUTS = {
+    "REQUEST_TIMEOUT_MS": "60000",
+    "MIN_ELECTION_TIMEOUT_MS": "5000",
+    "MAX_ELECTION_TIMEOUT_MS": "6000",
+}
+"""The leader must outlast its pauses, and the stalls that are to be measured."""
 _Reply = Coroutine[Any, Any, str]
 """Returns "" for success, or else the status, a space and the error's text."""
 
@@ -40,17 +52,23 @@ class Stall(NamedTuple):
     requests: int
 
 
+class _Probed(NamedTuple):
+    node: NodeProcess
+    stalls: TextIO
+
+
 async def measure(sizes: Sizes, only: Collection[str] = ()) -> AsyncIterator[Stall]:
     """Yield a stall for each operation alone and in a burst. Raise if a response is unexpected."""
     with (
         tempfile.TemporaryDirectory(prefix="kvorum-stalls-") as directory,
         socket.socket() as peer,  # It does not listen, so connections to a new member are refused.
-        _probed_node(Path(directory), sizes) as (node, stalls),
+        _probed_nodes(Path(directory), sizes) as (leader, follower),
     ):
         peer.bind(("127.0.0.1", 0))
+        address = leader.node.environ["ETCD_ADDRESS"]
         options = [("grpc.max_receive_message_length", -1), ("grpc.enable_http_proxy", 0)]
-        async with grpc.aio.insecure_channel(node.environ["ETCD_ADDRESS"], options) as channel:
-            sender = _Sender(node, channel, stalls)
+        async with grpc.aio.insecure_channel(address, options) as channel:
+            sender = _Sender(leader, follower, channel)
             watches = await _open_watches(channel, sizes.watches)
             for operation in operations(sizes, f"127.0.0.1:{peer.getsockname()[1]}"):
                 if only and operation.id not in only:
@@ -63,20 +81,41 @@ async def measure(sizes: Sizes, only: Collection[str] = ()) -> AsyncIterator[Sta
 
 
 @contextmanager
-def _probed_node(directory: Path, sizes: Sizes) -> Iterator[tuple[NodeProcess, TextIO]]:
-    backup, stalls = directory / "state.snapshot", directory / "stalls"
+def _probed_nodes(directory: Path, sizes: Sizes) -> Iterator[list[_Probed]]:
+    """Run a cluster of two, and yield its leader and its follower."""
+    backup = directory / "state.snapshot"
     write_backup(backup, sizes)
-    stalls.touch()
-    addresses = ("SELF_ADDRESS", "REST_ADDRESS", "ETCD_ADDRESS")
-    settings = {name: f"127.0.0.1:{free_port()}" for name in addresses}
-    settings |= {"SELF_ID": "Node-1", "OTHER_NODES": "", "REQUEST_TIMEOUT_MS": "60000"}
-    with closing(NodeProcess(directory, settings)) as node, stalls.open(encoding="utf-8") as lines:
-        restore = [sys.executable, "-m", "kvorum.cli.main", "snapshot", "restore", str(backup)]
-        subprocess.run(restore, env=node.environ, check=True, stdout=subprocess.DEVNULL)
-        node.command = [sys.executable, "-m", "bench.stalls.probe", str(stalls)]
-        node.launch(PYTHONPATH=str(Path(__file__).parents[2]))
-        node.await_ready(within_s=600)
-        yield node, lines
+    restore_id = new_restore_id(time.time_ns() // 1000, 0).text
+    peers = [f"127.0.0.1:{free_port()}" for _ in range(2)]
+    path = os.pathsep.join(filter(None, (os.getenv("PYTHONPATH"), str(Path(__file__).parents[2]))))
+    with ExitStack() as stack:
+        probed = []
+        for number, (own, other) in enumerate(permutations(peers), 1):
+            name = f"Node-{number}"
+            settings = {port: f"127.0.0.1:{free_port()}" for port in _CLIENT_PORTS}
+            settings |= {"SELF_ID": name, "SELF_ADDRESS": own, "OTHER_NODES": other, **_TIMEOUTS}
+            settings["DATA_DIR"] = str(directory / name)
+            node = stack.enter_context(closing(NodeProcess(directory, settings, name=name)))
+            _restore(node, backup, restore_id)
+            stalls = directory / f"{name}.stalls"
+            stalls.touch()
+            node.command = [sys.executable, "-m", "bench.stalls.probe", str(stalls)]
+            node.launch(PYTHONPATH=path)
+            probed.append(_Probed(node, stack.enter_context(stalls.open(encoding="utf-8"))))
+        for node, _ in probed:
+            node.await_ready(within_s=600)
+        yield sorted(probed, key=lambda each: not _is_leader(each.node))
+
+
+def _restore(node: NodeProcess, backup: Path, restore_id: str) -> None:
+    restore = ["snapshot", "restore", str(backup), "--restore-id", restore_id]
+    command = [sys.executable, "-m", "kvorum.cli.main", *restore]
+    subprocess.run(command, env=os.environ | node.environ, check=True, stdout=subprocess.DEVNULL)
+
+
+def _is_leader(node: NodeProcess) -> bool:
+    headers = {"Authorization": f"Bearer {token(ROOT_TOKEN_ID)}"}
+    return bool(node.request("GET", "/cluster/members", headers=headers).json()["isLeader"])
 
 
 async def _open_watches(channel: grpc.aio.Channel, count: int) -> "asyncio.Task[None]":
@@ -102,37 +141,68 @@ async def _open_watches(channel: grpc.aio.Channel, count: int) -> "asyncio.Task[
 
 
 class _Sender:
-    def __init__(self, node: NodeProcess, channel: grpc.aio.Channel, stalls: TextIO) -> None:
-        self._node = node
+    def __init__(self, leader: _Probed, follower: _Probed, channel: grpc.aio.Channel) -> None:
+        self._leader = leader.node
+        self._pids = leader.node.process.pid, follower.node.process.pid
+        self._stalls = {"": leader.stalls, "follower: ": follower.stalls}
         self._channel = channel
-        self._stalls = stalls
 
     async def measure(self, operation: Operation, numbers: Sequence[int]) -> Stall:
-        """Send requests so that they arrive together, and wait until the node is idle again."""
+        """Send requests so that they arrive together, and wait until the nodes are idle again."""
+        await self._wait_until_idle()
+        self._longest_stall()
+        async with self._kept_open(*operation.waiting) if operation.waiting else nullcontext():
+            replies = await self._send(operation, numbers)
+            for error in filter(None, await asyncio.gather(*replies)):
+                if error.partition(" ")[0] not in operation.errors:
+                    raise RuntimeError(f"{operation.name} failed: {error}")
+        await self._wait_until_idle()
+        return Stall(*self._longest_stall(), operation.name, len(numbers))
+
+    def _longest_stall(self) -> tuple[float, str]:
+        """Return the longest stall of any node since the last call, and where it was spent."""
+        found = [(0.0, "-")]
+        for label, file in self._stalls.items():
+            lines = map(str.split, file.read().splitlines())
+            found += [(float(seconds), label + where) for seconds, where in lines]
+        return max(found)
+
+    @asynccontextmanager
+    async def _kept_open(self, operation: Operation, count: int) -> AsyncIterator[None]:
+        """Keep requests open during the block, and then abandon those that have not ended."""
+        replies: list[asyncio.Task[str]] = []
+        for numbers in _batches(range(1, count + 1)):
+            replies += map(asyncio.create_task, await self._send(operation, numbers))
+        await self._wait_until_idle()
+        ended = [reply.result() for reply in replies if reply.done()]
+        if len(ended) > 1 or any(ended):  # The holder of a lock does not wait.
+            raise RuntimeError(f"{len(ended)} {operation.name} requests ended: {set(ended)}")
+        try:
+            yield
+            await self._wait_until_idle()
+        finally:
+            for reply in replies:
+                reply.cancel()
+            await asyncio.wait(replies)
+
+    async def _send(self, operation: Operation, numbers: Sequence[int]) -> list[_Reply]:
+        """Send requests while the leader is paused, and return their replies."""
         requests = [operation.request(number) for number in numbers]
         rest = [request for request in requests if isinstance(request, Rest)]
         calls = [request for request in requests if not isinstance(request, Rest)]
-        host, port = self._node.environ["REST_ADDRESS"].split(":")
-        connections = [await asyncio.open_connection(host, port) for _ in rest]
+        addresses = [self._leader.environ[request.port].split(":") for request in rest]
+        connections = [await asyncio.open_connection(host, port) for host, port in addresses]
         await self._wait_until_idle()
-        self._stalls.read()
 
-        self._node.process.send_signal(signal.SIGSTOP)
+        self._leader.process.send_signal(signal.SIGSTOP)
         replies = [self._call(operation, fields) for fields in calls]
         for request, (reader, writer) in zip(rest, connections, strict=True):
             writer.write(_encode(request))
             replies.append(_read_response(reader, writer, is_endless=operation.is_endless))
         await asyncio.sleep(0)  # The calls start.
         await asyncio.sleep(_SEND_S * len(calls))
-        self._node.process.send_signal(signal.SIGCONT)
-
-        for error in filter(None, await asyncio.gather(*replies)):
-            if error.partition(" ")[0] not in operation.errors:
-                raise RuntimeError(f"{operation.name} failed: {error}")
-        await self._wait_until_idle()
-        lines = (line.split() for line in self._stalls.read().splitlines())
-        seconds, where = max(((float(text), where) for text, where in lines), default=(0.0, "-"))
-        return Stall(seconds, where, operation.name, len(numbers))
+        self._leader.process.send_signal(signal.SIGCONT)
+        return replies
 
     def _call(self, operation: Operation, fields: Fields) -> _Reply:
         """Start a gRPC call. On the wire, a unary call is a stream with one response."""
@@ -146,20 +216,26 @@ class _Sender:
                     pass
             except grpc.aio.AioRpcError as error:
                 return f"{error.code().name} {error.details()}"
-            call.cancel()
+            finally:
+                call.cancel()
             return ""
 
         return read()
 
     async def _wait_until_idle(self) -> None:
-        pid = self._node.process.pid
         for _ in range(_IDLE_CHECKS_MAX):
-            before_s = processor_s(pid)
+            before_s = sum(map(processor_s, self._pids))
             await asyncio.sleep(_IDLE_S)
+            used_s = sum(map(processor_s, self._pids)) - before_s
             # On a busy machine, a node with work to do may get no CPU time, but is runnable.
-            if processor_s(pid) - before_s < _IDLE_S / 3 and not _is_runnable(pid):
+            if used_s < _IDLE_S / 3 and not any(map(_is_runnable, self._pids)):
                 return
-        raise TimeoutError("the node does not become idle")
+        raise TimeoutError("the nodes do not become idle")
+
+
+def _batches(numbers: range) -> Iterator[range]:
+    """Split requests, so that the leader is never paused for an election timeout."""
+    return (numbers[at : at + _PAUSED_MAX] for at in range(0, len(numbers), _PAUSED_MAX))
 
 
 def _is_runnable(pid: int) -> bool:

@@ -62,7 +62,10 @@ class Sizes(NamedTuple):
 
 
 def sizes_at(scale: float, burst: int) -> Sizes:
-    """Return a fraction of the limits. One client can use only 90 % of the watches and waiters."""
+    """Return a fraction of the limits. One client can use only 90 % of the watches and waiters.
+
+    Half of the watches are left for the waiters' requests, each of which needs one.
+    """
     room = burst + 2
 
     def scaled(limit: int, least: int = 4 * room) -> int:
@@ -74,7 +77,7 @@ def sizes_at(scale: float, burst: int) -> Sizes:
         leases=scaled(900_000 - 2 * room, least=8 * room),
         keys_per_large_lease=scaled(100_000),
         waiters=scaled(9000 - room, least=room),
-        watches=scaled(18_000 - 2 * room),
+        watches=scaled(9000 - 2 * room),
         users=scaled(auth.USERS_MAX - 2 * room),
         roles=scaled(auth.ROLES_MAX - 110, least=10),
         wide_roles=scaled(100, least=1),

@@ -14,6 +14,7 @@ from bench.stalls.probe import Probe
 from bench.stalls.runner import measure
 from bench.stalls.state import sizes_at
 from kvorum.etcd.api import METHODS
+from kvorum.etcd.gateway import ROUTES as GATEWAY_ROUTES
 
 SMALL = sizes_at(0, burst=2)
 OPERATIONS = operations(SMALL, "127.0.0.1:1")
@@ -32,7 +33,9 @@ def test_every_operation_is_measured() -> None:
 def test_each_request_is_for_the_operation_that_it_names() -> None:
     for operation in OPERATIONS:
         request = operation.request(1)
-        if isinstance(request, Rest):
+        if isinstance(request, Rest) and request.port == "ETCD_ADDRESS":
+            assert GATEWAY_ROUTES[request.target] == operation.id
+        elif isinstance(request, Rest):
             method, path = ROUTES[operation.id]
             pattern = re.sub(r"\{\w+\}", "[^/]+", path.replace("{key}", ".+"))
             assert request.method == method, operation.name
@@ -54,13 +57,14 @@ def test_the_probe_records_cpu_time_and_not_waiting() -> None:
 
 
 @pytest.mark.system
-async def test_a_few_operations_are_measured_on_a_real_node() -> None:
-    stalls = [stall async for stall in measure(SMALL, {"getKey", "Watch"})]
+async def test_a_few_operations_are_measured_on_real_nodes() -> None:
+    stalls = [stall async for stall in measure(SMALL, {"getKey", "Unlock"})]
     assert [(stall.operation, stall.requests) for stall in stalls] == [
         ("getKey", 1),
         ("getKey", 2),
-        ("Watch", 1),
-        ("Watch", 2),
+        ("Unlock", 1),
+        ("Unlock", 2),
+        ("Unlock (awaited)", 1),
     ]
 
 
