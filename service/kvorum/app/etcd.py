@@ -24,6 +24,7 @@ from kvorum.net.asgi import ASGIApp
 from kvorum.net.http2.calls import Handlers, Limits
 from kvorum.net.http2.server import Handshakes, RejectingProtocol, Server
 from kvorum.net.listen import listen
+from kvorum.net.pacing import Pacer
 from kvorum.node.status.readiness import Serving
 from kvorum.settings import Settings
 from kvorum.storage.layout import Identity
@@ -87,6 +88,9 @@ class EtcdServer:
         handlers = self._calls.counted(handlers)
         if spans is not None:
             handlers = traced(handlers, spans)
+        pacer = Pacer()
+        paced = {path: pacer.paced(handle) for path, handle in handlers.stream.items()}
+        handlers = handlers._replace(stream=paced)
         pages = listener_rules(settings, settings.etcd_address or settings.rest_address)
         body_bytes_max = max(BODY_BYTES_MAX, 2 * settings.etcd_max_request_bytes)  # for Base64
         http = EtcdHttp(
@@ -119,7 +123,7 @@ class EtcdServer:
                 announces_streams_max=False,
             ),
             http1=self._web.protocol,
-            app=http,
+            app=self._web.limiter.pacer.paced(http),
             shares=self.shares,
         )
         self._connections_max = connections_max

@@ -128,7 +128,9 @@ class HttpProtocol(DetailedErrorProtocol):
         except on the admin socket.
         """
         super().__init__(*arguments, **options)
-        self._requests = ConnectionRequests(cast("ASGIApp", self.app), limiter.starts)
+        self._requests = ConnectionRequests(
+            cast("ASGIApp", self.app), limiter.starts, limiter.pacer
+        )
         self.app = cast("Any", self._requests)
         self.fast_request: FastRequest | None = None
         self._limiter = limiter

@@ -19,6 +19,7 @@ from prometheus_client import CollectorRegistry
 from prometheus_client.exposition import choose_encoder
 
 from kvorum.errors import InvalidRequest, Overloaded, TooLarge
+from kvorum.net.pacing import Pacer
 from kvorum.net.shared_limits import Holder, SharedLimit, current_holder
 from kvorum.util.logs import Throttle
 
@@ -149,13 +150,13 @@ class ConnectionRequests:
     uvicorn lets a request run on after its client has disconnected, so a write that waits for a
     leader would be applied long after the client gave up.
 
-    Each request holds ``starts``, which all connections of a port share, for one iteration of the
-    event loop. A burst would otherwise run in a single iteration, and delay the leader's heartbeats
-    until the followers elect another one.
+    All connections of a port share ``pacer`` and ``starts``. Each request holds ``starts`` for one
+    iteration of the event loop, so requests in progress do not wait for a whole burst of new ones.
     """
 
-    def __init__(self, app: ASGIApp, starts: asyncio.Semaphore) -> None:
+    def __init__(self, app: ASGIApp, starts: asyncio.Semaphore, pacer: Pacer) -> None:
         self._app = app
+        self._pacer = pacer
         self._starts = starts
         self._tasks: set[asyncio.Task[Any]] = set()
         self._is_cancelled = False
@@ -167,14 +168,17 @@ class ConnectionRequests:
         assert task is not None, "each request runs in its own task"
         self._tasks.add(task)
         try:
-            await self._starts.acquire()
-            task.get_loop().call_soon(self._starts.release)
-            await self._app(scope, receive, send)
+            await self._pacer.run(self._serve(scope, receive, send))
         except asyncio.CancelledError:
             if not self._is_cancelled:
                 raise
         finally:
             self._tasks.discard(task)
+
+    async def _serve(self, scope: Scope, receive: Receive, send: Send) -> None:
+        await self._starts.acquire()
+        asyncio.get_running_loop().call_soon(self._starts.release)
+        await self._app(scope, receive, send)
 
     def cancel(self) -> None:
         """End the requests of the closed connection without an error."""

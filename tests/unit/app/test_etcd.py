@@ -12,14 +12,17 @@ from prometheus_client import CollectorRegistry
 from kvorum.app.etcd import EtcdServer, ttl_s_min
 from kvorum.etcd import slicing
 from kvorum.etcd.api import METHODS
+from kvorum.etcd.auth import Auth
 from kvorum.etcd.pb import etcd_pb2 as pb
 from kvorum.net.http2 import frames, hpack
 from kvorum.net.http2.calls import CallFailed
 from kvorum.net.http2.client import connect
 from kvorum.net.http2.frames import PREFACE
+from kvorum.net.pacing import SLICE_S
 from kvorum.node.status.readiness import Serving
 from kvorum.settings.load import load_settings
 from kvorum.telemetry.metrics.requests import GrpcMetrics
+from tests.support.iterations import Iterations
 from tests.support.net.http2_wire import data, headers
 from tests.support.net.memory_network import on_memory_network
 from tests.support.rest.fake_auth import auth_disabled
@@ -104,6 +107,24 @@ async def test_stop_completes_writes_and_fails_lock_waits() -> None:
         service.release()
         assert pb.HeaderResponse.FromString(await unlocking).header.revision
         await stopping
+
+
+@on_memory_network
+async def test_a_burst_of_calls_shares_a_time_slice(monkeypatch: pytest.MonkeyPatch) -> None:
+    iterations = Iterations()
+
+    async def list_roles(_self: Auth, _request: pb.EmptyRequest) -> pb.AuthRoleListResponse:
+        iterations.work(0.6 * SLICE_S)
+        return pb.AuthRoleListResponse()
+
+    monkeypatch.setattr(Auth, "_list_roles", list_roles)
+    listening = socket.create_server(("127.0.0.1", 0))
+    etcd = server(listening, 10)
+    await etcd.start()
+    async with connect(*listening.getsockname()) as client:
+        await asyncio.gather(*(client.unary(METHODS["RoleList"].path, b"") for _ in range(20)))
+    await etcd.stop(grace_s=5)
+    assert list(iterations.steps.values()) == [2] * 10
 
 
 @pytest.mark.parametrize(("timeout_ms", "least"), [(700, 2), (2000, 3), (5000, 8)])

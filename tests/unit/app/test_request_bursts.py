@@ -1,10 +1,12 @@
-"""A burst of requests starts over several iterations of the event loop."""
+"""A burst of requests starts and continues over several iterations of the event loop."""
 
 import asyncio
 from collections import Counter
 
 from kvorum.app.http_limits import STARTS_MAX, ConnectionLimiter
 from kvorum.app.http_protocol import HttpProtocol
+from kvorum.net.pacing import SLICE_S
+from tests.support.iterations import Iterations
 from tests.support.net.http1_wire import connected
 from tests.support.virtual_time import in_virtual_time
 
@@ -58,3 +60,21 @@ async def test_a_waiting_request_is_dropped_when_its_client_disconnects() -> Non
     burst.send(STARTS_MAX)
     await burst.iterate(1)
     assert len(burst.started) == STARTS_MAX, "the dropped requests still count"
+
+
+@in_virtual_time
+async def test_requests_that_wake_together_share_a_time_slice() -> None:
+    iterations, limiter, event = Iterations(), ConnectionLimiter(10 * REQUESTS), asyncio.Event()
+
+    async def app(_scope, _receive, _send) -> None:
+        await event.wait()
+        iterations.work(0.6 * SLICE_S)
+        await asyncio.Event().wait()
+
+    for _ in range(REQUESTS):
+        protocol, _ = connected(app, None, limiter=limiter)
+        protocol.data_received(b"GET / HTTP/1.1\r\nhost: k\r\n\r\n")
+    await asyncio.sleep(1)
+    event.set()
+    await asyncio.sleep(REQUESTS * SLICE_S)
+    assert list(iterations.steps.values()) == [2] * (REQUESTS // 2)
