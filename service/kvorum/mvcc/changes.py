@@ -8,16 +8,16 @@ Events carry whole records, so replaying one is a dict update. Each batch also c
 all records after it, which proves that a backup and the replayed batches give the cluster's state.
 """
 
-from collections.abc import Iterator, Sequence
+from collections.abc import Generator, Iterable, Iterator, Sequence
 from itertools import chain, islice
 from struct import Struct as Layout
-from typing import Final
+from typing import Any, Final, TypeVar
 from zlib import crc32
 
 import msgspec
 from msgspec.structs import replace
 
-from kvorum.mvcc.auth import UsersTable
+from kvorum.mvcc.auth import Counters, Token, UsersTable, UsersView
 from kvorum.mvcc.hashing import PRIME, combine, records_digest
 from kvorum.mvcc.leases import LeaseRow, Leases
 from kvorum.mvcc.outcome_table import OutcomeTable
@@ -29,6 +29,9 @@ from kvorum.mvcc.types import Event, Record, Row, is_implicit
 _LENGTH: Final = Layout("<I")
 END: Final = _LENGTH.pack(0)
 """The frame that ends a batch."""
+_ROLES_PER_STEP: Final = 10
+"""Each role can have a thousand permissions."""
+_Row = TypeVar("_Row", bound=Row)
 
 
 class BatchHead(Row, frozen=True, tag=16):
@@ -101,6 +104,8 @@ def encode_batch(
 
     Later writes and compactions do not affect them. The auth table is included unless its last
     change is still that at ``users_index``. Raises Compacted or FutureRevision.
+
+    Each item takes little time to produce. An empty one lets the caller pause within a large frame.
     """
     store, users = machine.store, machine.users
     events = store.timed_events(after)
@@ -114,21 +119,40 @@ def encode_batch(
         store.time_of(store.revision),
         now_ms,
     )
-    first = encode_frame(head)
-    if users_index != head.users_index:
-        first += encode_frame(lasting_users(users))
-    return _frames(first, events, machine)
+    users_frame = () if users_index == head.users_index else _users_frame(users.view())
+    return chain((encode_frame(head),), users_frame, _event_frames(events, machine))
 
 
 def lasting_users(table: UsersTable) -> UsersBlock:
     """Return the auth table without what logging in and using tokens changes."""
     counters, users, roles, tokens = table.view()
-    return UsersBlock(
-        replace(counters, changed_index=min(1, counters.changed_index), revoked_index=0),
-        users,
-        roles,
-        tuple(replace(token, used_ms=token.made_ms) for token in tokens if not token.is_login),
-    )
+    return UsersBlock(_lasting_counters(counters), users, roles, tuple(_lasting_tokens(tokens)))
+
+
+def _lasting_counters(counters: Counters) -> Counters:
+    return replace(counters, changed_index=min(1, counters.changed_index), revoked_index=0)
+
+
+def _lasting_tokens(tokens: Iterable[Token]) -> Iterator[Token]:
+    return (replace(token, used_ms=token.made_ms) for token in tokens if not token.is_login)
+
+
+def _users_frame(view: UsersView) -> Iterator[bytes]:
+    """Encode the frame of :func:`lasting_users` in steps. All items but the last are empty."""
+    users = yield from _encoded_rows(view.users, BLOCK_ITEMS)
+    roles = yield from _encoded_rows(view.roles, _ROLES_PER_STEP)
+    tokens = yield from _encoded_rows(_lasting_tokens(view.tokens), BLOCK_ITEMS)
+    yield encode_frame(UsersBlock(_lasting_counters(view.counters), users, roles, tokens))
+
+
+def _encoded_rows(rows: Iterable[_Row], per_step: int) -> Generator[bytes, None, Sequence[_Row]]:
+    """Return stand-ins for rows, which an encoder only has to copy."""
+    encoded: list[Any] = []
+    for row in rows:
+        encoded.append(msgspec.Raw(_encode(row)))
+        if len(encoded) % per_step == 0:
+            yield b""
+    return encoded
 
 
 def are_same_users(first: UsersBlock, second: UsersBlock) -> bool:
@@ -136,10 +160,7 @@ def are_same_users(first: UsersBlock, second: UsersBlock) -> bool:
     return _encode(first) == _encode(second)
 
 
-def _frames(
-    first: bytes, events: Iterator[tuple[Event, int]], machine: StateMachine
-) -> Iterator[bytes]:
-    yield first
+def _event_frames(events: Iterator[tuple[Event, int]], machine: StateMachine) -> Iterator[bytes]:
     while True:
         rows, ids, size_bytes = [], set(), 0
         for event, time_ms in islice(events, 4 * BLOCK_ITEMS):

@@ -7,8 +7,17 @@ import pytest
 from msgspec.structs import replace
 
 from kvorum.errors import Compacted, FutureRevision
-from kvorum.mvcc.changes import UNKNOWN_TTL_MS, Received, Replay, encode_batch, encode_frame
+from kvorum.mvcc.changes import (
+    END,
+    UNKNOWN_TTL_MS,
+    Received,
+    Replay,
+    encode_batch,
+    encode_frame,
+    lasting_users,
+)
 from kvorum.mvcc.commands import (
+    AddRole,
     AddToken,
     AddUser,
     Begin,
@@ -28,6 +37,7 @@ from kvorum.mvcc.commands import (
 )
 from kvorum.mvcc.commands import encode_batch as encode_entry
 from kvorum.mvcc.history import NOT_HELD
+from kvorum.mvcc.snapshot import BLOCK_ITEMS
 from kvorum.mvcc.state_machine import StateMachine
 from tests.support.frozen_blocks import copy_of
 
@@ -192,6 +202,18 @@ def test_users_are_those_of_the_restored_revision_without_logins() -> None:
     before = followed.restored(1).users
     assert (list(before.users), list(before.tokens.by_id)) == (["ann"], ["service"])
     assert not followed.restored(2).users.users
+
+
+def test_a_large_auth_table_is_encoded_in_steps_as_it_was_at_the_start() -> None:
+    followed = Followed()
+    followed.apply(ChangeUsers("role", AddRole("reader")))
+    for name in map(str, range(2 * BLOCK_ITEMS)):
+        followed.apply(ChangeUsers(f"u{name}", AddUser(name, roles=("reader",))))
+        followed.apply(ChangeUsers(f"t{name}", AddToken(name, name, b"x", name="job")))
+    expected = encode_frame(lasting_users(followed.machine.users))
+    items = encode_batch(followed.machine, 0, None, cluster_id="c", now_ms=0)
+    followed.apply(ChangeUsers("delete", DeleteUser("7")))
+    assert list(items)[1:] == [b""] * 4 + [expected, END]
 
 
 def test_a_hold_keeps_a_delete_that_compacts_itself() -> None:

@@ -449,7 +449,9 @@ class AuthAdmin:
         table = self._context.machine.users
         if isinstance(change, RevokeTokens):
             return sum(token in table.tokens.by_id for token in change.ids)
-        return len(_tokens_of(table, change.user))
+        if change.user:
+            return table.tokens.count_of(_user_named(table, change.user).number)
+        return len(table.tokens)
 
     # --- Helpers --------------------------------------------------------------------------
 
