@@ -9,7 +9,7 @@ from collections.abc import Callable, Collection
 
 from msgspec import Struct
 
-from kvorum.mvcc.commands import Command, decode_batch
+from kvorum.mvcc.commands import Command, EtcdTxn, Txn, decode_batch, parts_of
 from kvorum.mvcc.state_machine import StateMachine
 from kvorum.node.options import NodeOptions
 from kvorum.raft.membership import Membership, decode_membership
@@ -197,7 +197,10 @@ class LogPage(Struct, frozen=True):
 
 PAGE_BYTES_MAX = 4 << 20
 PAGE_COMMANDS_MAX = 2000
-"""A page ends early at either limit, but always includes its first entry."""
+"""A page ends early at either limit, but always includes its first entry.
+
+The comparisons and writes of a transaction count as commands, because each costs as much to show.
+"""
 
 
 def log_page(log: LogView, first_index: int, limit: int, last_index: int | None = None) -> LogPage:
@@ -216,10 +219,14 @@ def log_page(log: LogView, first_index: int, limit: int, last_index: int | None 
         if shown and (size_bytes > PAGE_BYTES_MAX or commands > PAGE_COMMANDS_MAX):
             break
         shown.append(_decoded(entry, committed=entry.index <= log.commit))
-        commands += len(shown[-1].commands)
+        commands += sum(map(_command_count, shown[-1].commands))
     after = shown[-1].index + 1 if shown else first_index
     next_index = after if after <= last_index else None
     return LogPage(tuple(shown), last_index, next_index, log.first_index)
+
+
+def _command_count(command: Command) -> int:
+    return 1 + sum(1 for _ in parts_of(command)) if isinstance(command, Txn | EtcdTxn) else 1
 
 
 def _decoded(entry: Entry, *, committed: bool) -> LogEntry:

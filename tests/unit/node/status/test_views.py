@@ -4,7 +4,7 @@ from collections.abc import Sequence
 
 import pytest
 
-from kvorum.mvcc.commands import encode_batch
+from kvorum.mvcc.commands import PutOp, Txn, encode_batch, encode_command
 from kvorum.node.service import KvService
 from kvorum.node.status import views as status
 from kvorum.node.status.views import LogEntry, LogPage, log_page
@@ -114,6 +114,14 @@ async def test_the_log_is_shown_page_by_page() -> None:
     assert [shown.index for shown in seen] == [1, 2, 3, 4, 5]
     assert [shown.committed for shown in seen] == [True, True, True, False, False]
     assert [shown.commands[0].request_id for shown in seen] == ["r1", "r2", "r3", "r4", "r5"]
+
+
+async def test_the_operations_of_transactions_end_a_page_early() -> None:
+    puts = (PutOp(b"k", b"1"),) * (status.PAGE_COMMANDS_MAX // 2)
+    data = encode_batch([encode_command(Txn("t", (), puts))], STAMP)
+    service = ServiceBench([entry(1, index, data) for index in range(1, 6)], commit=5).service
+    page = page_of(service, 1, 10)
+    assert (len(page.entries), page.next_index) == (2, 3)
 
 
 async def test_a_noop_has_no_commands() -> None:
