@@ -134,9 +134,19 @@ class WaitQueue:
         """Return the keys and records of the first ``limit`` waiters, starting with the holder."""
         return [(key, self._records[key]) for _, key in self._order[:limit]]
 
+    def __contains__(self, key: bytes) -> bool:
+        return key in self._records
+
     def first(self) -> Item | None:
         """Return the holder or leader, or None if the queue is empty."""
-        return self.items(1)[0] if self._order else None
+        return self.at(0)
+
+    def at(self, position: int) -> Item | None:
+        """Return the waiter at ``position``, or None if the queue is shorter."""
+        if position >= len(self._order):
+            return None
+        _, key = self._order[position]
+        return key, self._records[key]
 
     def place(self, key: bytes) -> Place | None:
         """Return the queue position, record and predecessor of the waiter ``key``, or None."""
@@ -146,6 +156,9 @@ class WaitQueue:
         position = bisect_left(self._order, _sort_key(key, record))
         before = self._order[position - 1][1] if position else None
         return Place(position, record, before)
+
+    def empty_copy(self) -> "WaitQueue":
+        return WaitQueue(self.keys, self.revision, (), self._is_entry)
 
     def copy(self) -> "WaitQueue":
         copy = WaitQueue(self.keys, self.revision, (), self._is_entry)
@@ -258,7 +271,7 @@ class WaitQueues:
     async def follow(
         self, store: WriteService, keys: KeyRange, watch: Callable[..., Watch] | None = None
     ) -> tuple[WaitQueue, Watch]:
-        """Return a private copy of a lock's waiter queue, and a watch of its later changes.
+        """Return a lock's waiter queue as :meth:`read` does, and a watch of its later changes.
 
         The caller must close the watch. Raises ``Overloaded``.
         """
@@ -268,7 +281,7 @@ class WaitQueues:
                 changes = (watch or store.watch)(keys, from_revision=queue.revision + 1)
             except Compacted:
                 continue  # read again at a newer revision
-            return queue.copy(), changes
+            return queue, changes
         raise Overloaded("the history is compacted faster than the queue can be read; retry")
 
     async def read(self, store: WriteService, keys: KeyRange) -> WaitQueue:
@@ -321,9 +334,10 @@ class SharedQueue:
                 self.close()
                 queues = self._queues
                 try:
-                    self._followed = await queues.follow(store, self._keys, queues.watch)
+                    queue, watch = await queues.follow(store, self._keys, queues.watch)
                 except Overloaded:  # no room for another watch
                     return await queues.read(store, self._keys)
+                self._followed = queue.copy(), watch
             await _check_read_permission(store, self._keys)
             return self._followed[0]
 
@@ -379,14 +393,19 @@ Leader = TypeVar("Leader")
 class LeaderWatch(Generic[Leader]):
     """A stream of an election's leaders. It has one reader, which must close it.
 
-    It owns the queue and the watch, which come from ``WaitQueues.follow``. ``convert`` maps the
-    first entry, or None, to the value to report. Consecutive equal values are reported once.
+    The queue and the watch come from ``WaitQueues.follow``. ``convert`` maps the first entry, or
+    None, to the value to report. Consecutive equal values are reported once.
+
+    Observers that start together share a long queue, so each keeps only its changes to it.
     """
 
     def __init__(
         self, queue: WaitQueue, watch: Watch, convert: Callable[[Item | None], Leader]
     ) -> None:
-        self._queue = queue
+        self._initial = queue
+        self._outdated: set[bytes] = set()  # the keys in ``_initial`` that have changed since
+        self._position = 0  # in ``_initial``; all earlier entries are outdated
+        self._written = queue.empty_copy()  # the entries that have been written since
         self._watch = watch
         self._convert = convert
         self.leader = convert(queue.first())
@@ -412,9 +431,17 @@ class LeaderWatch(Generic[Leader]):
     def _changes_leader(self, events: tuple[Event, ...]) -> bool:
         """Apply one revision's events to the candidate queue; return whether the leader changed."""
         for event in events:
-            self._queue.apply(event)
-        previous, self.leader = self.leader, self._convert(self._queue.first())
+            if event.key in self._initial:
+                self._outdated.add(event.key)
+            self._written.apply(event)
+        previous, self.leader = self.leader, self._convert(self._first())
         return self.leader != previous
+
+    def _first(self) -> Item | None:
+        while (unchanged := self._initial.at(self._position)) and unchanged[0] in self._outdated:
+            self._position += 1
+        candidates = filter(None, (unchanged, self._written.first()))
+        return min(candidates, key=lambda item: _sort_key(*item), default=None)
 
 
 # --- Leases and cleanup -----------------------------------------------------------------------

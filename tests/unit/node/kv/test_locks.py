@@ -399,6 +399,31 @@ async def test_a_leader_watch_reports_the_current_and_each_new_leader() -> None:
     assert service.hub.watchers == 0
 
 
+@pytest.mark.parametrize("seed", range(5))
+async def test_leader_watches_follow_any_changes_without_copying_the_queue(
+    seed: int, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    monkeypatch.delattr(locks.WaitQueue, "copy")
+    random, leases = Random(seed), "abcdef"
+    service = service_with(*leases)
+    elections, watches = service.elections, list[LeaderWatch[QueueEntry | None]]()
+    for step in range(80):
+        lease = random.choice(leases)
+        key = elections.key_prefix(NAME) + lease.encode()
+        put = Put(f"r{step}", key, b"%d" % step, lease=lease)
+        not_an_entry = Put(f"r{step}", key, b"0")
+        service.append(random.choice((put, put, Delete(f"r{step}", key), not_an_entry)))
+        if step % 10 == 0:
+            watches.append(await elections.observe(NAME))
+        holder = await elections.holder(NAME)
+        for watch in watches:
+            await watch.next(1)
+            leader = watch.leader
+            assert (leader and (leader.token, leader.value)) == (
+                holder and (holder.token, holder.value)
+            )
+
+
 async def test_new_candidates_do_not_delay_the_heartbeat() -> None:
     service = service_with("a", *"bcdefghij")
     elections = service.elections
