@@ -33,7 +33,13 @@ def test_a_package_names_every_version_from_the_oldest_to_the_newest(file: str) 
 
 
 @pytest.mark.parametrize(
-    "page", ["README.md", "CONTRIBUTING.md", "docs/getting-started/install.md"]
+    "page",
+    [
+        "README.md",
+        "CONTRIBUTING.md",
+        "docs/getting-started/install.md",
+        "docs/reference/compatibility.md",
+    ],
 )
 def test_the_manual_names_the_same_range(page: str) -> None:
     text = " ".join((ROOT / page).read_text().split())

@@ -317,6 +317,14 @@ def test_user_and_role_errors_name_the_cause(node: NodeProcess, tmp_path: Path) 
     assert run("role", "get", "none", code=3).err == "kvorum: role name not found\n"
     assert '"kind":"not-found"' in run("user", "get", "nobody", "-o", "json", code=3).err
 
+    def reason(method: str, path: str) -> object:
+        response = node.request(method, path, auth=("root", ROOT))
+        return response.json()["reason"]
+
+    assert reason("GET", "/auth/users/nobody") == "not-found"
+    assert reason("DELETE", "/auth/roles/none") == "not-found"
+    assert reason("DELETE", "/auth/users/root") == "conflict"
+
 
 def test_a_new_cluster_can_start_with_authentication_enabled(
     node: NodeProcess, tmp_path: Path
