@@ -2583,7 +2583,7 @@ paths:
                 id: 9f86d081884c7d65
           headers:
             Set-Cookie:
-              description: 'With `cookie: true`: the token, under a name that ends with the cluster id.
+              description: 'With `cookie: true`: the token, under a name that ends with the cluster ID.
                 Logging out empties it.'
               schema:
                 type: string
@@ -2640,7 +2640,7 @@ paths:
                 requestId: 2a599fd1f6949ec5-1
           headers:
             Set-Cookie:
-              description: 'With `cookie: true`: the token, under a name that ends with the cluster id.
+              description: 'With `cookie: true`: the token, under a name that ends with the cluster ID.
                 Logging out empties it.'
               schema:
                 type: string
@@ -2832,7 +2832,7 @@ paths:
                 requestId: 2a599fd1f6949ec5-1
           headers:
             Set-Cookie:
-              description: 'With `cookie: true`: the token, under a name that ends with the cluster id.
+              description: 'With `cookie: true`: the token, under a name that ends with the cluster ID.
                 Logging out empties it.'
               schema:
                 type: string

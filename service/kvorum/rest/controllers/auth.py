@@ -194,7 +194,7 @@ class ModeResponse(schemas.NodeResponse, frozen=True, kw_only=True):
 _BEARER = re.compile(rb"(?i)bearer (\w+)")
 _COOKIE = header(
     "Set-Cookie",
-    "With `cookie: true`: the token, under a name that ends with the cluster id. Logging out "
+    "With `cookie: true`: the token, under a name that ends with the cluster ID. Logging out "
     "empties it.",
     "kvorum-login-http-5f0c2a9e3b7d1846=kvt_9f86d081884c7d65_2a_60303ae2…; Path=/; HttpOnly; "
     "SameSite=Strict",
