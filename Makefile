@@ -93,8 +93,8 @@ etcd: setup $(SELECTED_PACKAGE) ## compare etcd and kvorum, then test programs w
 	@$(SELECTED_ENV) $(BIN)/python -m tests.compat.etcd $(ARGS)
 	$(if $(ARGS),,@$(SELECTED_ENV) $(BIN)/pytest tests/compat/etcd/programs/try_*.py tests/compat/etcd/programs/test_*.py)
 
-upgrade: setup $(SELECTED_PACKAGE) ## upgrade a released cluster to this version under load, for TIME=300 seconds
-	@$(SELECTED_ENV) $(BIN)/python -m tests.compat.released --time $(or $(TIME),300) $(UPGRADE)
+upgrade: setup $(SELECTED_PACKAGE) ## upgrade clusters of the latest release to this version under load, for TIME=300 seconds
+	@$(SELECTED_ENV) $(BIN)/python -m tests.compat.released --time $(or $(TIME),300)
 
 installs: setup ## test every installation method (minutes; PYTHONS="python3.12 python3.13")
 	@PYTHONS="$(PYTHONS)" $(BIN)/pytest --timeout=1800 tests/compat/installs/every_way.py $(ARGS)
