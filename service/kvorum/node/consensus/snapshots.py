@@ -187,7 +187,9 @@ class SnapshotTaker(_Component):
             await between_entries(self._machine)
             # The path of a lost directory may lead to other data.
             is_unsafe = self._restrictions.has(Cause.MEMORY_DAMAGED, Cause.DIRECTORY_LOST)
-            return not is_unsafe and await self._take()
+            # An empty node may still join another cluster, which would reject the file.
+            is_empty = not self._machine.applied_index
+            return not (is_unsafe or is_empty) and await self._take()
 
     async def _until_due(self) -> None:
         while not self._wake.is_set():

@@ -245,7 +245,8 @@ class DiskScrub(_Scrub):
         await asyncio.sleep(self._context.options.request_timeout_s)  # Its entries get applied.
         await self._taker.take()  # If this fails, an earlier one may do.
         newest = self._context.snapshots.newest
-        if newest is None or newest.last.index < highest:
+        covered = 0 if newest is None else newest.last.index
+        if covered < highest:
             return False
         await self._context.log.release(highest)
         return True
