@@ -119,6 +119,7 @@ class Handshake:
             started_round=started_round,
             confirmed_round=confirmed_round if condition.has_quorum else 0,
             has_other_directory=condition.has_other_directory,
+            backup_end=condition.backup_end,
         )
 
     def hello(self, receiver: NodeId, address: str) -> Hello:

@@ -45,6 +45,7 @@ class Identification(Struct, frozen=True, kw_only=True, rename="camel"):
     started_round: int = 0
     confirmed_round: int = 0
     has_other_directory: bool = False
+    backup_end: EntryId | None = None
 
     @property
     def is_too_old(self) -> bool:
@@ -187,11 +188,15 @@ def _encoded(value: Any) -> Any:
 def _from_protobuf(kind: type[_Handshake], wire: pb.Hello | pb.HelloReply) -> _Handshake:
     log_index(wire.membershipIndex)
     found = {name: _decoded(getattr(wire, name)) for name in kind.__struct_encode_fields__}
-    last = EntryId(Term(wire.lastEntry.term), Index(wire.lastEntry.lastIndex))
-    found["lastEntry"] = last if wire.HasField("lastEntry") else None
+    found["lastEntry"] = _entry_id(wire.lastEntry) if wire.HasField("lastEntry") else None
+    found["backupEnd"] = _entry_id(wire.backupEnd) if wire.HasField("backupEnd") else None
     if not wire.HasField("committedEntry"):
         found["committedEntry"] = None
     return convert(found, kind)
+
+
+def _entry_id(position: pb.Position) -> EntryId:
+    return EntryId(Term(position.term), Index(position.lastIndex))
 
 
 def _decoded(value: Any) -> Any:

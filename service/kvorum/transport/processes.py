@@ -54,6 +54,7 @@ def condition_of(peer: Identification, quarantine: str) -> Condition:
         last_entry=peer.last_entry,
         has_quorum=bool(peer.confirmed_round),
         has_other_directory=peer.has_other_directory,
+        backup_end=peer.backup_end,
     )
 
 

@@ -49,6 +49,7 @@ def main():
     else:
         search.run_all(2)
         search.run_triples(arguments.seconds)
+    search.close()
     for (length, outcome), count in sorted(search.summary().items()):
         print(f"{count:7} of length {length}: {outcome}")
     return int(any(result.error for result in search.results))

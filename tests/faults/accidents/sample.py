@@ -59,6 +59,8 @@ SAMPLE = {
     "empty_disk:b@3 rehearsal_copy:a": Outcome.OPERATOR,
     "five empty_disk:b@1 damage_log:ac": Outcome.OPERATOR,
     "five revert:bc late_mount:ab": Outcome.OPERATOR,
+    "restored empty_disk:a@1 delete:bc": Outcome.OPERATOR,
+    "restored empty_disk:a@1 compact:abc": Outcome.RECOVERED,
 }
 NO_SUSPECT_LEADS = {"no_wait delete:abc restart:ab": 0.3, "grown image_before_scale_up:a": 0.75}
 """Sequences in which peers must keep empty or outdated nodes from leading, and how late they call.

@@ -125,6 +125,10 @@ class Search:
         self._trials = {setup: Trial(setup) for setup in setups}
         gc.disable()  # Each child lives briefly, and a collection would copy all of its pages.
 
+    def close(self):
+        for trial in self._trials.values():
+            trial.close()
+
     def _run(self, works):
         """Keep the results of each work as it ends, and yield how many have ended."""
         for number, results in enumerate(forked_side_by_side(works, self._jobs), 1):

@@ -33,7 +33,8 @@ class Condition(Struct, frozen=True, kw_only=True):
     ``causes`` are the values of :class:`~kvorum.node.restrictions.Cause` that stop it from serving.
     ``quarantine`` says why it is quarantined and what happens next, or is "". ``last_entry`` is the
     end of its log, and None if that is unreadable or unknown.
-    ``has_other_directory`` means that a restart would open another data directory.
+    ``has_other_directory`` means that a restart would open another data directory. A node that has
+    lost its directory also states ``backup_end``, the last entry that it knows to be committed.
 
     The receiver of the report adds the rest. ``is_unknown`` means that this cluster cannot tell
     whether that data is its own, and ``is_other_cluster`` that it is not. ``has_lost_disk`` means
@@ -48,6 +49,7 @@ class Condition(Struct, frozen=True, kw_only=True):
     last_entry: EntryId | None = None
     has_quorum: bool = False
     has_other_directory: bool = False
+    backup_end: EntryId | None = None
     is_unknown: bool = False
     is_other_cluster: bool = False
     has_lost_disk: bool = False
@@ -56,6 +58,11 @@ class Condition(Struct, frozen=True, kw_only=True):
     @property
     def is_empty(self) -> bool:
         return self.last_entry is not None and not self.last_entry.index
+
+    @property
+    def data_end(self) -> EntryId | None:
+        """The end of the data that an operator can get from it, from its disk or in a backup."""
+        return self.last_entry if self.backup_end is None else self.backup_end
 
 
 class _Heard(Struct, frozen=True):

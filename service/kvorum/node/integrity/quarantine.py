@@ -9,7 +9,7 @@ from typing import Final
 from msgspec import Struct
 
 from kvorum.node.consensus.context import NodeContext
-from kvorum.node.integrity.history import Comparison
+from kvorum.node.integrity.history import Comparison, committed_entry
 from kvorum.node.integrity.peers import PEERS_MAX, REPORT_S, Condition, SuspectPeers
 from kvorum.node.integrity.progress import ProgressTracker
 from kvorum.node.integrity.quarantine_rules import (
@@ -28,7 +28,7 @@ from kvorum.node.integrity.scrub import Scrubber
 from kvorum.node.ports import RepairStore
 from kvorum.node.restrictions import RUNBOOK, Cause
 from kvorum.raft.membership import address_of
-from kvorum.raft.types import NodeId
+from kvorum.raft.types import ORIGIN, EntryId, NodeId
 
 _log = logging.getLogger("kvorum.node")
 
@@ -206,7 +206,15 @@ class Quarantine:
             last_entry=None if restrictions.has(Cause.LOG_DAMAGED) else context.raft.log.last,
             has_quorum=self.has_quorum(),
             has_other_directory=self._scrubber.has_other_directory,
+            backup_end=self._backup_end(),
         )
+
+    def _backup_end(self) -> EntryId | None:
+        """Return where a backup ends, if that is all that is left of this node's data."""
+        if not self._restrictions.has(Cause.DIRECTORY_LOST):
+            return None
+        last = committed_entry(self._context.raft.log)
+        return ORIGIN if last is None else EntryId(last.term, last.index)
 
     def lost_writes(self) -> str:
         """Say which nodes hold acknowledged writes that others lack, or return ""."""
@@ -259,13 +267,13 @@ class Quarantine:
         )
 
     def _is_last_copy(self) -> bool:
-        """Return whether no majority can be left without this node, and none has a newer log."""
+        """Return whether no majority can be left without this node, and none has newer data."""
         raft, peers = self._context.raft, self.suspects.conditions()
-        voters, last = raft.membership.voters, raft.log.last
+        voters, last = raft.membership.voters, self._backup_end() or raft.log.last
         stopped = {address for address, peer in peers.items() if peer.quarantine or peer.is_empty}
         stopped.add(address_of(raft.node))
         others = [voter for voter in voters if address_of(voter) not in stopped]
-        is_newest = all((peer.last_entry or last) <= last for peer in peers.values())
+        is_newest = all((peer.data_end or last) <= last for peer in peers.values())
         return is_newest and not includes_majority(others, voters)
 
     # --- Evidence from handshakes ------------------------------------------------------

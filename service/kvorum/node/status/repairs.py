@@ -18,7 +18,7 @@ from kvorum.node.integrity.peers import Condition
 from kvorum.node.integrity.quarantine_rules import NO_BACKUP, REPLACE, RESCUE
 from kvorum.node.restrictions import RUNBOOK, Cause
 from kvorum.raft.membership import address_of, majority
-from kvorum.raft.types import EntryId, NodeId
+from kvorum.raft.types import ORIGIN, EntryId, NodeId
 from kvorum.schemas.health_issues import HealthIssue, Kind
 from kvorum.schemas.member_status import MemberStatusItem
 from kvorum.util.sizes import duration_text
@@ -81,9 +81,9 @@ class KnownNode(Struct, frozen=True):
     def last_entry(self) -> EntryId | None:
         """The end of the data that can be rescued from it, or None if none is known."""
         is_gone = self.has(Cause.DIRECTORY_LOST) and self.has(*NO_BACKUP)
-        if self.condition is None or self.is_empty or is_gone:
+        if self.condition is None or self.condition.data_end == ORIGIN or is_gone:
             return None
-        return self.condition.last_entry
+        return self.condition.data_end
 
     @property
     def is_unknown(self) -> bool:

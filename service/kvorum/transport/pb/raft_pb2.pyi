@@ -796,6 +796,7 @@ class Hello(_message.Message):
     CONFIRMEDROUND_FIELD_NUMBER: _builtins.int
     CONFLICTSWITH_FIELD_NUMBER: _builtins.int
     HASOTHERDIRECTORY_FIELD_NUMBER: _builtins.int
+    BACKUPEND_FIELD_NUMBER: _builtins.int
     protocolVersion: _builtins.int
     clusterId: _builtins.str
     """must be the receiver's own"""
@@ -881,6 +882,12 @@ class Hello(_message.Message):
     def causes(self) -> _containers.RepeatedScalarFieldContainer[_builtins.str]:
         """every reason why the caller does not serve"""
 
+    @_builtins.property
+    def backupEnd(self) -> Global___Position:
+        """If the caller has lost its directory, the last entry that a backup of its memory includes.
+        Release 0.8.0 does not report it.
+        """
+
     def __init__(
         self,
         *,
@@ -916,10 +923,11 @@ class Hello(_message.Message):
         confirmedRound: _builtins.int = ...,
         conflictsWith: _builtins.int = ...,
         hasOtherDirectory: _builtins.bool = ...,
+        backupEnd: Global___Position | None = ...,
     ) -> None: ...
-    _HasFieldArgType: _TypeAlias = _typing.Literal["committed", b"committed", "committedEntry", b"committedEntry", "lastEntry", b"lastEntry", "startedAt", b"startedAt"]  # noqa: Y015
+    _HasFieldArgType: _TypeAlias = _typing.Literal["backupEnd", b"backupEnd", "committed", b"committed", "committedEntry", b"committedEntry", "lastEntry", b"lastEntry", "startedAt", b"startedAt"]  # noqa: Y015
     def HasField(self, field_name: _HasFieldArgType) -> _builtins.bool: ...
-    _ClearFieldArgType: _TypeAlias = _typing.Literal["asksToJoin", b"asksToJoin", "causes", b"causes", "clusterId", b"clusterId", "clusterUid", b"clusterUid", "committed", b"committed", "committedEntry", b"committedEntry", "confirmedRound", b"confirmedRound", "conflictsWith", b"conflictsWith", "directHost", b"directHost", "executedCommandsKey", b"executedCommandsKey", "hasEmptyLog", b"hasEmptyLog", "hasOtherDirectory", b"hasOtherDirectory", "incarnation", b"incarnation", "lastEntry", b"lastEntry", "levelMax", b"levelMax", "listensAt", b"listensAt", "member", b"member", "members", b"members", "membershipIndex", b"membershipIndex", "movedTo", b"movedTo", "nodeId", b"nodeId", "protocolVersion", b"protocolVersion", "quarantine", b"quarantine", "quarantineCause", b"quarantineCause", "receiverAddress", b"receiverAddress", "receiverMember", b"receiverMember", "receiverProgress", b"receiverProgress", "receiverVacant", b"receiverVacant", "senderAddress", b"senderAddress", "startedAt", b"startedAt", "startedRound", b"startedRound", "uid", b"uid"]  # noqa: Y015
+    _ClearFieldArgType: _TypeAlias = _typing.Literal["asksToJoin", b"asksToJoin", "backupEnd", b"backupEnd", "causes", b"causes", "clusterId", b"clusterId", "clusterUid", b"clusterUid", "committed", b"committed", "committedEntry", b"committedEntry", "confirmedRound", b"confirmedRound", "conflictsWith", b"conflictsWith", "directHost", b"directHost", "executedCommandsKey", b"executedCommandsKey", "hasEmptyLog", b"hasEmptyLog", "hasOtherDirectory", b"hasOtherDirectory", "incarnation", b"incarnation", "lastEntry", b"lastEntry", "levelMax", b"levelMax", "listensAt", b"listensAt", "member", b"member", "members", b"members", "membershipIndex", b"membershipIndex", "movedTo", b"movedTo", "nodeId", b"nodeId", "protocolVersion", b"protocolVersion", "quarantine", b"quarantine", "quarantineCause", b"quarantineCause", "receiverAddress", b"receiverAddress", "receiverMember", b"receiverMember", "receiverProgress", b"receiverProgress", "receiverVacant", b"receiverVacant", "senderAddress", b"senderAddress", "startedAt", b"startedAt", "startedRound", b"startedRound", "uid", b"uid"]  # noqa: Y015
     def ClearField(self, field_name: _ClearFieldArgType) -> None: ...
     def WhichOneof(self, oneof_group: _Never) -> None: ...
 
@@ -978,6 +986,7 @@ class HelloReply(_message.Message):
     STARTEDROUND_FIELD_NUMBER: _builtins.int
     CONFIRMEDROUND_FIELD_NUMBER: _builtins.int
     HASOTHERDIRECTORY_FIELD_NUMBER: _builtins.int
+    BACKUPEND_FIELD_NUMBER: _builtins.int
     accepted: _builtins.bool
     reason: _builtins.str
     """human-readable; empty if accepted"""
@@ -1035,6 +1044,8 @@ class HelloReply(_message.Message):
 
     @_builtins.property
     def causes(self) -> _containers.RepeatedScalarFieldContainer[_builtins.str]: ...
+    @_builtins.property
+    def backupEnd(self) -> Global___Position: ...
     def __init__(
         self,
         *,
@@ -1067,10 +1078,11 @@ class HelloReply(_message.Message):
         startedRound: _builtins.int = ...,
         confirmedRound: _builtins.int = ...,
         hasOtherDirectory: _builtins.bool = ...,
+        backupEnd: Global___Position | None = ...,
     ) -> None: ...
-    _HasFieldArgType: _TypeAlias = _typing.Literal["committed", b"committed", "committedEntry", b"committedEntry", "lastEntry", b"lastEntry", "startedAt", b"startedAt"]  # noqa: Y015
+    _HasFieldArgType: _TypeAlias = _typing.Literal["backupEnd", b"backupEnd", "committed", b"committed", "committedEntry", b"committedEntry", "lastEntry", b"lastEntry", "startedAt", b"startedAt"]  # noqa: Y015
     def HasField(self, field_name: _HasFieldArgType) -> _builtins.bool: ...
-    _ClearFieldArgType: _TypeAlias = _typing.Literal["accepted", b"accepted", "assigned", b"assigned", "callerProgress", b"callerProgress", "causes", b"causes", "clusterId", b"clusterId", "clusterUid", b"clusterUid", "committed", b"committed", "committedEntry", b"committedEntry", "confirmedRound", b"confirmedRound", "etcdAddress", b"etcdAddress", "hasEmptyLog", b"hasEmptyLog", "hasOtherDirectory", b"hasOtherDirectory", "incarnation", b"incarnation", "lastEntry", b"lastEntry", "levelMax", b"levelMax", "member", b"member", "memberHosts", b"memberHosts", "members", b"members", "membershipIndex", b"membershipIndex", "nodeId", b"nodeId", "protocolVersion", b"protocolVersion", "quarantineCause", b"quarantineCause", "reason", b"reason", "refusal", b"refusal", "release", b"release", "startedAt", b"startedAt", "startedRound", b"startedRound", "uid", b"uid", "wantsRepair", b"wantsRepair"]  # noqa: Y015
+    _ClearFieldArgType: _TypeAlias = _typing.Literal["accepted", b"accepted", "assigned", b"assigned", "backupEnd", b"backupEnd", "callerProgress", b"callerProgress", "causes", b"causes", "clusterId", b"clusterId", "clusterUid", b"clusterUid", "committed", b"committed", "committedEntry", b"committedEntry", "confirmedRound", b"confirmedRound", "etcdAddress", b"etcdAddress", "hasEmptyLog", b"hasEmptyLog", "hasOtherDirectory", b"hasOtherDirectory", "incarnation", b"incarnation", "lastEntry", b"lastEntry", "levelMax", b"levelMax", "member", b"member", "memberHosts", b"memberHosts", "members", b"members", "membershipIndex", b"membershipIndex", "nodeId", b"nodeId", "protocolVersion", b"protocolVersion", "quarantineCause", b"quarantineCause", "reason", b"reason", "refusal", b"refusal", "release", b"release", "startedAt", b"startedAt", "startedRound", b"startedRound", "uid", b"uid", "wantsRepair", b"wantsRepair"]  # noqa: Y015
     def ClearField(self, field_name: _ClearFieldArgType) -> None: ...
     def WhichOneof(self, oneof_group: _Never) -> None: ...
 

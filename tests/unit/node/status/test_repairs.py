@@ -1,6 +1,7 @@
 """The advice for a cluster in which no repair can start, and the notice after a repair."""
 
 import pytest
+from msgspec.structs import replace
 
 from kvorum.node.integrity.peers import Condition
 from kvorum.node.restrictions import Cause
@@ -51,6 +52,18 @@ def advice(*nodes):
 
 
 OLD, GONE = Cause.OUTDATED, Cause.DIRECTORY_LOST
+
+
+def in_memory(name, backup_end):
+    condition = replace(node(name, GONE).condition, backup_end=EntryId(*backup_end))
+    return KnownNode(name, condition)
+
+
+def test_a_node_without_a_directory_counts_only_with_what_its_backup_includes():
+    behind, ahead = in_memory("a", (3, 38)), in_memory("b", (3, 40))
+    assert plan(behind, ahead, empty("c")) == (Action.SAVE_MEMORY, "b")
+    assert plan(behind, node("b", last=(3, 39)), empty("c")) == (Action.RECOVER, "b")
+    assert plan(in_memory("a", (0, 0)), empty("b"), empty("c")) == (Action.RESTORE_BACKUP, "")
 
 
 @pytest.mark.parametrize(
