@@ -1,8 +1,10 @@
 """kvorum beside etcd, on this machine, in one run: ``python -m bench`` (``make bench``).
 
     python -m bench run                   all loads (about 100 minutes)
+    python -m bench run --table           those of the manual's table (40 minutes)
     python -m bench run --quick           the essential ones, in two minutes
     python -m bench run --only put get    some loads
+    python -m bench run --resume FILE     with the same options: the steps that FILE lacks
     python -m bench report FILE           print a run's tables; --write updates the docs
     python -m bench plot FILE             a run's picture
 
@@ -16,6 +18,7 @@ import subprocess
 import sys
 import time
 from collections.abc import Iterator, Sequence
+from contextlib import ExitStack
 from itertools import groupby
 from pathlib import Path
 
@@ -23,8 +26,9 @@ from msgspec import Struct
 from msgspec.structs import replace
 
 from bench.checking import DisturbedError, WrongDataError
+from bench.cpu_limit import CannotLimitError, cgroups
 from bench.machine import describe_machine, read_commit, versions
-from bench.plan import FULL, QUICK, chosen, full_plan, quick_plan
+from bench.plan import FULL, QUICK, TABLE, chosen, full_plan, quick_plan, table_plan
 from bench.plots import draw
 from bench.programs import ensure_programs
 from bench.progress import Progress, minutes
@@ -51,6 +55,7 @@ FAILURES = (
 class Found(Struct, frozen=True):
     """The result rows of one step, or the reason why it failed."""
 
+    title: str
     rows: Sequence[Row]
     failure: str = ""
 
@@ -64,7 +69,13 @@ def measure(steps: Sequence[Step], effort: Effort, etcd: Path) -> Iterator[Found
     print(f"{len(steps)} steps, about {minutes(total_s)}", file=sys.stderr)
     for scene, those in scenes:
         progress.scene(f"{scene.name}: starting {scene.nodes} nodes of each, warming up")
-        with open_stage(scene, etcd, effort, progress) as stage:
+        with ExitStack() as clusters:
+            try:
+                stage = clusters.enter_context(open_stage(scene, etcd, effort, progress))
+            except FAILURES as error:
+                progress.found(f"FAILED: {error!r}")
+                yield from (Found(step.title, (), repr(error)) for step in those)
+                continue
             progress.over(scene.start_s)
             for step in those:
                 progress.step(step.title)
@@ -77,47 +88,81 @@ def attempt(step: Step, stage: Stage) -> Found:
     """Run a step, repeating it if disturbed. Record a failure so that the run can continue."""
     for _ in range(DISTURBED_MAX):
         try:
-            return Found(step.run(stage))
+            return Found(step.title, step.run(stage))
         except DisturbedError as error:
             stage.progress.found(f"once more: {error}")
         except FAILURES as error:
             stage.progress.found(f"FAILED: {error!r}")
-            return Found((), f"{step.title}: {error!r}")
-    return Found((), f"{step.title}: disturbed {DISTURBED_MAX} times")
+            return Found(step.title, (), repr(error))
+    return Found(step.title, (), f"disturbed {DISTURBED_MAX} times")
+
+
+def planned(arguments: argparse.Namespace) -> tuple[Sequence[Step], Effort]:
+    steps, effort = full_plan(), FULL
+    if arguments.table:
+        steps, effort = table_plan(), TABLE
+    elif arguments.quick:
+        steps, effort = steps if arguments.only else quick_plan(), QUICK
+    given = {
+        name: value
+        for name in ("rounds", "seconds", "trials", "scale")
+        if (value := getattr(arguments, name)) is not None
+    }
+    return chosen(steps, arguments.only), replace(effort, **given)
+
+
+def possible(steps: Sequence[Step]) -> Sequence[Step]:
+    """Leave out the steps with a CPU limit if it cannot be set, unless there are no others."""
+    unlimited = [step for step in steps if step.scene.cpu_limit is None]
+    if len(unlimited) == len(steps):
+        return steps
+    try:
+        with cgroups(1, cores=1.0):
+            return steps
+    except CannotLimitError as error:
+        if not unlimited:
+            raise
+        print(f"Skipping the loads with a CPU limit: {error}.", file=sys.stderr)
+        return unlimited
+
+
+def resumed(saved: Results, new: Results) -> Results:
+    """Return the ``saved`` run without its failures, if ``new`` would measure in the same way."""
+    for name in ("commit", "rounds", "seconds", "scale", "versions", "machine"):
+        before, now = getattr(saved, name), getattr(new, name)
+        if before != now:
+            raise ValueError(f"cannot resume the run: it has {name} {before}, but this has {now}")
+    return replace(saved, failures=[])
 
 
 def run(arguments: argparse.Namespace) -> None:
-    steps = quick_plan() if arguments.quick and not arguments.only else full_plan()
-    effort = QUICK if arguments.quick else FULL
-    given = {
-        name: value
-        for name in ("rounds", "seconds", "trials")
-        if (value := getattr(arguments, name)) is not None
-    }
-    effort = replace(effort, **given)
-    steps = chosen(steps, arguments.only)
+    steps, effort = planned(arguments)
     etcd = ensure_programs()
-    began = time.strftime("%Y-%m-%d %H:%M UTC", time.gmtime())
-    commit = read_commit()
     if arguments.quick:
         print("The quick form: fewer loads and rounds than `make bench`.", file=sys.stderr)
     results = Results(
-        began=began,
-        commit=commit,
+        began=time.strftime("%Y-%m-%d %H:%M UTC", time.gmtime()),
+        commit=read_commit(),
         is_quick=arguments.quick,
         rounds=effort.rounds,
         seconds=effort.seconds,
+        scale=effort.scale,
         versions=versions(etcd),
         machine=describe_machine(),
         rows=[],
     )
+    if arguments.resume:
+        results = resumed(from_json(arguments.resume.read_bytes()), results)
+    steps = possible([step for step in steps if step.title not in results.done])
     name = results.began[:16].replace(" ", "-").replace(":", "")
-    file = arguments.out or RESULTS / f"{name}.json"
+    file = arguments.resume or arguments.out or RESULTS / f"{name}.json"
     try:
         for found in measure(steps, effort, etcd):
-            results.rows.extend(found.rows)
             if found.failure:
-                results.failures.append(found.failure)
+                results.failures.append(f"{found.title}: {found.failure}")
+            else:
+                results.rows.extend(found.rows)
+                results.done.append(found.title)
             keep(results, file)
     finally:  # also what was found before something went wrong
         show(results, file)
@@ -166,13 +211,18 @@ def parse(words: Sequence[str] | None = None) -> argparse.Namespace:
     commands = parser.add_subparsers(required=True, metavar="COMMAND")
     running = commands.add_parser("run", help="measure, print, and keep in bench/results/")
     running.set_defaults(call=run)
-    running.add_argument("--quick", action="store_true", help="in two minutes")
+    form = running.add_mutually_exclusive_group()
+    form.add_argument("--quick", action="store_true", help="in two minutes")
+    form.add_argument("--table", action="store_true", help="only the table in the manual")
     groups = ", ".join(dict.fromkeys(step.group for step in full_plan()))
     running.add_argument("--only", nargs="*", default=[], metavar="LOAD", help=f"of {groups}")
     running.add_argument("--rounds", type=int, help=f"default: {FULL.rounds}; quick {QUICK.rounds}")
     running.add_argument("--seconds", type=int, help="of each run of a load")
     running.add_argument("--trials", type=int, help="of each way to stop the leader")
-    running.add_argument("--out", type=Path, help="the JSON file; pictures beside it")
+    running.add_argument("--scale", type=float, help="the fraction of a large store's keys to use")
+    file = running.add_mutually_exclusive_group()
+    file.add_argument("--out", type=Path, help="the JSON file; pictures beside it")
+    file.add_argument("--resume", type=Path, metavar="FILE", help="continue the run in this file")
     reporting = commands.add_parser("report", help="print a run's tables")
     reporting.set_defaults(call=report)
     reporting.add_argument("file", type=Path)
@@ -199,7 +249,7 @@ def main() -> int:
     allow_files()
     try:
         arguments.call(arguments)
-    except (MissingError, WrongDataError, ValueError) as error:
+    except (CannotLimitError, FileNotFoundError, MissingError, WrongDataError, ValueError) as error:
         print(f"bench: {error}", file=sys.stderr)
         return 1
     return 0

@@ -9,9 +9,9 @@ The systems are measured one at a time, because both together would not fit in m
 
 import argparse
 import subprocess
-from collections.abc import Iterator, Mapping, Sequence
+from collections.abc import Callable, Iterator, Mapping, Sequence
 from dataclasses import dataclass
-from itertools import chain
+from functools import partial
 from statistics import median
 from threading import Event
 
@@ -24,7 +24,7 @@ from bench.go_client import PODS, generator_command, run_generator
 from bench.local_cluster import local_cluster
 from bench.processes import peak_resident_mib
 from bench.progress import Progress
-from bench.results import Row
+from bench.results import Measure, Row
 from bench.stage import Effort, Scene, Stage
 from bench.systems import Kvorum, System
 from bench.targets import (
@@ -41,8 +41,7 @@ from bench.targets import (
 ETCD_QUOTA_BYTES = 8 * 2**30
 """etcd's default quota is too small for these keys. kvorum's is sufficient."""
 PAUSES_SCENE = Scene("large operations", etcd_quota_bytes=ETCD_QUOTA_BYTES)
-CAPACITY_SCENE = Scene("a full store", etcd_quota_bytes=ETCD_QUOTA_BYTES)
-SAMPLES_MAX = 3
+RESTART_SCENE = Scene("a full store", etcd_quota_bytes=ETCD_QUOTA_BYTES)
 WRITING_CPU_MAX = 0.4
 """The fraction of a core below which the nodes do no more than serve the writing client."""
 
@@ -81,16 +80,16 @@ class Pause(Struct, frozen=True):
     """The increase of the Raft term."""
 
 
-def samples(effort: Effort) -> int:
-    return min(effort.rounds, SAMPLES_MAX)
+DELETES = (DELETE_WATCHED, REVOKE, COMPACT, DELETE_ALL)
+"""Both systems keep deleted values in their history, so the compaction measures freeing them."""
 
 
-def deletes(count: int) -> Sequence[Operation]:
-    """Return ``count`` rounds of the smaller deletes, and then the deletion of all keys.
+class Round(Struct, frozen=True):
+    """The measurements on one new cluster."""
 
-    Both systems keep deleted values in their history, so the compaction measures freeing them.
-    """
-    return (*(DELETE_WATCHED, REVOKE, COMPACT) * count, DELETE_ALL)
+    peak_mib: float
+    """The peak memory of the largest node while the store was filled."""
+    pauses: Mapping[Operation, Pause]
 
 
 def _command(system: System, node: int, load: str, count: int) -> list[str]:
@@ -123,92 +122,90 @@ def measure_pause(system: System, operation: Operation, scale: float) -> Pause:
     return msgspec.json.decode(printed, type=Pause)
 
 
-def measure_pauses(
+def measure_round(
     system: System, operations: Sequence[Operation], scale: float, progress: Progress
-) -> Mapping[Operation, Sequence[Pause]]:
-    """Fill the store and run the operations in order."""
+) -> Round:
+    """Fill an empty store and run the operations in order."""
     fill(system, FULL_DELETE.count(scale))
-    pauses: dict[Operation, list[Pause]] = {}
+    peak_mib = max(peak_resident_mib(system.cluster.pid(node)) for node in system.cluster.nodes)
+    progress.found(f"{system.name}, {PEAK_MEMORY.at(scale)}: {peak_mib:,.0f} MiB")
+    pauses = {}
     for operation in operations:
-        found = measure_pause(system, operation, scale)
-        pauses.setdefault(operation, []).append(found)
+        found = pauses[operation] = measure_pause(system, operation, scale)
         progress.found(
             f"{system.name}, {operation.row.at(scale)}: {found.pause_s:.3f} s "
             f"(took {found.operation_s:.1f} s, {found.elections} elections)"
         )
-    return pauses
+    return Round(peak_mib, pauses)
 
 
-def pause_rows(
-    pauses: Mapping[str, Mapping[Operation, Sequence[Pause]]], scale: float
-) -> Iterator[Row]:
-    """Yield a row for each operation, one for the worst scan, and one for the elections."""
+def round_rows(rounds: Mapping[str, Sequence[Round]], scale: float) -> Iterator[Row]:
+    """Yield rows for the memory, each operation, the worst scan and the elections."""
 
-    def seconds(name: str, operation: Operation) -> list[float]:
-        return [pause.pause_s for pause in pauses[name][operation]]
+    def row(at: str, measure: Measure, pick: Callable[[Round], float]) -> Row:
+        values = {name: list(map(pick, of_system)) for name, of_system in rounds.items()}
+        return Row(FULL_STORE, at, measure, values)
 
-    scans = (*SCANS, COMPACT)
-    for operation in (*scans, DELETE_WATCHED, REVOKE, DELETE_ALL):
-        values = {name: seconds(name, operation) for name in pauses}
-        yield Row(FULL_STORE, operation.row.at(scale), "s", values)
-    worst = {name: [max(median(seconds(name, scan)) for scan in scans)] for name in pauses}
-    yield Row(FULL_STORE, ANY_SCAN.at(scale), "s", worst)
-    elections = {
-        name: [float(sum(pause.elections for pause in chain(*by_operation.values())))]
-        for name, by_operation in pauses.items()
-    }
-    yield Row(FULL_STORE, "elections during these operations", "count", elections)
+    yield row(PEAK_MEMORY.at(scale), "MiB", lambda found: found.peak_mib)
+    for operation in (*SCANS, *DELETES):
+        yield row(operation.row.at(scale), "s", partial(_longest_s, (operation,)))
+    yield row(ANY_SCAN.at(scale), "s", partial(_longest_s, (*SCANS, COMPACT)))
+    yield row("elections during these operations", "count", _elections)
+
+
+def _longest_s(operations: Sequence[Operation], found: Round) -> float:
+    return max(found.pauses[operation].pause_s for operation in operations)
+
+
+def _elections(found: Round) -> float:
+    return float(sum(pause.elections for pause in found.pauses.values()))
 
 
 @dataclass(frozen=True)
 class Pauses:
-    """A benchmark step that measures the pauses. It stops each cluster when it is done with it."""
+    """A benchmark step that measures memory and pauses, on a new cluster in each round."""
 
     group: str = "full"
-    title: str = f"{FULL_STORE}: pauses during large operations"
+    title: str = f"{FULL_STORE}: memory, pauses during large operations"
     scene: Scene = PAUSES_SCENE
 
     def takes_s(self, effort: Effort) -> float:
-        waiting_s = sum(each.after_s + 1 for each in (*SCANS, *deletes(samples(effort))))
-        return 2 * (waiting_s + effort.scale * (45 + 10 * samples(effort)))
+        waiting_s = 3 + sum(each.after_s + 1 for each in (*SCANS, *DELETES))
+        return 2 * effort.rounds * (waiting_s + 55 * effort.scale)
 
     def run(self, stage: Stage) -> Sequence[Row]:
-        operations, scale = (*SCANS, *deletes(samples(stage.effort))), stage.effort.scale
-        pauses = {}
-        for name, system in stage.systems.items():
-            pauses[name] = measure_pauses(system, operations, scale, stage.progress)
-            system.cluster.close()
-        return list(pause_rows(pauses, scale))
+        operations, scale = (*SCANS, *DELETES), stage.effort.scale
+        rounds: dict[str, list[Round]] = {name: [] for name in stage.systems}
+        for system in stage.systems.values():
+            system.cluster.discard()
+        for _ in range(stage.effort.rounds):
+            for name, system in stage.systems.items():
+                system.cluster.start_all()
+                rounds[name].append(measure_round(system, operations, scale, stage.progress))
+                system.cluster.discard()
+        return list(round_rows(rounds, scale))
 
 
 @dataclass(frozen=True)
-class Capacity:
-    """A benchmark step that measures memory and restarts. It also stops the clusters."""
+class FollowerRestart:
+    """A benchmark step that measures restarts. It stops each cluster when it is done with it."""
 
     group: str = "full"
-    title: str = f"{FULL_STORE}: memory, restart"
-    scene: Scene = CAPACITY_SCENE
+    title: str = f"{FULL_STORE}: restart"
+    scene: Scene = RESTART_SCENE
 
     def takes_s(self, effort: Effort) -> float:
-        return 10 + effort.scale * (90 + 30 * samples(effort))
+        return 10 + effort.scale * (90 + 30 * effort.rounds)
 
     def run(self, stage: Stage) -> Sequence[Row]:
         scale = stage.effort.scale
-        count = PEAK_MEMORY.count(scale)
-        peaks_mib, restarts_s = {}, {}
+        count, restarts_s = FOLLOWER_RESTART.count(scale), {}
         for name, system in stage.systems.items():
             fill(system, count)
-            pids = map(system.cluster.pid, system.cluster.nodes)
-            peaks_mib[name] = [max(map(peak_resident_mib, pids))]
-            restarts_s[name] = [_restart(system, count) for _ in range(samples(stage.effort))]
-            system.cluster.close()
-            stage.progress.found(
-                f"{name}: {peaks_mib[name][0]:,.0f} MiB, restart {median(restarts_s[name]):.1f} s"
-            )
-        return [
-            Row(FULL_STORE, PEAK_MEMORY.at(scale), "MiB", peaks_mib),
-            Row(FULL_STORE, FOLLOWER_RESTART.at(scale), "s", restarts_s),
-        ]
+            restarts_s[name] = [_restart(system, count) for _ in range(stage.effort.rounds)]
+            system.cluster.discard()
+            stage.progress.found(f"{name}: restart {median(restarts_s[name]):.1f} s")
+        return [Row(FULL_STORE, FOLLOWER_RESTART.at(scale), "s", restarts_s)]
 
 
 def _restart(system: System, count: int) -> float:
@@ -222,11 +219,12 @@ def _restart(system: System, count: int) -> float:
 
 def main() -> None:
     parser = argparse.ArgumentParser(description="Measure the pauses during kvorum's deletes.")
-    parser.add_argument("--rounds", type=int, default=SAMPLES_MAX, help="of the smaller deletes")
+    parser.add_argument("--rounds", type=int, default=1, help="each on a new cluster")
     parser.add_argument("--scale", type=float, default=1.0, help="the fraction of the keys to use")
     arguments = parser.parse_args()
-    with local_cluster(3) as cluster:
-        measure_pauses(Kvorum(cluster), deletes(arguments.rounds), arguments.scale, Progress(1, 0))
+    for _ in range(arguments.rounds):
+        with local_cluster(3) as cluster:
+            measure_round(Kvorum(cluster), DELETES, arguments.scale, Progress(1, 0))
 
 
 if __name__ == "__main__":

@@ -12,6 +12,7 @@ from statistics import median
 
 import msgspec
 from msgspec import Struct
+from msgspec.structs import replace
 
 from bench.checking import DisturbedError, WrongDataError
 from bench.dialects import Keys
@@ -19,12 +20,14 @@ from bench.programs import go_program
 from bench.results import Measure, Row
 from bench.stage import Effort, Scene, Stage
 from bench.systems import System
-from bench.targets import ACROSS_ZONES, GO_LOADS, KUBERNETES, OWN_CORE, clients_of
+from bench.targets import ACROSS_ZONES, GO_LOADS, KUBERNETES, OWN_CORE, QUARTER_CORE, clients_of
 
 PODS = Keys("/registry/pods/", count=20_000, value_bytes=2048)
 MANY_PODS = Keys("/registry/pods/", count=150_000, value_bytes=4096)
 ZONES = Scene("etcd's Go client across zones", is_delayed=True)
 SINGLE = Scene("etcd's Go client with one node", nodes=1, has_own_core=True)
+LIMITED = Scene("etcd's Go client with CPU limits", cpu_limit=0.25)
+_PLACEMENTS = {ZONES: ACROSS_ZONES, SINGLE: OWN_CORE, LIMITED: QUARTER_CORE}
 WARM_UP_S = 1
 KUBERNETES_S = 25
 """Long enough for two compactions."""
@@ -142,7 +145,7 @@ class GoClient:
 
     @property
     def at(self) -> str:
-        return clients_of(self.clients, {ZONES: ACROSS_ZONES, SINGLE: OWN_CORE}.get(self.scene, ""))
+        return clients_of(self.clients, _PLACEMENTS.get(self.scene, ""))
 
     @property
     def title(self) -> str:
@@ -182,13 +185,16 @@ class Kubernetes:
     scene: Scene = Scene("Kubernetes")  # noqa: RUF009 - it is frozen
 
     def takes_s(self, effort: Effort) -> float:
-        return 60 + 2 * effort.rounds * (KUBERNETES_S + 5)
+        return 60 * effort.scale + 2 * effort.rounds * (KUBERNETES_S * effort.scale + 5)
 
     def run(self, stage: Stage) -> Sequence[Row]:
-        fill(stage, MANY_PODS)
-        reports = _alternate(
-            stage, lambda system: generate(system, "kubernetes", MANY_PODS, 1, KUBERNETES_S)
+        scale = stage.effort.scale
+        pods, seconds = (
+            replace(MANY_PODS, count=round(MANY_PODS.count * scale)),
+            KUBERNETES_S * scale,
         )
+        fill(stage, pods)
+        reports = _alternate(stage, lambda system: generate(system, "kubernetes", pods, 1, seconds))
         rows = [
             _row(self.load, "write", "p99 ms", reports, lambda r: r.p99_ms),
             _row(self.load, "watch delay", "p99 ms", reports, lambda r: r.watch_p99_ms),

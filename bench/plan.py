@@ -1,22 +1,22 @@
 """The benchmark plans, which list the workloads and their variations.
 
-The loads of etcd's Go client come first, on loopback, across zones and with one node. For HTTP, the
-baseline is three nodes, 1,000 keys of 256 bytes and 64 connections to the leader. Connections,
-value size, node count, key count and the target node are varied one at a time.
+The loads of etcd's Go client come first, on loopback, across zones, with one node and with CPU
+limits. For HTTP, the baseline is three nodes, 1,000 keys of 256 bytes and 64 connections to the
+leader. Connections, value size, node count, key count and the target node are varied one at a time.
 """
 
 from collections.abc import Iterator, Sequence
 
 from bench.dialects import Keys
 from bench.failover import Failover
-from bench.full_store import Capacity, Pauses
-from bench.go_client import SINGLE, ZONES, GoClient, Kubernetes
+from bench.full_store import FollowerRestart, Pauses
+from bench.go_client import LIMITED, SINGLE, ZONES, GoClient, Kubernetes
 from bench.grpc_watching import deliver_by_grpc
 from bench.million import Million, Restart
 from bench.python_client import CALLS, PythonClient
 from bench.secured import Secured
 from bench.stage import Effort, Scene, Step
-from bench.targets import GO_RATIOS, GRPC_WATCH, SINGLE_RATIOS, ZONE_RATIOS
+from bench.targets import GO_RATIOS, GRPC_WATCH, LIMITED_RATIOS, SINGLE_RATIOS, ZONE_RATIOS
 from bench.throughput import Throughput
 from bench.watching import Watching
 
@@ -24,6 +24,7 @@ CONNECTIONS = (1, 16, 64, 256)
 BASE = Keys("base/")
 LARGE, MANY = Scene("large values"), Scene("many keys")
 FULL = Effort(rounds=5, seconds=5, trials=20)
+TABLE = Effort(rounds=5, seconds=2, trials=7)
 QUICK = Effort(rounds=3, seconds=1, trials=3, scale=1 / 20)
 
 
@@ -37,14 +38,23 @@ def quick_plan() -> Sequence[Step]:
     return [*go_client, Failover("failover")]
 
 
-def full_plan() -> Sequence[Step]:
+def table_plan() -> Sequence[Step]:
+    """Return the steps that measure the table in the manual."""
     return [
         *(GoClient(name, clients) for name, clients, _ in GO_RATIOS),
         *(GoClient(name, clients, "zones", ZONES) for name, clients, _ in ZONE_RATIOS),
         *(GoClient(name, clients, "single", SINGLE) for name, clients, _ in SINGLE_RATIOS),
+        *(GoClient(name, clients, "limited", LIMITED) for name, clients, _ in LIMITED_RATIOS),
+        Failover("failover", Scene("failover")),
         Kubernetes(),
+        FollowerRestart(),
         Pauses(),
-        Capacity(),
+    ]
+
+
+def full_plan() -> Sequence[Step]:
+    return [
+        *table_plan(),
         *_puts_and_gets(),
         *map(PythonClient, CALLS),
         *(PythonClient(name, tasks=64) for name in ("put", "get")),
@@ -56,7 +66,7 @@ def full_plan() -> Sequence[Step]:
         *(Secured(load, BASE) for load in ("put", "get")),
         Watching("watch", keys=1000, puts_per_s=1000),
         Watching("fanout", keys=1, puts_per_s=10),
-        *(Failover(group) for group in ("failover", "stop", "rolling")),
+        *(Failover(group) for group in ("stop", "rolling")),
         *_values(),
         *_keys(),
         *_nodes(),

@@ -3,6 +3,7 @@
 import http.client
 import json
 import os
+import shutil
 import signal
 import tempfile
 import time
@@ -76,6 +77,19 @@ class Cluster(ABC):
         for node in self.running:
             self.stop(node, signal.SIGKILL)
 
+    def discard(self) -> None:
+        """Kill all nodes and delete their data, but keep their logs."""
+        self.close()
+        for path in self._directory.iterdir():
+            if path.is_dir():
+                shutil.rmtree(path)
+
+    def start_all(self) -> None:
+        """Start all nodes, and wait for a leader."""
+        for node in self.nodes:
+            self.start(node)
+        self.leader()
+
     def pid(self, node: int) -> int:
         return self._processes[node].process.pid
 
@@ -105,9 +119,7 @@ def running(make: Callable[[Path], ClusterT], *, prefix: str) -> Iterator[Cluste
     with tempfile.TemporaryDirectory(prefix=prefix) as directory:
         cluster = make(Path(directory))
         try:
-            for node in cluster.nodes:
-                cluster.start(node)
-            cluster.leader()
+            cluster.start_all()
             yield cluster
         finally:
             cluster.close()

@@ -18,7 +18,8 @@ class Progress:
 
     def step(self, title: str) -> None:
         self._number += 1
-        self._say(f"[{self._number}/{self._steps}, {minutes(self._left_s)} to go] {title}")
+        times = f"{minutes(time.monotonic() - self._start_s)} in, {minutes(self._left_s)} to go"
+        self._say(f"[{self._number}/{self._steps}, {times}] {title}")
 
     def found(self, text: str) -> None:
         self._say(f"    {text}")

@@ -10,6 +10,8 @@ from msgspec import Struct, field
 from msgspec.structs import replace
 
 Measure = Literal["per second", "p50 ms", "p99 ms", "longest ms", "s", "ms", "MiB", "µs", "count"]
+SAMPLES_MIN = 5
+"""A row is published only with this many values of each system."""
 
 
 class Row(Struct, frozen=True):
@@ -20,6 +22,10 @@ class Row(Struct, frozen=True):
     """The variant of the workload, such as ``64 connections``."""
     measure: Measure
     values: dict[str, list[float]]
+
+    @property
+    def samples(self) -> int:
+        return min(map(len, self.values.values()))
 
 
 class Machine(Struct, frozen=True):
@@ -43,6 +49,10 @@ class Results(Struct, frozen=True):
     rows: list[Row]
     failures: list[str] = field(default_factory=list)
     """The steps that failed, with their reasons."""
+    done: list[str] = field(default_factory=list)
+    """The titles of the steps that succeeded."""
+    scale: float = 1.0
+    """The fraction of their keys that the steps with a large store used."""
     earlier: "list[Results]" = field(default_factory=list)
     """Earlier runs, newest first, each with only the rows that no later run has measured."""
 
@@ -56,15 +66,22 @@ class Results(Struct, frozen=True):
 def updated(published: Results, run: Results) -> Results:
     """Return ``run`` with the published rows that it did not measure, under their own runs.
 
-    Raises ``ValueError`` if a step failed, because an old figure would then hide the failure.
+    Rows with fewer than ``SAMPLES_MIN`` samples are left out. Raises ``ValueError`` if the run has
+    too few rounds or keys, or if a step failed, because an old figure would then hide the failure.
     """
     if run.failures:
         raise ValueError(f"a run with failures cannot be published: {'; '.join(run.failures)}")
+    if run.rounds < SAMPLES_MIN or run.scale != 1:
+        raise ValueError(f"only a run of at least {SAMPLES_MIN} rounds at full scale is published")
     measured, earlier = {(row.load, row.at) for row in run.rows}, []
     for old in (published, *published.earlier):
-        rows = [row for row in old.rows if (row.load, row.at) not in measured]
+        rows = [row for row in _well_sampled(old) if (row.load, row.at) not in measured]
         earlier.append(replace(old, rows=rows, earlier=[]))
-    return replace(run, earlier=[old for old in earlier if old.rows])
+    return replace(run, rows=_well_sampled(run), earlier=[old for old in earlier if old.rows])
+
+
+def _well_sampled(run: Results) -> list[Row]:
+    return [row for row in run.rows if row.samples >= SAMPLES_MIN]
 
 
 class Ratio(Struct, frozen=True):

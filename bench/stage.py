@@ -11,6 +11,7 @@ from typing import Protocol
 from msgspec import Struct
 
 from bench.certificates import certificate, settings
+from bench.cpu_limit import cgroups, confine
 from bench.dialects import LOADS, Keys
 from bench.etcd_cluster import PEER_PORT, etcd_cluster
 from bench.generators import frames, wrk
@@ -32,7 +33,7 @@ class Effort(Struct, frozen=True):
     trials: int
     """The repetitions of one-off events, such as killing the leader."""
     scale: float = 1.0
-    """The fraction of their keys that the steps with a full store use."""
+    """The fraction of their keys that the steps with a large store use."""
 
 
 class Scene(Struct, frozen=True):
@@ -50,6 +51,8 @@ class Scene(Struct, frozen=True):
     """Whether messages between the nodes are delayed, as between zones."""
     has_own_core: bool = False
     """Whether the nodes run on one core, and the load generators on the others."""
+    cpu_limit: float | None = None
+    """The cores that each node may use after the warm-up."""
     etcd_quota_bytes: int | None = None
     """The size limit of etcd's database, if it is not the default."""
 
@@ -137,6 +140,7 @@ def open_stage(scene: Scene, program: Path, effort: Effort, progress: Progress) 
     node_cores = {max(cores)} if scene.has_own_core else cores
     with (
         tempfile.TemporaryDirectory(prefix="bench-") as scratch,
+        nullcontext() if scene.cpu_limit is None else cgroups(2 * nodes, scene.cpu_limit) as limits,
         certificate() if scene.speaks_tls else nullcontext() as files,
         delayed(peer_ports) if is_delayed else nullcontext(),
         _on_cores(node_cores),
@@ -148,4 +152,6 @@ def open_stage(scene: Scene, program: Path, effort: Effort, progress: Progress) 
     ):
         stage = Stage(Kvorum(ours), Etcd(theirs), effort, Path(scratch), progress)
         stage.warm_up()
+        if limits is not None:
+            confine((each.pid(node) for each in (ours, theirs) for node in each.nodes), limits)
         yield stage

@@ -1,10 +1,11 @@
 """Format results as tables for the terminal, the manual and the full report."""
 
 from collections.abc import Callable, Iterator, Sequence
+from itertools import starmap
 from statistics import median
 
 from bench.dialects import LOADS
-from bench.results import Results, Row, ratio
+from bench.results import SAMPLES_MIN, Results, Row, ratio
 from bench.systems import ETCD, KVORUM
 from bench.targets import (
     BEFORE,
@@ -13,15 +14,12 @@ from bench.targets import (
     FULL_STORE_RATIOS,
     KUBERNETES,
     KUBERNETES_MEASURES,
-    MILLION,
     ONE_K,
     PAUSE,
     PLAIN,
-    RESIDENT,
-    SERVING,
-    SERVING_AT,
     Verdict,
     go_rows,
+    handover_rows,
     judge,
 )
 
@@ -40,13 +38,13 @@ HEADLINES: Line = ("summary", "result", "lowest–highest")
 SUMMARY: Line = ("load", "unit", "kvorum", "etcd", "kvorum / etcd")
 SUMMARY_ROWS = (
     *((load, at, "per second") for load, at, _ in go_rows()),
+    *((load, at, "µs") for load, at in handover_rows()),
     *((KUBERNETES, at, measure) for at, measure in KUBERNETES_MEASURES),
     *((FULL_STORE, row.at(), measure) for row, measure, _ in FULL_STORE_RATIOS),
     (PAUSE, "kill -9 of the leader, 3 nodes", "s"),
-    (RESIDENT, MILLION, "MiB"),
-    (SERVING, SERVING_AT, "s"),
 )
 """The load, variant and measure of each row that the manual shows."""
+_UNITS = {"µs": "CPU µs per handover"}
 AIMED: Line = ("target", "wanted", "found", "spread", "")
 LEGEND = (
     "Values are medians, with the lowest and highest round in brackets. Latencies and the "
@@ -177,21 +175,27 @@ def for_terminal(results: Results) -> str:
 
 
 def summary(results: Results) -> Iterator[Line]:
-    """Yield the ``SUMMARY_ROWS`` that the run measured for both systems."""
+    """Yield the ``SUMMARY_ROWS``. Raises ``ValueError`` if one has too few samples."""
     for load, at, measure in SUMMARY_ROWS:
         row = results.row(load, at, measure)
-        if row and (ours := row.values.get(KVORUM)) and (theirs := row.values.get(ETCD)):
-            medians = number(median(ours)), number(median(theirs))
-            yield (name_of(row), measure, *medians, _ratio(ours, theirs))
+        ours, theirs = (row.values.get(name, ()) if row else () for name in (KVORUM, ETCD))
+        if row is None or min(len(ours), len(theirs)) < SAMPLES_MIN:
+            raise ValueError(
+                f"the manual's table needs {SAMPLES_MIN} samples of both systems for every row, "
+                f"from one run (`make bench TABLE=1`), but they are missing for: {load}, {at}"
+            )
+        medians = number(median(ours)), number(median(theirs))
+        yield (name_of(row), _UNITS.get(measure, measure), *medians, _ratio(ours, theirs))
 
 
 def for_document(results: Results) -> str:
-    """Return the generated part of docs/internals/performance.md, including its markers."""
-    parts = [BEGIN]
-    for run in (results, *results.earlier):
-        if lines := list(summary(run)):
-            parts += [describe(run), markdown(SUMMARY, lines)]
-    return "\n\n".join([*parts, END])
+    """Return the generated part of docs/internals/performance.md, including its markers.
+
+    It shows the newest run that measured any of its rows.
+    """
+    runs = (run for run in (results, *results.earlier) if any(starmap(run.row, SUMMARY_ROWS)))
+    run = next(runs, results)
+    return "\n\n".join([BEGIN, describe(run), markdown(SUMMARY, list(summary(run))), END])
 
 
 def for_report(results: Results) -> str:
@@ -223,6 +227,8 @@ def describe(results: Results) -> str:
     """Describe the date, commit, versions and machine of a run."""
     machine = results.machine
     form = "the quick form (`QUICK=1`), " if results.is_quick else ""
+    if results.scale != 1:
+        form += f"large stores at {results.scale:.0%} of their size, "
     versions = ", ".join(f"{name} {version}" for name, version in results.versions.items())
     return (
         f"{results.began}, {form}commit {results.commit}: {results.rounds} rounds of "

@@ -65,7 +65,10 @@ SINGLE_RATIOS = (
     ("mutex", 32, 1.5),
 )
 """The same for one node that shares its core with neither another node nor the client."""
+LIMITED_RATIOS = (("mutex", 32, 1.0),)
+"""The same for nodes with a CPU limit (:mod:`bench.cpu_limit`)."""
 ACROSS_ZONES, OWN_CORE = "across zones", "one node on its own core"
+QUARTER_CORE = "a quarter of a core per node"
 KUBERNETES = "Kubernetes with 5,000 nodes"
 KUBERNETES_MEASURES = (("write", "p99 ms"), ("watch delay", "p99 ms"), ("memory of a node", "MiB"))
 
@@ -84,9 +87,9 @@ class Sized(Struct, frozen=True):
 
 
 FULL_STORE = "Full store"
-PEAK_MEMORY = Sized("peak memory of a node with {:,} keys", 800_000)
-FOLLOWER_RESTART = Sized("restart of a follower with {:,} keys", PEAK_MEMORY.keys)
 FULL_DELETE = Sized("pause while all {:,} keys are deleted", 400_000)
+PEAK_MEMORY = Sized("peak memory of a node with {:,} keys", FULL_DELETE.keys)
+FOLLOWER_RESTART = Sized("restart of a follower with {:,} keys", 800_000)
 ANY_SCAN = Sized(
     "longest pause in a list, sort, backup, hash or compaction of {:,} keys", FULL_DELETE.keys
 )
@@ -155,14 +158,23 @@ def go_rows() -> Iterator[tuple[str, str, float]]:
         "": GO_RATIOS,
         ACROSS_ZONES: ZONE_RATIOS,
         OWN_CORE: SINGLE_RATIOS,
+        QUARTER_CORE: LIMITED_RATIOS,
     }.items():
         for name, clients, least in ratios:
             yield GO_LOADS[name], clients_of(clients, placement), least
 
 
+def handover_rows() -> Iterator[tuple[str, str]]:
+    """Yield the load and variant of each row that reports the CPU time of a lock handover."""
+    for placement in ("", QUARTER_CORE):
+        yield GO_LOADS["mutex"], clients_of(32, placement)
+
+
 def _go_client() -> Iterator[Target]:
     for load, at, least in go_rows():
         yield Target(f"{load}, {at}: rate", load, at, "per second", least, ETCD, is_least=True)
+    for load, at in handover_rows():
+        yield Target(f"{load}, {at}: CPU time", load, at, "µs", 1.0, ETCD)
     for at, measure in KUBERNETES_MEASURES:
         yield Target(f"{KUBERNETES}, {at}: {measure}", KUBERNETES, at, measure, 1.0, ETCD)
 

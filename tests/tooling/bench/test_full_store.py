@@ -1,34 +1,23 @@
-"""The rows of the pauses with a full store, and their place in the manual."""
+"""The rows of the measurements with a full store."""
 
-from msgspec.structs import replace
+from bench.full_store import COMPACT, DELETE_ALL, DELETES, SCANS, Pause, Round, round_rows
+from bench.targets import ANY_SCAN, PEAK_MEMORY
 
-from bench.full_store import COMPACT, SCANS, Pause, deletes, pause_rows
-from bench.results import Results
-from bench.tables import summary
-from tests.tooling.bench.samples import RESULTS
-
-
-def results_at(scale: float) -> Results:
-    """Return a run in which every pause is 1 s, except during kvorum's compactions."""
-    usual = {operation: [Pause(1.0, 5.0, elections=0)] for operation in (*SCANS, *deletes(1))}
-    compactions = [Pause(seconds, 5.0, elections=1) for seconds in (9.0, 2.0, 0.5)]
-    pauses = {"etcd": usual, "kvorum": usual | {COMPACT: compactions}}
-    return replace(RESULTS, rows=list(pause_rows(pauses, scale)))
+USUAL = {operation: Pause(1.0, 5.0, elections=0) for operation in (*SCANS, *DELETES)}
+ROUNDS = [
+    Round(10.0, USUAL | {COMPACT: Pause(9.0, 5.0, elections=1)}),
+    Round(11.0, USUAL | {SCANS[0]: Pause(2.0, 5.0, elections=2)}),
+    Round(12.0, USUAL | {DELETE_ALL: Pause(7.0, 5.0, elections=0)}),
+]
+VALUES = {row.at: row.values["kvorum"] for row in round_rows({"kvorum": ROUNDS}, 1.0)}
 
 
-def test_the_manual_shows_the_worst_median_of_the_scans_and_each_delete() -> None:
-    assert [(title.split(", ")[1], ratio) for title, *_, ratio in summary(results_at(1.0))] == [
-        ("longest pause in a list", "2.00"),
-        ("pause while 20,000 watched keys are deleted", "1.00"),
-        ("pause while a lease with 100,000 keys is revoked", "1.00"),
-        ("pause while all 400,000 keys are deleted", "1.00"),
-    ]
+def test_each_round_is_one_sample_of_every_row() -> None:
+    assert {len(values) for values in VALUES.values()} == {3}
+    assert VALUES[PEAK_MEMORY.at()] == [10, 11, 12]
+    assert VALUES[DELETE_ALL.row.at()] == [1, 1, 7]
+    assert VALUES["elections during these operations"] == [1, 2, 0]
 
 
-def test_the_manual_shows_no_pause_of_a_smaller_store() -> None:
-    assert list(summary(results_at(1 / 20))) == []
-
-
-def test_elections_are_added_up_for_each_system() -> None:
-    [row] = [row for row in results_at(1.0).rows if row.measure == "count"]
-    assert row.values == {"etcd": [0], "kvorum": [3]}
+def test_the_longest_scan_is_chosen_in_each_round() -> None:
+    assert VALUES[ANY_SCAN.at()] == [9, 2, 1]

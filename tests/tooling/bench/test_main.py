@@ -5,13 +5,15 @@ from pathlib import Path
 from typing import cast
 
 import pytest
+from msgspec.structs import replace
 
-from bench.__main__ import attempt
+from bench.__main__ import attempt, resumed
 from bench.checking import DisturbedError, WrongDataError
 from bench.progress import Progress
 from bench.results import Row
 from bench.stage import Effort, Scene, Stage
 from bench.systems import Etcd, Kvorum
+from tests.tooling.bench.samples import RESULTS
 
 ROW = Row("put", "anywhere", "per second", {"kvorum": [1.0]})
 
@@ -53,5 +55,12 @@ def test_a_disturbed_step_is_done_again(stage: Stage) -> None:
 def test_wrong_data_is_a_failure_at_once(stage: Stage, error: Exception) -> None:
     step = Step(error, WrongDataError("never raised"))
     found = attempt(step, stage)
-    assert found.failure.startswith("put: anywhere: ")
+    assert (found.title, found.failure) == ("put: anywhere", repr(error))
     assert len(step.errors) == 1
+
+
+def test_a_run_is_resumed_only_under_the_same_conditions() -> None:
+    saved, new = replace(RESULTS, done=["put"]), replace(RESULTS, began="later", rows=[])
+    assert resumed(replace(saved, failures=["get: lost"]), new) == saved
+    with pytest.raises(ValueError, match="it has seconds 1, but this has 2"):
+        resumed(saved, replace(new, seconds=2))
