@@ -41,6 +41,9 @@ class FakeHistory:
     def compact(self, revision: int) -> None:
         self.compacted_revision = max(self.compacted_revision, revision)
 
+    def get(self, key: bytes, /) -> Record | None:
+        return self.keys.get(key)
+
     def events(self, after_revision: int, limit: int, /) -> Sequence[Event]:
         if after_revision < self.compacted_revision:
             raise Compacted("forgotten", oldest_revision=self.compacted_revision)

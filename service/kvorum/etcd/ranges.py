@@ -233,13 +233,14 @@ class Ranges:
         if not request.range_end:
             record = self._state.get(request.key, parts[0][1])
             if record is not None and not request.count_only:
-                yield from body.add(list(_matching(request, [(request.key, record)])))
+                yield from body.add(_matching(request, [(request.key, record)]))
             return body.finish(pb.RangeResponse(header=header, count=int(record is not None)))
+        if request.sort_target != _Request.KEY and not request.count_only:
+            count, more = yield from self._sorted(request, parts, body)
+            return body.finish(pb.RangeResponse(header=header, count=count, more=more))
         count = yield from self._count(parts)
         if not request.count_only:
-            if request.sort_target != _Request.KEY:
-                more = yield from self._sorted(request, parts, body)
-            elif _has_filters(request):
+            if _has_filters(request):
                 more = yield from self._filtered(request, parts, body)
             else:
                 more = yield from self._plain(request, parts, body, count)
@@ -280,7 +281,7 @@ class Ranges:
         left = _limit(request)
         reverse = request.sort_order == _Request.DESCEND
         for items, more in self._state.pages(parts, reverse=reverse):
-            matching = list(_matching(request, items))
+            matching = _matching(request, items)
             yield from body.add(matching[:left])
             if len(matching) > left:
                 return True
@@ -289,28 +290,35 @@ class Ranges:
                 yield None
         return False
 
-    def _sorted(self, request: pb.RangeRequest, parts: Sequence[Part], body: _Body) -> _Found:
+    def _sorted(
+        self, request: pb.RangeRequest, parts: Sequence[Part], body: _Body
+    ) -> Building[tuple[int, bool]]:
         """Add the keys of a ``Range`` to the response ``body``, sorted by a non-key field.
 
-        Each page is sorted separately, and the pages are then merged.
+        Each page is sorted separately, and the pages are then merged. Return the number of keys in
+        the range, and whether the limit left some out.
         """
         order, reverse = _SORT_KEYS[request.sort_target], request.sort_order == _Request.DESCEND
         runs: list[list[Item]] = []
+        count = total = 0
         for items, more in self._state.pages(parts):
             yield from body.reservation.add(len(items) * _ITEM_BYTES)
-            runs.append(sorted(_matching(request, items), key=order, reverse=reverse))
+            run = _matching(request, items)
+            run.sort(key=order, reverse=reverse)
+            runs.append(run)
+            count, total = count + len(items), total + len(run)
             if more:
                 yield None
-        left, total = _limit(request), sum(map(len, runs))
-        merged: Iterator[Item] = iter(merge(*runs, key=order, reverse=reverse))
-        left = min(left, total)
+        merged = iter(runs[0] if len(runs) == 1 else merge(*runs, key=order, reverse=reverse))
+        limit = _limit(request)
+        left = min(limit, total)
         while left:
             items = _next_slice(merged, min(left, self._state.slice_keys))
             yield from body.add(items)
             left -= len(items)
             if left:
                 yield None
-        return total > _limit(request)
+        return count, total > limit
 
 
 class RangeStreams:
@@ -382,17 +390,16 @@ def _has_filters(request: pb.RangeRequest) -> bool:
     )
 
 
-def _matching(request: pb.RangeRequest, items: Iterable[Item]) -> Iterator[Item]:
-    """Yield the items that pass the request's revision filters. A bound of 0 is not set."""
+def _matching(request: pb.RangeRequest, items: Iterable[Item]) -> list[Item]:
+    """Return the items that pass the request's revision filters. A bound of 0 is not set."""
     mod_min, mod_max = request.min_mod_revision, request.max_mod_revision or _UNLIMITED
     create_min, create_max = request.min_create_revision, request.max_create_revision or _UNLIMITED
-    for item in items:
-        record = item[1]
-        if (
-            mod_min <= record.mod_revision <= mod_max
-            and create_min <= record.create_revision <= create_max
-        ):
-            yield item
+    return [
+        (key, record)
+        for key, record in items
+        if mod_min <= record.mod_revision <= mod_max
+        and create_min <= record.create_revision <= create_max
+    ]
 
 
 def _next_slice(items: Iterator[Item], count_max: int) -> list[Item]:

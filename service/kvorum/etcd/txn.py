@@ -91,7 +91,8 @@ class RequestLimits:
     def check_txn(self, request: pb.TxnRequest) -> None:
         self._check_operations(request, self._ops_max, max(ALL_OPERATIONS_MAX, 3 * self._ops_max))
         for branch in (request.success, request.failure):
-            if len(branch) > 1 or (branch and branch[0].HasField("request_txn")):
+            writes = [op for op in branch if not op.HasField("request_range")]
+            if len(writes) > 1 or (writes and writes[0].HasField("request_txn")):
                 _written(branch)
 
     def _check_operations(self, request: pb.TxnRequest, ops_max: int, left: int) -> int:
@@ -380,7 +381,12 @@ class TxnResponseBuilder:
 
     def _range(self, request: pb.RangeRequest, out: pb.RangeResponse) -> Building[None]:
         keys = key_range(request.key, request.range_end)
-        parts = [(keys, request.revision)] if request.revision > 0 else self._state.parts(keys)
+        if request.revision > 0:
+            parts = [(keys, request.revision)]
+        elif self._events:
+            parts = self._state.parts(keys)
+        else:  # No write follows, so the store has this state at the transaction's revision.
+            parts = [(keys, self._after)]
         header = pb.ResponseHeader(revision=self._seen)
         data = yield from self._ranges.build_response(request, parts, header, self._reservation)
         self._count_bytes(len(data))

@@ -1,13 +1,13 @@
 """The ``etcdserverpb.Watch`` service.
 
-A stream carries many watches. :class:`WatchStream` handles the client's requests and the events of
-all its watches in a single loop, so a progress notification can never overtake an older event. A
-slow client is not disconnected: when it falls behind the node's live feed, its watch continues from
-history, and is cancelled only if that history has been compacted.
+A stream carries many watches. :class:`WatchStream` handles the client's requests in one task, and
+the events of all its watches in another. They share a lock, so a progress notification can never
+overtake an older event. A slow client is not disconnected: when it falls behind the node's live
+feed, its watch continues from history, and is cancelled only if that history has been compacted.
 """
 
 import asyncio
-from asyncio import Future, Task, TimerHandle
+from asyncio import Future, TimerHandle
 from collections import deque
 from collections.abc import Awaitable, Callable, Collection, Sequence
 from io import BytesIO
@@ -288,6 +288,7 @@ class WatchStream:
         self._ready: deque[ClientWatch] = deque()
         self._next_number = 0
         self._wakeup = asyncio.Event()
+        self._sending = asyncio.Lock()
         self._timer: TimerHandle | None = None
         self._is_progress_due = False
 
@@ -296,19 +297,20 @@ class WatchStream:
 
         Watches continue after the client has sent its last request.
         """
-        ADDRESS.set(host_of(self._messages.call.peer))  # _receive's task has its own context
+        ADDRESS.set(host_of(self._messages.call.peer))  # the task below copies this context
         PEER.set(self._messages.call.peer)
-        receiving = self._receive()
+        receiving = asyncio.create_task(self._serve_requests())
+        receiving.add_done_callback(lambda _: self._wakeup.set())
         try:
             while True:
                 await self._wakeup.wait()
                 self._wakeup.clear()
-                if receiving.done() and (request := receiving.result()) is not None:
-                    await self._handle(*request)
-                    receiving = self._receive()
-                await self._send_ready()
-                if self._is_progress_due:
-                    await self._send_watch_progress()
+                if receiving.done():
+                    receiving.result()  # raises if a request has ended the stream
+                async with self._sending:
+                    await self._send_ready()
+                    if self._is_progress_due:
+                        await self._send_watch_progress()
         finally:
             receiving.cancel()
             if self._timer is not None:
@@ -316,12 +318,15 @@ class WatchStream:
             for watch in self._watches.values():
                 watch.close()
 
-    def _receive(self) -> "Task[_Request | None]":
-        receiving = asyncio.create_task(self._next_request())
-        receiving.add_done_callback(lambda _: self._wakeup.set())
-        return receiving
-
     # --- requests --------------------------------------------------------------------------
+
+    async def _serve_requests(self) -> None:
+        while (request := await self._next_request()) is not None:
+            # Receiving does not yield during a burst of requests. This also lets the events of
+            # applied writes become ready, so that a progress notification covers them.
+            await asyncio.sleep(0)
+            async with self._sending:
+                await self._handle(*request)
 
     async def _next_request(self) -> _Request | None:
         """Receive the next request, or None after the last. Authenticate a create request.
@@ -391,8 +396,7 @@ class WatchStream:
             await self._reject(failed.text)
         else:
             self._watches[number] = watch
-            header = self._headers.at(watch.opened_revision)
-            await self._send(pb.WatchResponse(header=header, watch_id=number, created=True))
+            await self._send(pb.WatchResponse(watch_id=number, created=True), watch.opened_revision)
             watch.wait()
             if watch.wants_progress and self._timer is None:
                 self._set_timer()
@@ -417,10 +421,9 @@ class WatchStream:
 
     async def _cancel_compacted(self, number: int, gone: Compacted) -> None:
         """Cancel a watch, and tell the client the oldest revision that it can resume from."""
-        header, oldest = self._headers.at(0), gone.oldest_revision  # etcd sends revision 0 here
-        await self._send(
-            pb.WatchResponse(header=header, watch_id=number, canceled=True, compact_revision=oldest)
-        )
+        oldest = gone.oldest_revision
+        response = pb.WatchResponse(watch_id=number, canceled=True, compact_revision=oldest)
+        await self._send(response, 0)  # etcd sends revision 0 here
 
     async def _cancel_forbidden(self, number: int) -> None:
         """Cancel a watch whose keys the caller may no longer read.
@@ -437,16 +440,19 @@ class WatchStream:
         reason = go_error_string(EtcdError.PERMISSION_DENIED.error())
         await self._send(pb.WatchResponse(watch_id=number, canceled=True, cancel_reason=reason))
 
-    async def _send(self, response: pb.WatchResponse) -> None:
-        if not response.HasField("header"):
-            response.header.CopyFrom(self._headers.now())
+    async def _send(self, response: pb.WatchResponse, revision: int | None = None) -> None:
+        """Send a response with a header for ``revision``, or else for the current one."""
+        if revision is None:
+            revision = self._owner.own.revision
+        self._headers.fill(response.header, revision)
         await self._messages.send(response)
 
     # --- changes ---------------------------------------------------------------------------
 
     def _mark_ready(self, watch: ClientWatch) -> None:
-        self._ready.append(watch)
-        self._wakeup.set()
+        if self._watches.get(watch.number) is watch:  # cancelling a watch also wakes it
+            self._ready.append(watch)
+            self._wakeup.set()
 
     async def _send_ready(self) -> None:
         """Send one batch of events for each watch that is ready, round-robin."""
@@ -478,9 +484,9 @@ class WatchStream:
             revision = max(revision, watch.progress)
         watch.progress_min, watch.sent_events = max(watch.progress_min, revision), True
         watch.resume_revision = changes[-1].revision
-        header = self._headers.at(revision)
-        head = pb.WatchResponse(header=header, watch_id=watch.number).SerializeToString()
-        send = self._messages.call.send
+        response = pb.WatchResponse(watch_id=watch.number)
+        self._headers.fill(response.header, revision)
+        head, send = response.SerializeToString(), self._messages.call.send
         if is_cacheable(changes):
             events = self._owner.encoder.of(changes, with_previous=watch.with_previous)
             if len(events) <= FRAGMENT_BYTES_MAX or not watch.allows_fragments:
@@ -512,8 +518,7 @@ class WatchStream:
         if revision and revision >= max(watch.progress_min for watch in watches):
             for watch in watches:
                 watch.mark_progress_sent(revision)
-            header = self._headers.at(revision)
-            await self._send(pb.WatchResponse(header=header, watch_id=NO_WATCH))
+            await self._send(pb.WatchResponse(watch_id=NO_WATCH), revision)
 
     def _set_timer(self) -> None:
         self._timer = asyncio.get_running_loop().call_later(self._owner.progress_s, self._on_timer)
@@ -531,8 +536,7 @@ class WatchStream:
             revision = watch.progress
             if watch.wants_progress and is_quiet and revision >= watch.progress_min:
                 watch.mark_progress_sent(revision)
-                header = self._headers.at(revision)
-                await self._send(pb.WatchResponse(header=header, watch_id=watch.number))
+                await self._send(pb.WatchResponse(watch_id=watch.number), revision)
 
 
 def _rejection_reason(create: pb.WatchCreateRequest, taken: Collection[int]) -> str:
@@ -562,6 +566,7 @@ class Watches:
         ``own`` is the node's unrestricted service. Watches use the caller's service instead.
         """
         self.callers = callers
+        self.own = own
         self.gate = gate
         self.headers = headers
         self.progress_s = progress_s

@@ -44,8 +44,8 @@ CALLS = {
     ("get", "follower"): 245,
     ("update", "leader"): 824,
     ("update", "follower"): 968,
-    ("lock", "leader"): 3167,
-    ("lock", "follower"): 3326,
+    ("lock", "leader"): 3029,
+    ("lock", "follower"): 3195,
 }
 """The calls per request. Lower a figure when the test reports that it is too high."""
 TOLERANCE = 0.05

@@ -460,6 +460,23 @@ async def test_a_large_deletion_is_sent_in_slices(
     assert {len(event.prev_kv.value) for event in events} == {20_000}
 
 
+async def test_progress_does_not_overtake_events_that_are_sent_in_slices(
+    node: FakeService, client: Client, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    monkeypatch.setattr("kvorum.etcd.watch.TIME_SLICE_S", 0)
+    keys = [b"folder/%03d" % number for number in range(600)]
+    for key in keys:
+        node.append(Put(node.new_request_id(), key, b"x" * 20_000))
+    await client.create(b"folder/", range_end=b"folder0", prev_kv=True, fragment=True)
+    node.append(Txn("t", (), tuple(map(DeleteOp, keys))))
+    response = await client.next()
+    client.ask_for_progress()
+    while response.fragment:
+        response = await client.next()
+    assert [event.kv.key for event in response.events[-1:]] == keys[-1:]
+    assert (await client.next()).watch_id == NO_WATCH
+
+
 async def test_cancelling_the_progress_watch_id_gets_a_response(client: Client) -> None:
     """The Erlang client does this, and waits for a response."""
     await client.create()

@@ -18,7 +18,7 @@ from typing import Final, Generic, Protocol, TypeVar
 
 from msgspec import Struct
 
-from kvorum.mvcc.types import Event, KeyRange
+from kvorum.mvcc.types import Event, KeyRange, Record
 from kvorum.node.options import WATCH_SLICE_EVENTS
 
 # --- Feeds ------------------------------------------------------------------------------------
@@ -153,6 +153,9 @@ class History(Protocol):
     @property
     def compacted_revision(self) -> int:
         """The revision at or below which events are no longer available."""
+
+    def get(self, key: bytes, /) -> Record | None:
+        """Return a key's record at the current revision."""
 
     def events(self, after_revision: int, limit: int, /) -> Sequence[Event]:
         """Return about ``limit`` events in order, as whole revisions and at least one."""

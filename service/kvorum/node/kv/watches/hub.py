@@ -30,7 +30,7 @@ from collections.abc import Callable
 from kvorum.errors import Compacted, InvalidRequest, Overloaded, Stopped, UserLimited
 from kvorum.mvcc.commands import Access, Mode
 from kvorum.mvcc.state_machine import StateMachine
-from kvorum.mvcc.types import KeyRange
+from kvorum.mvcc.types import KeyRange, single_key
 from kvorum.net.shared_limits import SharedLimit
 from kvorum.node.access import UNRESTRICTED, Permissions, holder_of
 from kvorum.node.consensus.context import NodeContext
@@ -148,6 +148,8 @@ class WatchHub:
         self._check(position, is_empty=not (puts or deletes))
         if self._user_limit is not None:
             self._user_limit.check(permissions)
+        if position < revision and self._is_unchanged_key(keys, position):
+            position = revision
         selector = Selector(keys, puts, deletes)
         holder = holder_of(permissions, keys.start)
         if holder is not None:
@@ -254,6 +256,14 @@ class WatchHub:
                 "is compacted; read the keys again, and watch from there",
                 oldest_revision=oldest,
             )
+
+    def _is_unchanged_key(self, keys: KeyRange, position: int) -> bool:
+        """Return whether ``keys`` is one existing key that was last written by ``position``.
+
+        Its watch need not read the history. This is the usual case for a lock's waiter.
+        """
+        record = self._machine.get(keys.start) if keys == single_key(keys.start) else None
+        return record is not None and record.mod_revision <= position
 
     def _end(self, watch: Watch, reason: EndReason, resume_revision: int) -> None:
         feed = watch.feed

@@ -283,6 +283,29 @@ class TestCosts:
         await asyncio.sleep(0)
         assert kit.history.slices_read == 0
 
+    async def test_a_watch_of_an_unchanged_key_does_not_read_the_history(self, kit: HubKit) -> None:
+        written = kit.put(b"a")
+        kit.put(b"ab")
+        watch = kit.hub.open(single_key(b"a"), from_revision=written + 1)
+        assert (watch.progress, kit.history.slices_read) == (2, 0)
+        deleted = kit.write((b"a", None))
+        assert revisions(await take(watch, 1)) == [deleted]
+
+    @pytest.mark.parametrize(
+        ("keys", "first", "expected"),
+        [
+            (single_key(b"kept"), 1, [1]),
+            (single_key(b"gone"), 3, [3]),
+            (prefix_range(b"kept"), 2, [4]),
+        ],
+    )
+    async def test_any_other_watch_reads_the_history(
+        self, kit: HubKit, keys: KeyRange, first: int, expected: list[int]
+    ) -> None:
+        for change in ((b"kept", b"1"), (b"gone", b"1"), (b"gone", None), (b"kept too", b"1")):
+            kit.write(change)
+        assert revisions(await take(kit.hub.open(keys, from_revision=first), 1)) == expected
+
     async def test_few_readers_run_per_step(self, kit: HubKit) -> None:
         """A hundred readers with large backlogs do not starve other tasks."""
         watches = [kit.hub.open(ALL) for _ in range(100)]
