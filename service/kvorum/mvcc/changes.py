@@ -105,7 +105,8 @@ def encode_batch(
     Later writes and compactions do not affect them. The auth table is included unless its last
     change is still that at ``users_index``. Raises Compacted or FutureRevision.
 
-    Each item takes little time to produce. An empty one lets the caller pause within a large frame.
+    The auth table's frame is split into several items, some of them empty, so that each takes
+    little time to produce and to send.
     """
     store, users = machine.store, machine.users
     events = store.timed_events(after)
@@ -138,11 +139,14 @@ def _lasting_tokens(tokens: Iterable[Token]) -> Iterator[Token]:
 
 
 def _users_frame(view: UsersView) -> Iterator[bytes]:
-    """Encode the frame of :func:`lasting_users` in steps. All items but the last are empty."""
+    """Encode the frame of :func:`lasting_users` in steps, and then yield it in pieces."""
     users = yield from _encoded_rows(view.users, BLOCK_ITEMS)
     roles = yield from _encoded_rows(view.roles, _ROLES_PER_STEP)
     tokens = yield from _encoded_rows(_lasting_tokens(view.tokens), BLOCK_ITEMS)
-    yield encode_frame(UsersBlock(_lasting_counters(view.counters), users, roles, tokens))
+    content = _encode(UsersBlock(_lasting_counters(view.counters), users, roles, tokens))
+    yield _LENGTH.pack(len(content))
+    for start in range(0, len(content), BLOCK_BYTES):
+        yield content[start : start + BLOCK_BYTES]
 
 
 def _encoded_rows(rows: Iterable[_Row], per_step: int) -> Generator[bytes, None, Sequence[_Row]]:

@@ -204,7 +204,10 @@ def test_users_are_those_of_the_restored_revision_without_logins() -> None:
     assert not followed.restored(2).users.users
 
 
-def test_a_large_auth_table_is_encoded_in_steps_as_it_was_at_the_start() -> None:
+def test_a_large_auth_table_is_encoded_in_steps_as_it_was_at_the_start(
+    monkeypatch: pytest.MonkeyPatch,
+) -> None:
+    monkeypatch.setattr("kvorum.mvcc.changes.BLOCK_BYTES", 1000)
     followed = Followed()
     followed.apply(ChangeUsers("role", AddRole("reader")))
     for name in map(str, range(2 * BLOCK_ITEMS)):
@@ -213,7 +216,9 @@ def test_a_large_auth_table_is_encoded_in_steps_as_it_was_at_the_start() -> None
     expected = encode_frame(lasting_users(followed.machine.users))
     items = encode_batch(followed.machine, 0, None, cluster_id="c", now_ms=0)
     followed.apply(ChangeUsers("delete", DeleteUser("7")))
-    assert list(items)[1:] == [b""] * 4 + [expected, END]
+    _head, *pieces = items
+    assert b"".join(pieces) == expected + END
+    assert (pieces.count(b""), max(map(len, pieces))) == (4, 1000)
 
 
 def test_a_hold_keeps_a_delete_that_compacts_itself() -> None:
