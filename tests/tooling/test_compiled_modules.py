@@ -17,6 +17,8 @@ def faults(source: str) -> Iterator[str]:
             yield f"{node.name}: a Struct loses its options; put it into a module of its own"
         if isinstance(node, ast.Call) and is_super_with_stars(node):
             yield f"line {node.lineno}: a compiled base class takes * and ** for one argument"
+        if isinstance(node, ast.Call) and takes_part_of_a_generator(node):
+            yield f"line {node.lineno}: a generator expression is evaluated in full"
         if isinstance(node, ast.ExceptHandler) and is_raised_after_await(node):
             yield f"line {node.lineno}: a bare raise after an await crashes"
 
@@ -26,6 +28,12 @@ def is_super_with_stars(call: ast.Call) -> bool:
     return ast.unparse(call.func).startswith("super().") and bool(
         stars or [one for one in call.keywords if one.arg is None]
     )
+
+
+def takes_part_of_a_generator(call: ast.Call) -> bool:
+    """mypyc keeps a generator expression lazy only as the argument of any, all or next."""
+    is_partial = ast.unparse(call.func).rpartition(".")[2] in ("islice", "takewhile", "iter")
+    return is_partial and any(isinstance(one, ast.GeneratorExp) for one in call.args)
 
 
 def is_raised_after_await(handler: ast.ExceptHandler) -> bool:
@@ -142,5 +150,7 @@ class B(C):
         except OSError:
             await self.abort()
             raise
+
+page = islice((row for row in rows if row), 10)
 """
-    assert len(list(faults(source))) == 3
+    assert len(list(faults(source))) == 4

@@ -203,7 +203,8 @@ class Leases:
     def page(self, after: str, limit: int, now_ms: int) -> tuple[Lease, ...]:
         """Return up to ``limit`` unexpired leases with IDs greater than ``after``, in order."""
         leases = map(self._at, self._ids.after(after))
-        return tuple(islice((lease for lease in leases if now_ms < lease.deadline_ms), limit))
+        # mypyc would turn a generator expression into a list of all the remaining leases.
+        return tuple(islice(filter(lambda lease: now_ms < lease.deadline_ms, leases), limit))
 
     def grant(self, lease_id: str, ttl_ms: int, now_ms: int) -> Lease:
         """Create a lease whose ID is not in use."""
