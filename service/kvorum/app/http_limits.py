@@ -13,7 +13,7 @@ from httptools import HttpParserInvalidMethodError, HttpParserInvalidURLError
 from uvicorn.protocols.http.httptools_impl import HttpToolsProtocol
 
 from kvorum.net.asgi import ASGIApp, HTTPScope, Receive, Scope, Send, UnreadResponses
-from kvorum.net.pacing import Pacer
+from kvorum.net.pacing import InputPacer, Pacer
 from kvorum.net.shared_limits import ConnectionShares
 from kvorum.util.logs import Throttle
 
@@ -82,6 +82,7 @@ class ConnectionLimiter:
         self.unread = UnreadResponses(check_memory=check_memory)
         self.starts = Semaphore(STARTS_MAX)
         self.pacer = Pacer()
+        self.input_pacer = InputPacer()
         self._reserved_max = min(RESERVED_MAX, connections_max // 4)
         self.shares = ConnectionShares(port, connections_max - self._reserved_max)
         self._over_limit: dict[Connection, None] = {}

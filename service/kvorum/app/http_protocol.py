@@ -105,6 +105,7 @@ class HttpProtocol(DetailedErrorProtocol):
     - The kernel drops a client that acknowledges nothing for ``UNREAD_S`` (TCP_USER_TIMEOUT, where
       available). Its response would otherwise stay in memory.
     - Only a few pipelined requests are parsed ahead.
+    - Input waits for a later loop iteration if other connections have used up this one.
     - A request is cancelled when its client disconnects.
     """
 
@@ -148,6 +149,8 @@ class HttpProtocol(DetailedErrorProtocol):
         self._in_message = False
         self._head_started = False  # Whether a head started in the current piece.
         self._head_bytes = 0  # The size of the current head, without its first piece.
+        self._input_pacer = limiter.input_pacer
+        self._delayed = b""  # Data that waits for the input pacer.
         self._unparsed = b""  # Data behind requests that wait in the pipeline.
         self._partial = b""  # A fast path request whose body has not arrived yet.
         self._offers = UpgradeOffers(keeps_websocket=self.ws_protocol_class is not None)
@@ -234,6 +237,27 @@ class HttpProtocol(DetailedErrorProtocol):
         super().connection_lost(exc)
 
     def data_received(self, data: bytes) -> None:
+        if self._delayed:
+            self._delayed += data
+            self.flow.pause_reading()
+        elif self._input_pacer.is_open:
+            self._receive_timed(data)
+        else:
+            self._delayed = data
+            self._input_pacer.delay(self._receive_delayed)
+
+    def _receive_delayed(self) -> None:
+        data, self._delayed = self._delayed, b""
+        if data and not self.transport.is_closing():
+            self.flow.resume_reading()
+            self._receive_timed(data)
+
+    def _receive_timed(self, data: bytes) -> None:
+        start_s = self.loop.time()
+        self._receive(data)
+        self._input_pacer.spend(self.loop.time() - start_s)
+
+    def _receive(self, data: bytes) -> None:
         fast_path, is_second_piece = self._fast_path, bool(self._partial)
         if is_second_piece:
             data, self._partial = self._partial + data, b""
@@ -257,6 +281,7 @@ class HttpProtocol(DetailedErrorProtocol):
             self._parse(data)
 
     def shutdown(self) -> None:
+        self._receive_delayed()
         self._parse_partial()  # Its request has started, so it must be served.
         super().shutdown()
 

@@ -11,12 +11,16 @@ clock readings per step, and no callback.
 
 A step cannot be interrupted, so a handler must still split long work with ``asyncio.sleep(0)``.
 Tasks that it creates are not paced.
+
+An :class:`InputPacer` does the same for parsing, when many connections are readable at once.
 """
 
 import asyncio
 from asyncio import AbstractEventLoop, CancelledError, Future
 from collections import deque
 from collections.abc import Callable, Coroutine, Generator
+from contextvars import copy_context
+from functools import partial
 from types import coroutine
 from typing import Any, Final, ParamSpec, TypeVar, cast
 
@@ -27,6 +31,8 @@ SLICE_S: Final = 0.01
 """The time for the handlers in one loop iteration. The last step can exceed it."""
 WOKEN_MAX: Final = 256
 """The waiting handlers that compete for one slice. Those that miss it try again."""
+_UNCOUNTED_S: Final = 0.002
+"""The parsing time that adds up over iterations before it is reset. This saves callbacks."""
 
 
 class Pacer:
@@ -118,3 +124,43 @@ class Pacer:
 
 def _next_iteration() -> Generator[None, None, None]:
     yield
+
+
+class InputPacer:
+    """Shares one time slice per loop iteration among the connections that have received data.
+
+    While ``is_open``, a connection handles its input at once, and reports the time to
+    :meth:`spend`. Otherwise it keeps the input and calls :meth:`delay`.
+    """
+
+    def __init__(self) -> None:
+        self.is_open = True
+        self._spent_s = 0.0
+        self._is_scheduled = False
+        self._delayed: deque[Callable[[], None]] = deque()
+
+    def spend(self, seconds: float) -> None:
+        self._spent_s += seconds
+        if self._spent_s > _UNCOUNTED_S:
+            if self._spent_s >= SLICE_S:
+                self.is_open = False
+            self._schedule()
+
+    def delay(self, handle: Callable[[], None]) -> None:
+        """Call ``handle`` later, in order and in the current context. It must report its time."""
+        self._delayed.append(partial(copy_context().run, handle))
+
+    def _schedule(self) -> None:
+        if not self._is_scheduled:
+            self._is_scheduled = True
+            asyncio.get_running_loop().call_soon(self._start_slice)
+
+    def _start_slice(self) -> None:
+        self._spent_s, self._is_scheduled = 0.0, False
+        try:
+            while self._delayed and self._spent_s < SLICE_S:
+                self._delayed.popleft()()
+        finally:  # An error of one connection must not leave the others waiting.
+            self.is_open = not self._delayed and self._spent_s < SLICE_S
+            if not self.is_open:
+                self._schedule()

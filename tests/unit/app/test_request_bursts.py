@@ -3,7 +3,9 @@
 import asyncio
 from collections import Counter
 
-from kvorum.app.http_limits import STARTS_MAX, ConnectionLimiter
+import pytest
+
+from kvorum.app.http_limits import STARTS_MAX, ConnectionLimiter, UpgradeOffers
 from kvorum.app.http_protocol import HttpProtocol
 from kvorum.net.pacing import SLICE_S
 from tests.support.iterations import Iterations
@@ -78,3 +80,57 @@ async def test_requests_that_wake_together_share_a_time_slice() -> None:
     event.set()
     await asyncio.sleep(REQUESTS * SLICE_S)
     assert list(iterations.steps.values()) == [2] * (REQUESTS // 2)
+
+
+@pytest.fixture
+def slow_parser(monkeypatch: pytest.MonkeyPatch):
+    """Return a function that makes each piece of input take 60 % of a time slice."""
+
+    def slow_down() -> Iterations:
+        iterations, without = Iterations(), UpgradeOffers.without
+
+        def slowly(offers: UpgradeOffers, data: bytes, **options: bool) -> bytes:
+            iterations.work(0.6 * SLICE_S)
+            return without(offers, data, **options)
+
+        monkeypatch.setattr(UpgradeOffers, "without", slowly)
+        return iterations
+
+    return slow_down
+
+
+@in_virtual_time
+async def test_a_burst_is_parsed_in_order_and_in_time_slices(slow_parser) -> None:
+    burst, iterations = Burst(), slow_parser()
+    burst.send(20)
+    await burst.iterate(3)
+    burst.send(20)
+    await burst.iterate(REQUESTS)
+    assert list(burst.started) == list(range(40))
+    assert list(iterations.steps.values()) == [2] * 20
+    burst.send(1)
+    assert iterations.steps.total() == 41, "input is parsed at once again"
+
+
+@in_virtual_time
+async def test_delayed_input_is_bounded_and_survives_a_graceful_shutdown(slow_parser) -> None:
+    slow_parser()
+    limiter, paths = ConnectionLimiter(100), list[str]()
+
+    async def app(scope, _receive, _send) -> None:
+        paths.append(scope["path"])
+        await asyncio.Event().wait()
+
+    names = ("first", "second", "split", "closed", "stopped")
+    clients = {name: connected(app, None, limiter=limiter) for name in names}
+    for name, (protocol, _) in clients.items():
+        end = b"" if name == "split" else b"\r\n"
+        protocol.data_received(b"GET /%b HTTP/1.1\r\nhost: k\r\n%b" % (name.encode(), end))
+    split, transport = clients["split"]
+    split.data_received(b"\r\n")
+    assert transport.is_paused
+    clients["closed"][1].close()
+    clients["stopped"][0].shutdown()
+    await asyncio.sleep(1)
+    assert sorted(paths) == ["/first", "/second", "/split", "/stopped"]
+    assert not transport.is_paused
