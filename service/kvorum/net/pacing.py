@@ -84,6 +84,7 @@ class Pacer:
                 raise
             except BaseException as thrown:  # noqa: BLE001 - the handler gets it
                 error = thrown
+            del awaited  # It can hold the error, whose traceback refers to this frame.
 
     def _wait_for_time(
         self, loop: AbstractEventLoop
@@ -97,7 +98,7 @@ class Pacer:
                 try:
                     yield from _next_iteration() if woken.done() else woken
                 except CancelledError as error:
-                    cancelled = error
+                    cancelled = error.with_traceback(None)  # That would be a reference cycle.
                     if woken.cancelled():
                         woken = self._sleep(loop)
         finally:

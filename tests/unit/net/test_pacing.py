@@ -1,9 +1,12 @@
 """A pacer bounds the work of its handlers per loop iteration, and changes nothing else."""
 
 import asyncio
+import gc
 from collections import Counter
 from collections.abc import Coroutine
+from contextlib import suppress
 from typing import Any
+from weakref import WeakSet
 
 import pytest
 
@@ -130,3 +133,36 @@ async def test_a_delayed_handler_gets_the_error_of_its_future() -> None:
     await asyncio.sleep(0)
     future.set_exception(error := KeyError("lost"))
     assert await asyncio.gather(*tasks, return_exceptions=True) == [error] * 3
+
+
+@in_virtual_time
+async def test_failed_and_cancelled_handlers_leave_no_reference_cycles() -> None:
+    """Collecting those of a thousand abandoned requests would stall the loop."""
+    pacer, iterations, loop = Pacer(), Iterations(), asyncio.get_running_loop()
+    futures: list[asyncio.Future[None]] = [loop.create_future() for _ in range(20)]
+    handlers = WeakSet[asyncio.Event]()
+
+    async def handle(number: int) -> None:
+        handlers.add(_local := asyncio.Event())
+        try:
+            await futures[number]
+        finally:
+            iterations.work(SLICE_S)
+
+    async def run(number: int) -> None:
+        with suppress(KeyError, asyncio.CancelledError):
+            await pacer.run(handle(number))
+
+    gc.disable()
+    try:
+        tasks = [asyncio.create_task(run(number)) for number in range(20)]
+        await asyncio.sleep(1)
+        while futures:
+            futures.pop().set_exception(KeyError())
+        await asyncio.sleep(0)
+        for task in tasks[:10]:
+            task.cancel()
+        await asyncio.wait(tasks)
+        assert not handlers
+    finally:
+        gc.enable()
