@@ -186,12 +186,13 @@ class Operator:
         texts = [issue.text for issue in overview.issues if issue.kind == Kind.NEEDS_RECOVERY]
         if texts and self._restart_with_volumes(overview):
             return True
-        for text in texts:
-            if await self._follow_recovery(text, overview):
-                return True
+        for follow in (self._follow_harmless_steps, self._follow_recovery):
+            for text in texts:
+                if await follow(text, overview):
+                    return True
         return False
 
-    async def _follow_recovery(self, text, overview):
+    async def _follow_harmless_steps(self, text, _overview):
         if self._put_back(self._named("put back the data directory of NAMES", text)):
             return True
         if machines := self._named("restart NAMES, to use", text):
@@ -199,7 +200,10 @@ class Operator:
             self._restart(machines)
         elif machines := self._named("Restart NAMES", text):
             self._restart(machines)
-        elif machines := self._named("NAMES needs an operator", text):
+        return bool(machines)
+
+    async def _follow_recovery(self, text, overview):
+        if machines := self._named("NAMES needs an operator", text):
             await self._rescue(machines, text)
             self._restart(machines, empty=True)
         elif machines := self._named("restore the backup of NAMES", text):
