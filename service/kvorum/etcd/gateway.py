@@ -233,6 +233,10 @@ _LINE_ENDS: Final = str.maketrans("", "", "\r\n")
 _SHOWN_MAX: Final = 100
 _WHOLE_BYTES: Final = 4096
 """Larger messages are converted to JSON in parts."""
+_PARSED_BYTES: Final = 64 << 10
+"""The size of the pieces in which a large message is parsed."""
+_WIRE_TYPE_MASK: Final = 7
+_WITH_LENGTH: Final = 2
 _VALUES_PER_PART: Final = 1000
 """The number of scalar list elements to convert at a time."""
 
@@ -308,9 +312,13 @@ async def to_json(kind: type[Message], encoded: bytes) -> bytes:
 
     Converting a large one at once could block the event loop for a whole election timeout.
     """
-    message = kind.FromString(encoded)
     if len(encoded) <= _WHOLE_BYTES:
-        return _text(message)
+        return _text(kind.FromString(encoded))
+    message = kind()
+    for number, fields in enumerate(_split_fields(encoded)):
+        if number:
+            await asyncio.sleep(0)
+        message.MergeFromString(fields)
     loop = asyncio.get_running_loop()
     text, until_s = BytesIO(), loop.time() + TIME_SLICE_S
     for part in _parts(message):
@@ -319,6 +327,31 @@ async def to_json(kind: type[Message], encoded: bytes) -> bytes:
             await asyncio.sleep(0)
             until_s = loop.time() + TIME_SLICE_S
     return text.getvalue()  # joining that many parts at once would block the loop
+
+
+def _split_fields(encoded: bytes) -> Iterator[bytes]:
+    """Split an encoded message between its fields, into pieces of about ``_PARSED_BYTES``.
+
+    The fields of etcd's responses are all varints, or have a length.
+    """
+    start = at = 0
+    while at < len(encoded):
+        tag, at = _read_varint(encoded, at)
+        number, at = _read_varint(encoded, at)
+        if tag & _WIRE_TYPE_MASK == _WITH_LENGTH:
+            at += number
+        if at - start >= _PARSED_BYTES or at >= len(encoded):
+            yield encoded[start:at]
+            start = at
+
+
+def _read_varint(encoded: bytes, at: int) -> tuple[int, int]:
+    """Return the protobuf varint that starts at offset ``at``, and the offset after it."""
+    number = shift = 0
+    while (byte := encoded[at]) >= 0x80:
+        number |= (byte & 0x7F) << shift
+        at, shift = at + 1, shift + 7
+    return number | byte << shift, at + 1
 
 
 def _parts(message: Message) -> Iterator[bytes]:

@@ -1,13 +1,13 @@
 """Controllers for ``/auth``: logins, the authentication mode, users, roles and tokens."""
 
 import re
-from collections.abc import Iterator
+from collections.abc import Callable, Iterator
 from contextlib import contextmanager
-from typing import Annotated, ClassVar, Literal
+from typing import Annotated, Any, ClassVar, Literal, TypeVar
 
 from litestar import Controller, delete, get, patch, post, put
 from litestar.params import JSONBody
-from msgspec import UNSET, UnsetType
+from msgspec import UNSET, Raw, UnsetType
 from msgspec.structs import asdict
 
 from kvorum.errors import InvalidRequest, PermissionDenied, Unauthenticated, UserChangeRefused
@@ -15,6 +15,7 @@ from kvorum.mvcc import commands
 from kvorum.mvcc.auth import ROOT, AuthReason
 from kvorum.mvcc.commands import Access, Change, Mode, Permission
 from kvorum.mvcc.types import EVERYTHING, prefix_range, single_key
+from kvorum.net.asgi import encode_json
 from kvorum.node.api import (
     ROLES_PER_BATCH,
     KvService,
@@ -46,6 +47,7 @@ from kvorum.rest.schemas import IdentifiedResponse, Model, RequestBody, common_f
 from kvorum.rest.txn import select_fields
 
 LASTS_S_MAX = 100 * 366 * 86_400
+_View = TypeVar("_View")
 
 ModeName = Annotated[
     Literal["off", "optional", "on"],
@@ -492,7 +494,7 @@ class RoleController(Controller):
     @get(operation_id="listRoles", responses=_READ)
     async def list_roles(self, kv: Kv, request_id: RequestId) -> RolesResponse:
         """List roles."""
-        roles = await map_in_batches(_role_item, await kv.users.roles(), ROLES_PER_BATCH)
+        roles = await map_in_batches(_encoding(_role_item), await kv.users.roles(), ROLES_PER_BATCH)
         return RolesResponse(**common_fields(kv, request_id), roles=list(roles))
 
     @get("/{name:str}", operation_id="findRole", responses=_READ)
@@ -626,7 +628,7 @@ class TokenController(Controller):
         self, kv: Kv, request_id: RequestId, user: TokenUser = None
     ) -> TokensResponse:
         """List tokens."""
-        tokens = await map_in_batches(_token_item, await kv.users.tokens(user or ""))
+        tokens = await map_in_batches(_encoding(_token_item), await kv.users.tokens(user or ""))
         return TokensResponse(**common_fields(kv, request_id), tokens=list(tokens))
 
     @post(operation_id="createToken", responses=_CHANGE_ERRORS)
@@ -806,6 +808,11 @@ def _permission_item(permission: Permission) -> PermissionItem:
 def _new_token_response(kv: KvService, request_id: str, token: NewToken) -> NewTokenResponse:
     common, ends_in_s = common_fields(kv, request_id), _seconds(token.ends_in_ms)
     return NewTokenResponse(**common, id=token.id, token=token.text, ends_in_seconds=ends_in_s)
+
+
+def _encoding(convert: Callable[[_View], object]) -> Callable[[_View], Any]:
+    """Make ``convert`` encode its item, so that a long listing is not encoded in one step."""
+    return lambda view: Raw(encode_json(convert(view)))
 
 
 def _token_item(token: TokenView) -> TokenItem:
