@@ -2,7 +2,7 @@
 
 import asyncio
 import json
-from typing import NoReturn, Self, cast
+from typing import NoReturn, cast
 
 import pytest
 from google.protobuf.json_format import MessageToDict
@@ -353,6 +353,7 @@ async def test_a_large_response_is_converted_in_slices(
     response: Message, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     monkeypatch.setattr("kvorum.etcd.gateway.TIME_SLICE_S", 0)
+    monkeypatch.setattr("kvorum.etcd.gateway._PARSED_BYTES", 100)
     writing = asyncio.ensure_future(to_json(type(response), response.SerializeToString()))
     await asyncio.sleep(0)
     assert not writing.done()
@@ -362,12 +363,9 @@ async def test_a_large_response_is_converted_in_slices(
 class Unsized:
     """A range response that forbids ``ByteSize``, which would encode all of it."""
 
-    def __init__(self, message: Message) -> None:
-        self.ListFields = message.ListFields
-
-    @classmethod
-    def FromString(cls, encoded: bytes) -> Self:  # noqa: N802 - as messages have it
-        return cls(pb.RangeResponse.FromString(encoded))
+    def __init__(self) -> None:
+        message = pb.RangeResponse()
+        self.ListFields, self.MergeFromString = message.ListFields, message.MergeFromString
 
     def ByteSize(self) -> NoReturn:  # noqa: N802 - as messages have it
         raise AssertionError
@@ -377,6 +375,16 @@ async def test_a_large_response_is_not_encoded_to_find_its_size() -> None:
     encoded = pb.RangeResponse(kvs=_PAIRS).SerializeToString()
     written = json.loads(await to_json(cast("type[Message]", Unsized), encoded))
     assert len(written["kvs"]) == len(_PAIRS)
+
+
+async def test_a_large_response_is_parsed_in_pieces() -> None:
+    """Virtual time does not pass during the conversion, so only parsing yields."""
+    lease = pb.LeaseTimeToLiveResponse(ID=-1, keys=[bytes(1 << 10)] * 640)
+    writing, turns = asyncio.ensure_future(to_json(type(lease), lease.SerializeToString())), 0
+    while not writing.done():
+        await asyncio.sleep(0)
+        turns += 1
+    assert turns >= 10
 
 
 async def test_a_long_list_of_keys_takes_many_slices(monkeypatch: pytest.MonkeyPatch) -> None:
