@@ -20,6 +20,7 @@ from msgspec.structs import replace
 from kvorum.mvcc.member_progress import MemberProgress
 from kvorum.node.integrity.history import (
     Comparison,
+    OwnHistory,
     PeerHistory,
     are_other_clusters,
     compare,
@@ -87,15 +88,16 @@ def _history_of(peer: Identification, records: tuple[MemberProgress, ...]) -> Pe
     )
 
 
-def history_of_caller(hello: Hello, own_member: NodeId, own_incarnation: int) -> PeerHistory:
-    is_about_us = hello.receiver_member == own_member
+def history_of_caller(hello: Hello, own: OwnHistory) -> PeerHistory:
+    is_about_us = hello.receiver_member == own.member
     history = _history_of(hello, hello.receiver_progress)
-    has_successor = _is_replaced(own_member, hello) and bool(history.records)
+    # A replacement without progress may be rolled back, but a sole voter is never replaced.
+    has_successor = _is_replaced(own.member, hello) and (bool(history.records) or own.is_sole_voter)
     return replace(
         history,
         records=history.records if is_about_us else (),
         successor=shown(hello.receiver_member) if has_successor else "",
-        reports_fork=hello.conflicts_with != 0 and hello.conflicts_with == own_incarnation,
+        reports_fork=hello.conflicts_with != 0 and hello.conflicts_with == own.process.incarnation,
     )
 
 
@@ -240,8 +242,8 @@ class ProcessRules:
         self._note_condition(hello.member, hello, condition_of(hello, hello.quarantine))
         if hello.cluster_id != own.cluster_id:
             return self.check_quarantine()
-        history = history_of_caller(hello, own.member_id, node.incarnation())
-        comparison = compare(node.own_history(hello.member), history)
+        own_history = node.own_history(hello.member)
+        comparison = compare(own_history, history_of_caller(hello, own_history))
         node.on_called()
         if is_report(own.member_id, hello, comparison):
             node.on_compared(_reporter(hello.member, hello), comparison)

@@ -61,6 +61,7 @@ SAMPLE = {
     "five revert:bc late_mount:ab": Outcome.OPERATOR,
     "restored empty_disk:a@1 delete:bc": Outcome.OPERATOR,
     "restored empty_disk:a@1 compact:abc": Outcome.RECOVERED,
+    "grown old_image:a@2 image_before_scale_up:a": Outcome.RECOVERED,
 }
 NO_SUSPECT_LEADS = {"no_wait delete:abc restart:ab": 0.3, "grown image_before_scale_up:a": 0.75}
 """Sequences in which peers must keep empty or outdated nodes from leading, and how late they call.

@@ -65,7 +65,7 @@ class OwnHistory:
 class PeerHistory(Struct, frozen=True, kw_only=True):
     """The peer's side of a comparison. ``records`` are about this node.
 
-    ``successor`` is another member at this node's address that has acknowledged entries, or "".
+    ``successor`` is a member that has provably replaced this node at its address, or "".
     ``reports_fork`` means that the peer has found a fork, perhaps one that only it can see.
     """
 
