@@ -2,7 +2,7 @@
 
 A timer reads the CPU time of the loop's thread. If more than ``RECORDED_S`` passed between two
 readings, it appends a line to FILE: the seconds, and the function that was sampled most often.
-If garbage collection took most of the time, its oldest generation is named instead.
+If garbage collection took most of the time, it names the oldest generation and the objects freed.
 """
 
 import asyncio
@@ -36,7 +36,7 @@ class Probe:
         self._cpu_s = time.thread_time()
         self._samples = Counter[str]()
         self._collected_s = self._collecting_since_s = 0.0
-        self._generation = 0
+        self._generation = self._freed = 0
 
     def start(self) -> None:
         signal.signal(signal.SIGVTALRM, self._sample)
@@ -50,6 +50,7 @@ class Probe:
         else:
             self._collected_s += time.thread_time() - self._collecting_since_s
             self._generation = max(self._generation, details["generation"])
+            self._freed += details["collected"]
 
     def _tick(self) -> None:
         self.read()
@@ -69,9 +70,9 @@ class Probe:
         if stall_s > RECORDED_S:
             where = max(samples, key=samples.__getitem__, default="-")
             if self._collected_s > stall_s / 2:
-                where = f"gc:generation{self._generation}"
+                where = f"gc:generation={self._generation},freed={self._freed}"
             print(f"{stall_s:.4f} {where}", file=self._output, flush=True)
-        self._collected_s, self._generation = 0.0, 0
+        self._collected_s, self._generation, self._freed = 0.0, 0, 0
 
 
 def main() -> int:
