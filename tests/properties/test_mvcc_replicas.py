@@ -9,8 +9,10 @@ from hypothesis import strategies as st
 from msgspec.structs import replace
 
 from kvorum.mvcc import snapshot
+from kvorum.mvcc.commands import DeleteOp, PutOp, Stamp, Txn
 from kvorum.mvcc.snapshot import FrozenState
 from kvorum.mvcc.state_machine import StateMachine
+from kvorum.mvcc.thresholds import THRESHOLDS
 from tests.support.frozen_blocks import blocks_of, restored
 from tests.support.mvcc_commands import LOGS, SMALL, Batch, entry, small_limits
 
@@ -80,6 +82,21 @@ def test_batched_and_individual_puts_give_the_same_state(log: list[Batch], late:
         outcomes = together.apply(index, data)
         assert single.apply(index, data) == outcomes
         assert single.state_hash == together.state_hash
+    assert blocks_of(single) == blocks_of(together)
+
+
+@settings(max_examples=50)
+@given(LOGS)
+def test_a_range_is_deleted_in_bulk_with_the_same_result(log: list[Batch]) -> None:
+    together, single = StateMachine(), StateMachine()
+    together.use_thresholds(THRESHOLDS)
+    single.use_thresholds(replace(THRESHOLDS, puts_min=1 << 30))
+    puts = [PutOp(b"%d" % number, b"1", ttl_ms=1000 * (number % 2)) for number in range(10)]
+    last = [Txn("fill", (), tuple(puts)), Txn("clear", (), (DeleteOp(b"0", b""),))]
+    for index, (stamp, commands) in enumerate((*log, (Stamp(), last)), start=1):
+        data = entry(stamp, [replace(command, after_index=index - 1) for command in commands])
+        assert single.apply(index, data) == together.apply(index, data)
+    assert single.state_hash == together.state_hash
     assert blocks_of(single) == blocks_of(together)
 
 

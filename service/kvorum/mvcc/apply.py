@@ -288,6 +288,20 @@ class Writes:
         self.remove_empty_leases()
         return True
 
+    def delete_together(self, changes: dict[bytes, PutOp | None]) -> bool:
+        """Apply ``changes`` in bulk at one new revision, and return whether that was possible.
+
+        They must be many deletions of existing keys, in key order.
+        """
+        if len(changes) < self.thresholds.puts_min or any(changes.values()):
+            return False
+        keys = list(changes)
+        if keys != sorted(keys):
+            return False
+        self._delete_all(self._store.next_revision(), keys)
+        self.remove_empty_leases()
+        return True
+
     def delete(self, revision: int, key: bytes) -> None:
         """Delete a key, which must exist, and detach it from its lease."""
         old = self._store.delete_at(revision, key)
@@ -467,11 +481,12 @@ class Branch:
 
         A branch without writes creates no revision.
         """
-        if not self._changes or writes.put_together(self._changes.values()):
-            return len(self._changes)
+        changes = self._changes
+        if not changes or writes.put_together(changes.values()) or writes.delete_together(changes):
+            return len(changes)
         revision = self._store.next_revision()
         own = 0
-        for key, put in self._changes.items():
+        for key, put in changes.items():
             if put is None:
                 writes.delete(revision, key)
                 continue
@@ -481,7 +496,7 @@ class Branch:
                 own += 1
             writes.put(revision, key, put.value, lease, put.content_type)
         writes.remove_empty_leases()
-        return len(self._changes)
+        return len(changes)
 
     def _delete(self, op: DeleteOp) -> None:
         if op.end is None:

@@ -4,13 +4,24 @@ from random import Random
 
 import pytest
 
-from kvorum.mvcc.commands import DeleteOp, EtcdTxn, LeaseGrant, LeaseRevoke, Put, PutOp, Txn
+from kvorum.mvcc.commands import (
+    DeleteOp,
+    EtcdTxn,
+    LeaseGrant,
+    LeaseRevoke,
+    Put,
+    PutOp,
+    Txn,
+    encode_batch,
+    encode_command,
+)
 from kvorum.mvcc.format_level import NEWEST_LEVEL
 from kvorum.mvcc.keys import READ_ITEMS, FrozenMap, OrderedKeys
 from kvorum.mvcc.state_machine import StateMachine
-from kvorum.mvcc.store import StoreReads
+from kvorum.mvcc.store import Store, StoreReads
 from kvorum.mvcc.thresholds import Thresholds
 from kvorum.mvcc.types import EVERYTHING, KeyRange
+from kvorum.util.compiling import is_compiled
 from tests.support.frozen_blocks import copy_of
 from tests.unit.mvcc.etcd_txns import batch, run
 
@@ -141,3 +152,14 @@ def test_a_partly_read_view_keeps_the_keys_that_are_removed_together(seed: int) 
             break
         seen += items
     assert seen == expected
+
+
+def test_a_transaction_deletes_a_range_in_bulk(monkeypatch: pytest.MonkeyPatch) -> None:
+    machine = StateMachine()
+    fill = Txn("fill", (), tuple(PutOp(b"%03d" % number, b"1") for number in range(100)))
+    machine.apply(1, encode_batch([encode_command(fill)]))
+    if not is_compiled():  # A compiled class cannot be patched.
+        monkeypatch.delattr(Store, "delete_at")
+    clear = Txn("clear", (), (DeleteOp(b"0", b"1"),))
+    (outcome,) = machine.apply(2, encode_batch([encode_command(clear)]))
+    assert (outcome.changed, machine.revision, len(machine.store)) == (100, 2, 0)
