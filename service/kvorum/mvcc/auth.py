@@ -258,6 +258,16 @@ class Tokens:
             del self._by_user[token.user]
             self._logins.pop(token.user, None)
 
+    def drain(self) -> Iterator[None]:
+        """Free tokens that are no longer in a table, yielding after each user's."""
+        yield from self._due.drain()
+        while self._by_user:
+            number, ids = self._by_user.popitem()
+            self._logins.pop(number, None)
+            for token_id in ids:
+                self._names.discard((number, self.by_id.pop(token_id).name))
+            yield
+
     def _index(self, token: Token) -> None:
         if due_ms := token.due_ms:
             self._due.add((due_ms, token.id))

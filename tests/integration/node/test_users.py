@@ -267,6 +267,22 @@ async def test_a_token_revoked_during_its_creation_raises_a_conflict() -> None:
 
 
 @in_virtual_time
+async def test_all_tokens_are_revoked_at_once_and_freed_in_steps() -> None:
+    async with bench_of(1) as bench:
+        users = (await bench.service(ROOT)).users
+        for name in map("user{}".format, range(20)):
+            await users.add_user(name, None)
+            await users.create_token(name, "ci")
+        table = users._context.machine.users
+        revoked = table.tokens
+        await users.change(RevokeAllTokens())
+        assert (len(table.tokens), len(revoked) > 10) == (0, True)
+        await users.create_token("ann", "ci")
+        await asyncio.sleep(1)
+        assert (len(table.tokens), len(revoked)) == (1, 0)
+
+
+@in_virtual_time
 async def test_a_token_never_outlives_its_parent() -> None:
     """This covers new tokens, rotated secrets, chains of tokens, and previous secrets."""
     async with bench_of(1, **DEFAULT_TIMING) as bench:

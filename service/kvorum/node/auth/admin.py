@@ -7,8 +7,9 @@ and open watches when a permission is revoked.
 
 import asyncio
 import secrets
-from collections.abc import Awaitable, Callable, Mapping, Sequence
+from collections.abc import Awaitable, Callable, Iterator, Mapping, Sequence
 from contextlib import suppress
+from itertools import islice
 from typing import Final, TypeVar
 
 from msgspec import Struct
@@ -587,6 +588,7 @@ class Revocations:
         self._proposals = proposals
         self._hub = hub
         self._seen = context.machine.users.counters
+        self._tokens = context.machine.users.tokens
 
     def applied(self, _index: Index, _size_bytes: int, /) -> None:
         """Re-check pending writes and watches if the applied entry revoked anything."""
@@ -594,6 +596,9 @@ class Revocations:
         if counters is before:
             return
         self._seen = counters
+        if self._machine.users.tokens is not self._tokens:  # All tokens were revoked.
+            _run_in_steps(self._tokens.drain())
+            self._tokens = self._machine.users.tokens
         if counters.revoked_index != before.revoked_index:
             if counters.mode:  # with authentication disabled, no write is retried
                 self._begin_pause()
@@ -643,4 +648,11 @@ class Revocations:
 
     def restored(self) -> None:
         """Re-check pending writes and watches after a snapshot was installed."""
+        self._tokens = self._machine.users.tokens
         self.applied(Index(0), 0)
+
+
+def _run_in_steps(steps: Iterator[None]) -> None:
+    """Run one step per loop iteration, in the background."""
+    for _ in islice(steps, 1):
+        asyncio.get_running_loop().call_soon(_run_in_steps, steps)
