@@ -80,6 +80,8 @@ class LeaderView:
             for member in status.members
             if is_older_than_peers(member.release or "")
         ]
+        if status.margin is None and not too_old:  # Some old builds report another version.
+            too_old = [status.node_id]
         return Reported(found, status.store.get("formatLevel") or 0, links, too_old)
 
     def drain(self, address: str, member: str, seconds: float) -> None:
