@@ -94,4 +94,4 @@ def test_nodes_that_never_close_a_request_are_found(monkeypatch: pytest.MonkeyPa
 
     result = explore(Setup(CHART, Program(), Tool.HELM, Form.CLUSTER_ID), 3, 1)
 
-    assert "a restore replaced served data after its operation" in result.faults, str(result)
+    assert "a later operation ran a request that nodes had seen" in result.faults, str(result)
