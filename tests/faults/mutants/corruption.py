@@ -55,7 +55,7 @@ CORRUPTION = (
     _mutant(
         "entries-not-compared",
         "the log entries in memory are not compared with those on disk",
-        Edit(DiskScrub, "_pass", "self._compare(entry)", "pass"),
+        Edit(DiskScrub, "_pass", "await self._compare(entries, files)", "pass"),
     ),
     _mutant(
         "snapshots-not-scrubbed",

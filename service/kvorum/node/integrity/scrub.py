@@ -18,7 +18,7 @@ the CPU and the disk does not depend on the size of the store.
 
 import asyncio
 import logging
-from collections.abc import Awaitable, Callable, Iterator
+from collections.abc import Awaitable, Callable, Iterator, Sequence
 from contextlib import aclosing, closing, suppress
 from functools import partial
 from typing import Final
@@ -186,8 +186,7 @@ class DiskScrub(_Scrub):
         try:
             async with aclosing(files.scrub()) as steps:
                 async for entries in steps:
-                    for entry in entries:
-                        self._compare(entry)
+                    await self._compare(entries, files)
                     await self._pause()
         except StateDamaged as damage:
             on_memory_damaged(self._context, damage)
@@ -199,16 +198,22 @@ class DiskScrub(_Scrub):
             return True
         return False
 
-    def _compare(self, stored: Entry) -> None:
-        """Require the entry in memory with this index and term to equal the stored one (§3.5).
+    async def _compare(self, stored: Sequence[Entry], files: DataFiles) -> None:
+        """Require the entries in memory to equal the stored ones of that index and term (§3.5).
 
         Entries in memory have no checksum, and a leader sends them to followers that lag.
         """
+        if not any(map(self._differs, stored)):
+            return
+        if not await files.is_in_place():  # Another cluster's log can have the same terms.
+            raise FileNotFoundError("it is not in place")
+        raise StateDamaged("log entries")
+
+    def _differs(self, stored: Entry) -> bool:
         log = self._context.raft.log
         if stored.index < log.first_index or log.term_at(stored.index) != stored.term:
-            return
-        if log.page(stored.index, 1)[0] != stored:
-            raise StateDamaged("log entries")
+            return False
+        return log.page(stored.index, 1)[0] != stored
 
     async def _heal(self, files: DataFiles, damage: SnapshotDamaged | CorruptLog) -> None:
         why, heal = str(damage), partial(self._replace_snapshot, files)
