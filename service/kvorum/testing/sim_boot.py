@@ -48,21 +48,18 @@ class Tenant(Struct, frozen=True):
 
 
 class Booted(Struct, frozen=True):
-    """The directory, recovered state and open storage that a node starts with.
+    """The identity, recovered state and open storage that a node starts with.
 
     If its log has ``damage``, the state and the storage are empty stand-ins.
     """
 
-    directory: DataDirectory
+    identity: Identity
     origin: Origin
     storage: Storage[StateMachine]
     durable: Durable
     repairs: RepairFiles | None = None
     damage: CorruptLog | None = None
-
-    @property
-    def identity(self) -> Identity:
-        return self.directory.identity
+    directory: DataDirectory | None = None
 
 
 async def boot(disk: SimulatedDisk, gate: Gate, tenant: Tenant) -> Booted:
@@ -114,7 +111,7 @@ async def boot(disk: SimulatedDisk, gate: Gate, tenant: Tenant) -> Booted:
     )
     terms = [entry.term for entry in recovered.entries]
     durable = Durable(recovered.hard_state, origin.base, terms)
-    return Booted(directory, origin, storage, durable, repairs, damage)
+    return Booted(directory.identity, origin, storage, durable, repairs, damage, directory)
 
 
 def _wall_clock_s(ahead_s: float) -> float:
