@@ -29,6 +29,7 @@ from kvorum.testing.sim_boot import DATA, SNAPSHOTS, WAL
 from kvorum.testing.sim_clock import LoopClock, SkewedClock
 from kvorum.testing.sim_disk import SimulatedDisk
 from kvorum.testing.sim_node import SimulatedMachine
+from kvorum.version import VERSION
 
 AWAY, LOG_AWAY = Path("/away"), Path("/log-away")
 VOLUMES = {AWAY: DATA, LOG_AWAY: WAL}
@@ -221,7 +222,8 @@ class Machine(SimulatedMachine):
         return super()._assemble(options, origin, replace(ports, name_of=name_of))
 
     def new_transport(self, options, process, assigned):
-        options = replace(options, node_id=name_of(options.member_id))
+        # Only nodes that state a release exchange the reports that `kvorum status` is made of.
+        options = replace(options, node_id=name_of(options.member_id), release=VERSION)
         transport = super().new_transport(options, process, assigned)
         send = transport.send
 

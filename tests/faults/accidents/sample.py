@@ -62,6 +62,8 @@ SAMPLE = {
     "restored empty_disk:a@1 delete:bc": Outcome.OPERATOR,
     "restored empty_disk:a@1 compact:abc": Outcome.RECOVERED,
     "grown old_image:a@2 image_before_scale_up:a": Outcome.RECOVERED,
+    "late_mount:abc damage_snapshot:abc": Outcome.OPERATOR,
+    "five empty_disk:b@3 rehearsal_copy:ac": Outcome.OPERATOR,
 }
 NO_SUSPECT_LEADS = {"no_wait delete:abc restart:ab": 0.3, "grown image_before_scale_up:a": 0.75}
 """Sequences in which peers must keep empty or outdated nodes from leading, and how late they call.
