@@ -137,7 +137,7 @@ class Operator:
 
     async def _start_nodes(self, overview):
         is_reported = any(issue.kind == Kind.UNREACHABLE for issue in overview.issues)
-        down = [machine for machine in self._site.machines if machine.process is None]
+        down = [machine for machine in self._site.machines if machine.node is None]
         if not (is_reported and down):
             return False
         self._note("start", down)

@@ -104,7 +104,7 @@ class Cluster(SimulatedCluster):
 
     def _clear(self, machine, process):
         if machine.process is process:
-            cannot_start = machine.node is None and machine.disk.is_denied
+            cannot_start = machine.node is None and "Permission denied" in machine.last_error
             machine.has_exited |= not cannot_start
             machine.crash(power=False)
             asyncio.get_running_loop().call_later(RESTART_S, self.start, machine)
