@@ -155,7 +155,9 @@ def encode_vote_response(message: VoteResponse) -> pb.RequestForVoteResponse:
 
 
 def fill_append_request(wire: pb.AppendEntriesRequest, message: AppendEntries) -> None:
-    wire.term, wire.leaderId = message.term, message.sender
+    wire.term = message.term
+    if wire.leaderId != message.sender:  # A reused message must not accumulate strings.
+        wire.leaderId = message.sender
     wire.prevLogTerm, wire.prevLogIndex = message.prev.term, message.prev.index
     wire.leaderCommit, wire.leaderDurable = message.commit, message.durable
     wire.round, wire.isNotice = message.round, message.is_notice
@@ -181,6 +183,16 @@ def _fill_propose_response(wire: pb.ProposeResponse, message: ProposeResponse) -
     wire.term, wire.ticket, wire.refusal = message.term, message.ticket, message.rejection
     if (entry := message.entry) is not None:
         wire.entryTerm, wire.entryIndex = entry.term, entry.index
+
+
+def _fill_read_index(wire: pb.ReadIndex, message: ReadIndex) -> None:
+    wire.term, wire.ticket = message.term, message.ticket
+
+
+def _fill_read_index_response(wire: pb.ReadIndexResponse, message: ReadIndexResponse) -> None:
+    wire.term, wire.ticket = message.term, message.ticket
+    if message.index is not None:
+        wire.index = message.index
 
 
 def _encode_install(message: InstallSnapshot) -> pb.InstallSnapshot:
@@ -252,10 +264,9 @@ def encode_batch(messages: Sequence[Message], notes: Sequence[TraceNote] = ()) -
         elif type(message) is ProposeResponse:
             _fill_propose_response(add().proposeResponse, message)
         elif type(message) is ReadIndex:
-            add(readIndex=pb.ReadIndex(term=message.term, ticket=message.ticket))
+            _fill_read_index(add().readIndex, message)
         elif type(message) is ReadIndexResponse:
-            term, ticket, index = message.term, message.ticket, message.index
-            add(readIndexResponse=pb.ReadIndexResponse(term=term, ticket=ticket, index=index))
+            _fill_read_index_response(add().readIndexResponse, message)
         else:
             _add_rare(batch, message)
     for note in notes:
@@ -269,7 +280,7 @@ def encode_batch(messages: Sequence[Message], notes: Sequence[TraceNote] = ()) -
 
 
 class FrameEncoder:
-    """A frame encoder that caches the last AppendEntries, and reuses a frame for responses.
+    """A frame encoder that caches the last AppendEntries, and reuses frames without data.
 
     All links of a node share one, so an append that goes to every follower is encoded once. Only a
     frame of numbers can be reused: protobuf frees replaced strings together with their message.
@@ -279,8 +290,14 @@ class FrameEncoder:
         self._frame_bytes_max = frame_bytes_max
         self._append: AppendEntries | None = None
         self._frame = b""
+        self._heartbeat_frame = pb.PeerFrame()
+        self._heartbeat = self._heartbeat_frame.batch.messages.add().appendEntries
         self._response_frame = pb.PeerFrame()
         self._response = self._response_frame.batch.messages.add().appendResponse
+        self._read_frame = pb.PeerFrame()
+        self._read = self._read_frame.batch.messages.add().readIndex
+        self._read_response_frame = pb.PeerFrame()
+        self._read_response = self._read_response_frame.batch.messages.add().readIndexResponse
 
     def encode(self, messages: Sequence[Message], notes: Sequence[TraceNote] = ()) -> bytes:
         """Encode Raft messages as one frame. Omit the trace ``notes`` if they do not fit."""
@@ -288,15 +305,29 @@ class FrameEncoder:
             frame = encode_batch(messages, notes)
             if len(frame) <= self._frame_bytes_max:
                 return frame
-        first = messages[0]
-        if len(messages) == 1 and type(first) is AppendResponse and first.conflict is None:
-            fill_append_response(self._response, first)
+        return self._encode_one(messages[0]) if len(messages) == 1 else encode_batch(messages)
+
+    def _encode_one(self, message: Message) -> bytes:
+        if type(message) is AppendEntries:
+            if self._append is None or not _encode_identically(message, self._append):
+                self._append, self._frame = message, self._encode_append(message)
+            return self._frame
+        if type(message) is AppendResponse and message.conflict is None:
+            fill_append_response(self._response, message)
             return self._response_frame.SerializeToString()
-        if len(messages) > 1 or type(first) is not AppendEntries:
-            return encode_batch(messages)
-        if self._append is None or not _encode_identically(first, self._append):
-            self._append, self._frame = first, encode_batch(messages)
-        return self._frame
+        if type(message) is ReadIndex:
+            _fill_read_index(self._read, message)
+            return self._read_frame.SerializeToString()
+        if type(message) is ReadIndexResponse and message.index is not None:
+            _fill_read_index_response(self._read_response, message)
+            return self._read_response_frame.SerializeToString()
+        return encode_batch((message,))
+
+    def _encode_append(self, message: AppendEntries) -> bytes:
+        if message.entries:
+            return encode_batch((message,))
+        fill_append_request(self._heartbeat, message)
+        return self._heartbeat_frame.SerializeToString()
 
 
 def _encode_identically(one: AppendEntries, other: AppendEntries) -> bool:
@@ -539,6 +570,52 @@ _DECODERS: Final[dict[str, Callable[[Any, NodeId, NodeId], Message]]] = {
     "stateHash": _decode_state_hash,
 }
 
+# Protobuf tags: PeerFrame.batch, Batch.messages, and the frequent kinds of PeerMessage.
+_BATCH: Final = 0x12
+_MESSAGES: Final = 0x0A
+_FREQUENT: Final[dict[int, tuple[Any, Callable[[Any, NodeId, NodeId], Message]]]] = {
+    0x1A: (pb.AppendEntriesRequest, _decode_append_request),
+    0x22: (pb.AppendEntriesResponse, _decode_append_response),
+    0x2A: (pb.Propose, _decode_propose),
+    0x32: (pb.ProposeResponse, _decode_propose_response),
+    0x3A: (pb.ReadIndex, _decode_read_index),
+    0x42: (pb.ReadIndexResponse, _decode_read_index_response),
+}
+
+
+def _field(raw: bytes, at: int) -> tuple[int, int, int]:
+    """Return the tag at offset ``at``, and the start and end of the content that it introduces.
+
+    All three are 0 unless a length of one or two bytes and that much content follow.
+    """
+    if at + 2 >= len(raw):
+        return 0, 0, 0
+    size, start = raw[at + 1], at + 2
+    if size >= 0x80:
+        size, start = size - 0x80 + (raw[start] << 7), start + 1
+    end = start + size
+    return (raw[at], start, end) if size < 0x4000 and end <= len(raw) else (0, 0, 0)
+
+
+def _decode_frequent(raw: bytes, sender: NodeId, to: NodeId) -> list[Message] | None:
+    """Decode a small batch of the messages of writes and reads, or return None for any other frame.
+
+    Protobuf creates an object for each level around a message, which costs more than its fields.
+    This skips those levels.
+    """
+    tag, at, end = _field(raw, 0)
+    if tag != _BATCH or end != len(raw):
+        return None
+    messages: list[Message] = []
+    while at < len(raw):
+        tag, start, at = _field(raw, at)
+        kind, start, end = _field(raw, start)
+        if tag != _MESSAGES or end != at or kind not in _FREQUENT:
+            return None
+        wire_type, decode = _FREQUENT[kind]
+        messages.append(decode(parse(wire_type, raw[start:end]), sender, to))
+    return messages
+
 
 def _decode_notes(notes: Iterable[pb.TraceNote]) -> Iterator[TraceNote]:
     """Yield the valid trace notes. Invalid ones are skipped: tracing must not break a stream."""
@@ -556,6 +633,9 @@ def decode_batch(
 
     Raises MalformedMessage.
     """
+    frequent = _decode_frequent(raw, sender, to)
+    if frequent is not None:
+        return frequent
     frame = parse(pb.PeerFrame, raw)
     batch = frame.batch
     if traces is not None and batch.traces:

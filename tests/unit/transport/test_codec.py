@@ -2,6 +2,7 @@
 
 import asyncio
 import time
+from unittest.mock import patch
 
 import pytest
 from hypothesis import given
@@ -246,6 +247,31 @@ def test_a_damaged_batch_decodes_or_is_malformed(message: Message, data: st.Data
     except MalformedMessage:
         return
     assert all(each.sender == SENDER and each.to == TO for each in decoded)
+
+
+def decoded_or_malformed(raw: bytes) -> list[Message] | None:
+    try:
+        return decode_batch(raw, SENDER, TO)
+    except MalformedMessage:
+        return None
+
+
+@given(st.lists(messages, min_size=1, max_size=3), st.data())
+def test_skipping_the_outer_levels_of_a_frame_changes_no_result(
+    batch: list[Message], data: st.DataObject
+) -> None:
+    raw = bytearray(encode_batch(batch))
+    position = data.draw(st.integers(0, 8) | st.integers(0, len(raw)))
+    raw[position : position + data.draw(st.integers(0, 2))] = data.draw(st.binary(max_size=2))
+    with patch.dict("kvorum.transport.codec._FREQUENT", clear=True):
+        expected = decoded_or_malformed(bytes(raw))
+    assert decoded_or_malformed(bytes(raw)) == expected
+
+
+@pytest.mark.parametrize("size", [0, 110, 120, 130, 16_360, 16_370, 16_380, 16_390])
+def test_lengths_of_one_two_and_three_bytes_are_decoded(size: int) -> None:
+    batch = [Propose(to=TO, sender=SENDER, term=Term(1), ticket=Ticket(1), data=b"x" * size)]
+    assert decode_batch(encode_batch(batch), SENDER, TO) == batch
 
 
 @given(appends())

@@ -3,7 +3,13 @@
 import pytest
 from msgspec.structs import replace
 
-from kvorum.raft.messages import AppendEntries, AppendResponse, Message, ReadIndex
+from kvorum.raft.messages import (
+    AppendEntries,
+    AppendResponse,
+    Message,
+    ReadIndex,
+    ReadIndexResponse,
+)
 from kvorum.raft.types import Entry, EntryId, EntryKind, Index, NodeId, Term, Ticket
 from kvorum.transport.codec import FrameEncoder, encode_batch
 
@@ -52,16 +58,21 @@ def test_different_appends_get_different_frames(encoder: FrameEncoder, other: Me
     assert encoder.encode([APPEND, other]) == encode_batch([APPEND, other])
 
 
-def test_a_response_keeps_nothing_of_the_previous_one(encoder: FrameEncoder) -> None:
+def test_a_reused_frame_keeps_nothing_of_the_previous_one(encoder: FrameEncoder) -> None:
     def response(term: int, **fields) -> AppendResponse:
         return AppendResponse(to=NodeId("a"), sender=NodeId("b"), term=Term(term), **fields)
 
-    responses = [
+    messages = [
+        replace(APPEND, entries=(), is_notice=True, durable=Index(9)),
+        replace(APPEND, entries=(), sender=OTHER, round=0),
+        *(ReadIndex(to=ONE, sender=SENDER, term=Term(3), ticket=Ticket(n)) for n in (300, 0)),
+        *(
+            ReadIndexResponse(to=ONE, sender=SENDER, term=Term(3), ticket=Ticket(1), index=index)
+            for index in (Index(300), None, Index(0))
+        ),
         response(3, success=True, match=300, round=7),
         response(4, success=False, rejected=9, conflict=EntryId(2, 5)),
         response(4, success=False, rejected=8),
         response(0, success=True),
     ]
-    assert [encoder.encode([one]) for one in responses] == [
-        encode_batch([one]) for one in responses
-    ]
+    assert [encoder.encode([one]) for one in messages] == [encode_batch([one]) for one in messages]
