@@ -3,6 +3,8 @@
 :func:`translate` converts a request to the command that the state machine executes
 (:mod:`kvorum.mvcc.etcd_txn`). :class:`TxnResponseBuilder` then builds the response from the
 command's outcome and events.
+
+Repeated fields are sliced before a loop, because iterating over them ends with a costly exception.
 """
 
 import logging
@@ -90,7 +92,7 @@ class RequestLimits:
 
     def check_txn(self, request: pb.TxnRequest) -> None:
         self._check_operations(request, self._ops_max, max(ALL_OPERATIONS_MAX, 3 * self._ops_max))
-        for branch in (request.success, request.failure):
+        for branch in (request.success[:], request.failure[:]):
             writes = [op for op in branch if not op.HasField("request_range")]
             if len(writes) > 1 or (writes and writes[0].HasField("request_txn")):
                 _written(branch)
@@ -106,9 +108,9 @@ class RequestLimits:
         left -= sum(lengths)
         if left < 0:
             raise EtcdError.TOO_MUCH_NESTED.error()
-        for compare in request.compare:
+        for compare in request.compare[:]:
             check_key(compare.key)
-        for op in (*request.success, *request.failure):
+        for op in _all_ops(request):
             match op.WhichOneof("request"):
                 case "request_range":
                     check_range(op.request_range)
@@ -126,6 +128,11 @@ class RequestLimits:
         if self._warnings.allows(error):
             _log.warning("rejected a request that exceeds %s", setting, extra={"limit": limit})
         return error.error()
+
+
+def _all_ops(request: pb.TxnRequest) -> list[pb.RequestOp]:
+    """Return the operations of both branches, without those of nested transactions."""
+    return request.success[:] + request.failure[:]
 
 
 def check_put(request: pb.PutRequest) -> None:
@@ -194,8 +201,8 @@ _COUNTERS: Final = frozenset((Field.VERSION, Field.CREATE_REVISION, Field.MOD_RE
 
 def translate(request_id: str, request: pb.TxnRequest, leases: LeaseIndex) -> EtcdTxn:
     """Convert a valid request to a command. Reads of the current revision are left out."""
-    then, orelse = _ops(request.success, leases), _ops(request.failure, leases)
-    return EtcdTxn(request_id, tuple(map(_compare, request.compare)), then, orelse)
+    then, orelse = _ops(request.success[:], leases), _ops(request.failure[:], leases)
+    return EtcdTxn(request_id, tuple(map(_compare, request.compare[:])), then, orelse)
 
 
 def _ops(requests: Iterable[pb.RequestOp], leases: LeaseIndex) -> tuple[EtcdOp, ...]:
@@ -257,7 +264,7 @@ def conditional_put(request: pb.TxnRequest, leases: LeaseIndex) -> tuple[Compare
         return None
     if put.lease and leases.get(put.lease) is None:
         return None
-    for op in failure:
+    for op in failure[:]:
         get = op.request_range
         if not get.key or get.sort_order or get.sort_target or not is_simple_get(get):
             return None
@@ -269,7 +276,7 @@ def conditional_put(request: pb.TxnRequest, leases: LeaseIndex) -> tuple[Compare
 
 def lease_numbers_in(request: pb.TxnRequest) -> Iterator[int]:
     """Yield the lease number of every put in the transaction, in all branches."""
-    for op in (*request.success, *request.failure):
+    for op in _all_ops(request):
         if op.HasField("request_put"):
             yield op.request_put.lease
         elif op.HasField("request_txn"):
@@ -278,7 +285,7 @@ def lease_numbers_in(request: pb.TxnRequest) -> Iterator[int]:
 
 def is_serializable(request: pb.TxnRequest) -> bool:
     """Return whether a transaction has operations, and all of them are serializable reads."""
-    ops = (*request.success, *request.failure)
+    ops = _all_ops(request)
     return bool(ops) and all(op.request_range.serializable for op in ops)
 
 
@@ -362,7 +369,7 @@ class TxnResponseBuilder:
         ``Compacted`` or ``CallFailed``.
         """
         out.succeeded = next(self._branches)
-        for op in request.success if out.succeeded else request.failure:
+        for op in request.success[:] if out.succeeded else request.failure[:]:
             response = out.responses.add()
             match op.WhichOneof("request"):
                 case "request_range":
@@ -466,9 +473,9 @@ def accesses(request: Request) -> Iterator[tuple[Access, KeyRange]]:
     branches of a transaction count, or the result of its comparisons would leak.
     """
     if isinstance(request, pb.TxnRequest):
-        for compare in request.compare:
+        for compare in request.compare[:]:
             yield Access.READ, key_range(compare.key, compare.range_end)
-        for op in (*request.success, *request.failure):
+        for op in _all_ops(request):
             yield from accesses(getattr(op, op.WhichOneof("request") or ""))
     elif isinstance(request, pb.RangeRequest):
         yield Access.READ, key_range(request.key, request.range_end)

@@ -9,7 +9,7 @@ that membership may be outdated (§4.1). Responses are only accepted from member
 
 import sys
 from collections.abc import Sequence
-from typing import assert_never
+from typing import Final, assert_never, cast, get_args
 
 from kvorum.raft import compaction, early_commit, election, read_only, replication, transfer
 from kvorum.raft.membership import Membership
@@ -58,6 +58,10 @@ from kvorum.raft.types import (
 COMMITTED_MAX = 512
 COMMITTED_BYTES_MAX = 256 << 10
 """Limits on the committed entries in one ``Ready``, so that applying them yields to other work."""
+
+_Forwarded = Propose | ProposeResponse | ReadIndex | ReadIndexResponse
+_FORWARDED: Final = frozenset(get_args(_Forwarded))
+"""The messages that forward clients' requests to the leader, and their responses."""
 
 
 class Core:
@@ -119,6 +123,8 @@ class Core:
         state = self.state
         assert message.to == state.node, "the transport delivers only our own messages"
         match message:
+            case _ if type(message) in _FORWARDED:  # This is faster than failing each pattern.
+                _on_request(state, cast("_Forwarded", message))
             case AppendResponse() | InstallSnapshotResponse() | VoteResponse():
                 if message.sender in state.progress or message.sender in state.peers:
                     _on_response(state, message)

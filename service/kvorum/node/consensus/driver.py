@@ -24,7 +24,7 @@ from asyncio import Future, TimerHandle
 from collections.abc import Sequence
 from functools import partial
 from math import inf
-from typing import Protocol
+from typing import Final, Protocol
 
 import msgspec
 
@@ -71,6 +71,8 @@ from kvorum.raft.messages import (
     Message,
     Propose,
     ProposeResponse,
+    ReadIndex,
+    ReadIndexResponse,
     Ready,
     RequestVote,
     Save,
@@ -93,6 +95,9 @@ _NOTICE_DELAY_TICKS = 0.1
 A client that writes again at once thus causes no additional messages.
 """
 _TIMER_RESOLUTION_S = 0.001
+
+_FOR_THE_CORE: Final = frozenset((ProposeResponse, ReadIndex, ReadIndexResponse))
+"""Frequent messages that no other component needs to see."""
 
 
 class Subscribers(Protocol):
@@ -361,6 +366,8 @@ class Driver:
         state, core = self._state, self._core
         for message in messages:
             match message:
+                case _ if type(message) in _FOR_THE_CORE:  # Faster than failing each pattern.
+                    core.step(message)
                 case AppendResponse():
                     core.step(message)
                     self._timing.on_append_response(message)
@@ -375,15 +382,19 @@ class Driver:
                     self._step_proposal(message)
                 case StateHash():
                     self._subscribers.on_state_hash(message)
-                case StatusNote() if message.report.startswith(LINKS_NOTE_START):
-                    self.links.on_status_note(message)
                 case StatusNote():
-                    self._subscribers.on_status_note(message)
+                    self._on_status_note(message)
                 case RequestVote() | VoteResponse():
                     self._monitor.received(message)
                     core.step(message)
                 case _:
                     core.step(message)
+
+    def _on_status_note(self, note: StatusNote) -> None:
+        if note.report.startswith(LINKS_NOTE_START):
+            self.links.on_status_note(note)
+        else:
+            self._subscribers.on_status_note(note)
 
     def _step_proposal(self, proposal: Propose) -> None:
         """Validate a follower's forwarded writes, set the leader's time on them and propose them.
