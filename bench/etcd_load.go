@@ -20,13 +20,15 @@ import (
 	"go.etcd.io/etcd/clientv3"
 	"go.etcd.io/etcd/clientv3/concurrency"
 	"go.uber.org/zap"
+	"google.golang.org/grpc"
 )
 
 const (
-	pods       = "/registry/pods/"
-	nodeLeases = "/registry/leases/"
-	pageSize   = 500
-	lockCount  = 8
+	pods        = "/registry/pods/"
+	nodeLeases  = "/registry/leases/"
+	pageSize    = 500
+	lockCount   = 8
+	windowBytes = 16 << 20
 	// The Kubernetes workload.
 	nodeCount      = 5000
 	nodeLeaseBytes = 512
@@ -86,7 +88,13 @@ func main() {
 func connect(urls ...string) *clientv3.Client {
 	logging := zap.NewProductionConfig()
 	logging.Level.SetLevel(zap.WarnLevel)
-	connected, err := clientv3.New(clientv3.Config{Endpoints: urls, DialTimeout: 10 * time.Second, LogConfig: &logging})
+	config := clientv3.Config{Endpoints: urls, DialTimeout: 10 * time.Second, LogConfig: &logging}
+	if *load == "list" || *load == "list-all" {
+		// If gRPC 1.33 enlarges its window while it opens a stream, that stream keeps the old limit,
+		// and a large response fails with "unexpected EOF". So start with the largest window.
+		config.DialOptions = []grpc.DialOption{grpc.WithInitialWindowSize(windowBytes), grpc.WithInitialConnWindowSize(windowBytes)}
+	}
+	connected, err := clientv3.New(config)
 	must(err)
 	_, err = connected.Get(ctx, "connect")
 	must(err)
