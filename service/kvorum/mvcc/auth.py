@@ -12,6 +12,7 @@ warnings and errors: it is neither hashed nor stored in snapshots, and no rule m
 
 from collections.abc import Iterable, Iterator
 from enum import StrEnum
+from functools import cache
 from hashlib import blake2b
 from typing import Any, Final, NamedTuple, assert_never
 
@@ -485,6 +486,7 @@ def _digest(content: bytes) -> int:
 # --- Describing changes for the WAL dump --------------------------------------------------
 
 _SECRET: Final = frozenset({"password_hash", "digest"})
+_declared_fields: Final = cache(fields)  # Each call would evaluate the type's annotations.
 
 
 def described(change: Change) -> dict[str, Any]:
@@ -497,7 +499,8 @@ def described(change: Change) -> dict[str, Any]:
 
 def _fields_of(struct: Struct) -> dict[str, Any]:
     """Return a struct's fields as a dict, omitting secrets and default values."""
-    values = ((field.name, getattr(struct, field.name), field.default) for field in fields(struct))
+    declared = _declared_fields(type(struct))
+    values = ((field.name, getattr(struct, field.name), field.default) for field in declared)
     return {
         name: _plain(value)
         for name, value, default in values
