@@ -235,6 +235,14 @@ class HttpProtocol(DetailedErrorProtocol):
         if request is not None and self._fast_path is not None:
             self._fast_path.cancel(request)
         super().connection_lost(exc)
+        self._forget_requests()
+
+    def _forget_requests(self) -> None:
+        """Break the reference cycles with this protocol: old objects are rarely collected."""
+        self.cycle = cast("Any", None)
+        self.scope = cast("Any", {})
+        self._served = None
+        self.pipeline.clear()
 
     def data_received(self, data: bytes) -> None:
         if self._delayed:

@@ -183,20 +183,23 @@ class LeaderGate:
     # --- Streams, and unary calls that run as streams ------------------------------------
 
     def _stream(self, handler: StreamHandler, prepare: Prepare | None) -> StreamHandler:
+        # Compiled, a closure for each call would be a reference cycle.
+        async def prepare_store() -> None:
+            if prepare is not None and not self._node.revision:
+                await prepare()
+
+        async def attempt(replay: _ReplayingCall) -> None:
+            await prepare_store()
+            replay.rewind()
+            await handler(replay)
+
         async def serve(call: StreamCall) -> None:
-            is_watch = _method_of(call) == "Watch"  # it retries each of its requests separately
-            replay = _ReplayingCall(call)
-
-            async def attempt() -> None:
-                if prepare is not None and not self._node.revision:
-                    await prepare()
-                if not is_watch:
-                    replay.rewind()
-                    await handler(replay)
-
-            await self.retry(call, attempt, replay.size_bytes)
-            if is_watch:
+            if _method_of(call) == "Watch":  # it retries each of its requests separately
+                await self.retry(call, prepare_store)
                 await handler(call)
+            else:
+                replay = _ReplayingCall(call)
+                await self.retry(call, partial(attempt, replay), replay.size_bytes)
 
         async def handle(call: StreamCall) -> None:
             if not _requires_leader(call):

@@ -315,7 +315,9 @@ class WatchStream:
             receiving.cancel()
             if self._timer is not None:
                 self._timer.cancel()
-            for watch in self._watches.values():
+            watches, self._watches = self._watches, {}  # Each one refers to this stream.
+            self._ready.clear()
+            for watch in watches.values():
                 watch.close()
 
     # --- requests --------------------------------------------------------------------------

@@ -4,10 +4,12 @@ import asyncio
 from collections import Counter
 
 import pytest
+from uvicorn.protocols.http.httptools_impl import RequestResponseCycle
 
 from kvorum.app.http_limits import STARTS_MAX, ConnectionLimiter, UpgradeOffers
 from kvorum.app.http_protocol import HttpProtocol
 from kvorum.net.pacing import SLICE_S
+from tests.support.cycles import count_instances, without_collection
 from tests.support.iterations import Iterations
 from tests.support.net.http1_wire import connected
 from tests.support.virtual_time import in_virtual_time
@@ -62,6 +64,18 @@ async def test_a_waiting_request_is_dropped_when_its_client_disconnects() -> Non
     burst.send(STARTS_MAX)
     await burst.iterate(1)
     assert len(burst.started) == STARTS_MAX, "the dropped requests still count"
+
+
+@in_virtual_time
+async def test_abandoned_requests_are_freed_without_a_garbage_collection() -> None:
+    with without_collection():
+        before, burst = count_instances(RequestResponseCycle), Burst()
+        burst.send(REQUESTS)
+        await burst.iterate(2)
+        while burst.connections:
+            burst.connections.pop().connection_lost(None)
+        await burst.iterate(REQUESTS)
+        assert count_instances(RequestResponseCycle) == before
 
 
 @in_virtual_time

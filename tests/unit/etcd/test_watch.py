@@ -10,10 +10,11 @@ import pytest
 from kvorum.errors import Rejected
 from kvorum.etcd.convert import add_pair
 from kvorum.etcd.pb import etcd_pb2 as pb
-from kvorum.etcd.watch import NO_WATCH
+from kvorum.etcd.watch import NO_WATCH, ClientWatch
 from kvorum.mvcc.commands import Compact, DeleteOp, Put, Txn
 from kvorum.mvcc.types import Record
 from kvorum.net.http2.calls import CallFailed, Handlers, Status
+from tests.support.cycles import count_instances, without_collection
 from tests.support.etcd.fake_calls import FakeStreamCall
 from tests.support.etcd.node_services import PROGRESS_S, node_services
 from tests.support.rest.fake_service import FakeService
@@ -83,6 +84,16 @@ def put(node: FakeService, count: int = 1, key: bytes = b"k") -> None:
 async def test_watches_of_one_stream_have_numbers_from_0_on(client: Client) -> None:
     taken = await client.create(watch_id=1)
     assert [taken.watch_id] + [(await client.create()).watch_id for _ in range(3)] == [1, 0, 2, 3]
+
+
+async def test_an_ended_stream_is_freed_without_a_garbage_collection(node: FakeService) -> None:
+    with without_collection():
+        before, client = count_instances(ClientWatch), Client(node)
+        await client.create()
+        client.task.cancel()
+        del client
+        await turns()
+        assert count_instances(ClientWatch) == before
 
 
 async def test_an_empty_store_has_a_revision_before_it_is_watched() -> None:

@@ -541,6 +541,7 @@ class ServerProtocol(ConnectionProtocol[ServerConnection]):
         if to is None:
             self.transport.close()
             return
+        self.outgoing.lost()  # This protocol will not see the connection close.
         protocol = to()
         self.transport.set_protocol(protocol)
         protocol.connection_made(self.transport)

@@ -440,9 +440,15 @@ class StreamServerCall(ServerCall):
         self.failed_with: Status | None = None
         self._consume: Callable[[bytes], None] | None = None
         self._consume_error: Exception | None = None
-        self._task = asyncio.get_running_loop().create_task(self._run(handler))
-        connection.tasks.add(self._task)
-        self._task.add_done_callback(connection.tasks.discard)
+        task = asyncio.get_running_loop().create_task(self._run(handler))
+        self._task: asyncio.Task[None] | None = task
+        connection.tasks.add(task)
+        task.add_done_callback(self._forget_task)
+
+    def _forget_task(self, task: "asyncio.Task[None]") -> None:
+        """Break a reference cycle: a cancelled task keeps the frames of its handler."""
+        self._task = None
+        self.connection.tasks.discard(task)
 
     async def _run(self, handler: StreamHandler) -> None:
         try:
@@ -518,8 +524,9 @@ class StreamServerCall(ServerCall):
         self._cancel()
 
     def _cancel(self) -> None:
-        if self._task is not asyncio.current_task() and not self._task.cancelling():
-            self._task.cancel()
+        task = self._task
+        if task is not None and task is not asyncio.current_task() and not task.cancelling():
+            task.cancel()
 
 
 # --- Requests that are not gRPC -------------------------------------------------------------------
