@@ -88,11 +88,11 @@ def _history_of(peer: Identification, records: tuple[MemberProgress, ...]) -> Pe
     )
 
 
-def history_of_caller(hello: Hello, own: OwnHistory) -> PeerHistory:
-    is_about_us = hello.receiver_member == own.member
+def history_of_caller(hello: Hello, own_member: NodeId, own: OwnHistory) -> PeerHistory:
+    is_about_us = hello.receiver_member == own_member
     history = _history_of(hello, hello.receiver_progress)
     # A replacement without progress may be rolled back, but a sole voter is never replaced.
-    has_successor = _is_replaced(own.member, hello) and (bool(history.records) or own.is_sole_voter)
+    has_successor = _is_replaced(own_member, hello) and (bool(history.records) or own.is_sole_voter)
     return replace(
         history,
         records=history.records if is_about_us else (),
@@ -243,7 +243,7 @@ class ProcessRules:
         if hello.cluster_id != own.cluster_id:
             return self.check_quarantine()
         own_history = node.own_history(hello.member)
-        comparison = compare(own_history, history_of_caller(hello, own_history))
+        comparison = compare(own_history, history_of_caller(hello, own.member_id, own_history))
         node.on_called()
         if is_report(own.member_id, hello, comparison):
             node.on_compared(_reporter(hello.member, hello), comparison)
