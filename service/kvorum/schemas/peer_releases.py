@@ -1,4 +1,4 @@
-"""Which releases can be peers of this one, and what operators are told about older ones.
+"""Which releases can be peers of this one, and the message that rejects older ones.
 
 Only the previous release is supported. The data and the clients of all releases keep working.
 """
