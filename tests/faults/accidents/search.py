@@ -2,7 +2,8 @@
 
 The process forks wherever sequences part. All single steps and pairs are run. Pairs that leave the
 machines in the same states, in any order, continue alike, so only the first of them is extended to
-triples. That goes on in a fixed, shuffled order for as long as the budget lasts.
+triples. That goes on in a shuffled order for as long as the budget lasts. A pair's place in that
+order depends only on its steps, so a run after a fix repeats the triples of the run before it.
 
 With less time, a random search samples sequences of any one length.
 """
@@ -12,7 +13,6 @@ import os
 from collections import Counter
 from functools import partial
 from itertools import count, takewhile
-from operator import attrgetter
 from random import Random
 
 from msgspec import Struct
@@ -33,8 +33,12 @@ class Result(Struct, frozen=True):
     error: str = ""
     state: tuple = ()
 
+    @property
+    def name(self):
+        return " ".join((self.setup, *map(str, self.sequence)))
+
     def __str__(self):
-        return f"{self.setup} {' '.join(map(str, self.sequence))}: {self.error or self.outcome}"
+        return f"{self.name}: {self.error or self.outcome}"
 
 
 def _failure(trial, error):
@@ -154,13 +158,12 @@ class Search:
     def run_triples(self, cpu_s):
         """Extend one pair of each class, for ``cpu_s`` more seconds of CPU time."""
         firsts = {}
-        for result in sorted(self.results, key=attrgetter("setup", "sequence")):
+        for result in sorted(self.results, key=lambda each: Random(each.name).random()):
             if len(result.sequence) == 2 and not result.error:
                 firsts.setdefault(result.state, result)
         works = [
             partial(_triples, self._trials[pair.setup], pair.sequence) for pair in firsts.values()
         ]
-        Random(0).shuffle(works)
         for number in self._run(_within(cpu_s, works)):
             self._report_progress(f"triples of class {number} of {len(works)}")
 
