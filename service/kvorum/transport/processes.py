@@ -330,6 +330,7 @@ class ProcessRules:
             stated,
             is_other_cluster=is_other_cluster,
             has_lost_disk=any(node.uid_of(each) not in (None, peer.uid) for each in listed),
+            is_replaced=bool(listed) and all(is_successor(each, peer.member) for each in listed),
         )
         node.on_peer_condition(member, condition, is_dialled=is_dialled)
 

@@ -64,6 +64,9 @@ SAMPLE = {
     "grown old_image:a@2 image_before_scale_up:a": Outcome.RECOVERED,
     "late_mount:abc damage_snapshot:abc": Outcome.OPERATOR,
     "five empty_disk:b@3 rehearsal_copy:ac": Outcome.OPERATOR,
+    "damage_log:b@3 start_unmounted:bc damage_log:ac": Outcome.OPERATOR,
+    "restored old_image:a@2 away:a empty_disk:bc": Outcome.NO_COPY_LEFT,
+    "no_wait empty_disk:b@3 damage_memory:ab old_image:ab": Outcome.OPERATOR,
 }
 NO_SUSPECT_LEADS = {"no_wait delete:abc restart:ab": 0.3, "grown image_before_scale_up:a": 0.75}
 """Sequences in which peers must keep empty or outdated nodes from leading, and how late they call.

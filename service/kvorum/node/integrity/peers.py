@@ -38,8 +38,9 @@ class Condition(Struct, frozen=True, kw_only=True):
 
     The receiver of the report adds the rest. ``is_unknown`` means that this cluster cannot tell
     whether that data is its own, and ``is_other_cluster`` that it is not. ``has_lost_disk`` means
-    that a member at the node's address is registered with another directory. ``is_too_old`` means
-    that its release is not supported as a peer, so that only an empty log is known of it.
+    that a member at the node's address is registered with another directory, and ``is_replaced``
+    that a later member has taken the place of the one that it runs as. ``is_too_old`` means that
+    its release is not supported as a peer, so that only an empty log is known of it.
     """
 
     name: str
@@ -53,11 +54,17 @@ class Condition(Struct, frozen=True, kw_only=True):
     is_unknown: bool = False
     is_other_cluster: bool = False
     has_lost_disk: bool = False
+    is_replaced: bool = False
     is_too_old: bool = False
 
     @property
     def is_empty(self) -> bool:
         return self.last_entry is not None and not self.last_entry.index
+
+    @property
+    def may_catch_up(self) -> bool:
+        """Whether it is empty, and nothing keeps it from receiving the leader's entries."""
+        return self.is_empty and not (self.has_lost_disk or self.quarantine)
 
     @property
     def data_end(self) -> EntryId | None:
@@ -123,8 +130,7 @@ class SuspectPeers:
         return {
             address: heard.condition
             for address, heard in self._conditions.items()
-            if heard.at_s > since_s
-            and not (has_data and heard.condition.is_empty and not heard.condition.has_lost_disk)
+            if heard.at_s > since_s and not (has_data and heard.condition.may_catch_up)
         }
 
     def data_holder(self) -> str:

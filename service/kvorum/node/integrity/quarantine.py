@@ -310,7 +310,8 @@ class Quarantine:
         context = self._context
         holder = "" if context.raft.log.last_index else self.suspects.data_holder()
         self._restrictions.require(not holder, otherwise=Cause.PEER_HAS_DATA)
-        if holder and not context.leadership.rejection:
+        is_founder = bool(context.raft.membership.voters)  # A node that has joined knows none yet.
+        if holder and is_founder and not context.leadership.rejection:
             text = (
                 f"this node is empty, and forms no new cluster because {holder} has data. If its "
                 "volume is not mounted, mount it. After that, or if the others serve and it does "

@@ -67,6 +67,10 @@ class KnownNode(Struct, frozen=True):
         return self.condition is not None and self.condition.is_empty
 
     @property
+    def is_quarantined(self) -> bool:
+        return self.condition is not None and bool(self.condition.quarantine)
+
+    @property
     def has_other_directory(self) -> bool:
         return self.condition is not None and self.condition.has_other_directory
 
@@ -75,7 +79,8 @@ class KnownNode(Struct, frozen=True):
         """Whether it can vote, or could if it were running."""
         if self.condition is None:
             return True
-        return not (self.condition.quarantine or self.is_empty or self.is_successor)
+        is_other_member = self.is_successor or self.condition.is_replaced
+        return not (self.is_quarantined or self.is_empty or is_other_member)
 
     @property
     def last_entry(self) -> EntryId | None:
@@ -227,7 +232,8 @@ def _situation(nodes: Sequence[KnownNode]) -> str:
     groups = {
         "another data directory at the path": [node for node in voters if node.has_other_directory],
         "empty data directory": [node for node in others if node.is_empty],
-        "quarantined": [node for node in stopped if not node.is_successor],
+        "quarantined": [node for node in stopped if node.is_quarantined and not node.is_successor],
+        "old copy": [node for node in stopped if not (node.is_quarantined or node.is_successor)],
         "being replaced": [node for node in stopped if node.is_successor],
         "another history": [node for node in voters if node.can_vote and node.is_forked],
     }
