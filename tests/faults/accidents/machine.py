@@ -168,6 +168,7 @@ class Machine(SimulatedMachine):
         self.is_suspect = self.has_led_as_suspect = False
         self.replaced_in_error = self.has_exited = False
         self.new_volumes = set()  # mounted since its node started
+        self._before_mount = None  # the process whose directory a mount has hidden, and its disk
         self.last_error = ""
         self.rehearsed_as = None  # the member whose rehearsal's disk it has been given
         self.image = self.rehearsal = self.first_image = self.transport = None
@@ -293,6 +294,8 @@ class Machine(SimulatedMachine):
             # A node that has run on another directory since gets an old copy back.
             self.is_suspect |= self.fs.exists(DATA)
             self.new_volumes.update(filter(self.fs.exists, VOLUMES))
+            if self.node is not None and self.is_in_place():
+                self._before_mount = self.process, self.fs.after_exit()
             mount_volumes(self.fs)
             self.note_other_data()
             self.is_suspect |= self.node is not None and not self.is_in_place()
@@ -301,6 +304,11 @@ class Machine(SimulatedMachine):
         """Return whether the node's own volume now hides the directory that the node runs on."""
         has_volume = AWAY in self.new_volumes and self.fs.exists(DATA / IDENTITY)
         return has_volume and self.node is not None and self._started_unmounted
+
+    def keys_under_mount(self):
+        """Return the keys in the directory that the node runs on, if a mount now hides that."""
+        process, fs = self._before_mount or (None, None)
+        return keys_in_directory(fs) if process and process is self.process else set()
 
     def has_snapshot(self):
         return self.fs.exists(SNAPSHOTS) and bool(self.fs.names(SNAPSHOTS))

@@ -69,8 +69,8 @@ def is_clean(overview):
 
 
 def keys_on_disk(machine):
-    """Return the keys in the data directory, and those on volumes that are not mounted."""
-    keys = keys_in_directory(machine.fs)
+    """Return the keys in the data directory, under a late mount, and on unmounted volumes."""
+    keys = keys_in_directory(machine.fs) | machine.keys_under_mount()
     if machine.lacks_volume():
         mounted = machine.fs.after_exit()
         mount_volumes(mounted)
@@ -196,6 +196,7 @@ class Operator:
         if self._put_back(self._named("put back the data directory of NAMES", text)):
             return True
         if machines := self._named("restart NAMES, to use", text):
+            self._rescue_under_mounts(self._named("hides the directory that NAMES started", text))
             await self._rescue(self._named("against NAMES, to keep", text), text, with_disk=False)
             self._restart(machines)
         elif machines := self._named("Restart NAMES", text):
@@ -309,6 +310,11 @@ class Operator:
         for machine in machines if _LOOK in advice.lower() else ():
             self.rescued.update(*await self._copies(machine, with_disk=with_disk))
 
+    def _rescue_under_mounts(self, machines):
+        for machine in machines:
+            self._note("rescue", [machine])
+            self.rescued |= machine.keys_under_mount()
+
     async def _copies(self, machine, *, with_disk=True):
         """Return the keys in a backup of a node, and those in a copy of its directory."""
         self._note("rescue", [machine])
@@ -348,6 +354,7 @@ class Operator:
         if re.search("[Pp]ut the directory back", text) and self._put_back(machines):
             return True
         if "Restart it" in text or "if you can, and restart it" in text:
+            self._rescue_under_mounts(machines if "If a mount hides" in text else ())
             self._restart(machines)
         elif not others_serve:
             return False

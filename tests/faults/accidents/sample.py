@@ -67,6 +67,7 @@ SAMPLE = {
     "damage_log:b@3 start_unmounted:bc damage_log:ac": Outcome.OPERATOR,
     "restored old_image:a@2 away:a empty_disk:bc": Outcome.NO_COPY_LEFT,
     "no_wait empty_disk:b@3 damage_memory:ab old_image:ab": Outcome.OPERATOR,
+    "restored start_unmounted:b damage_memory:b empty_disk:ac": Outcome.OPERATOR,
 }
 NO_SUSPECT_LEADS = {"no_wait delete:abc restart:ab": 0.3, "grown image_before_scale_up:a": 0.75}
 """Sequences in which peers must keep empty or outdated nodes from leading, and how late they call.

@@ -210,6 +210,14 @@ _PUT_BACK: Final = "Put the directory back if you can, and restart it"
 _SAVE: Final = "run `kvorum snapshot save FILE` against it"
 
 
+def keep_hidden_directory(node: str) -> str:
+    """Advise on a node that has written below a mount point, and cannot give a backup."""
+    return (
+        f"If a mount hides the directory that {node} started on, copy that directory, and look for "
+        "lost writes in it"
+    )
+
+
 class RepairPlan(Struct, frozen=True):
     """Whether a quarantined node asks for a repair, and what happens next or must be done."""
 
@@ -269,9 +277,11 @@ def _operator_advice(causes: Collection[Cause], is_empty: bool, has_other_direct
 def _advice_without_directory(
     causes: Collection[Cause], is_empty: bool, has_other_directory: bool
 ) -> str:
-    if is_empty or not NO_BACKUP.isdisjoint(causes):
-        step = "Restart it" if has_other_directory else _PUT_BACK
-        return f"It has no {'data' if is_empty else 'reliable data'} in memory. {step}"
+    if is_empty:
+        return f"It has no data in memory. {'Restart it' if has_other_directory else _PUT_BACK}"
+    if not NO_BACKUP.isdisjoint(causes):
+        step = f"{keep_hidden_directory('it')}. Restart it" if has_other_directory else _PUT_BACK
+        return f"It has no reliable data in memory. {step}"
     if has_other_directory or Cause.LOST_WRITES in causes:
         return (
             f"Its memory may hold writes that no disk has: {_SAVE}, and only then restart it. Look "

@@ -15,7 +15,7 @@ from msgspec import Struct
 from msgspec.structs import replace
 
 from kvorum.node.integrity.peers import Condition
-from kvorum.node.integrity.quarantine_rules import NO_BACKUP, REPLACE, RESCUE
+from kvorum.node.integrity.quarantine_rules import NO_BACKUP, REPLACE, RESCUE, keep_hidden_directory
 from kvorum.node.restrictions import RUNBOOK, Cause
 from kvorum.raft.membership import address_of, majority
 from kvorum.raft.types import ORIGIN, EntryId, NodeId
@@ -65,6 +65,10 @@ class KnownNode(Struct, frozen=True):
     @property
     def is_empty(self) -> bool:
         return self.condition is not None and self.condition.is_empty
+
+    @property
+    def has_entries(self) -> bool:
+        return self.condition is not None and self.condition.last_entry not in (None, ORIGIN)
 
     @property
     def is_quarantined(self) -> bool:
@@ -267,12 +271,14 @@ def _advice(recovery: Recovery, nodes: Sequence[KnownNode]) -> str:
 
 def _advice_to_reopen(nodes: Sequence[KnownNode]) -> str:
     restart = f"restart {_names(nodes)}, to use the data that is at the path now"
+    unreliable = [node for node in nodes if node.has(*NO_BACKUP) and node.has_entries]
+    first = f"{keep_hidden_directory(_names(unreliable))}. " if unreliable else ""
     if holders := [node for node in nodes if node.last_entry is not None]:
         return (
-            f"Run `kvorum snapshot save FILE` against {_names(holders)}, to keep what is in "
+            f"{first}Run `kvorum snapshot save FILE` against {_names(holders)}, to keep what is in "
             f"memory. Then {restart}. {_AFTERWARDS}"
         )
-    return f"Nothing in memory needs to be kept, so {restart}"
+    return f"{first}Nothing in memory needs to be kept, so {restart}"
 
 
 def _harmless_steps(nodes: Sequence[KnownNode]) -> Iterator[str]:
