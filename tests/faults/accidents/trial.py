@@ -7,8 +7,9 @@
 4. Otherwise, following its advice brings the cluster back with every such write.
 
 A node has a write if it is in its memory, in its data directory, or on one of its volumes that is
-not mounted. A directory that a mount hides counts while its node runs. A write is back only if every node of the resulting cluster serves it. Raft's own
-invariants are checked too (``raft_checks``).
+not mounted. A directory that a mount hides counts while its node runs. A write is back only if
+every node of the resulting cluster serves it. Raft's own invariants are checked too
+(``raft_checks``).
 
 The checks know what each accident has done, and never ask a node what it has concluded.
 """
