@@ -175,10 +175,7 @@ def async_unary(
     """Wrap a coroutine that returns one response as a gRPC handler: a one-message stream."""
 
     async def run(messages: "Messages[_Request]") -> None:
-        request = await messages.receive()
-        if request is None:
-            raise CallFailed(Status.INTERNAL, "the call ended without a request")
-        await messages.send(await handle(request))
+        await messages.send(await handle(await messages.receive_only()))
 
     return stream(request_type, run)
 
@@ -196,6 +193,13 @@ class Messages(Generic[_Request]):
         """Return the next request, or None after the client's last one."""
         data = await self.call.receive()
         return None if data is None else _parsed(self._request_type, data)
+
+    async def receive_only(self) -> _Request:
+        """Return the request of a call that must have one."""
+        request = await self.receive()
+        if request is None:
+            raise CallFailed(Status.INTERNAL, "the call ended without a request")
+        return request
 
     async def send(self, message: Message) -> None:
         """Send a response, waiting while the client is not reading."""

@@ -1,14 +1,14 @@
 """The ``etcdserverpb.Lease`` service, and the lookup of leases by their etcd numbers."""
 
 import asyncio
-from collections.abc import Iterable, Sequence
+from collections.abc import Iterable, Iterator, Sequence
 from functools import partial
 from heapq import merge
 from itertools import islice
 from typing import Final, TypeVar
 
 from kvorum.errors import LeaseNotFound
-from kvorum.etcd.api import Headers, Reply, async_unary, service, unary
+from kvorum.etcd.api import Headers, Messages, Reply, async_unary, service, stream, unary
 from kvorum.etcd.convert import lease_id, lease_number
 from kvorum.etcd.errors import EtcdError, check
 from kvorum.etcd.pb import etcd_pb2 as pb
@@ -24,6 +24,13 @@ _CACHED_LOOKUPS_MAX: Final = 16
 """Confirming a cached miss can take a millisecond, so more numbers than this share a scan."""
 
 _T = TypeVar("_T")
+
+
+def _drain(items: list[_T]) -> Iterator[_T]:
+    """Yield the items and remove them. Freeing a million at once would block the event loop."""
+    items.reverse()
+    while items:
+        yield items.pop()
 
 
 class _Search:
@@ -190,7 +197,7 @@ class Leases:
             stream={
                 "LeaseRevoke": async_unary(pb.LeaseRevokeRequest, self._revoke),
                 "LeaseTimeToLive": async_unary(pb.LeaseTimeToLiveRequest, self._time_to_live),
-                "LeaseLeases": async_unary(pb.EmptyRequest, self._list),
+                "LeaseLeases": stream(pb.EmptyRequest, self._list),
             },
         )
 
@@ -229,17 +236,22 @@ class Leases:
             keys=lease.keys,
         )
 
-    async def _list(self, _request: pb.EmptyRequest) -> pb.LeaseLeasesResponse:
-        """List all leases, those closest to expiry first. As in etcd, this needs no leader."""
+    async def _list(self, messages: Messages[pb.EmptyRequest]) -> None:
+        """List all leases, those closest to expiry first. As in etcd, this needs no leader.
+
+        The response is encoded in parts, which protobuf merges if they are concatenated.
+        """
+        await messages.receive_only()
         await self._node.try_catch_up()
-        response, after = pb.LeaseLeasesResponse(header=self._headers.now()), ""
+        parts, after = [pb.LeaseLeasesResponse(header=self._headers.now()).SerializeToString()], ""
         pages: list[list[tuple[int, str]]] = []
         while leases := self._node.leases(after, limit=LEASES_PER_SLICE):
             pages.append(sorted((lease.remaining_ms, lease.id) for lease in leases))
             after = leases[-1].id
             await asyncio.sleep(0)  # yield to the event loop
-        by_expiry = merge(*pages)
+        by_expiry = merge(*map(_drain, pages))
         while page := tuple(islice(by_expiry, LEASES_PER_SLICE)):
-            response.leases.extend(pb.LeaseStatus(ID=lease_number(lease)) for _, lease in page)
+            found = (pb.LeaseStatus(ID=lease_number(lease)) for _, lease in page)
+            parts.append(pb.LeaseLeasesResponse(leases=found).SerializeToString())
             await asyncio.sleep(0)
-        return response
+        await messages.call.send(b"".join(parts))

@@ -55,6 +55,7 @@ from kvorum.node.consensus.context import NodeContext
 from kvorum.node.consensus.log_time import TOKENS_CHECKPOINT_MS
 from kvorum.node.consensus.proposals import Proposals
 from kvorum.node.kv.watches.hub import WatchHub
+from kvorum.node.kv.watches.watch import EndReason, Watch
 from kvorum.node.kv.writes import WriteService
 from kvorum.node.types import ADDRESS
 from kvorum.raft.types import Index
@@ -629,27 +630,31 @@ class Revocations:
         A watch is never narrowed, because its client would not notice the missing events. If
         ``only_tokens`` were revoked, one check per caller is enough.
         """
-        still_valid = set[Permissions]()
+        reasons: dict[Permissions, EndReason | None] = {}
         for watch in tuple(self._hub.watches):
-            if watch.permissions in still_valid:
-                continue
-            previous = ADDRESS.set(watch.address)
-            try:
-                watch.permissions.check_keys(Access.READ, watch.selector.keys)
-            except UsersCountNow:
-                self._hub.leave(watch, "stopping")  # the client reconnects and authenticates
-            except InvalidRequest:
-                self._hub.leave(watch, "forbidden")
-            else:
-                if only_tokens:
-                    still_valid.add(watch.permissions)
-            finally:
-                ADDRESS.reset(previous)
+            if not (only_tokens and watch.permissions in reasons):
+                reasons[watch.permissions] = _reason_to_cancel(watch)
+            if reason := reasons[watch.permissions]:
+                self._hub.leave(watch, reason)
 
     def restored(self) -> None:
         """Re-check pending writes and watches after a snapshot was installed."""
         self._tokens = self._machine.users.tokens
         self.applied(Index(0), 0)
+
+
+def _reason_to_cancel(watch: Watch) -> EndReason | None:
+    """Return why a watch must end, or None if its caller may still read all of its keys."""
+    previous = ADDRESS.set(watch.address)
+    try:
+        watch.permissions.check_keys(Access.READ, watch.selector.keys)
+    except UsersCountNow:
+        return "stopping"  # the client reconnects and authenticates
+    except InvalidRequest:
+        return "forbidden"
+    finally:
+        ADDRESS.reset(previous)
+    return None
 
 
 def _run_in_steps(steps: Iterator[None]) -> None:
