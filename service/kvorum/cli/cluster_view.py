@@ -1,17 +1,20 @@
 """Asks each endpoint for the cluster status, for `kvorum status` and `kvorum rollout`."""
 
-from collections.abc import Mapping
+from collections.abc import Callable, Mapping
+from functools import partial
 from typing import Any
 
-from msgspec import Struct
+from msgspec import Struct, convert
+from msgspec.structs import replace
 
+from kvorum.client import calls
 from kvorum.client.calls import reader
 from kvorum.client.errors import ClientError, NotSignedIn, PermissionDenied
 from kvorum.client.request import Call
 from kvorum.client.retry import Cause, causes_of
 from kvorum.client.tool_client import ToolClient
-from kvorum.schemas.health_issues import HealthIssue
-from kvorum.schemas.member_status import MemberStatusItem
+from kvorum.schemas.health_issues import HealthIssue, check_cluster
+from kvorum.schemas.member_status import MemberStatusItem, MemberStoreItem
 
 
 class ClusterStatus(Struct, rename="camel", kw_only=True):
@@ -28,6 +31,7 @@ class ClusterStatus(Struct, rename="camel", kw_only=True):
     findings: tuple[HealthIssue, ...] = ()
     notices: tuple[HealthIssue, ...] = ()
     margin: int | None = None  # not reported by releases up to 0.7
+    is_old: bool = False  # built by _status_of_old_node
 
     @property
     def leader(self) -> str:
@@ -39,7 +43,9 @@ class ClusterStatus(Struct, rename="camel", kw_only=True):
 
     @property
     def knows_others(self) -> bool:
-        """Whether the node can see other members. A quarantined one cannot."""
+        """Whether the node can see other members. A quarantined one, or an old follower, cannot."""
+        if self.is_old:
+            return self.node_id == self.leader_id
         return bool(self.leader_id or not self.own.refusal)
 
     @property
@@ -53,7 +59,7 @@ class ClusterStatus(Struct, rename="camel", kw_only=True):
 
 
 def status_call() -> Call[ClusterStatus | None]:
-    """Build the `GET /cluster/status` request. It returns None for releases before 0.3.0."""
+    """Build the `GET /cluster/status` request. It returns None if the node's release lacks it."""
 
     def on_error(error: ClientError) -> None:
         if error.status != 404:
@@ -86,9 +92,9 @@ def take_sample(client: ToolClient, timeout_s: float, names: Mapping[str, str]) 
     auth_errors: list[ClientError] = []
 
     def query(url: str) -> Endpoint:
+        run = partial(executor.run, timeout_s=timeout_s, router=executor.status_router(url))
         try:
-            router = executor.status_router(url)
-            status = executor.run(status_call(), timeout_s=timeout_s, router=router)
+            status = run(status_call()) or _status_of_old_node(run)
         except ClientError as error:
             if isinstance(error, NotSignedIn | PermissionDenied):
                 auth_errors.append(error)
@@ -96,11 +102,53 @@ def take_sample(client: ToolClient, timeout_s: float, names: Mapping[str, str]) 
             return Endpoint(url, names.get(url, ""), None, reason, cause or Cause.OTHER)
         except (KeyError, ValueError) as error:
             return Endpoint(url, error=f"not a kvorum node: {error}")
-        if status is None:
-            return Endpoint(url, error="not a kvorum node, or of a release before 0.3.0")
         return Endpoint(url, status.node_id, status)
 
     endpoints = list(executor.query_each(query, executor.router.endpoints))
     if auth_errors and not any(endpoint.status for endpoint in endpoints):
         raise auth_errors[0]
     return endpoints
+
+
+def _status_of_old_node(run: Callable[[Call[Any]], Any]) -> ClusterStatus:
+    """Build the status of a node of release 0.2.0 or older from its state, members and metrics."""
+    from kvorum.cli.node_metrics import METRICS  # noqa: PLC0415  # not in kvorum-client
+
+    node, membership, metrics = run(calls.node_status()), run(calls.members()), run(METRICS)
+    info, members = node.info, []
+    for listed in membership.members:
+        member = MemberStatusItem(
+            id=listed.id,
+            name=listed.name,
+            address=listed.address,
+            role=listed.role,
+            answers=listed.active is not False,
+            lag=listed.lag,
+        )
+        if listed.name == info["nodeId"]:
+            member = replace(
+                member,
+                state=info["role"],
+                refusal=None if metrics.values.get("kvorum_is_serving", 1) else "see its log",
+                mismatches=int(metrics.values.get("kvorum_state_mismatches_total", 0)),
+                term=info["currentTerm"],
+                commit_index=info["commitIndex"],
+                last_applied=info["lastApplied"],
+                last_index=info["lastIndex"],
+                lag=info["commitIndex"] - info["lastApplied"],
+                store=convert(node.store, MemberStoreItem) if node.store else None,
+                release=metrics.version,
+                up_ms=metrics.uptime_ms,
+            )
+        members.append(member)
+    return ClusterStatus(
+        node_id=info["nodeId"],
+        cluster_id=membership.cluster_id,
+        leader_id=node.leader_id,
+        term=info["currentTerm"],
+        is_joint=membership.is_joint,
+        store=node.store,
+        members=tuple(members),
+        findings=tuple(check_cluster(members, has_leader=bool(node.leader_id))),
+        is_old=True,
+    )

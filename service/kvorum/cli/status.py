@@ -65,7 +65,7 @@ def _best_informed(endpoints: Sequence[Endpoint]) -> ClusterStatus | None:
         own, has_leader = status.own, bool(status.leader_id)
         knows_links = status.margin is not None
         progress = status.term, knows_links, own.state == "leader", own.commit_index or 0
-        return not own.refusal, has_leader, *progress
+        return not own.refusal, has_leader, not status.is_old, *progress
 
     statuses = (endpoint.status for endpoint in endpoints if endpoint.status)
     return max(statuses, key=rank, default=None)

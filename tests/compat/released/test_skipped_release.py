@@ -61,6 +61,12 @@ def await_rejection(pods: PodCluster, upgraded: int, old: int) -> None:
     )
 
 
+@releases(*COMMITS)
+def test_status_shows_a_cluster_of_any_release(pods: PodCluster) -> None:
+    status = CommandLine(pods.endpoints(PODS))
+    eventually("status exits with 0", lambda: status("status", code=None).code == Exit.DONE)
+
+
 @releases(*COMMITS[:-1], in_ci=AFTER_0_7)
 def test_a_rolling_upgrade_stalls_and_one_with_all_nodes_stopped_works(
     pods: PodCluster, old_release: Released, monkeypatch: pytest.MonkeyPatch

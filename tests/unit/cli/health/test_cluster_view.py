@@ -21,7 +21,7 @@ def test_health_issues_of_other_releases_may_lack_a_member_or_be_of_an_unknown_k
 
 
 @pytest.mark.parametrize("code", [404, 400])
-def test_a_404_means_a_release_without_the_route(code: int) -> None:
+def test_a_404_falls_back_to_older_status_routes(code: int) -> None:
     call = status_call()
     body = b'{"type": "urn:kvorum:problem:unknown-route", "detail": "nothing here"}'
     error = error_for(Response(code, {}, body))

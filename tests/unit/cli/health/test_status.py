@@ -275,11 +275,16 @@ class TestNotes:
         overview = Overview.of([node(1, findings=(warning,), notices=(notice,))])
         assert (overview.notes, exit_of(overview)) == (["done", "open"], Exit.DONE)
 
+    def test_an_old_follower_knows_only_itself(self) -> None:
+        old = node(2, is_old=True)
+        assert [state for _, state in states(old)] == [Health.UNKNOWN, Health.OK, Health.UNKNOWN]
+        assert "note: Node-2 does not know the state of all members" in shown(old)
+        assert "leader Node-1, term 3, 3 voters" in shown(old)
+
     def test_a_quarantined_node_does_not_call_the_others_silent(self) -> None:
         own = node(3, [silent(1), silent(2, refusal="outdated"), member(3, refusal="outdated")])
         assert [state for _, state in states(own)] == [Health.UNKNOWN, *[Health.NOT_SERVING] * 2]
         assert Kind.SILENT not in kinds(own)
-        assert "note: Node-3 does not know the state of all members" in shown(own)
 
     def test_a_learner_is_no_voter(self) -> None:
         alone = node(1, [member(1), member(2, role="learner")])
