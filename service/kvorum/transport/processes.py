@@ -326,10 +326,14 @@ class ProcessRules:
             return
         if is_other_cluster and (not is_dialled or node.has_replaced(peer.cluster_id)):
             return
+        has_lost_disk = any(
+            node.uid_of(each) not in (None, peer.uid) or is_successor(peer.member, each)
+            for each in listed
+        )
         condition = replace(
             stated,
             is_other_cluster=is_other_cluster,
-            has_lost_disk=any(node.uid_of(each) not in (None, peer.uid) for each in listed),
+            has_lost_disk=has_lost_disk,
             is_replaced=bool(listed) and all(is_successor(each, peer.member) for each in listed),
         )
         node.on_peer_condition(member, condition, is_dialled=is_dialled)

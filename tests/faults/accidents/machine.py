@@ -170,6 +170,7 @@ class Machine(SimulatedMachine):
         self.new_volumes = set()  # mounted since its node started
         self._before_mount = None  # the process whose directory a mount has hidden, and its disk
         self.last_error = ""
+        self.copied_at_s = 0.0  # when it was last given an old disk or memory
         self.rehearsed_as = None  # the member whose rehearsal's disk it has been given
         self.image = self.rehearsal = self.first_image = self.transport = None
         self.memory_snapshots = []
@@ -266,6 +267,7 @@ class Machine(SimulatedMachine):
         """Stop the node, and give the machine a copy of another disk."""
         self.crash(power=False)
         self.disk.fs, self.disk.is_denied = fs.after_exit(), False
+        self.copied_at_s = self._loop.time()
         self.note_other_data()
         self.tenant = replace(self.tenant, assigned=None)
 
@@ -343,7 +345,7 @@ class Machine(SimulatedMachine):
         taken = self.memory_snapshots.pop()
         self.buried.remove(taken.process)
         self.process, self.node, self.transport = taken.process, taken.node, taken.transport
-        self.disk, self.clock = taken.disk, taken.clock
+        self.disk, self.clock, self.copied_at_s = taken.disk, taken.clock, self._loop.time()
         self.clock._shown_s -= self._loop.time() - taken.taken_s
         self.tenant = replace(self.tenant, assigned=None)
         self._last_member, self.is_suspect = taken.node.id, True

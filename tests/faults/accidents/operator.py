@@ -6,11 +6,14 @@ The operator reads the sentences as a person would. Advice that is reworded must
 import asyncio
 import re
 from functools import partial
+from operator import attrgetter
 
 from kvorum.cli.cluster_view import ClusterStatus, Endpoint
 from kvorum.cli.console import Exit
 from kvorum.cli.status import Overview, exit_of
 from kvorum.client.retry import Cause
+from kvorum.node.integrity.peers import REPORT_S
+from kvorum.raft.membership import address_of
 from kvorum.schemas.health_issues import Kind
 from kvorum.storage.recover_cluster import force_new_cluster
 from kvorum.storage.recovery import UnreadableLog
@@ -62,6 +65,10 @@ async def _status_of(node):
 
 async def _import(node, key):
     await node.service.put(f"import {key.decode()}", key, b"1")
+
+
+def _leader_of(machine):
+    return machine.node.member.leadership.leader, machine.node.member.raft.term
 
 
 def is_clean(overview):
@@ -132,7 +139,7 @@ class Operator:
         self._note("stop the copy")
         for clone in running:
             clone.crash(power=True)
-        await self._site.sleep(10)  # The cluster reports them for that long.
+        await self._site.sleep(REPORT_S)  # The cluster reports them for that long.
         return True
 
     async def _start_nodes(self, overview):
@@ -154,14 +161,21 @@ class Operator:
         return self._put_back([each for each in self._site.machines if each.lacks_volume()])
 
     async def _stop_second_cluster(self, overview):
-        """Stop the cluster that an image has founded, and give its machine to the original."""
+        """Stop the cluster that runs on the latest copy, and give its machines to the original."""
         if not any("serves a second cluster" in issue.text for issue in overview.issues):
             return False
-        image, added = self._site.victims[0], self._site.spare
-        await self._rescue([image])
-        added.crash(power=False)
-        added.is_vacant = True
-        self._restart([image], empty=True)
+        site = self._site
+        running = [machine for machine in site.machines if machine.node]
+        copy = max(running, key=attrgetter("copied_at_s"))
+        second = [machine for machine in running if _leader_of(machine) == _leader_of(copy)]
+        others = [machine.node for machine in running if machine not in second]
+        known = {address_of(each) for node in others for each in node.core.membership.members}
+        await self._rescue(second)
+        for machine in second:
+            machine.crash(power=False)
+            machine.is_vacant = machine.name not in known
+        self._restart([machine for machine in second if not machine.is_vacant], empty=True)
+        await site.sleep(REPORT_S)  # The cluster reports them for that long.
         return True
 
     def _put_back(self, machines):
@@ -192,7 +206,7 @@ class Operator:
                     return True
         return False
 
-    async def _follow_harmless_steps(self, text, _overview):
+    async def _follow_harmless_steps(self, text, overview):
         if self._put_back(self._named("put back the data directory of NAMES", text)):
             return True
         if machines := self._named("restart NAMES, to use", text):
@@ -201,7 +215,18 @@ class Operator:
             self._restart(machines)
         elif machines := self._named("Restart NAMES", text):
             self._restart(machines)
+        elif "restart any that asks for that" in text:
+            machines = await self._restart_nodes_that_ask(overview)
         return bool(machines)
+
+    async def _restart_nodes_that_ask(self, overview):
+        """Follow the first node that asks for a restart whether or not the others serve."""
+        for issue in overview.issues:
+            machines = self._named("^NAMES stopped serving", issue.text)
+            if machines and "Restart it" in issue.text:
+                await self._follow_advice(machines, issue.text, others_serve=False)
+                return machines
+        return []
 
     async def _follow_recovery(self, text, overview):
         if machines := self._named("NAMES needs an operator", text):
@@ -337,8 +362,8 @@ class Operator:
             if machines and others_serve:
                 self._restart(machines, empty=True)
                 return True
-            machines = self._named("^NAMES is empty: .*If that cluster no longer", issue.text)
-            if machines and self._is_alone_in_its_cluster(machines[0]):
+            machines = self._named("^NAMES is empty: .*If they serve without it", issue.text)
+            if machines and (others_serve or self._is_alone_in_its_cluster(machines[0])):
                 self._restart(machines, empty=True)
                 return True
             machines = self._named("^NAMES (?:stopped serving|has the data of another)", issue.text)

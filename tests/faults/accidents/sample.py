@@ -68,6 +68,11 @@ SAMPLE = {
     "restored old_image:a@2 away:a empty_disk:bc": Outcome.NO_COPY_LEFT,
     "no_wait empty_disk:b@3 damage_memory:ab old_image:ab": Outcome.OPERATOR,
     "restored start_unmounted:b damage_memory:b empty_disk:ac": Outcome.OPERATOR,
+    "grown add_member:abc old_image:b@2 start_unmounted:ac": Outcome.OPERATOR,
+    "grown add_member:abc old_image:b@2 rehearsal_copy:ab": Outcome.OPERATOR,
+    "no_wait damage_log:b@2 away:ab empty_disk:ac": Outcome.OPERATOR,
+    "restored empty_disk:a old_image:b@2 old_image:ac": Outcome.NO_COPY_LEFT,
+    "restored empty_disk:b@2 late_mount:ab damage_log:ac": Outcome.OPERATOR,
 }
 NO_SUSPECT_LEADS = {"no_wait delete:abc restart:ab": 0.3, "grown image_before_scale_up:a": 0.75}
 """Sequences in which peers must keep empty or outdated nodes from leading, and how late they call.

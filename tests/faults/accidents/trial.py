@@ -24,7 +24,12 @@ from kvorum.testing.sim_boot import WAL
 from kvorum.testing.sim_clock import LoopClock
 from kvorum.testing.trace import Trace
 from kvorum.testing.virtual_time import VirtualTimeLoop
-from tests.faults.accidents.machine import Machine, keys_behind_unreadable_logs, keys_of
+from tests.faults.accidents.machine import (
+    Machine,
+    keys_behind_unreadable_logs,
+    keys_in_directory,
+    keys_of,
+)
 from tests.faults.accidents.operator import Operator, is_clean, keys_on_disk, status
 from tests.faults.accidents.site import DEFAULT_SETUP, POLL_S, SETUPS, Site
 
@@ -182,13 +187,18 @@ class Trial:
             return  # To every node, the others look like old copies.
         if len(site.serving()) >= majority(len(site.machines)):
             return
-        held = [self._held_by(machine) | self._rehearsed_by(machine) for machine in running]
+        held = [self._in_history_of(machine) for machine in running]
         # Nodes whose histories have forked are no majority, however intact each of them is.
         intact = max((sum(other <= keys for other in held) for keys in held), default=0)
         if intact >= majority(len(site.machines)):
             needed = majority(len(site.machines))
             serves = await site.wait_for(lambda: len(site.serving()) >= needed, WAIT_S_MAX)
             require(serves, SERVES_AGAIN, *(machine.name for machine in running))
+
+    def _in_history_of(self, machine):
+        """Return the writes that a running node has, without those on volumes that it lacks."""
+        keys = _keys_in_memory(machine) | keys_in_directory(machine.fs)
+        return (self.site.acknowledged & keys) | self._rehearsed_by(machine)
 
     def _rehearsed_by(self, machine):
         return self.site.rehearsed & keys_of(machine.node.machine)

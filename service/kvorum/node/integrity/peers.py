@@ -38,9 +38,9 @@ class Condition(Struct, frozen=True, kw_only=True):
 
     The receiver of the report adds the rest. ``is_unknown`` means that this cluster cannot tell
     whether that data is its own, and ``is_other_cluster`` that it is not. ``has_lost_disk`` means
-    that a member at the node's address is registered with another directory, and ``is_replaced``
-    that a later member has taken the place of the one that it runs as. ``is_too_old`` means that
-    its release is not supported as a peer, so that only an empty log is known of it.
+    that a member at the node's address had another directory, and ``is_replaced`` that a later
+    member has taken the place of the one that it runs as. ``is_too_old`` means that its release is
+    not supported as a peer, so that only an empty log is known of it.
     """
 
     name: str

@@ -118,10 +118,14 @@ class Reports:
         return [heard.report for heard in self._heard.values()]
 
     def member_of_second_cluster(self) -> str:
-        """Return the name of a peer whose old copy was given other members, or ""."""
+        """Return the name of a peer that has another history and a working majority, or "".
+
+        Two majorities need not overlap if one is of an old copy, whose members differ.
+        """
         for heard in self._heard.values():
-            if heard.has_other_quorum and heard.report.comparison.is_forked:
-                return heard.report.name
+            report = heard.report
+            if report.comparison.is_forked and (heard.has_other_quorum or report.is_confirmed):
+                return report.name
         return ""
 
     def conflicts_with(self, member: NodeId) -> int:

@@ -27,6 +27,8 @@ NOTICE_S: Final = 7 * 24 * 3600
 """How long a repair is shown. It outlasts a weekend."""
 _ON_KUBERNETES: Final = "on Kubernetes, see docs/how-to/restore-on-kubernetes.md"
 _MOUNT: Final = "mount any volume that a node has started without, and check the status again"
+_FIRST: Final = f"First start the other voters, and restart any that asks for that; {_MOUNT}"
+"""The harmless steps, as a node gives them that may not see the others."""
 _AFTERWARDS: Final = "Afterwards, look for lost writes in the copies"
 _RESTORE_NEWEST: Final = (
     "see what is still readable with `kvorum snapshot status DIR`, and restore the newest "
@@ -200,9 +202,8 @@ def check_without_log(own: Condition, heard: Collection[Condition]) -> Iterator[
     """Advise on a node whose log is unreadable, and that no member of a majority calls."""
     if Cause.LOG_DAMAGED in own.causes and not any(caller.has_quorum for caller in heard):
         text = (
-            f"no working majority has called {own.name}, so it cannot be repaired. First start the "
-            f"other voters; {_MOUNT}. If they serve without it, {RESCUE}. {_LAST_RESORT}; see "
-            f"{RUNBOOK}"
+            f"no working majority has called {own.name}, so it cannot be repaired. {_FIRST}. If "
+            f"they serve without it, {RESCUE}. {_LAST_RESORT}; see {RUNBOOK}"
         )
         yield HealthIssue(Kind.NEEDS_RECOVERY, text, own.name)
 
@@ -212,7 +213,7 @@ def check_without_data(own: Condition, heard: Collection[Condition]) -> Iterator
     if heard and all(peer.is_empty for peer in heard):
         text = (
             f"{own.name} has no data of its cluster, and neither has any node that it reaches. "
-            f"First start the other voters; {_MOUNT}. {_LAST_RESORT}; see {RUNBOOK}"
+            f"{_FIRST}. {_LAST_RESORT}; see {RUNBOOK}"
         )
         yield HealthIssue(Kind.NEEDS_RECOVERY, text, own.name)
 
@@ -220,8 +221,8 @@ def check_without_data(own: Condition, heard: Collection[Condition]) -> Iterator
 def explain_missing_cluster(cluster_id: str) -> str:
     """Advise on an empty node that has its member id, but knows no member and hears no leader."""
     return (
-        f"it has joined cluster {cluster_id}, but no leader has sent it data. First start the "
-        f"other voters; {_MOUNT}. If that cluster no longer exists, {REPLACE}"
+        f"it has joined cluster {cluster_id}, but no leader has sent it data. {_FIRST}. If they "
+        f"serve without it, or that cluster no longer exists, {REPLACE}"
     )
 
 
