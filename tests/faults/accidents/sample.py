@@ -73,6 +73,7 @@ SAMPLE = {
     "no_wait damage_log:b@2 away:ab empty_disk:ac": Outcome.OPERATOR,
     "restored empty_disk:a old_image:b@2 old_image:ac": Outcome.NO_COPY_LEFT,
     "restored empty_disk:b@2 late_mount:ab damage_log:ac": Outcome.OPERATOR,
+    "grown upgrade:ab start_unmounted:bc image_before_scale_up:a": Outcome.OPERATOR,
 }
 NO_SUSPECT_LEADS = {"no_wait delete:abc restart:ab": 0.3, "grown image_before_scale_up:a": 0.75}
 """Sequences in which peers must keep empty or outdated nodes from leading, and how late they call.

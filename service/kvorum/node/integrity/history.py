@@ -182,8 +182,11 @@ def _has_conflict(own: OwnHistory, peer: PeerHistory) -> bool:
     if theirs is None:
         return False
     ours = committed_entry(log, theirs.index)
-    if ours is None or ours.index != theirs.index:
+    if ours is None:
         return False
+    if ours.index != theirs.index:  # Within one history, terms never decrease.
+        earlier, later = (ours, theirs) if ours.index < theirs.index else (theirs, ours)
+        return earlier.term > later.term
     are_comparable = None not in (ours.checksum, theirs.checksum)
     return ours.term != theirs.term or (are_comparable and ours.checksum != theirs.checksum)
 

@@ -80,7 +80,7 @@ class Reports:
     def add(self, peer: Reporter, comparison: Comparison) -> None:
         key, first_round = (peer.member, peer.is_dialled), peer.started_round
         earlier = self._heard.pop(key, None)
-        if earlier and earlier.incarnation == peer.incarnation and _is_objection(earlier.report):
+        if earlier and earlier.incarnation == peer.incarnation and earlier.report.is_objection:
             # The rounds of a virtual machine that was reverted with its memory go back.
             first_round = min(first_round, earlier.started_round)
         # The quorum of a cluster that has since grown says nothing about the present one.
@@ -93,7 +93,7 @@ class Reports:
             has_quorum=has_quorum,
             is_confirmed=has_quorum and peer.confirmed_round > first_round,
         )
-        if peer.is_dialled and not _is_objection(report):
+        if peer.is_dialled and not report.is_objection:
             self._heard.pop((peer.member, False), None)
         self._heard[key] = _Heard(
             report=report,
@@ -110,7 +110,7 @@ class Reports:
         since_s = self._now_s() - REPORT_S
         for key, heard in tuple(self._heard.items()):
             _, is_dialled = key
-            stands = is_dialled and _is_objection(heard.report) and not has_quorum
+            stands = is_dialled and heard.report.is_objection and not has_quorum
             if heard.at_s <= since_s and not stands:
                 del self._heard[key]
 
@@ -132,11 +132,6 @@ class Reports:
         """Return the incarnation of a member whose last reply proved a fork, or 0."""
         heard = self._heard.get((member, True))
         return heard.incarnation if heard and heard.report.comparison.has_conflict else 0
-
-
-def _is_objection(report: Report) -> bool:
-    """Return whether a report disputes this node's history."""
-    return bool(report.comparison.lost_progress) or report.comparison.is_forked
 
 
 class Quarantine:

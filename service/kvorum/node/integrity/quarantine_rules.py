@@ -57,6 +57,11 @@ class Report(Struct, frozen=True, kw_only=True):
     has_quorum: bool = False
     is_confirmed: bool = False
 
+    @property
+    def is_objection(self) -> bool:
+        """Whether it disputes this node's history."""
+        return bool(self.comparison.lost_progress) or self.comparison.is_forked
+
 
 class HistoryFacts(Struct, frozen=True, kw_only=True):
     """The input of :func:`assess_history`.
@@ -164,13 +169,17 @@ def _reported_lost_progress(facts: HistoryFacts) -> list[Report]:
 def _is_history_accepted(facts: HistoryFacts) -> bool:
     """Return whether a majority, this node included, has provably not forked from it.
 
-    A peer that has since reported a fork from within a majority has changed its disk.
+    A peer that has since objected from within a majority has changed its disk.
     """
-    forked = {address_of(report.peer) for report in _forks_of_a_majority(facts)}
+    objecting = {
+        address_of(report.peer)
+        for report in facts.reports
+        if report.has_quorum and report.is_objection
+    }
     sharing = [
         report.peer
         for report in facts.reports
-        if report.comparison.is_shared and address_of(report.peer) not in forked
+        if report.comparison.is_shared and address_of(report.peer) not in objecting
     ]
     return bool(sharing) and includes_majority([facts.member, *sharing], facts.voters)
 

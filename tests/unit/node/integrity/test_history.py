@@ -47,6 +47,9 @@ def with_reply_of(ours, theirs):
         pytest.param(log_of("1a 1b"), log_of("1a 1x 1y", compacted=3), "unknown", id="compacted"),
         (log_of("1a 1b"), log_of("1a 1x 1y", compacted=2), "unknown"),
         (log_of("1a 1b"), log_of("1a 2x 2y", compacted=2), "forked"),
+        pytest.param(log_of("1a 2b"), log_of("1a 1x 1y", compacted=3), "forked", id="lower term"),
+        (log_of("1a 2b 2c", compacted=3), log_of("1a 3x"), "forked"),
+        (log_of("1a 2b 2c", compacted=3), log_of("1a 2b"), "unknown"),
         (log_of("1a"), log_of(), "unknown"),
     ],
 )

@@ -87,6 +87,11 @@ def test_an_earlier_acceptance_does_not_outweigh_a_fork_that_the_same_node_confi
     assert assessed(report(SHARED), report(FORKED), mark=LOST_MARK) == (None, False)
 
 
+def test_an_earlier_acceptance_does_not_end_the_mark_once_that_node_calls_the_data_old():
+    reports = report(SHARED, "b#7"), report(OLD, "b", is_confirmed=True)
+    assert assessed(*reports, mark=LOST_MARK) == (Cause.LOST_WRITES, True)
+
+
 def test_a_mark_of_an_old_copy_ends_only_when_a_majority_without_it_has_no_record():
     assert assessed(report(SHARED), mark=OLD_MARK) == (Cause.OUTDATED, True)
     assert assessed(report(SHARED), report(UNKNOWN, "c"), mark=OLD_MARK) == (None, False)
