@@ -109,6 +109,11 @@ class LocalNodeState:
         """Return whether ``member`` is a learner in the latest membership, committed or not."""
         return member in self.member.raft.membership.learners
 
+    def committed_membership_omits(self, member: NodeId) -> bool:
+        """Return whether this node knows a committed membership, and ``member`` is not in it."""
+        members = self.member.raft.committed_membership.members
+        return bool(members) and member not in members
+
     def peer_address(self, member: NodeId) -> str:
         """Return where the latest membership says to dial ``member``."""
         return self.member.raft.membership.peer_address(member)

@@ -164,9 +164,9 @@ class KnownMembers:
         that if it is still joining, or if its membership is older than ``index``.
         """
         behind = not self.members or index > self.index
-        return not (
-            behind or self.knows(member) or not self._is_committed or not self.is_committed(member)
-        )
+        if behind or self.knows(member) or not self.is_committed(member):
+            return False
+        return self._is_committed or self._own_node.committed_membership_omits(member)
 
 
 class KnownNames:

@@ -34,7 +34,7 @@ SAMPLE = {
     "add_member:abc crash:a damage_log:ab": Outcome.OPERATOR,
     "grown crash:bc image_before_scale_up:a add_member:abc": Outcome.OPERATOR,
     "add_member:abc damage_log:abc old_image:ab": Outcome.OPERATOR,
-    "grown crash:bc image_before_scale_up:a crash:a": Outcome.EVIDENCE_COMPACTED,
+    "grown crash:bc image_before_scale_up:a crash:a": Outcome.OPERATOR,
     "grown damage_log:bc image_before_scale_up:a": Outcome.OPERATOR,
     "old_image:abc": Outcome.NO_COPY_LEFT,
     "crash:a old_image:bc compact:abc restart:bc": Outcome.EVIDENCE_COMPACTED,
@@ -74,6 +74,7 @@ SAMPLE = {
     "restored empty_disk:a old_image:b@2 old_image:ac": Outcome.NO_COPY_LEFT,
     "restored empty_disk:b@2 late_mount:ab damage_log:ac": Outcome.OPERATOR,
     "grown upgrade:ab start_unmounted:bc image_before_scale_up:a": Outcome.OPERATOR,
+    "empty_disk:b old_image:c@3 revert:bc": Outcome.OPERATOR,
 }
 NO_SUSPECT_LEADS = {"no_wait delete:abc restart:ab": 0.3, "grown image_before_scale_up:a": 0.75}
 """Sequences in which peers must keep empty or outdated nodes from leading, and how late they call.

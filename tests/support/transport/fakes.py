@@ -24,6 +24,7 @@ class FakeOwnFacts(LocalNodeState):
         self.has_waited_s = 0.0
         self.caught_up = True
         self.voters: set[NodeId] = set()  # of those that were added later
+        self.removed_earlier: set[NodeId] = set()  # than the latest membership
         self.uids: dict[NodeId, str] = {}
         self.undecided: dict[NodeId, list[str]] = {}
         self.lost: list[str] = []
@@ -75,6 +76,9 @@ class FakeOwnFacts(LocalNodeState):
 
     def is_learner(self, member: NodeId) -> bool:
         return generation(member) > 0 and member not in self.voters
+
+    def committed_membership_omits(self, member: NodeId) -> bool:
+        return member in self.removed_earlier
 
     def peer_address(self, member: NodeId) -> str:
         return address_of(member)

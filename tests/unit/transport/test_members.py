@@ -440,6 +440,13 @@ def test_a_rolled_back_removal_restores_the_member() -> None:
     assert one.known.peers == (TWO, THREE)
 
 
+def test_an_earlier_removal_holds_while_another_change_is_uncommitted() -> None:
+    one, two = member_one(members=(ONE, THREE), index=0x20, commit=0x1F), Party(TWO, index=0x10)
+    assert one.check(two.hello(ONE)) is None, "its removal may be rolled back"
+    one.own_node.removed_earlier.add(TWO)
+    rejected(one.check(two.hello(ONE)), RejectionKind.REMOVED)
+
+
 def test_the_recovered_membership_marks_no_member_as_leaving() -> None:
     """Initial members that were removed long ago are not dialled at every start."""
     one = Party(ONE, members=(ONE, FOUR_17), index=0x20)
