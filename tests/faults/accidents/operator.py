@@ -30,6 +30,7 @@ from tests.faults.accidents.site import load_file
 
 _NAMES = r"(N\d(?:, N\d| and N\d)*)"
 HARMLESS_FIRST = "no data is replaced while a restart could bring it back"
+_WITHOUT_MEMBERS = "^(?:no working majority has called )?NAMES(?:, so it cannot| has a log that)"
 _LOOK = "look for lost writes"
 
 
@@ -241,12 +242,10 @@ class Operator:
             await self._rescue_lost_writes(overview)
             await self._rescue_forks(text, keys_in_directory(machines[0].fs))
             self._force_new_cluster(machines[0])
-        elif (machines := self._named("has called NAMES", text)) and overview.view.leader_id:
+        elif (machines := self._named(_WITHOUT_MEMBERS, text)) and overview.view.leader_id:
             await self._rescue(machines, text)
             self._restart(machines, empty=True)
-        elif "No node has a readable log. " in text or (
-            "Only if no node has a readable log" in text and self._has_no_readable_log()
-        ):
+        elif self._asks_to_restore_newest(text, overview):
             await self._rescue(self._site.machines, text)
             self._restore_newest()
         else:
@@ -261,6 +260,13 @@ class Operator:
         if machines := [machine for machine in named if machine.new_volumes]:
             self._restart(machines)
         return bool(machines)
+
+    def _asks_to_restore_newest(self, text, overview):
+        if "Only if no node has a readable log" in text:
+            return self._has_no_readable_log()
+        if "Only if no majority is left" in text:
+            return not overview.view.leader_id
+        return "No node has a readable log. " in text
 
     def _has_no_readable_log(self):
         """Check as ``kvorum snapshot status DIR`` and the nodes' own status would show it."""

@@ -75,6 +75,8 @@ SAMPLE = {
     "restored empty_disk:b@2 late_mount:ab damage_log:ac": Outcome.OPERATOR,
     "grown upgrade:ab start_unmounted:bc image_before_scale_up:a": Outcome.OPERATOR,
     "empty_disk:b old_image:c@3 revert:bc": Outcome.OPERATOR,
+    "no_wait empty_disk:abc log_unmounted:a damage_log:abc": Outcome.OPERATOR,
+    "restored delete_snapshots:bc crash:bc revert:ab": Outcome.OPERATOR,
 }
 NO_SUSPECT_LEADS = {"no_wait delete:abc restart:ab": 0.3, "grown image_before_scale_up:a": 0.75}
 """Sequences in which peers must keep empty or outdated nodes from leading, and how late they call.

@@ -187,6 +187,7 @@ class Trial:
             return  # To every node, the others look like old copies.
         if len(site.serving()) >= majority(len(site.machines)):
             return
+        running = [each for each in running if not self._looks_like_old_copy(each, running)]
         held = [self._in_history_of(machine) for machine in running]
         # Nodes whose histories have forked are no majority, however intact each of them is.
         intact = max((sum(other <= keys for other in held) for keys in held), default=0)
@@ -208,6 +209,15 @@ class Trial:
         if machine.node is None or not self._rehearsed_by(machine):
             return False
         return machine.node.core.state.log.first_index > self.site.rehearsal_index
+
+    def _looks_like_old_copy(self, machine, peers):
+        """Return whether a peer with another history has compacted beyond this node's whole log."""
+        end = machine.node.core.state.log.last_index
+        return any(
+            end < peer.node.core.state.log.first_index - 1
+            and not self._in_history_of(machine) <= self._in_history_of(peer)
+            for peer in peers
+        )
 
     async def _finish(self):
         operator = Operator(self.site)

@@ -32,6 +32,7 @@ from kvorum.node.status.repairs import (
     check_repair,
     check_without_data,
     check_without_log,
+    check_without_members,
     explain_missing_cluster,
     known_nodes,
 )
@@ -203,6 +204,13 @@ class OwnReport:
         has_joined = bool(added_at_index(context.raft.node))
         is_excluded = context.restrictions.has(Cause.NOT_ADMITTED)
         return is_excluded or (has_joined and context.leadership.is_leaderless())
+
+    def is_stranded(self) -> bool:
+        """Return whether this node has entries, but knows no member and hears no leader."""
+        context = self._context
+        if context.raft.membership.members or context.restrictions.is_quarantined:
+            return False
+        return bool(context.raft.log.last_index) and context.leadership.is_leaderless()
 
     def why_not_admitted(self) -> str:
         """Return why this empty node is not part of its cluster, or ""."""
@@ -429,6 +437,8 @@ class Overviews:
         if own.quarantine and not members:
             yield health_issues.stopped_serving(own.name, own.quarantine)
             yield from check_without_log(own, heard.values())
+        if self._reports.own.is_stranded():
+            yield from check_without_members(own)
         if why := self._reports.own.why_not_admitted():
             yield HealthIssue(Kind.NOT_SERVING, f"{own.name} is empty: {why}", own.name)
         if self._reports.own.is_left_out():

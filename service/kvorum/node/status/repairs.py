@@ -34,9 +34,8 @@ _RESTORE_NEWEST: Final = (
     "see what is still readable with `kvorum snapshot status DIR`, and restore the newest "
     f"directory or backup ({_ON_KUBERNETES}). {_AFTERWARDS}"
 )
-_LAST_RESORT: Final = (
-    f"Only if no node has a readable log: keep a copy of each data directory, {_RESTORE_NEWEST}"
-)
+_KEEP_ALL: Final = f"keep a copy of each data directory, {_RESTORE_NEWEST}"
+_LAST_RESORT: Final = f"Only if no node has a readable log: {_KEEP_ALL}"
 
 
 def check_repair(name: str, age_s: float, reason: str) -> Iterator[HealthIssue]:
@@ -206,6 +205,18 @@ def check_without_log(own: Condition, heard: Collection[Condition]) -> Iterator[
             f"they serve without it, {RESCUE}. {_LAST_RESORT}; see {RUNBOOK}"
         )
         yield HealthIssue(Kind.NEEDS_RECOVERY, text, own.name)
+
+
+def check_without_members(own: Condition) -> Iterator[HealthIssue]:
+    """Advise on a node that hears no leader, and whose entries name no member to dial.
+
+    That happens if the volume with a founding member's log is mounted under its replacement.
+    """
+    text = (
+        f"{own.name} has a log that names no members, and hears no leader. {_FIRST}. If they serve "
+        f"without it, {RESCUE}. Only if no majority is left: {_KEEP_ALL}; see {RUNBOOK}"
+    )
+    yield HealthIssue(Kind.NEEDS_RECOVERY, text, own.name)
 
 
 def check_without_data(own: Condition, heard: Collection[Condition]) -> Iterator[HealthIssue]:
