@@ -77,6 +77,7 @@ SAMPLE = {
     "empty_disk:b old_image:c@3 revert:bc": Outcome.OPERATOR,
     "no_wait empty_disk:abc log_unmounted:a damage_log:abc": Outcome.OPERATOR,
     "restored delete_snapshots:bc crash:bc revert:ab": Outcome.OPERATOR,
+    "grown empty_disk:abc image_before_scale_up:a": Outcome.OPERATOR,
 }
 NO_SUSPECT_LEADS = {"no_wait delete:abc restart:ab": 0.3, "grown image_before_scale_up:a": 0.75}
 """Sequences in which peers must keep empty or outdated nodes from leading, and how late they call.

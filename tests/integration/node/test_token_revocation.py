@@ -53,7 +53,7 @@ async def test_permissions_are_merged_only_when_roles_have_changed(
 
 
 @in_virtual_time
-async def test_revoking_a_token_ends_its_watches_and_rechecks_others_once(
+async def test_revoking_a_token_ends_its_watches_with_one_check_per_caller(
     monkeypatch: pytest.MonkeyPatch,
 ) -> None:
     asked, check = list[UserPermissions](), UserPermissions.check_keys
@@ -69,7 +69,7 @@ async def test_revoking_a_token_ends_its_watches_and_rechecks_others_once(
         with monkeypatch.context() as patched:
             patched.setattr(UserPermissions, "check_keys", checked)
             await bench.change(RevokeTokens((ends,)))
-        assert len(asked) == COUNT + 1
+        assert len(asked) == 2
         for watch in ended:
             with pytest.raises(WatchEnded):
                 await watch.next(0)

@@ -230,10 +230,11 @@ class Quarantine:
                 f"`kvorum status` on {outsider} says how to finish it. {_REMOUNT}. Otherwise, "
                 f"{RESCUE}"
             )
-        if self.has_quorum() and (other := self.reports.member_of_second_cluster()):
+        if self.has_quorum() and (other := self._node_of_second_cluster()):
             return (
                 f"{other} serves a second cluster, with writes that this one lacks. Stop the nodes "
-                "of the cluster that started from an old copy, and keep their data directories"
+                "of the cluster that started from an old copy or from empty directories, and keep "
+                "their data directories"
             )
         rivals = [] if self.has_quorum() else self.reports.current()
         for rival in rivals:
@@ -252,6 +253,14 @@ class Quarantine:
             if other.has_quorum != self.has_quorum():
                 return self._context.options.node_id if other.has_quorum else other.name
         return ""
+
+    def _node_of_second_cluster(self) -> str:
+        """Return the name of a node that serves with another history or cluster id, or ""."""
+        voters = set(map(address_of, self._context.raft.membership.voters))
+        for address, other in self.suspects.other_clusters().items():
+            if other.has_quorum and address in voters:
+                return other.name
+        return self.reports.member_of_second_cluster()
 
     def forked_addresses(self) -> set[str]:
         reports = self.reports.current()
