@@ -258,6 +258,9 @@ class Operator:
         named = [each for issue in overview.issues for each in self._named(text, issue.text)]
         self._put_back(named)
         if machines := [machine for machine in named if machine.new_volumes]:
+            hidden = "^NAMES stopped serving: .*If a mount hides"
+            copied = [each for issue in overview.issues for each in self._named(hidden, issue.text)]
+            self._rescue_under_mounts([each for each in copied if each.runs_under_mount()])
             self._restart(machines)
         return bool(machines)
 
@@ -343,8 +346,9 @@ class Operator:
 
     def _rescue_under_mounts(self, machines):
         for machine in machines:
-            self._note("rescue", [machine])
-            self.rescued |= machine.keys_under_mount()
+            if keys := machine.keys_under_mount():
+                self._note("rescue", [machine])
+                self.rescued |= keys
 
     async def _copies(self, machine, *, with_disk=True):
         """Return the keys in a backup of a node, and those in a copy of its directory."""

@@ -78,6 +78,10 @@ SAMPLE = {
     "no_wait empty_disk:abc log_unmounted:a damage_log:abc": Outcome.OPERATOR,
     "restored delete_snapshots:bc crash:bc revert:ab": Outcome.OPERATOR,
     "grown empty_disk:abc image_before_scale_up:a": Outcome.OPERATOR,
+    "grown add_member:abc crash:b empty_disk:ac": Outcome.OPERATOR,
+    "no_wait late_mount:bc start_unmounted:ab rehearsal_copy:a": Outcome.OPERATOR,
+    "restored damage_log:abc unreadable:ab old_image:ac": Outcome.OPERATOR,
+    "restored start_unmounted:b upgrade:ac damage_log:abc": Outcome.OPERATOR,
 }
 NO_SUSPECT_LEADS = {"no_wait delete:abc restart:ab": 0.3, "grown image_before_scale_up:a": 0.75}
 """Sequences in which peers must keep empty or outdated nodes from leading, and how late they call.

@@ -197,9 +197,10 @@ class Trial:
             require(serves, SERVES_AGAIN, *(machine.name for machine in running))
 
     def _in_history_of(self, machine):
-        """Return the writes that a running node has, without those on volumes that it lacks."""
+        """Return a running node's cluster id and writes, without those on volumes that it lacks."""
         keys = _keys_in_memory(machine) | keys_in_directory(machine.fs)
-        return (self.site.acknowledged & keys) | self._rehearsed_by(machine)
+        writes = (self.site.acknowledged & keys) | self._rehearsed_by(machine)
+        return {machine.node.member.options.cluster_id, *writes}
 
     def _rehearsed_by(self, machine):
         return self.site.rehearsed & keys_of(machine.node.machine)

@@ -214,7 +214,7 @@ RESCUE: Final = (
     "keep a copy of its data directory, look for lost writes in it, and then start the node with "
     "an empty one"
 )
-_REMOUNT: Final = "If it started without one of its volumes, mount that and restart it. "
+_REMOUNT: Final = "If it started without one of its volumes, mount that and restart it"
 _PUT_BACK: Final = "Put the directory back if you can, and restart it"
 _SAVE: Final = "run `kvorum snapshot save FILE` against it"
 
@@ -250,12 +250,12 @@ def plan_repair(
     if advice := _operator_advice(causes, is_empty, has_other_directory):
         return RepairPlan(False, advice)
     is_unreadable = Cause.LOG_DAMAGED in causes
-    first = _REMOUNT if is_unreadable else ""
+    first = f"{_REMOUNT}. {keep_hidden_directory('it')}. " if is_unreadable else ""
     if blocked_by:
         return RepairPlan(
             False,
             f"{first}It is not repaired, because {blocked_by}. If that lasts and the other voters "
-            f"serve, {REPLACE}",
+            f"serve, {RESCUE if is_unreadable else REPLACE}",
         )
     return RepairPlan(
         is_confirmed or is_unreadable,

@@ -7,6 +7,7 @@ The advice always has the same order: what was observed, the steps that destroy 
 to keep, and only then a recovery or a restore.
 """
 
+from collections import Counter
 from collections.abc import Collection, Iterator, Mapping, Sequence
 from enum import Enum, auto
 from typing import Final
@@ -155,8 +156,7 @@ def plan_recovery(nodes: Sequence[KnownNode]) -> Recovery | None:
 def _plan_for_voters(voters: Sequence[KnownNode], nodes: Sequence[KnownNode]) -> Recovery | None:
     needed = majority(len(voters))
     ours = sum(node.can_vote and not node.is_forked for node in voters)
-    theirs = sum(node.can_vote and (node.is_forked or node.condition is None) for node in voters)
-    if max(ours, theirs) >= needed:
+    if max(ours, _votes_in_another_history(voters)) >= needed:
         return None
     if reopened := tuple(node for node in nodes if node.has_other_directory):
         return Recovery(Action.REOPEN, reopened)  # No node knows yet what those directories hold.
@@ -169,6 +169,20 @@ def _plan_for_voters(voters: Sequence[KnownNode], nodes: Sequence[KnownNode]) ->
     newest = max(holders, key=_rank)
     is_in_memory = newest.has(Cause.DIRECTORY_LOST)
     return Recovery(Action.SAVE_MEMORY if is_in_memory else Action.RECOVER, (newest,))
+
+
+def _votes_in_another_history(voters: Sequence[KnownNode]) -> int:
+    """Count the voters that may share a history other than this node's.
+
+    Emptied nodes that have formed a cluster share none with copies of the original directories.
+    """
+    unheard = sum(node.condition is None for node in voters)
+    forked = Counter(
+        node.condition.has_lost_disk
+        for node in voters
+        if node.condition is not None and node.can_vote and node.is_forked
+    )
+    return unheard + max(forked.values(), default=0)
 
 
 def _votes_after_restart(node: KnownNode) -> bool:
