@@ -44,6 +44,7 @@ QUIET_S = 3.0
 """A cluster in which nothing has changed for this long is waiting for something."""
 WAIT_S_MAX = 20.0
 ACTIONS_MAX = 10
+DEADLINE_S = 1000.0
 _HARMLESS = frozenset({"start", "put back", "stop the copy"})
 _REPLACES_DATA = frozenset({"recover", "restore"})
 
@@ -79,7 +80,7 @@ class Trial:
 
     def _run(self, work):
         with self._trace.with_logs():
-            return self._loop.run_until_complete(work)
+            return self._loop.run_until_complete(_within_deadline(work))
 
     async def _set_up(self):
         self.site = Site(self._trace, SETUPS[self.setup])
@@ -293,6 +294,12 @@ class Trial:
             is_compacted = lost & self._compacted_away
             return Outcome.EVIDENCE_COMPACTED if is_compacted else Outcome.NO_COPY_LEFT
         return Outcome.OPERATOR if operator.actions else Outcome.RECOVERED
+
+
+async def _within_deadline(work):
+    """Fail instead of waiting forever, as for a call to a process that has been killed."""
+    async with asyncio.timeout(DEADLINE_S):
+        return await work
 
 
 def _keys_in_memory(machine):
