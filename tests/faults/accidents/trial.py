@@ -97,7 +97,8 @@ class Trial:
 
     def close(self):
         self._loop.set_exception_handler(lambda _loop, _context: None)
-        self._run(self._close())
+        with self._trace.with_logs():
+            self._loop.run_until_complete(self._close())
         self._loop.close()
 
     async def _close(self):
@@ -298,8 +299,10 @@ class Trial:
 
 async def _within_deadline(work):
     """Fail instead of waiting forever, as for a call to a process that has been killed."""
-    async with asyncio.timeout(DEADLINE_S):
-        return await work
+    task = asyncio.ensure_future(work)
+    await asyncio.wait([task], timeout=DEADLINE_S)  # Cancelling such a call would not end it.
+    require(task.done(), "the sequence ends")
+    return task.result()
 
 
 def _keys_in_memory(machine):
