@@ -121,7 +121,7 @@ class Operator:
         if lost := self.rescued - keys_of(leader.node.machine):
             self._note("import", [leader])
         for key in sorted(lost):
-            await site.inside(leader, _import(leader.node, key))
+            await site.call(leader, _import(leader.node, key))
 
     def _note(self, action, machines=()):
         self._site.trace.tell("operator", action, *(machine.name for machine in machines))

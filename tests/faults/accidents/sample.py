@@ -82,6 +82,7 @@ SAMPLE = {
     "no_wait late_mount:bc start_unmounted:ab rehearsal_copy:a": Outcome.OPERATOR,
     "restored damage_log:abc unreadable:ab old_image:ac": Outcome.OPERATOR,
     "restored start_unmounted:b upgrade:ac damage_log:abc": Outcome.OPERATOR,
+    "old_image:a@2 old_image:ab": Outcome.OPERATOR,
 }
 NO_SUSPECT_LEADS = {"no_wait delete:abc restart:ab": 0.3, "grown image_before_scale_up:a": 0.75}
 """Sequences in which peers must keep empty or outdated nodes from leading, and how late they call.

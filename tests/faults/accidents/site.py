@@ -14,7 +14,7 @@ from random import Random
 from msgspec import Struct
 from msgspec.structs import replace
 
-from kvorum.errors import KvorumError
+from kvorum.errors import KvorumError, Stopped
 from kvorum.mvcc.format_level import PROGRESS_LEVEL
 from kvorum.raft.membership import AddLearner, majority
 from kvorum.restore.load import load_backup, new_restore_id, restore_backup
@@ -176,6 +176,15 @@ class Site:
         task.add_done_callback(self._tasks.discard)
         return task
 
+    async def call(self, machine, work):
+        """Return the result of a request to a node. Raise ``Stopped`` if its process ends first."""
+        task, gone = self.inside(machine, work), asyncio.get_running_loop().create_future()
+        machine.process.when_gone(lambda: gone.set_result(None))
+        await asyncio.wait([task, gone], return_when=asyncio.FIRST_COMPLETED)
+        if not task.done():
+            raise Stopped("the connection was reset")
+        return task.result()
+
     def start(self, machines):
         for machine in machines:
             self.cluster.start(machine)
@@ -195,8 +204,9 @@ class Site:
     async def save(self, machine):
         """Return the bytes of a backup, as ``kvorum snapshot save`` takes it, or None."""
         for stale in (False, True):
-            with suppress(KvorumError):
-                return await self.inside(machine, _download(machine.node, stale))
+            if machine.node is not None:
+                with suppress(KvorumError):
+                    return await self.call(machine, _download(machine.node, stale))
         return None
 
     def stop_all(self):
@@ -310,7 +320,7 @@ class Site:
             return False
         change = serving[0].node.service.change_members(AddLearner(machine.name, promote=True))
         try:
-            await self.inside(serving[0], change)
+            await self.call(serving[0], change)
         except KvorumError:
             return False
         machine.is_vacant = False
