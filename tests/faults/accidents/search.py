@@ -2,7 +2,7 @@
 
 The process forks wherever sequences part. All single steps and pairs are run. Pairs that leave the
 machines in the same states, in any order, continue alike, so only the first of them is extended to
-triples. That goes on in a shuffled order for as long as the budget lasts. A pair's place in that
+triples. That continues in a shuffled order until the budget is spent. A pair's place in that
 order depends only on its steps, so a run after a fix repeats the triples of the run before it.
 
 With less time, a random search samples sequences of any one length.

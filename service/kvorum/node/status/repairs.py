@@ -29,7 +29,7 @@ NOTICE_S: Final = 7 * 24 * 3600
 _ON_KUBERNETES: Final = "on Kubernetes, see docs/how-to/restore-on-kubernetes.md"
 _MOUNT: Final = "mount any volume that a node has started without, and check the status again"
 _FIRST: Final = f"First start the other voters, and restart any that asks for that; {_MOUNT}"
-"""The harmless steps, as a node gives them that may not see the others."""
+"""The harmless steps, for a node that may not know the state of the others."""
 _AFTERWARDS: Final = "Afterwards, look for lost writes in the copies"
 _RESTORE_NEWEST: Final = (
     "see what is still readable with `kvorum snapshot status DIR`, and restore the newest "
