@@ -21,7 +21,7 @@ def lost_names(then: Described, now: Described) -> Iterator[str]:
         if name not in now:
             yield f"{name} is gone"
             continue
-        is_enum = "Enum" in described.get("bases", ())  # Python defines an Enum's signature.
+        is_enum = "Enum" in now[name].get("bases", ())  # Python defines an Enum's signature.
         if described.get("parameters") is not None and not is_enum:
             yield from lost_calls(name, described["parameters"], now[name].get("parameters", ()))
         for base in described.get("bases", ()):
