@@ -6,9 +6,10 @@ from collections.abc import Iterator
 import pytest
 
 from kvorum.restore.participant import Participant
+from kvorum.schemas.replace_token import LIFETIME_S
 from tests.deploy.chart.helm import CHART
-from tests.deploy.restores.commands import BACKUP, UNDO, check_undos, restore
-from tests.deploy.restores.operations import Form, Release, Setup, Tool
+from tests.deploy.restores.commands import BACKUP, UNDO, check_undos, follow, notices, restore
+from tests.deploy.restores.operations import Form, Release, Setup, Tool, Trouble
 from tests.deploy.restores.renderings import Values
 from tests.deploy.restores.sequences import explore
 from tests.deploy.restores.world import VOTERS, Pod, Program
@@ -55,6 +56,22 @@ def test_all_sequences_with_commands(tool: Tool, length: int, troubles_max: int)
     result = explore(Setup(CHART, Program(), tool, Form.TOKEN, True), length, troubles_max)
 
     assert not result.faults, str(result)
+
+
+def test_the_advice_finishes_a_restore_on_a_pod_that_was_switched_twice() -> None:
+    release = Release(Setup(CHART, Program(), Tool.HELM, Form.TOKEN))
+    release.deploy(Values())
+    for _ in range(2):
+        release.pass_time(20)
+        release.deploy(release.new_values("backup"), Trouble.TIMEOUT_COMMITTED, cleans_up=True)
+    release.pass_time(LIFETIME_S)
+    assert len(release.world.pods[VOTERS[0]].kept) == 2
+
+    follow(release, notices(release.world)[0])
+    release.pass_time(20)
+
+    assert release.world.is_ready
+    assert release.world.faults == []
 
 
 def _first_voters_copy(_cluster_id, copies, voters, _report):

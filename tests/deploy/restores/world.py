@@ -92,6 +92,9 @@ class Pod:
         self.cluster_id, self.writes = new
         self.staged, self.has_had_leader, self.is_restarting = "", False, True
 
+    def has_left(self, cluster_id: str) -> bool:
+        return any(data.cluster_id == cluster_id for data in self.kept)
+
     @property
     def directories(self) -> dict[str, Data]:
         """What `kvorum export --from` can read here, by name. "" is the current data."""
@@ -293,14 +296,14 @@ class World:
 
     @property
     def identities(self) -> set[str]:
-        """The data that is served, with what an unfinished restore has switched from it.
+        """The data that is served, with what unfinished restores have switched from it.
 
         Without a leader, this is all data that exists, or else the empty volumes.
         """
         pods = [pod for pod in self.pods.values() if pod.cluster_id] or self.pods.values()
         current = [pod for pod in pods if self.serving in ("", pod.cluster_id)]
-        unfinished = [pod for pod in pods if pod.kept and not pod.has_had_leader]
-        switched = [pod for pod in unfinished if pod.kept[-1].cluster_id == self.serving]
+        unfinished = [pod for pod in pods if not pod.has_had_leader]
+        switched = [pod for pod in unfinished if pod.has_left(self.serving)]
         return {self.identity(pod) for pod in (*current, *switched)}
 
     @property
