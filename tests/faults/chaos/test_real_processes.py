@@ -61,6 +61,7 @@ def playable(scenario: Scenario, not_run: dict[str, str]) -> Scenario:
     return replace(scenario, steps=SHORT.get(scenario.name, scenario.steps))
 
 
+@pytest.mark.timeout(300)  # "membership" starts several nodes in turn. Each wait has a deadline.
 @pytest.mark.parametrize(
     "scenario",
     [
