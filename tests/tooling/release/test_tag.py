@@ -8,18 +8,20 @@ import pytest
 from tools.gate.report import report
 from tools.gate.schedule import Outcome, Result
 from tools.gate.steps import COMPILE, STEPS
-from tools.release import common
+from tools.release import build, common
 from tools.release.build import NOTES, write_notes
 from tools.release.common import ReleaseError, git
 from tools.release.notes import GATE_REPORT
 from tools.release.tag import gate_report
 
-TAG, VERSION = "v1.2.0", "1.2.0-dev"
+TAG, VERSION = "v1.2.0", "1.2.0"
 
 
 @pytest.fixture
 def commit(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> str:
-    monkeypatch.setattr(common, "ROOT", tmp_path)
+    for module in (build, common):
+        monkeypatch.setattr(module, "ROOT", tmp_path)
+    (tmp_path / "CHANGELOG.md").write_text(f"## [{VERSION}] - 2026-01-02\n\n- a change\n")
     monkeypatch.setenv("GIT_CONFIG_GLOBAL", os.devnull)
     git("init", "--quiet")
     git("config", "user.name", "test")
