@@ -207,6 +207,7 @@ async def _roles(rest: Rest, unique: str) -> None:
     await rest(f"POST /auth/tokens/{token['id']}/rotate")
     await rest(f"DELETE /auth/tokens/{token['id']}")
     await rest(f"DELETE /auth/tokens?user={unique}")
+    await _evict_revoked_token(rest, bearer)
     await rest(f"DELETE {role}/permissions?prefix=r/")
     await rest(f"DELETE {user}/roles/{unique}")
     await rest(f"DELETE {role}")
@@ -224,7 +225,16 @@ async def _logins(rest: Rest, unique: str) -> None:
     await rest("PUT /auth/mode", {"mode": "off"}, 403, bearer)
     await rest("POST /auth/cookie", None, 200, bearer)
     await rest("POST /auth/logout", None, 200, bearer)
+    await _evict_revoked_token(rest, bearer)
     await rest(f"DELETE {user}")
+
+
+async def _evict_revoked_token(rest: Rest, bearer: Mapping[str, str]) -> None:
+    """Use a revoked token once more, which removes it from the node's cache of credentials.
+
+    That cache is bounded, but would look like a leak for the many hours that it takes to fill.
+    """
+    await rest("GET /auth/me", None, 401, bearer)
 
 
 async def _invalid_requests(endpoint: Endpoint, unique: str) -> None:
