@@ -1,17 +1,19 @@
 """A ``DeleteRange`` of a million keys, or of a full store, on three real nodes."""
 
+import shutil
 import time
 from collections.abc import Callable, Iterator
 from concurrent.futures import ThreadPoolExecutor
-from contextlib import ExitStack, contextmanager
+from contextlib import ExitStack, contextmanager, suppress
 from pathlib import Path
 from threading import Event
-from typing import Any
+from typing import Any, NamedTuple
 
 import grpc
 import pytest
 
-from kvorum.client import Client
+from kvorum.client import Client, LeaseNotFound, OutcomeUnknown
+from kvorum.client.txn import put
 from kvorum.etcd.pb import etcd_pb2 as pb
 from tests.support.nodes import LocalCluster
 from tests.support.ports import free_port
@@ -89,6 +91,7 @@ def test_a_million_keys_are_deleted_at_one_revision_without_an_election(tmp_path
 
 
 TTL_S = 3
+DEFAULT_TIMEOUT_S, AMPLE_TIMEOUT_S = 5, 120
 VALUE, VALUES_PER_TXN = bytes(2048), 500
 
 
@@ -109,12 +112,14 @@ def fill_to_quota(channel: grpc.Channel) -> int:
 
 @contextmanager
 def renewed_lease(client: Client) -> Iterator[str]:
-    """Grant a lease, and renew it a third of its TTL after each response, however late that is."""
+    """Grant a lease, and renew it a third of its TTL after each attempt, until it expires."""
     lease, is_done = client.leases.grant(TTL_S).id, Event()
 
     def renew() -> None:
-        while not is_done.wait(TTL_S / 3):
-            client.leases.keep_alive(lease)
+        with suppress(LeaseNotFound):
+            while not is_done.wait(TTL_S / 3):
+                with suppress(OutcomeUnknown):  # The client retries a write for only 15 s.
+                    client.leases.keep_alive(lease)
 
     with ThreadPoolExecutor(1) as pool:
         renewing = pool.submit(renew)
@@ -125,28 +130,62 @@ def renewed_lease(client: Client) -> Iterator[str]:
         renewing.result()
 
 
-@pytest.mark.long
-@pytest.mark.timeout(900)
-def test_leases_and_locks_survive_the_deletion_of_a_full_store(tmp_path: Path) -> None:
-    """The store has the default quota of 2 GiB. Each node serves one client's renewals."""
-    with LocalCluster(tmp_path, 3, **SETTINGS) as cluster, ExitStack() as stack:
+class Deletion(NamedTuple):
+    """The duration of a full store's deletion, and what is left afterwards."""
+
+    seconds: float
+    leases: int
+    locks: int
+    logs: str
+
+
+def delete_full_store(directory: Path, **changes: str) -> Deletion:
+    """Fill the default quota of 2 GiB and delete it, while each node serves one lock holder."""
+    with LocalCluster(directory, 3, **SETTINGS, **changes) as cluster, ExitStack() as stack:
         channel = stack.enter_context(grpc.insecure_channel(start(cluster)))
-        holders = []
+        locks = []
         for number, node in enumerate(cluster.nodes):
             client = stack.enter_context(Client(node.url))
             lease = stack.enter_context(renewed_lease(client))
             client.put(f"alive/{number}", "yes", lease=lease)
-            lock = stack.enter_context(client.lock(f"job/{number}", lease=lease))
-            holders.append((client, lease, lock))
+            locks.append(client.lock(f"job/{number}", lease=lease).acquire())
         written = fill_to_quota(channel)
         assert written > 900_000
 
         delete = method(channel, "KV/DeleteRange", pb.DeleteRangeResponse)
         start_s = time.monotonic()
         assert delete(pb.DeleteRangeRequest(**EVERY_KEY), timeout=300).deleted == written
-        print(f"deleted {written:,} keys in {time.monotonic() - start_s:.1f} s")
+        seconds = time.monotonic() - start_s
+        print(f"deleted {written:,} keys in {seconds:.1f} s")
 
-        for client, lease, lock in holders:
-            assert client.leases.keep_alive(lease).ttl_s == TTL_S
-            assert client.txn(when=lock.still_held).succeeded
-            assert client.count(prefix="alive/") == 3
+        # These are writes, so they follow every expiry that became due during the deletion.
+        held = sum(client.txn(when=lock.still_held, then=put("n", 0)).succeeded for lock in locks)
+        logs = "".join(node.full_log for node in cluster.nodes)
+        return Deletion(seconds, client.count(prefix="alive/"), held, logs)
+
+
+@pytest.fixture
+def directory(tmp_path: Path) -> Iterator[Path]:
+    """Yield a temporary directory that pytest does not keep, because a full store leaves 10 GB."""
+    yield tmp_path
+    shutil.rmtree(tmp_path)
+
+
+@pytest.mark.long
+@pytest.mark.timeout(900)
+def test_leases_and_locks_survive_the_deletion_of_a_full_store(directory: Path) -> None:
+    """Leases gain at most one request timeout, so it must cover the deletion on any machine."""
+    deletion = delete_full_store(directory, REQUEST_TIMEOUT_MS=f"{AMPLE_TIMEOUT_S}000")
+    assert (deletion.leases, deletion.locks) == (3, 3)
+
+
+@pytest.mark.long
+@pytest.mark.timeout(900)
+def test_a_deletion_ends_leases_only_after_the_default_timeout_and_a_warning(
+    directory: Path,
+) -> None:
+    """Three nodes on two idle cores need about that timeout, so either outcome can occur."""
+    deletion = delete_full_store(directory)
+    if (deletion.leases, deletion.locks) != (3, 3):
+        assert deletion.seconds > DEFAULT_TIMEOUT_S
+        assert "leases may expire although they are renewed" in deletion.logs
