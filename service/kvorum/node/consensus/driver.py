@@ -242,6 +242,7 @@ class Driver:
 
     async def run(self) -> None:
         """Run the Raft loop until cancelled or until a step fails, then fail pending requests."""
+        self._ticker.start()
         try:
             await self._scheduler.run(self._step, self._options.tick_s)
         finally:

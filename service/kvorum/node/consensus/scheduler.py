@@ -193,6 +193,10 @@ class Ticker:
         self.next_s = clock.monotonic_s() + tick_s
         self.late_s = 0.0  # how much later than planned the last ticks were taken
 
+    def start(self) -> None:
+        """Count ticks from now, so that the time of the node's start-up is not a stall."""
+        self.next_s = self._clock.monotonic_s() + self._tick_s
+
     def take_due(self, idle_ticks: int = 1) -> int:
         """Return how many Raft ticks have elapsed since the last call, up to ``catch_up_max``.
 

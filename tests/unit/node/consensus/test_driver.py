@@ -373,6 +373,22 @@ async def test_a_followers_read_asks_the_leader_and_waits_for_the_index(
 # --- time, bounds, turns ---------------------------------------------------------------
 
 
+async def test_a_slow_start_is_not_a_stall() -> None:
+    bench = DriverBench()
+    delay_s = 2 * bench.options.election_timeout_s_max
+
+    def stalls() -> float:
+        return bench.registry.get_sample_value("kvorum_stalls_total", {"cause": "event_loop"}) or 0
+
+    bench.clock.advance(delay_s)
+    async with bench:
+        await bench.tick()
+        assert stalls() == 0
+        bench.clock.advance(delay_s)
+        await bench.turn()
+        assert stalls() == 1
+
+
 async def test_the_inbox_is_bounded_and_says_what_it_dropped() -> None:
     async with DriverBench(node_options=options(inbox_max=3)) as bench:
         await bench.follow()
