@@ -11,6 +11,7 @@ from unittest.mock import patch
 
 from tests.support.cli.command_line import CommandLine, Ran
 from tests.support.restore_in_place import Release
+from tests.support.wait import eventually
 
 Manifest = dict[str, Any]
 
@@ -37,7 +38,7 @@ class Jobs:
         template = job_template(release.size, release.pods.pattern, str(release.directory))
         (release.directory / "request-job").write_text(template)
 
-    def issue(self, number: int, *options: str, code: int = 0) -> Ran:
+    def issue(self, number: int, *options: str, code: int | None = 0) -> Ran:
         """Run `kvorum rollout restore-job` in a pod."""
         environ = self.release.pods[number].environ | self.release.settings
         with patch.dict(os.environ, environ):
@@ -58,6 +59,11 @@ class Jobs:
 
     def restore(self, number: int, *options: str) -> str:
         """Run the whole pipeline, which must succeed, and return the Job's log."""
+        # The previous Job may have completed while this node was still restarting.
+        eventually(
+            f"node {number} has started",
+            lambda: "it is starting" not in self.issue(number, *options, code=None).err,
+        )
         code, output = self.run(self.issue(number, *options, "--timeout=90s").json)
         assert (code, "is complete" in output) == (0, True), output
         return output
