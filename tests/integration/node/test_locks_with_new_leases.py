@@ -43,7 +43,9 @@ async def queue(cluster: NodeCluster, node: NodeId) -> int:
     return len(await cluster[node].service.locks.queue("n")) - 1
 
 
-def left_s(cluster: NodeCluster, node: NodeId, claim: QueueEntry) -> float:
+async def left_s(cluster: NodeCluster, node: NodeId, claim: QueueEntry) -> float:
+    """Read the lease's TTL linearizably, because a follower can apply before the leader."""
+    await cluster[node].service.catch_up()
     return cluster[node].service.lease(claim.lease).remaining_ms / 1000
 
 
@@ -59,7 +61,7 @@ async def test_a_lock_acquired_after_waiting_has_nearly_its_full_ttl(
         await cluster[leader].service.locks.release("n", "holder")
         claim = await asking
         assert claim.is_held
-        assert left_s(cluster, follower, claim) > 0.85 * ttl_s
+        assert await left_s(cluster, follower, claim) > 0.85 * ttl_s
 
 
 @in_virtual_time
@@ -68,7 +70,7 @@ async def test_a_waiter_that_timed_out_still_has_a_live_lease() -> None:
         leader, follower = await taken_lock(cluster)
         claim = await ask(cluster, follower, ttl_s=3, wait_s=8)
         assert claim.position == 1
-        assert left_s(cluster, leader, claim) > 2.5
+        assert await left_s(cluster, leader, claim) > 2.5
 
 
 @in_virtual_time
@@ -79,7 +81,7 @@ async def test_a_repeated_request_renews_the_lease() -> None:
         await asyncio.sleep(9)
         again = await ask(cluster, leader, ttl_s=10, is_repeatable=True)
         assert (again.lease, again.token) == (first.lease, first.token)
-        assert left_s(cluster, leader, again) > 9
+        assert await left_s(cluster, leader, again) > 9
 
 
 @in_virtual_time
