@@ -2,6 +2,7 @@
 
 import asyncio
 import signal
+import time
 from collections.abc import Iterator
 from typing import Any
 
@@ -21,6 +22,7 @@ from kvorum.transport.watch import WatchRequest
 from tests.integration.app.connected_node import running_node
 from tests.support.nodes import NodeProcess
 from tests.support.transport.parties import ONE
+from tests.support.virtual_time import in_virtual_time
 
 DEADLINE_S = 60
 
@@ -59,8 +61,11 @@ def test_the_limit_is_a_setting(node: NodeProcess, stub: Any) -> None:
     call.cancel()
 
 
-async def test_a_new_watch_waits_for_what_was_acknowledged() -> None:
+@in_virtual_time
+async def test_a_new_watch_waits_for_what_was_acknowledged(monkeypatch: pytest.MonkeyPatch) -> None:
     """The acknowledged write is still unapplied in the log of a restarting node."""
+    # A request waits only two election timeouts for a leader, which a busy machine can exceed.
+    monkeypatch.setattr(time, "monotonic", asyncio.get_running_loop().time)
     put = encode_batch([encode_command(Put("p", b"k", b"1"))], Stamp(1, 100_000, 3600))
     log = [Entry(Term(1), Index(1), EntryKind.COMMANDS, put)]
     origin = Origin(Membership((ONE,)), StateMachine(), HardState(Term(1), ONE), log)
