@@ -21,6 +21,17 @@ def patch_if(moment: str) -> None:
 patch_if("before the fork")
 
 from kvorum.client import Client  # noqa: E402
+from kvorum.client.sync import runtime  # noqa: E402
+
+if PATCH == "after the fork":
+    # The patch itself must resume the recipes. The timer's thread could deadlock with it.
+    runtime._RESUME_DELAY_S = 3600
+elif PATCH == "by module":
+    import gevent.monkey
+    import gevent.socket
+    import gevent.threading
+
+    gevent.get_hub()  # With the imports done, the child has patched long before the timer expires.
 
 kv = Client(URL)
 settings = kv.mirror(f"{PREFIX}/settings").start(wait_s=60)
@@ -40,6 +51,9 @@ def run_until(key: str) -> None:
 
 def work() -> None:
     patch_if("after the fork")
+    if PATCH == "by module":
+        gevent.monkey.patch_thread()
+        gevent.monkey.patch_socket()
     run_until("end of the child")
 
 

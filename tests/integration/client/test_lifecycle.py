@@ -273,11 +273,13 @@ def test_async_recipes_release_when_their_loop_ends(url: str, other: Client, nam
 # --- Forks -----------------------------------------------------------------------------------
 
 
-@pytest.mark.parametrize("how", ["plain", "multiprocessing", "before the fork", "after the fork"])
+@pytest.mark.parametrize(
+    "how", ["plain", "multiprocessing", "before the fork", "after the fork", "by module"]
+)
 def test_started_recipes_run_in_a_forked_child(
     url: str, other: Client, name: str, how: str
 ) -> None:
-    """The last two cases say when gevent patches."""
+    """The last three cases say when or how gevent patches."""
 
     def keys(folder: str) -> dict[int, object]:
         items = other.range(prefix=f"{name}/{folder}/")

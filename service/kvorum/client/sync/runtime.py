@@ -159,8 +159,9 @@ class _Resumption:
         self._timer.acquire()
 
     def start(self) -> None:
-        if "gevent.monkey" in sys.modules:
-            import_module("gevent.events").subscribers.append(self._on_gevent_event)
+        # gevent may not be imported yet. It publishes its events through this small dependency.
+        with suppress(ImportError):  # gevent is not installed.
+            import_module("zope.event").subscribers.append(self._on_gevent_event)
         start_thread(self._run)  # threading would lose track of it in the patch.
 
     def _on_gevent_event(self, event: object) -> None:
@@ -175,7 +176,7 @@ class _Resumption:
             self._timer.acquire(timeout=_PATCH_WAIT_S)
         if not self._is_patching:
             _resume_all()
-            if is_cooperative():  # gevent was imported after the fork. Its hub runs in this thread.
+            if is_cooperative():  # Patched without patch_all(). The recipes use this thread's hub.
                 sys.modules["gevent"].wait()
 
 
