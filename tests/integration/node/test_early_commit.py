@@ -105,6 +105,8 @@ async def test_reads_resume_if_the_reported_entries_are_lost_with_the_leader() -
             writes.append(asyncio.create_task(write(cluster, writer, b"x", b"1", f"w{number}")))
             await cluster.until(lambda last=last: log.stable > last)
         cluster.network.heal()
+        freshness = cluster[reader].leadership.freshness
+        await cluster.until(lambda: freshness._target and freshness._target[0] == log.stable)
         read = asyncio.create_task(value(cluster, reader, b"k"))
         await asyncio.sleep(4 * DELAY_S)
         assert not read.done()
