@@ -1,5 +1,6 @@
 """The history of client operations, and checks of the revisions in it."""
 
+import operator
 from collections.abc import Iterable, Sequence
 from heapq import heappop, heappush
 
@@ -62,18 +63,23 @@ class History:
         self.reads.append(Read(operation.key, value, operation.revision))
 
 
-def check_revisions(operations: Iterable[Operation]) -> None:
+def check_revisions(operations: Iterable[Operation], *, exact_times: bool = False) -> None:
     """Check that revisions are consistent with the real-time order of operations.
 
     A write that changed the store must have a unique revision, higher than any that was returned
     before the write started. Raises :class:`WrongAnswer`.
+
+    An operation that starts at the instant when another ends is concurrent with it, because a real
+    clock has a limited resolution. With ``exact_times``, it follows the other. In virtual time,
+    that orders a client's write and the read that it sends right afterwards.
     """
+    precedes = operator.le if exact_times else operator.lt
     completed = [o for o in operations if not o.is_open and o.revision is not None]
     _check_unique(completed)
     newest, newest_by = 0, None
     waiting: list[tuple[float, int, int]] = []  # A heap ordered by end time.
     for number, operation in sorted(enumerate(completed), key=lambda item: item[1].start):
-        while waiting and waiting[0][0] < operation.start:
+        while waiting and precedes(waiting[0][0], operation.start):
             _, revision, earlier = heappop(waiting)
             if revision > newest:
                 newest, newest_by = revision, completed[earlier]

@@ -242,7 +242,7 @@ class _Simulation:
         others += [contender.operations for contender in cluster.contenders]
         others += [workload.operations for workload in self._workloads]
         coordinated = [operation for operations in others for operation in operations]
-        check_revisions([*history.operations, *coordinated])
+        check_revisions([*history.operations, *coordinated], exact_times=True)
         if not CLOCK_FAULTS & cluster.trace.faults.keys():
             invariants = cluster.invariants
             check_log_clock(stamps_of(invariants.decided, invariants.born_s))

@@ -162,7 +162,7 @@ NODES = (
     Mutant(
         "non-leader-proclaims",
         "an election candidate that is not the leader can proclaim a value",
-        ("simulator",),
+        ("long queues",),
         (Edit(LockService, "proclaim", "entry is None or not entry.is_held", "entry is None"),),
     ),
     Mutant(

@@ -81,7 +81,7 @@ EARLY_COMMIT = (
     Mutant(
         "reads-ignore-report",
         "no read waits for reported entries; this shows that the simulator reaches that window",
-        ("simulator",),
+        ("busy client",),
         (Edit(State, "visible_index", "max(self.log.commit, self.reported)", "self.log.commit"),),
     ),
     Mutant(

@@ -5,6 +5,8 @@ The same checks also test the unmodified code. This module only adapts them to r
 
 from collections.abc import Callable, Mapping
 
+from kvorum.testing.sim_clients import ClientOptions
+from kvorum.testing.sim_cluster import ClusterOptions
 from kvorum.testing.sim_faults import FaultOptions
 from kvorum.testing.simulate import run_seed
 from kvorum.testing.simulation import Focus, Report
@@ -70,6 +72,26 @@ def late_attempts(seed: int) -> Report:
     return run_seed(seed, seconds=45.0, focus=Focus(workloads=[LateAttempts], faults=faults))
 
 
+def busy_client(seed: int) -> Report:
+    """Simulate a client that reads after each write, sooner than the nodes reach each other."""
+    clients = ClientOptions(
+        clients=1, coordinators=0, pause_s=0.01, probe=1.0, delay_s=(0.00001, 0.0001)
+    )
+    return _only_clients(clients, seed, seconds=5.0)
+
+
+def long_queues(seed: int) -> Report:
+    """Simulate so many contenders that some stop waiting, and proclaim without being elected."""
+    return _only_clients(ClientOptions(clients=1, coordinators=0, contenders=24), seed, seconds=8.0)
+
+
+def _only_clients(clients: ClientOptions, seed: int, *, seconds: float) -> Report:
+    """Simulate three nodes with these clients, without workloads or faults."""
+    cluster = ClusterOptions(clients=clients)
+    focus = Focus(workloads=[], faults=FaultOptions(kinds=()), configure=lambda _: cluster)
+    return run_seed(seed, seconds=seconds, focus=focus)
+
+
 def explorer(seed: int) -> None:
     """Explore all states within one of a few sets of small bounds."""
     search(SMALL_BOUNDS[(seed - 1) % len(SMALL_BOUNDS)])
@@ -89,6 +111,8 @@ KITS: Mapping[str, Kit] = {
     "model": model,
     "simulator": simulator,
     "late attempts": late_attempts,
+    "busy client": busy_client,
+    "long queues": long_queues,
     "explorer": explorer,
     "early explorer": lambda seed: search(EARLY_BOUNDS[seed - 1]),
     "early rules": lambda seed: EARLY_RULES[seed - 1](),

@@ -2,6 +2,7 @@
 
 import builtins
 import dis
+import re
 from collections.abc import Iterator
 from types import CodeType
 
@@ -42,6 +43,12 @@ def test_a_mutant_is_found(name: str) -> None:
     verdict = hunt(MUTANTS[name])
     assert verdict.kit
     assert verdict.seeds <= SEEDS_MAX
+
+
+def test_the_simulator_detects_a_client_that_does_not_read_its_own_write() -> None:
+    mutant = MUTANTS["reads-ignore-report"]
+    failures = (fails(mutant, "busy client", seed) for seed in range(1, 11))
+    assert any(re.search(r"c1: get.*before it .* c1: ", failure) for failure in failures)
 
 
 @pytest.mark.parametrize("name", MUTANTS)

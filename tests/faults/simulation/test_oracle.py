@@ -122,6 +122,13 @@ def test_detects_revisions_that_go_back(later: Operation) -> None:
         check_revisions([timed(Kind.GET, 2, 0, 1), later])
 
 
+def test_only_exact_times_order_a_read_that_starts_as_a_write_ends() -> None:
+    operations = [timed(Kind.PUT, 2, 0, 1), timed(Kind.GET, 1, 1, 2)]
+    check_revisions(operations)
+    with pytest.raises(WrongAnswer, match="revision 1 after 2"):
+        check_revisions(operations, exact_times=True)
+
+
 def test_detects_two_writes_of_one_revision() -> None:
     with pytest.raises(WrongAnswer, match="the same revision"):
         check_revisions([timed(Kind.PUT, 2, 0, 5), timed(Kind.PUT, 2, 0, 5)])
