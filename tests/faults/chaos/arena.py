@@ -16,7 +16,7 @@ from tests.faults.chaos.places import Namespaces
 from tests.faults.chaos.processes import Processes
 from tests.faults.chaos.records import await_records
 from tests.faults.chaos.rest_client import Broken, NotSent
-from tests.faults.chaos.verdict import barrier, violations
+from tests.faults.chaos.verdict import barrier, resend_unknown_writes, violations
 from tests.faults.chaos.waiting import eventually
 from tests.faults.chaos.workload import Habits, Workload
 
@@ -125,6 +125,7 @@ async def play(scenario: Scenario, processes: Processes, *, seconds: float, seed
         tally.update(call.outcome for call in workload.calls)
         problems += scenario.judge(workload)
         await processes.ready()
+        await resend_unknown_writes(workload.calls, processes.rest)
         last = await barrier(processes.rest, f"{name}/last")
         problems += await violations(workload, processes.rest, first=first, last=last)
         problems += await _different_states(processes)

@@ -1,6 +1,6 @@
 """Check a history after all faults have been healed.
 
-1. Writes that failed or have an unknown outcome are looked up by their request ID.
+1. Writes with an unknown outcome are resent. They and the failed ones are looked up by request ID.
 2. Every key is read on every node, as a part of the history.
 3. The history is linearizable.
 4. Every revision between the first and the last was made by exactly one acknowledged write:
@@ -14,7 +14,7 @@ from collections.abc import Collection, Sequence
 from operator import attrgetter
 
 from kvorum.testing.linearizability import Kind, check
-from tests.faults.chaos.calls import Call, Outcome, outcome_of
+from tests.faults.chaos.calls import METHODS, Call, Outcome, body, outcome_of
 from tests.faults.chaos.places import NODES
 from tests.faults.chaos.rest_client import Broken, NotSent, RestClient, RestResponse
 from tests.faults.chaos.waiting import eventually
@@ -37,7 +37,7 @@ async def request_with_retries(
             response = await rest.ask(node, method, path, body, request_id=request_id)
         except (NotSent, Broken):
             return None
-        return response if response.status in {200, 404} else None
+        return response if response.status in {200, 404, 409} else None
 
     return await eventually(f"node {node} responds to {method} {path}", responded)
 
@@ -53,6 +53,24 @@ async def barrier(rest: RestClient, name: str) -> int:
         request_id=f"barrier-{name}",
     )
     return int(response.body["revision"])
+
+
+async def resend_unknown_writes(calls: Sequence[Call], rest: RestClient) -> None:
+    """Resend each write with an unknown outcome, so that a copy in transit becomes a duplicate.
+
+    The kernel retransmits a request even after its client has closed the connection. Without this
+    step, the write could be applied after the last barrier and after its lookup.
+    """
+    for call in calls:
+        if call.outcome is Outcome.UNKNOWN:
+            await request_with_retries(
+                rest,
+                NODES[0],
+                METHODS[call.kind],
+                f"/key/{call.key}",
+                body=body(call.kind, call.args),
+                request_id=call.request_id,
+            )
 
 
 async def violations(workload: Workload, rest: RestClient, *, first: int, last: int) -> list[str]:
