@@ -15,7 +15,8 @@ from tests.faults.chaos.workload import Habits
 SEGMENT_BYTES = 4 << 20
 UNDER_WAY_BYTES = 256 << 10
 """More than a node can be writing at the moment when it is paused."""
-SIZE_MIB = 96
+GROWTH_MIB = 96
+"""The space for what one node writes during a step."""
 SEGMENT_SETTING = "WAL_SEGMENT_BYTES"
 
 
@@ -34,7 +35,8 @@ async def _refused(arena: Arena, nodes: Sequence[int]) -> None:
     homes = {node: processes.data(node) for node in nodes}
     usual = processes.settings[SEGMENT_SETTING]
     processes.kill(nodes)
-    with Volume(processes.directory / "refusing", size_mib=SIZE_MIB) as volume:
+    size_mib = sum(_space_needed_mib(home) for home in homes.values())
+    with Volume(processes.directory / "refusing", size_mib=size_mib) as volume:
         processes.settings[SEGMENT_SETTING] = str(SEGMENT_BYTES)
         try:
             await _move_all(arena, {node: volume.path / f"Node-{node}" for node in nodes})
@@ -45,6 +47,12 @@ async def _refused(arena: Arena, nodes: Sequence[int]) -> None:
         processes.kill(nodes)
         await _move_all(arena, homes)
     processes.start(nodes)
+
+
+def _space_needed_mib(data: Path) -> int:
+    """Allow for a node's data and a further snapshot, which both grow as the scenario runs."""
+    used_bytes = sum(path.stat().st_size for path in data.rglob("*"))
+    return 2 * (used_bytes >> 20) + GROWTH_MIB
 
 
 async def _move_all(arena: Arena, places: dict[int, Path]) -> None:
