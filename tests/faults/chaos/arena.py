@@ -125,7 +125,7 @@ async def play(scenario: Scenario, processes: Processes, *, seconds: float, seed
         tally.update(call.outcome for call in workload.calls)
         problems += scenario.judge(workload)
         await processes.ready()
-        await resend_unknown_writes(workload.calls, processes.rest)
+        await resend_unknown_writes(workload.calls, processes.rest, processes.places.nodes)
         last = await barrier(processes.rest, f"{name}/last")
         problems += await violations(workload, processes.rest, first=first, last=last)
         problems += await _different_states(processes)

@@ -9,7 +9,7 @@ from tests.faults.chaos.calls import Call, Outcome
 
 
 async def test_a_write_that_arrives_after_its_lookup_is_no_violation(processes, rows, monkeypatch):
-    read_everywhere = verdict._read_everywhere
+    resolve = verdict._resolve
 
     async def give_up(arena):
         now_s = asyncio.get_running_loop().time()
@@ -18,13 +18,16 @@ async def test_a_write_that_arrives_after_its_lookup_is_no_violation(processes, 
             Call("late", "late", Kind.CAS, ("b", "c"), "late-cas", now_s, outcome=Outcome.UNKNOWN),
         ]
 
-    async def deliver_and_read(calls, rest, nodes):
+    async def resolve_and_deliver(calls, rest, nodes):
+        problems = await resolve(calls, rest, nodes)
+        reads = [call for call in calls if call.key == "late" and not call.is_write]
+        assert [read.outcome for read in reads] == [Outcome.MISSING] * len(nodes)
         await verdict.request_with_retries(
             rest, nodes[0], "PUT", "/key/late", body={"value": "a"}, request_id="late-put"
         )
-        return await read_everywhere(calls, rest, nodes)
+        return problems
 
-    monkeypatch.setattr(verdict, "_read_everywhere", deliver_and_read)
+    monkeypatch.setattr(verdict, "_resolve", resolve_and_deliver)
 
     row = await play(Scenario("late write", (give_up,)), processes, seconds=0.0, seed=1)
 

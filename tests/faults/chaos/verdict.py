@@ -55,22 +55,25 @@ async def barrier(rest: RestClient, name: str) -> int:
     return int(response.body["revision"])
 
 
-async def resend_unknown_writes(calls: Sequence[Call], rest: RestClient) -> None:
+async def resend_unknown_writes(calls: list[Call], rest: RestClient, nodes: Sequence[int]) -> None:
     """Resend each write with an unknown outcome, so that a copy in transit becomes a duplicate.
 
     The kernel retransmits a request even after its client has closed the connection. Without this
     step, the write could be applied after the last barrier and after its lookup.
+
+    Reads of the affected keys are first added to ``calls``, so that no resend hides a lost value.
     """
-    for call in calls:
-        if call.outcome is Outcome.UNKNOWN:
-            await request_with_retries(
-                rest,
-                NODES[0],
-                METHODS[call.kind],
-                f"/key/{call.key}",
-                body=body(call.kind, call.args),
-                request_id=call.request_id,
-            )
+    unknown = [call for call in calls if call.outcome is Outcome.UNKNOWN]
+    calls.extend(await _read_everywhere(unknown, rest, nodes))
+    for call in unknown:
+        await request_with_retries(
+            rest,
+            nodes[0],
+            METHODS[call.kind],
+            f"/key/{call.key}",
+            body=body(call.kind, call.args),
+            request_id=call.request_id,
+        )
 
 
 async def violations(workload: Workload, rest: RestClient, *, first: int, last: int) -> list[str]:
