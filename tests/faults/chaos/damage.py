@@ -22,7 +22,7 @@ def log_files(data: Path) -> list[Path]:
 
 
 def snapshot_files(data: Path) -> list[Path]:
-    return sorted(path for path in data.rglob("*") if path.is_file() and "snap" in str(path))
+    return sorted((data / "snapshots").glob("*.snap"))
 
 
 def flip_bit(files: Sequence[Path], random: Random) -> None:
@@ -82,26 +82,33 @@ def damaged(what: str, files: Callable[[Path], list[Path]], kind: str) -> Step:
     """Return a step that applies one kind of damage to a node's ``files``, if it has any."""
 
     async def step(arena: Arena) -> None:
-        processes = arena.processes
         node = arena.random.choice((await arena.follower(), await arena.leader()))
-        processes.kill([node])
-        data = processes.data(node)
-        backup = processes.directory / f"sound-{node}"
-        await asyncio.to_thread(shutil.copytree, data, backup)
-        found = files(data)
-        if found:
-            arena.faults[f"{what}: {kind}"] += 1
-            KINDS[kind](found, arena.random)
-        processes.start([node])
-        if await _refuses_to_serve(arena, node):
-            _explained(arena, node)
-            await asyncio.to_thread(shutil.rmtree, data)
-            await asyncio.to_thread(shutil.move, backup, data)
-            processes.start([node])
-        else:
-            await asyncio.to_thread(shutil.rmtree, backup)
+        await restart_damaged(arena, node, what, files, kind)
 
     return step
+
+
+async def restart_damaged(
+    arena: Arena, node: int, what: str, files: Callable[[Path], list[Path]], kind: str
+) -> None:
+    """Restart a node on damaged files, and restore the intact ones if it refuses to serve."""
+    processes = arena.processes
+    processes.kill([node])
+    data = processes.data(node)
+    backup = processes.directory / f"sound-{node}"
+    await asyncio.to_thread(shutil.copytree, data, backup)
+    found = files(data)
+    if found:
+        arena.faults[f"{what}: {kind}"] += 1
+        KINDS[kind](found, arena.random)
+    processes.start([node])
+    if await _refuses_to_serve(arena, node):
+        _explained(arena, node)
+        await asyncio.to_thread(shutil.rmtree, data)
+        await asyncio.to_thread(shutil.move, backup, data)
+        processes.start([node])
+    else:
+        await asyncio.to_thread(shutil.rmtree, backup)
 
 
 async def _refuses_to_serve(arena: Arena, node: int) -> bool:
@@ -133,7 +140,7 @@ async def _refuses_to_serve(arena: Arena, node: int) -> bool:
 def _explained(arena: Arena, node: int) -> None:
     output = arena.processes.said(node)
     data = re.escape(str(arena.processes.data(node)))
-    names_the_file = re.search(rf"(cannot start|the log is damaged).*{data}", output)
+    names_the_file = re.search(rf"(cannot start|the log is (damaged|missing)).*{data}", output)
     assert names_the_file, f"node {node} refused unclearly: {output}"
     assert "Traceback" not in output, f"node {node} refused with a traceback: {output}"
 
