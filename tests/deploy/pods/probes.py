@@ -41,7 +41,8 @@ class Probe(Struct, frozen=True):
 
 def _any() -> ssl.SSLContext:
     """Return a TLS context that skips certificate verification, like the kubelet."""
-    context = ssl.create_default_context()
+    # create_default_context() would block the event loop while it loads the system's CAs.
+    context = ssl.SSLContext(ssl.PROTOCOL_TLS_CLIENT)
     context.check_hostname = False
     context.verify_mode = ssl.CERT_NONE
     return context
