@@ -76,8 +76,6 @@ class Overview:
         self._values = {"namespace": namespace, "job": JOB, "__rate_interval": "4s"}
 
     async def shows(self, expected: Expected) -> None:
-        expected = {"Lowest free disk space": (NUMBER, self._disk_colour()), **expected}
-        assert expected.keys() == {tile["title"] for tile in TILES}
         wrong: dict[str, list[Shown]] = {}
 
         async def all_are_right() -> bool:
@@ -86,8 +84,11 @@ class Overview:
                     await asyncio.to_thread(node.request, "GET", "/key/absent")
             await self._next_scrape()
             found = {tile["title"]: await self._tile(tile) for tile in TILES}
+            # Other processes share the disk, so its colour can change between two checks.
+            current = {"Lowest free disk space": (NUMBER, self._disk_colour()), **expected}
+            assert current.keys() == found.keys()
             wrong.clear()
-            wrong.update({name: it for name, it in found.items() if not _fits(it, *expected[name])})
+            wrong.update({name: it for name, it in found.items() if not _fits(it, *current[name])})
             return not wrong
 
         try:
