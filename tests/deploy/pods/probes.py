@@ -36,10 +36,11 @@ class Probe(Struct, frozen=True):
             return False
 
     async def _status(self, ip: str) -> int:
-        return await http_status(ip, self.port, self.path, tls=_any() if self.is_secret else None)
+        tls = unverified_context() if self.is_secret else None
+        return await http_status(ip, self.port, self.path, tls=tls)
 
 
-def _any() -> ssl.SSLContext:
+def unverified_context() -> ssl.SSLContext:
     """Return a TLS context that skips certificate verification, like the kubelet."""
     # create_default_context() would block the event loop while it loads the system's CAs.
     context = ssl.SSLContext(ssl.PROTOCOL_TLS_CLIENT)

@@ -24,6 +24,7 @@ from kvorum.etcd.pb import etcd_pb2 as pb
 from kvorum.net.http2.calls import CallFailed, Status
 from kvorum.net.http2.client import Client, connect
 from kvorum.transport.pb import kvorum_pb2, raft_pb2
+from tests.deploy.pods.probes import unverified_context
 from tests.deploy.pods.sandbox import ROOT
 from tests.support.etcd.permission_table import ROWS, is_auth_error
 from tests.support.rest.routes import ROUTES
@@ -80,9 +81,7 @@ def _filled(path: str) -> str:
 
 def stranger() -> ssl.SSLContext:
     """Return a client TLS context that neither presents nor verifies a certificate."""
-    context = ssl.create_default_context()
-    context.check_hostname = False
-    context.verify_mode = ssl.CERT_NONE
+    context = unverified_context()
     context.set_ecdh_curve("prime256v1")  # Always available, and faster than some defaults.
     return context
 
