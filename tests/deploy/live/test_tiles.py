@@ -84,7 +84,7 @@ class Overview:
                     await asyncio.to_thread(node.request, "GET", "/key/absent")
             await self._next_scrape()
             found = {tile["title"]: await self._tile(tile) for tile in TILES}
-            # Other processes share the disk, so its colour can change between two checks.
+            # Other processes share the disk, so its free space can change between two checks.
             current = {"Lowest free disk space": (NUMBER, self._disk_colour()), **expected}
             assert current.keys() == found.keys()
             wrong.clear()
