@@ -235,7 +235,9 @@ def test_contexts_between_nodes() -> None:
 
 @pytest.fixture
 def span(monkeypatch: pytest.MonkeyPatch) -> SpanRecord:
-    monkeypatch.setenv("OTEL_EXPORTER_OTLP_TIMEOUT", "1")
+    """Provide a span whose export ends at the first connection error, not at a deadline."""
+    monkeypatch.setenv("OTEL_PYTHON_EXPORTER_OTLP_GRPC_RETRYABLE_ERROR_CODES", "ABORTED")
+    monkeypatch.setenv("OTEL_EXPORTER_OTLP_TIMEOUT", "60")
     return ended_span()
 
 
