@@ -190,12 +190,18 @@ def index(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Path:
     return directory
 
 
+@pytest.fixture(scope="module")
+def oldest_pip() -> Path:
+    """Download pip's wheel. The wider scope runs this before ``index`` disables downloads."""
+    return ensure_oldest_pip()
+
+
 @pytest.fixture
-def environment(bootstrap: ModuleType) -> Callable[[str], str]:
+def environment(bootstrap: ModuleType, oldest_pip: Path) -> Callable[[str], str]:
     """Create a venv with the oldest supported pip. Return a lookup of installed versions."""
     venv.create(bootstrap.VENV, with_pip=False)
     packages: Path = next(bootstrap.VENV.glob("lib/python3*/site-packages"))
-    with zipfile.ZipFile(ensure_oldest_pip()) as archive:
+    with zipfile.ZipFile(oldest_pip) as archive:
         archive.extractall(packages)
 
     def version(name: str) -> str:
