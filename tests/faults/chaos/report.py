@@ -6,7 +6,7 @@ from tests.faults.chaos.arena import Row
 
 HEADINGS = (
     "scenario", "operations ok", "failed", "unknown", "faults", "longest write pause",
-    "linearizable",
+    "result",
 )  # fmt: skip
 
 
@@ -39,7 +39,7 @@ def _cells(row: Row) -> tuple[str, ...]:
         str(row.unknown),
         str(sum(row.faults.values())),
         f"{row.longest_pause_s:.2f} s",
-        "NO" if row.problems else "yes",
+        "FAILED" if row.problems else "passed",
     )
 
 
