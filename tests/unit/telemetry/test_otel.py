@@ -236,6 +236,7 @@ def test_contexts_between_nodes() -> None:
 @pytest.fixture
 def span(monkeypatch: pytest.MonkeyPatch) -> SpanRecord:
     """Provide a span whose export ends at the first connection error, not at a deadline."""
+    # Disable retries by allowing them only for a status that no connection error has.
     monkeypatch.setenv("OTEL_PYTHON_EXPORTER_OTLP_GRPC_RETRYABLE_ERROR_CODES", "ABORTED")
     monkeypatch.setenv("OTEL_EXPORTER_OTLP_TIMEOUT", "60")
     return ended_span()
