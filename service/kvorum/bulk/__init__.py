@@ -4,6 +4,7 @@
 - ``source``: the input of an import, with its encoding, format and conversions.
 - ``importing``: the steps of an import, which ``importer`` or ``replacing`` then writes.
 - ``exporting``: the selection of keys, and the output file.
+- ``change_set``: the keys that a bulk change adds, changes and deletes.
 - ``comparing``: the keys that differ between a backup and the cluster.
 
 This package is part of kvorum-client, so it must not import the server's dependencies.

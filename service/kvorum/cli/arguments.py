@@ -151,8 +151,23 @@ def parse(argv: Sequence[str] | None, environ: Mapping[str, str]) -> Namespace:
         parser.print_help(sys.stderr)
         parser.exit(Exit.USAGE, "\nkvorum: a COMMAND is required\n")
     if getattr(arguments, "needs_cluster", False):
+        arguments.argv, arguments.connection_words = words, _connection_words(arguments)
         _add_cluster(arguments, environ, parser)
     return arguments
+
+
+def _connection_words(arguments: Namespace) -> list[str]:
+    """Return the given options that select a cluster and a user, for commands in messages."""
+    options = {
+        "--endpoint": ",".join(arguments.endpoint or ()),
+        "--cluster-uid": arguments.cluster_uid,
+        "--cacert": arguments.cacert,
+        "--cert": arguments.cert_file,
+        "--key": arguments.key_file,
+        "--user": arguments.as_user,
+        "--token-file": arguments.token_file,
+    }
+    return [word for name, value in options.items() if value for word in (name, value)]
 
 
 def _add_cluster(arguments: Namespace, environ: Mapping[str, str], parser: ArgumentParser) -> None:

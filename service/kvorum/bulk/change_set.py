@@ -1,0 +1,57 @@
+"""The model of a change set, which imports, the history and rollbacks share."""
+
+from collections.abc import Iterable, Mapping
+from typing import Literal, NamedTuple, Protocol
+
+from kvorum.client.txn import Write, delete, put
+
+Kind = Literal["added", "changed", "deleted"]
+KINDS: tuple[Kind, ...] = ("added", "changed", "deleted")
+
+
+class Value(Protocol):
+    """The value of a stored key, or of a file's entry."""
+
+    @property
+    def raw(self) -> bytes: ...
+
+    @property
+    def content_type(self) -> str: ...
+
+
+class KeyChange(NamedTuple):
+    """A key's value before and after a change. None means that the key does not exist."""
+
+    key: str
+    old: Value | None
+    new: Value | None
+
+    @property
+    def kind(self) -> Kind:
+        if self.old is None:
+            return "added"
+        return "deleted" if self.new is None else "changed"
+
+    @property
+    def operation(self) -> Write:
+        """The operation of a transaction that makes this change."""
+        if self.new is None:
+            return delete(self.key)
+        return put(self.key, self.new.raw, content_type=self.new.content_type)
+
+
+def is_same(old: Value | None, new: Value | None) -> bool:
+    """Return whether two values have the same bytes and content type, or are both missing."""
+    if old is None or new is None:
+        return old is new
+    return (old.raw, old.content_type) == (new.raw, new.content_type)
+
+
+def changes_between(old: Mapping[str, Value], new: Mapping[str, Value]) -> list[KeyChange]:
+    """Return the changes that turn the keys ``old`` into the keys ``new``, in key order."""
+    pairs = (KeyChange(key, old.get(key), new.get(key)) for key in sorted({*old, *new}))
+    return [change for change in pairs if not is_same(change.old, change.new)]
+
+
+def count_of(kind: Kind, changes: Iterable[KeyChange]) -> int:
+    return sum(change.kind == kind for change in changes)
