@@ -1,6 +1,6 @@
 """Which releases can be peers of this one, and the message that rejects older ones.
 
-Only the previous release is supported. The data and the clients of all releases keep working.
+Peers must run ``OLDEST_PEER`` or later. The data and the clients of all releases keep working.
 """
 
 import re

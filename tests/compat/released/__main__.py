@@ -1,4 +1,4 @@
-"""``make upgrade``: upgrade one cluster after another from the latest release to this code."""
+"""``make upgrade``: upgrade one cluster after another from each supported peer to this code."""
 
 import argparse
 import asyncio
@@ -9,7 +9,7 @@ import time
 from collections.abc import Sequence
 from pathlib import Path
 
-from tests.compat.released.kept import COMMITS, Released, unpack_for_nodes
+from tests.compat.released.kept import PEERS, Released, unpack_for_nodes
 from tests.compat.released.upgrade import NODES, go_back, upgrade, upgrade_at_random
 from tests.faults.chaos.arena import FAILURES, Row, Scenario, play
 from tests.faults.chaos.places import Loopback
@@ -24,10 +24,10 @@ def main() -> int:
     rows: list[Row] = []
     ends_s = time.monotonic() + arguments.time
     with tempfile.TemporaryDirectory() as directory:
-        released = unpack_for_nodes(COMMITS[-1].name, Path(directory))
-        scenarios = upgrade(released), upgrade_at_random(released)
-        while time.monotonic() < ends_s or len(rows) < len(scenarios):
-            scenario = scenarios[len(rows) % len(scenarios)]
+        peers = [unpack_for_nodes(commit.name, Path(directory)) for commit in PEERS]
+        rounds = [(make(peer), peer) for make in (upgrade, upgrade_at_random) for peer in peers]
+        while time.monotonic() < ends_s or len(rows) < len(rounds):
+            scenario, released = rounds[len(rows) % len(rounds)]
             rows.append(_upgraded(scenario, released, seed=arguments.seed + len(rows)))
     print(f"\n{format_report(rows)}")
     return 1 if any(row.problems for row in rows) else 0
@@ -64,7 +64,8 @@ def _upgraded(scenario: Scenario, released: Released, *, seed: int) -> Row:
     else:
         shutil.rmtree(processes.directory)
     verdict = f"{len(row.problems)} PROBLEMS" if row.problems else "fine"
-    print(f"{scenario.name} (seed {seed}): {row.writes} writes, {verdict}", flush=True)
+    title = f"{scenario.name} from {released.path.name} (seed {seed})"
+    print(f"{title}: {row.writes} writes, {verdict}", flush=True)
     return row
 
 

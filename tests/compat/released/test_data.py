@@ -37,6 +37,7 @@ MEMBERS = {
     "b2bd5afe": 1,
     "1d03bc7f": 1,
     "01dfb9ed": 1,
+    "2939afab": 1,
 }
 """The number of data directories in each data set."""
 

@@ -8,7 +8,7 @@ import pytest
 
 from kvorum.cli.console import Exit
 from tests.compat.released.answers import all_keys, ask
-from tests.compat.released.kept import AFTER_0_7, COMMITS, V_0_6, Released
+from tests.compat.released.kept import AFTER_0_7, COMMITS, PEERS, V_0_6, Released
 from tests.support.cli.command_line import CommandLine
 from tests.support.nodes import PodCluster
 from tests.support.restore_in_place import Release, save_backup
@@ -67,7 +67,7 @@ def test_status_shows_a_cluster_of_any_release(pods: PodCluster) -> None:
     eventually("status exits with 0", lambda: status("status", code=None).code == Exit.DONE)
 
 
-@releases(*COMMITS[:-1], in_ci=AFTER_0_7)
+@releases(*(commit for commit in COMMITS if commit not in PEERS), in_ci=AFTER_0_7)
 def test_a_rolling_upgrade_stalls_and_one_with_all_nodes_stopped_works(
     pods: PodCluster, old_release: Released, monkeypatch: pytest.MonkeyPatch
 ) -> None:
