@@ -37,7 +37,8 @@ class Entry(NamedTuple):
     """A key to import. ``raw`` is JSON text if the content type is JSON.
 
     Entries with ``had_lease`` are skipped because they would never expire. Entries with
-    ``is_record`` are kvorum's internal keys, and are skipped too.
+    ``is_record`` are kvorum's internal keys, and are skipped too. An entry with ``is_delete`` has
+    no value, and deletes its key.
     """
 
     line: int
@@ -46,6 +47,7 @@ class Entry(NamedTuple):
     content_type: str = JSON_TYPE
     had_lease: bool = False
     is_record: bool = False
+    is_delete: bool = False
 
 
 class EtcdEntry(Entry):
