@@ -72,6 +72,20 @@ OSV_SCANNER = Package(
     (f"{CONDA_FORGE}/osv-scanner-2.2.2-hfc2019e_0.conda",),
     "c2299c6fae8f56728af112ab161ea10e04abab49c315a3a9b419f6892f5a659c",
 )
+MINIO = Package(
+    "minio",
+    "2025.01.20",
+    ("bin/minio",),
+    (f"{CONDA_FORGE}/minio-server-2025.01.20.14.49.07-hbcca054_1.conda",),
+    "64ec235861580506d91aea596e7459afe2587322567246a35b247318606db43b",
+)
+SEAWEEDFS = Package(
+    "seaweedfs",
+    "4.18",
+    ("bin/weed",),
+    (f"{CONDA_FORGE}/seaweedfs-4.18-hfc2019e_0.conda",),
+    "9267bfd6eaa3b3c0fd8278f28cca98b8f63c8593b1ab02b309aad26043445288",
+)
 
 
 def _debian_package(name: str, program: str, sha256: str) -> Package:

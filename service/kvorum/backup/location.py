@@ -109,6 +109,16 @@ class Names(Struct, frozen=True):
         return shape.fullmatch(name, len(self.beginning))
 
 
+def newest_backups(names: Iterable[str]) -> list[str]:
+    """Return the newest single backup of each series among these file names."""
+    newest = {}
+    for name in sorted(names):
+        found = _SHAPE.search(name)
+        if found and found.end() == len(name):
+            newest[name[: found.start()]] = name
+    return list(newest.values())
+
+
 def _last_break(made: Sequence[_Made]) -> int:
     """Return the index of the last backup at which the revision drops or jumps, or -1."""
     steps = ((at, made[at][1] - made[at - 1][1]) for at in range(len(made) - 1, 0, -1))

@@ -20,7 +20,7 @@ from kvorum.backup.targets import Checksum, Upload, verify_bytes
 from kvorum.util.reporting import Progress, ToolError
 
 _SIGNALS = (signal.SIGINT, signal.SIGTERM, signal.SIGHUP)
-_CHECKSUM = re.compile(r"[0-9a-f]{32}(-\d+)?")
+_MD5 = re.compile(r"[0-9a-f]{32}")
 _ACCESS_ERRORS = ("AccessDenied", "NoSuchBucket", "InvalidAccessKeyId", "SignatureDoesNotMatch")
 
 
@@ -77,13 +77,16 @@ class S3Target:
         return self._bucket.shown(name)
 
     def _verify_metadata(self, name: str, content: Checksum, etag: str, expected: str) -> None:
-        """Verify an upload by its ETag, which needs no read permission, or else by its size."""
-        if _CHECKSUM.fullmatch(etag):
-            if etag != expected:
-                raise ToolError(
-                    f"{self.shown(name)} has checksum {etag}, but {expected} was stored"
-                )
+        """Verify an upload by its ETag, which needs no read permission, or else by its size.
+
+        An unexpected ETag of a multipart upload does not show damage. It can depend on the
+        bucket's encryption, which MinIO does not report when it completes the upload. Each part is
+        sent with a checksum for the store to verify.
+        """
+        if etag == expected:
             return
+        if _MD5.fullmatch(etag) and _MD5.fullmatch(expected):
+            raise ToolError(f"{self.shown(name)} has checksum {etag}, but {expected} was stored")
         try:
             size_bytes = self._bucket.size_bytes(name)
         except ObjectStoreError as error:

@@ -80,12 +80,15 @@ def is_target(where: Path | S3Location, environ: Mapping[str, str]) -> bool:
     from kvorum.backup.s3 import ObjectStoreError  # noqa: PLC0415  # needs the s3 extra
 
     try:
-        return not where.path or bucket.size_bytes(where.path) is None
+        size_bytes = bucket.size_bytes(where.path) if where.path else None
+        if size_bytes == 0:  # Some stores, such as SeaweedFS, show a directory as an empty object.
+            return bool(bucket.names(where.within("")))
     except ObjectStoreError as error:
         # A policy for the objects under PATH/ does not cover the object PATH.
         if error.store_code == "AccessDenied" and not where.path.endswith(_FILE_ENDINGS):
             return True
         raise
+    return size_bytes is None
 
 
 def load_file(

@@ -1,6 +1,7 @@
 """Loading the backup that a command's options select, and the `snapshot status` command."""
 
 import os
+import shlex
 from argparse import Namespace
 from collections.abc import Sequence
 from pathlib import Path
@@ -20,7 +21,7 @@ from kvorum.backup.choice import (
 )
 from kvorum.backup.files import time_text
 from kvorum.backup.keys import BackupKeys
-from kvorum.backup.location import S3Location
+from kvorum.backup.location import S3Location, newest_backups
 from kvorum.backup.source import is_target, open_target
 from kvorum.cli.console import Console, Exit
 from kvorum.cli.output import columns, counted, json_block
@@ -49,16 +50,20 @@ class Loaded(Struct, frozen=True):
 def _archive(arguments: Namespace, console: Console, hint: str = "") -> Archive:
     where, chain = arguments.source, arguments.chain or ""
     identities = identities_of(arguments.identity)
-    archive = Archive(open_target(where, os.environ), identities, ConsoleReporter(console))
-    if isinstance(where, S3Location) and not archive.files:
+    target = open_target(where, os.environ)
+    archive = Archive(target, identities, ConsoleReporter(console))
+    if any(timeline.fulls for timeline in selected(archive.timelines, chain)):
+        return archive
+    names = target.names("")
+    if isinstance(where, S3Location) and not names:
         raise ToolError(f"object not found: {where}")
-    if not any(timeline.fulls for timeline in selected(archive.timelines, chain)):
-        which = f" whose name starts with {chain}" if chain else ""
-        raise ToolError(
-            f"{where} has no full backup of `kvorum backup --follow`{which}",
-            hint=hint or "To use a single backup, give the path of its file.",
-        )
-    return archive
+    advice = ["To use a single backup, give the path of its file."]
+    advice += [f"Newest: {shlex.quote(target.shown(name))}" for name in newest_backups(names)]
+    which = f" whose name starts with {chain}" if chain else ""
+    raise ToolError(
+        f"{where} has no full backup of `kvorum backup --follow`{which}",
+        hint=hint or "\n  ".join(advice),
+    )
 
 
 def load(

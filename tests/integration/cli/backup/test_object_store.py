@@ -4,6 +4,8 @@ import hashlib
 import json
 import logging
 import os
+import re
+import shlex
 import signal
 from pathlib import Path
 
@@ -60,6 +62,42 @@ def test_with_kms_encryption_there_is_no_checksum(kvorum: CommandLine, bucket: T
     ran = kvorum("backup", bucket.url, "--no-read-back")
     assert len(bucket.names()) == 1
     assert ran.err.startswith("kvorum: the backup succeeded, but its size was not compared: cannot")
+
+
+@pytest.mark.parametrize("is_write_only", [False, True])
+def test_an_unexpected_multipart_etag_keeps_the_backup(
+    large: CommandLine, bucket: TestBucket, *, is_write_only: bool
+) -> None:
+    """MinIO returns such an ETag under SSE-KMS, without a header that names the encryption."""
+
+    def with_another_etag(body: bytes) -> bytes:
+        return re.sub(rb"[0-9a-f]{32}-2", b"0" * 32 + b"-2", body)
+
+    bucket.server.faults = [Fault("POST", "uploadId", change=with_another_etag)]
+    if is_write_only:
+        bucket.server.faults.append(Fault("HEAD", "", 403, "AccessDenied"))
+    ran = large("backup", bucket.url, "--no-read-back")
+    (name,) = bucket.names()
+    assert f"HEAD /{bucket.name}/{name}?" in bucket.server.seen
+    assert ("its size was not compared" in ran.err) == is_write_only
+
+
+@pytest.mark.parametrize("has_directory_object", [False, True])
+def test_a_path_with_single_backups_names_the_newest_of_each_series(
+    kvorum: CommandLine, bucket: TestBucket, *, has_directory_object: bool
+) -> None:
+    path = f"{bucket.url}/every night"
+    if has_directory_object:
+        bucket.put("every night")
+    bucket.put("every night/kvorum-20200101T000000Z-r1.snapshot")
+    bucket.put("every night/kvorum-29990101T000000Z-r1.snapshot.sha256")
+    newest = [
+        kvorum("backup", path, "--prefix", prefix, "-o", "json").json["location"]
+        for prefix in ("kvorum", "other")
+    ]
+    for command in (("snapshot", "status"), ("export", "--from")):
+        ran = kvorum(*command, path, code=1)
+        assert re.findall("Newest: (.*)", ran.err) == [shlex.quote(each) for each in newest]
 
 
 def test_retention(kvorum: CommandLine, bucket: TestBucket) -> None:
