@@ -1104,6 +1104,135 @@ paths:
           $ref: '#/components/responses/InternalError'
         '503':
           $ref: '#/components/responses/NoLeader'
+  /history/changes:
+    get:
+      tags:
+      - keys
+      summary: List the changes of a range, with old and new values
+      description: Returns writes and deletions, newest first, back to the last compaction. A page scans
+        10,000 changes of the whole store, so it may be empty and still have a `cursor`.
+      operationId: listChanges
+      parameters:
+      - name: key
+        in: query
+        required: false
+        description: Select only this key.
+        schema:
+          type: string
+          minLength: 1
+      - name: prefix
+        in: query
+        required: false
+        description: Select keys with this prefix, or all if empty.
+        example: config/
+        schema:
+          type: string
+      - name: start
+        in: query
+        required: false
+        description: First key of the range, inclusive.
+        schema:
+          type: string
+      - name: end
+        in: query
+        required: false
+        description: End of the range, exclusive.
+        schema:
+          type: string
+      - name: limit
+        in: query
+        required: false
+        description: Maximum number of items to return.
+        schema:
+          type: integer
+          maximum: 1000
+          minimum: 1
+          default: 100
+          format: int64
+      - name: cursor
+        in: query
+        required: false
+        description: The `cursor` of the previous page. Select the same keys again.
+        schema:
+          type: string
+      - name: preview
+        in: query
+        required: false
+        description: Return only this many characters of each value, as `preview`, and its `sizeBytes`.
+        schema:
+          type: integer
+          maximum: 1000
+          minimum: 1
+          format: int64
+      - name: consistency
+        in: query
+        required: false
+        description: '`linearizable` includes every write acknowledged before the request, at the cost
+          of a round trip to a quorum. `stale` uses this node''s local state, and works without a leader.'
+        schema:
+          type: string
+          enum:
+          - linearizable
+          - stale
+          default: linearizable
+      - name: Idempotency-Key
+        in: header
+        required: false
+        description: 'The request id: 1 to 128 visible ASCII characters, quoted or bare. A write with
+          an id that was already used is not applied again. Any node returns the first outcome instead,
+          for as long as outcomes are kept (OUTCOMES_COUNT_MAX, OUTCOMES_AGE_S_MAX). That response has
+          `Idempotent-Replayed: true`, unless the node accepted the retry before it learned of the outcome.'
+        schema:
+          type: string
+          maxLength: 130
+          minLength: 1
+      responses:
+        '200':
+          description: A page of the changes of a range, newest revision first.
+          content:
+            application/json:
+              schema:
+                $ref: '#/components/schemas/KeyChangesAnswer'
+              example:
+                isLeader: true
+                leaderId: Node-1
+                requestId: 2a599fd1f6949ec5-1
+                items:
+                - revision: 42
+                  key: colour
+                  old:
+                    key: colour
+                    value:
+                      colour: green
+                    createRevision: 7
+                    modRevision: 42
+                    version: 3
+                  new:
+                    key: colour
+                    value:
+                      colour: green
+                    createRevision: 7
+                    modRevision: 42
+                    version: 3
+                  ageMs: 120000
+                  ageMaxMs: 120060
+                revision: 42
+                oldestRevision: 7
+                oldestAgeMs: 86400000
+        '400':
+          $ref: '#/components/responses/InvalidRequest'
+        '401':
+          $ref: '#/components/responses/Unauthenticated'
+        '403':
+          $ref: '#/components/responses/PermissionDenied'
+        '413':
+          $ref: '#/components/responses/TooLarge'
+        '429':
+          $ref: '#/components/responses/Overloaded'
+        '500':
+          $ref: '#/components/responses/InternalError'
+        '503':
+          $ref: '#/components/responses/NoLeader'
   /usage:
     get:
       tags:
@@ -6165,6 +6294,136 @@ components:
       - id
       - ttlSeconds
       - remainingSeconds
+    KeyChange:
+      title: KeyChange
+      description: One write or deletion. `old` is null if the key was created, and `new` if it was deleted.
+      type: object
+      properties:
+        revision:
+          description: Revision of the change.
+          examples:
+          - 42
+          type: integer
+          format: int64
+        key:
+          description: The key.
+          examples:
+          - colour
+          type: string
+        old:
+          anyOf:
+          - $ref: '#/components/schemas/KeyValue'
+          - type: 'null'
+        new:
+          anyOf:
+          - $ref: '#/components/schemas/KeyValue'
+          - type: 'null'
+        ageMs:
+          description: The change is at least this many milliseconds old.
+          examples:
+          - 120000
+          type: integer
+          format: int64
+        ageMaxMs:
+          description: It is at most this old. Null if this node has started since the change.
+          examples:
+          - 120060
+          anyOf:
+          - type: integer
+            format: int64
+          - type: 'null'
+      required:
+      - revision
+      - key
+      - old
+      - new
+      - ageMs
+      - ageMaxMs
+    KeyChangesAnswer:
+      title: KeyChangesAnswer
+      description: A page of the changes of a range, newest revision first.
+      type: object
+      properties:
+        isLeader:
+          description: Whether the responding node is the leader.
+          type: boolean
+        leaderId:
+          description: SELF_ID of the leader, or empty if none is known.
+          examples:
+          - Node-1
+          type: string
+        requestId:
+          description: Id of this request. Look it up at `/command/{id}`, or use it as the `Idempotency-Key`
+            of a retry.
+          examples:
+          - 2a599fd1f6949ec5-1
+          type: string
+        items:
+          type: array
+          items:
+            $ref: '#/components/schemas/KeyChange'
+        cursor:
+          description: Start of the next page, if any.
+          examples:
+          - '17.0'
+          type: string
+        revision:
+          description: Store revision that the write created or the read observed.
+          examples:
+          - 42
+          type: integer
+          format: int64
+        oldestRevision:
+          description: The history has all changes after this revision.
+          examples:
+          - 7
+          type: integer
+          format: int64
+        oldestAgeMs:
+          description: The history reaches back at least this far.
+          examples:
+          - 86400000
+          type: integer
+          format: int64
+        lastContactMs:
+          description: 'Stale reads: milliseconds since this node last heard from a leader. 0 on the leader,
+            and null if there has been no contact since the node started.'
+          examples:
+          - 12
+          anyOf:
+          - type: integer
+            format: int64
+          - type: 'null'
+        behindMs:
+          description: 'Stale reads: the response includes every write acknowledged at least this many
+            milliseconds ago. On a leader with a quorum this is about one heartbeat at most. Null if the
+            node has not caught up since it started.'
+          examples:
+          - 15
+          anyOf:
+          - type: integer
+            format: int64
+          - type: 'null'
+        appliedIndex:
+          description: 'Stale reads: last log index applied on this node.'
+          examples:
+          - 118
+          type: integer
+          format: int64
+        commitIndex:
+          description: 'Stale reads: last log index known to be committed.'
+          examples:
+          - 118
+          type: integer
+          format: int64
+      required:
+      - isLeader
+      - leaderId
+      - requestId
+      - items
+      - revision
+      - oldestRevision
+      - oldestAgeMs
     KeyValue:
       title: KeyValue
       description: A key with `value`, or with `valueBase64` and `contentType`. `keysOnly` omits both.

@@ -197,7 +197,7 @@ _STORE = (
     Panel(
         "History",
         "Past revisions that can be read and watched. Limited by HISTORY_REVISIONS_MAX (100,000), "
-        "HISTORY_AGE_S_MAX (one hour) and HISTORY_BYTES_MAX (64 MiB).",
+        "HISTORY_AGE_S_MAX (one year) and HISTORY_BYTES_MAX (64 MiB).",
         [
             Query("max(kvorum_history_revisions{@})", "revisions kept"),
             Query("max(kvorum_revision{@}) - max(kvorum_compacted_revision{@})", "revisions back"),

@@ -24,7 +24,6 @@ if TYPE_CHECKING:
 _TICKS_PER_HEARTBEAT = 10
 _RECONNECT_MS = (100, 1000)
 _PROGRESS_INTERVAL_S = 1.0
-_YEAR_S = 366 * 86_400
 
 
 def node_options(settings: Settings, identity: Identity, *, has_open_peers: bool) -> NodeOptions:
@@ -48,7 +47,7 @@ def node_options(settings: Settings, identity: Identity, *, has_open_peers: bool
         outcomes_count_max=settings.outcomes_count_max,
         outcomes_age_s_max=max(settings.outcomes_age_s_max, RETRY_WINDOW_MS // 1000),
         history_revisions_max=settings.history_revisions_max,
-        history_age_s_max=_history_age_s(settings),
+        history_age_s_max=settings.history_age_s_max,
         history_bytes_max=settings.history_bytes_max,
         history_age_s_min=_history_age_s_min(settings),
         history_recent_bytes_max=settings.history_recent_bytes_max,
@@ -91,12 +90,6 @@ def _history_age_s_min(settings: Settings) -> int:
     )
     is_set = "history_age_s_min" in settings.model_fields_set
     return 0 if is_lowered and not is_set else settings.history_age_s_min
-
-
-def _history_age_s(settings: Settings) -> int:
-    """Return the age at which history is compacted, which etcd clients do not expect by default."""
-    is_set = "history_age_s_max" in settings.model_fields_set
-    return _YEAR_S if settings.etcd_address and not is_set else settings.history_age_s_max
 
 
 def _advertised_address(settings: Settings) -> str:

@@ -412,6 +412,18 @@ class History:
                     break
         return events
 
+    def back_from(self, revision: int, place: int) -> Iterator[Event]:
+        """Yield the events of ``revision`` from position ``place``, then those of earlier ones."""
+        segment = self._segments[-1]
+        while revision > self.compacted_revision:
+            if revision < segment.start:
+                segment = self._segment_of(revision)
+            entry = segment.entries[revision - segment.start]
+            events = [entry] if isinstance(entry, Event) else entry
+            for index in range(place, len(events)):
+                yield events[index]
+            revision, place = revision - 1, 0
+
     def later(self, revision: int) -> Iterator[Event]:
         """Iterate over all events after ``revision``."""
         return self.between(revision, self.newest)

@@ -333,6 +333,14 @@ class StoreReads:
         self._check(after_revision)
         return self._history.after(after_revision, self.revision, max(1, limit))
 
+    def events_back_from(self, revision: int, place: int) -> Iterator[Event]:
+        """Iterate over the retained events, newest revision first, while the store is unchanged.
+
+        It starts at position ``place`` among those of ``revision``. Raises FutureRevision.
+        """
+        self._check(max(revision, self.compacted_revision))
+        return self._history.back_from(revision, place)
+
     def timed_events(self, after_revision: int) -> Iterator[tuple[Event, int]]:
         """Iterate over all events after a revision, with their log times, despite later writes.
 

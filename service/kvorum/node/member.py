@@ -89,7 +89,8 @@ class Member:
         self.driver = driver = Driver(context, scheduler, subscribers=self, admission=admission)
         self.bootstrap = bootstrap = Bootstrap(context, driver)
         self.limits = LimitMonitor(context, driver, memory, admission)
-        self.kv = kv = Kv(context, driver, self.limits, ports.audit)
+        boot_clock = ports.boot_clock or ports.clock
+        self.kv = kv = Kv(context, driver, self.limits, ports.audit, boot_clock)
         self.integrity = Integrity(context, driver, ports.files, ports.repairs)
         self.users = users = Users(context, driver, kv)
         self.status = Status(

@@ -5,12 +5,12 @@ They are separate from the modules that use them because mypyc cannot compile ms
 
 from collections.abc import Iterator, Sequence
 from contextvars import ContextVar
-from typing import Final, Generic, Protocol, TypeVar
+from typing import Final, Generic, NamedTuple, Protocol, TypeVar
 
 from msgspec import Struct
 
 from kvorum.mvcc.commands import Change as UserChange
-from kvorum.mvcc.types import Change, KeyRange, Level, RangePage, Record
+from kvorum.mvcc.types import Change, Event, KeyRange, Level, RangePage, Record
 from kvorum.net.tls.peer_certificate import PeerCertificate
 from kvorum.raft import membership
 
@@ -126,6 +126,31 @@ class KeyHistory(Struct, frozen=True, gc=False):
     staleness: Staleness | None = None
 
 
+class Age(NamedTuple):
+    """The bounds of the time since a revision. ``max_ms`` is None if it is unknown."""
+
+    min_ms: int
+    max_ms: int | None
+
+
+class HistoryPosition(NamedTuple):
+    """A revision, and a position among its events."""
+
+    revision: int
+    place: int
+
+
+class ChangesRead(Struct, frozen=True):
+    """One page of a range's changes, newest revision first. The next page starts at ``rest``."""
+
+    changes: Sequence[tuple[Event, Age]]
+    rest: HistoryPosition | None
+    revision: int  # the store's current revision
+    oldest_revision: int
+    oldest_age_ms: int  # a lower bound
+    staleness: Staleness | None = None
+
+
 class LevelRead(Struct, frozen=True, gc=False):
     """One page of a directory listing, at the current revision."""
 
@@ -201,6 +226,14 @@ class HistoryQuery(Query[KeyHistory], frozen=True):
     key: bytes
     before: int
     limit: int
+
+
+class ChangesQuery(Query[ChangesRead], frozen=True):
+    """A read of a range's changes, backward from position ``place`` of ``revision``."""
+
+    keys: KeyRange
+    limit: int
+    place: int = 0
 
 
 class DirectoryQuery(Query[LevelRead], frozen=True):

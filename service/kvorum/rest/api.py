@@ -21,6 +21,7 @@ from kvorum.net.asgi import CLOSE, EncodedResponse
 from kvorum.rest.controllers import (
     auth,
     cluster,
+    history,
     keys,
     leases,
     locks,
@@ -72,6 +73,7 @@ def create_api() -> Litestar:
             keys.KeyController,
             keys.IncrementController,
             keys.RangeController,
+            history.HistoryController,
             usage.UsageController,
             keys.TxnController,
             watch.WatchController,

@@ -268,9 +268,8 @@ class Settings(BaseSettings):
     # The minimum is more revisions than one log entry can create.
     history_revisions_max: int = Field(100_000, ge=2000, le=100_000_000)
     """Maximum past revisions kept for reads and watches."""
-    history_age_s_max: int = Field(3600, ge=1, le=366 * 86_400)
-    """Maximum age of past revisions, in seconds. With ETCD_ADDRESS, the default is a year, because
-    etcd does not compact by age."""
+    history_age_s_max: int = Field(366 * 86_400, ge=1, le=366 * 86_400)
+    """Maximum age of past revisions, in seconds. The default is a year."""
     history_bytes_max: int = Field(64 * MIB, ge=MIB, le=1 << 40)
     """Maximum size of past revisions, including an overhead for each change."""
     history_age_s_min: int = Field(30, ge=0, le=86_400)

@@ -130,6 +130,7 @@ async def _ranges(rest: Rest, _unique: str) -> None:
     for query in ("countOnly=true", "delimiter=/", "reverse=true&limit=1000", "contains=a"):
         await rest(f"GET /keys?prefix=r/&{query}")
     await rest("GET /history?key=r/a&limit=3")
+    await rest("GET /history/changes?prefix=r/&limit=3")
     await rest("GET /usage?prefix=r/")
     await rest.stream("/watch?prefix=r/")
     await rest.stream(f"/watch?prefix=r/&previous=true&fromRevision={page['revision'] - 5}")

@@ -89,6 +89,7 @@ ROWS = (
     Row("GET", "/keys?start=k&end=k%00", (READ, KEY)),
     Row("GET", "/keys?start=k&end=k%00&countOnly=true", (READ, KEY)),
     Row("GET", "/keys?prefix=k&delimiter=/", (READ, prefix_range(b"k"))),
+    Row("GET", "/history/changes?prefix=k", (READ, prefix_range(b"k"))),
     Row("GET", "/usage?prefix=k", (READ, prefix_range(b"k"))),
     Row("GET", "/history?key=k", (READ, KEY)),
     Row("DELETE", "/keys?start=k&end=k%00", (WRITE, KEY)),

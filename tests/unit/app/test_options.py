@@ -52,14 +52,12 @@ def test_the_advertised_etcd_address_can_differ_from_the_bound_one() -> None:
 @pytest.mark.parametrize(
     ("environ", "age_s"),
     [
-        ({}, 3600),
+        ({}, 366 * 86_400),
         ({"ETCD_ADDRESS": "localhost:2379"}, 366 * 86_400),
         ({"ETCD_ADDRESS": "localhost:2379", "HISTORY_AGE_S_MAX": "3600"}, 3600),
     ],
 )
-def test_history_of_etcd_clients_expires_only_if_configured(
-    environ: dict[str, str], age_s: int
-) -> None:
+def test_history_lasts_a_year_unless_configured(environ: dict[str, str], age_s: int) -> None:
     settings = load_settings(None, {"SELF_ID": "Node-1", "OTHER_NODES": "", **environ})
     assert node_options(settings, IDENTITY, has_open_peers=False).history_age_s_max == age_s
 

@@ -9,7 +9,7 @@ from kvorum.cli.parsers.common import (
     add_request_id,
     non_empty,
 )
-from kvorum.cli.parsers.keys import COUNT, REVISION, add_text_options
+from kvorum.cli.parsers.keys import COUNT, REVISION, add_text_options, add_values
 from kvorum.cli.parsers.node import add_point_options, backup_source
 from kvorum.util.addresses import split_address
 
@@ -232,9 +232,10 @@ export smaller prefixes, raise the nodes' HISTORY_* settings, or use `kvorum sna
 With --from, read a backup or a data directory, which is not modified. If damage hides the end of
 the directory's log, the keys from before it are exported, and the exit code is 1.
 
-With --diff, export only the keys of that source that the cluster lacks or has with another value.
-The command names the keys whose value in the cluster may be newer, which an import would overwrite,
-and those that were deleted in the source, which an import does not delete.
+With --changes, export only what that source wrote or deleted after its history and the cluster's
+diverged, for `kvorum import`. A key that both sides changed is a conflict, and is left out unless
+you pass --take or --take-all. With --diff, export every key that the cluster lacks or has with
+another value, even if the source's value is the older one.
 
 With --to-etcd, copy the keys to a running etcd cluster and then mirror changes until Ctrl-C.
 Without --prefix, add the users and roles that etcd lacks. At the end, list what was not copied,
@@ -246,7 +247,7 @@ examples:
   kvorum export app.env --prefix app/ --strip
   kvorum export --revision 120 | wc -l
   kvorum export acct.jsonl --prefix acct/ --from /var/backups/kvorum --until '15m ago'
-  kvorum export lost.jsonl --from /var/lib/kvorum/before-restore-1 --diff
+  kvorum export lost.jsonl --from /var/lib/kvorum/before-restore-1 --changes
   kvorum export --to-etcd localhost:2379            # copy, then mirror changes
 """
 
@@ -304,6 +305,13 @@ def _add_export(commands: Commands) -> None:
     summary = "read a backup file, the DEST of `kvorum backup --follow`, or a data directory"
     save.add("--from BACKUP", summary, dest="source", type=backup_source)
     save.flag("--diff", "with --from: export only the keys that differ from the cluster's")
+    save.flag(
+        "--changes", "with --from: export only the writes and deletes that the cluster missed"
+    )
+    summary = "with --changes: resolve the conflict of KEY with the source's version (repeatable)"
+    save.repeated("--take KEY", summary)
+    save.flag("--take-all", "with --changes: resolve all conflicts with the source's versions")
+    add_values(save)
     add_point_options(save)
 
 

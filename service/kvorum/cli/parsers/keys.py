@@ -277,6 +277,11 @@ def add_text_options(parser: Arguments) -> Arguments:
     return form
 
 
+def add_values(parser: Arguments) -> None:
+    """Add --values to a command that prints a change set."""
+    parser.flag("--values", "show the values of changed keys, also in JSON or without a terminal")
+
+
 def _add_if_revision(parser: Arguments) -> None:
     summary = "write only if the key was last modified at revision N (modRevision)"
     parser.add("--if-revision N", summary, type=REVISION)

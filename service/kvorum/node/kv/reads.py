@@ -25,12 +25,15 @@ from kvorum.node.access import Futures, Permissions, holder_of, weight_of_page
 from kvorum.node.consensus.context import NodeContext
 from kvorum.node.consensus.driver import Driver
 from kvorum.node.kv.audit import Auditor
+from kvorum.node.kv.history import SCANNED_EVENTS_MAX, RevisionAges, scan_history
 from kvorum.node.kv.usage import UsageReport, UsageScan, UsageScans
 from kvorum.node.kv.watches.hub import WatchHub
 from kvorum.node.kv.watches.watch import Watch
 from kvorum.node.options import RANGE_KEYS_MAX
 from kvorum.node.types import (
     ADDRESS,
+    ChangesQuery,
+    ChangesRead,
     CountQuery,
     DirectoryQuery,
     HistoryQuery,
@@ -90,8 +93,11 @@ class RecentReads:
 class Shared:
     """What the services of all callers share."""
 
-    def __init__(self, hub: WatchHub, new_request_id: Callable[[], str]) -> None:
+    def __init__(
+        self, hub: WatchHub, new_request_id: Callable[[], str], ages: RevisionAges
+    ) -> None:
         self.hub = hub
+        self.ages = ages
         self.new_request_id = new_request_id
         self.recent = RecentReads()
         self.awaited = RecentReads()  # separate, so that ordinary reads cannot evict these
@@ -209,6 +215,9 @@ class ReadService:
         if isinstance(query, HistoryQuery):
             self._check_key(query.key)
             return self._history, self._weight(query.limit, query.before)
+        if isinstance(query, ChangesQuery):
+            self._permissions.check_keys(_READ, query.keys)
+            return self._range_history, self._weight(SCANNED_EVENTS_MAX, 0)
         if isinstance(query, DirectoryQuery):
             self._permissions.check_keys(_READ, prefix_range(query.prefix))
             return self._directory, self._weight(RANGE_KEYS_MAX, 0)
@@ -271,6 +280,16 @@ class ReadService:
         changes = self._machine.store.changes(query.key, query.before, query.limit)
         now_ms = self._log_time.now_ms()
         return KeyHistory(query.request_id, changes, self._machine.revision, now_ms, staleness)
+
+    def _range_history(self, query: ChangesQuery, staleness: Staleness | None) -> ChangesRead:
+        self._permissions.check_keys(_READ, query.keys)
+        store, ages, now_ms = self._machine.store, self._shared.ages, self._log_time.now_ms()
+        events, rest = scan_history(store, query, RANGE_BYTES_MAX)
+        ages.tick()
+        changes = [(event, ages.age_of(event.revision, now_ms)) for event in events]
+        oldest = store.compacted_revision
+        oldest_age_ms = ages.age_of(oldest, now_ms).min_ms
+        return ChangesRead(changes, rest, store.revision, oldest, oldest_age_ms, staleness)
 
     def _directory(self, query: DirectoryQuery, staleness: Staleness | None) -> LevelRead:
         self._permissions.check_keys(_READ, prefix_range(query.prefix))
@@ -521,6 +540,8 @@ def _describe(query: Query[Any]) -> tuple[str, KeyRange]:
         return "get", single_key(query.key)
     if isinstance(query, HistoryQuery):
         return "history", single_key(query.key)
+    if isinstance(query, ChangesQuery):
+        return "history", query.keys
     if isinstance(query, DirectoryQuery):
         return "range", prefix_range(query.prefix)
     if isinstance(query, CountQuery):

@@ -1,5 +1,6 @@
 """Builds the components that the requests of all callers share, and samples the store."""
 
+from functools import partial
 from itertools import count
 from typing import TypeVar
 
@@ -9,10 +10,12 @@ from kvorum.mvcc.state_machine import StateMachine
 from kvorum.node.consensus.context import NodeContext
 from kvorum.node.consensus.driver import Driver
 from kvorum.node.kv.audit import Audit
+from kvorum.node.kv.history import RevisionAges
 from kvorum.node.kv.locks import WaitQueues
 from kvorum.node.kv.reads import Shared
 from kvorum.node.kv.watches.hub import IsolationMonitor, UserWatchLimit, WatchHub
 from kvorum.node.limits.limit_monitor import LimitMonitor
+from kvorum.node.ports import Clock
 from kvorum.telemetry.metrics.store import BackupSample, RestorableSample, StoreSample
 
 _Record = TypeVar("_Record")
@@ -20,7 +23,12 @@ _Record = TypeVar("_Record")
 
 class Kv:
     def __init__(
-        self, context: NodeContext, driver: Driver, limits: LimitMonitor, audit: Audit | None
+        self,
+        context: NodeContext,
+        driver: Driver,
+        limits: LimitMonitor,
+        audit: Audit | None,
+        boot_clock: Clock,
     ) -> None:
         options, machine, metrics = context.options, context.machine, context.metrics
         self._incarnation = options.incarnation
@@ -37,7 +45,9 @@ class Kv:
             if options.user_watches_max
             else None,
         )
-        self.shared = Shared(self.hub, self.new_request_id)
+        behind_s = partial(context.leadership.freshness.age_s, context.raft.log)
+        ages = RevisionAges(machine, boot_clock, behind_s)
+        self.shared = Shared(self.hub, self.new_request_id, ages)
         self.isolation = IsolationMonitor(context, driver.stall, self.hub)
         self.lock_queues = WaitQueues(self.hub.open, admit=limits.lock_waiters.admit)
         limits.add(*self.hub.limits)
@@ -45,6 +55,7 @@ class Kv:
 
     def tick(self) -> None:
         self.isolation.tick()
+        self.shared.ages.tick()
 
     def new_request_id(self) -> str:
         """Return a request id that is unique across all nodes and restarts."""
