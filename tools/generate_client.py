@@ -22,6 +22,7 @@ MODULES = (
     "lease",
     "leases",
     "lifecycle",
+    "mirror",
     "recipes",
     "streams",
     "users",

@@ -15,7 +15,17 @@ from functools import cache
 from types import ModuleType
 
 from kvorum.client import Client, errors, feeds, model, txn
-from kvorum.client.sync import backup, claims, cluster, lease, leases, recipes, streams, users
+from kvorum.client.sync import (
+    backup,
+    claims,
+    cluster,
+    lease,
+    leases,
+    mirror,
+    recipes,
+    streams,
+    users,
+)
 from tools.generated_files import ROOT, bring_up_to_date
 
 DOCUMENT = ROOT / "docs" / "reference" / "python-api.md"
@@ -54,7 +64,7 @@ CLASSES: dict[str, type] = {
     "Lock": claims.Lock,
     "Leadership": claims.Leadership,
     "Semaphore": claims.Semaphore,
-    "Mirror": recipes.Mirror,
+    "Mirror": mirror.Mirror,
     "Registration": recipes.Registration,
     "LeaderJob": recipes.LeaderJob,
     "Backup": backup.Backup,

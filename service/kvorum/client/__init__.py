@@ -35,8 +35,8 @@ if TYPE_CHECKING:
     from kvorum.client.aio.connections import Lost as AsyncLost
     from kvorum.client.aio.lease import Lease as AsyncLease
     from kvorum.client.aio.leases import Leases as AsyncLeases
+    from kvorum.client.aio.mirror import Mirror as AsyncMirror
     from kvorum.client.aio.recipes import LeaderJob as AsyncLeaderJob
-    from kvorum.client.aio.recipes import Mirror as AsyncMirror
     from kvorum.client.aio.recipes import Registration as AsyncRegistration
     from kvorum.client.aio.streams import Items as AsyncItems
     from kvorum.client.aio.streams import RangeItems as AsyncRangeItems
@@ -58,7 +58,8 @@ if TYPE_CHECKING:
     from kvorum.client.sync.connections import Job, Lost
     from kvorum.client.sync.lease import Lease, OnLost
     from kvorum.client.sync.leases import Leases
-    from kvorum.client.sync.recipes import LeaderJob, Mirror, Registration
+    from kvorum.client.sync.mirror import Mirror
+    from kvorum.client.sync.recipes import LeaderJob, Registration
     from kvorum.client.sync.streams import Items, RangeItems, Stream, Watch
     from kvorum.client.sync.users import Roles, Tokens, Users
     from kvorum.client.txn import Comparison, Delete, Get, Operation, Put, Subject, Subjects, Write

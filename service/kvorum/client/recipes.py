@@ -8,16 +8,13 @@ import logging
 import math
 import os
 import re
-from collections.abc import Callable, Iterable
-from contextlib import suppress
+from collections.abc import Callable
 from contextvars import ContextVar
 from copy import copy, deepcopy
-from datetime import UTC, date, datetime, timedelta
-from functools import partial
+from datetime import UTC, date, datetime
 from inspect import signature
-from pathlib import Path
 from random import SystemRandom
-from typing import Any, Generic, TypeVar
+from typing import Any
 from uuid import uuid4
 
 from msgspec import Struct
@@ -37,20 +34,15 @@ from kvorum.client.errors import (
     PreconditionFailed,
     ServerFault,
     TypeMismatch,
-    Unavailable,
     UnexpectedAnswer,
 )
-from kvorum.client.feeds import WatchFeed, WatchOptions, silence_limit_s
-from kvorum.client.fields import Fields
 from kvorum.client.leasing import RESPONSE_S, lease_clock
-from kvorum.client.mirror_cache import CacheFile, Reader
-from kvorum.client.model import MISSING, Change, Duration, KeyValue
+from kvorum.client.mirror_state import MirrorState  # noqa: F401  # A released import path.
+from kvorum.client.model import MISSING, Duration, KeyValue
 from kvorum.client.outage_log import OutageLog
-from kvorum.client.request import Call, Response, to_seconds, whole_seconds
+from kvorum.client.request import Call, to_seconds
 from kvorum.client.unknown_fields import with_unknown_fields
 from kvorum.client.values import decode, difference
-
-T = TypeVar("T")
 
 _log = logging.getLogger("kvorum.client")
 
@@ -300,148 +292,3 @@ def _order(tick: float | str) -> tuple[object, ...]:
         return (tick,)
     parts = re.split(r"([0-9]+)", tick)
     return [int(part) if at % 2 else part for at, part in enumerate(parts)], tick
-
-
-# --- mirror ----------------------------------------------------------------------------------
-
-Callback = Callable[[], object]
-
-
-class Pulse:
-    """Whether a watch delivers. A clock decides, so a paused or blocked reader is cut off too."""
-
-    def __init__(self) -> None:
-        self._until_s = -math.inf
-
-    @property
-    def is_alive(self) -> bool:
-        return lease_clock() < self._until_s
-
-    def beat(self, lasts_s: float) -> None:
-        self._until_s = lease_clock() + lasts_s
-
-    def end(self) -> None:
-        self._until_s = -math.inf
-
-
-class _MirrorFeed(WatchFeed):
-    def __init__(self, options: WatchOptions, pulse: Pulse) -> None:
-        super().__init__(options)
-        self._beat = partial(pulse.beat, silence_limit_s(options.heartbeat_s))
-
-    def opened(self, head: Response) -> None:
-        self._beat()
-        super().opened(head)
-
-    def accept(self, event: str, data: str) -> Change | None:
-        self._beat()
-        return super().accept(event, data)
-
-
-class MirrorState(Generic[T]):
-    """The value of a mirror and its callbacks. Only the mirror's background loop changes it.
-
-    ``value`` is ``MISSING`` until there is one, and ``revision`` is 0 unless it came from keys.
-    """
-
-    def __init__(
-        self,
-        prefix: str,
-        kind: Any,
-        heartbeat_s: int | timedelta,
-        cache_file: str | Path | None,
-        reader: Reader,
-    ) -> None:
-        self._fields = Fields(prefix)
-        self.prefix = self._fields.prefix
-        self.value: T = MISSING
-        self.revision = 0
-        self.error: TypeMismatch | None = None
-        self.on_change: list[Callable[[T], object]] = []
-        self.on_error: list[Callable[[TypeMismatch], object]] = []
-        self._kind = kind
-        self._heartbeat_s = whole_seconds(heartbeat_s)
-        self._cache = None if cache_file is None else CacheFile(cache_file, self.prefix, reader)
-        self._items: dict[str, KeyValue] = {}  # Kept only for the cache.
-        self._read_revision = 0
-
-    def current(self) -> T:
-        """Return the value, or raise the reason why there is none."""
-        if self.value is not MISSING:
-            return self.value
-        if (error := self.error) is not None:
-            raise TypeMismatch(error.detail, key=error.key, field=error.field)
-        raise Unavailable(
-            f"the keys below {self.prefix!r} have not been read yet, and the mirror has "
-            "neither a cache_file with their last values nor a default for every field"
-        )
-
-    def feed(self, pulse: Pulse) -> WatchFeed:
-        """Return the feed of the changes after the last ones that were applied."""
-        first, heartbeat_s = self._read_revision + 1, self._heartbeat_s
-        return _MirrorFeed(
-            WatchOptions(prefix=self.prefix, from_revision=first, heartbeat_s=heartbeat_s), pulse
-        )
-
-    def fall_back(self) -> None:
-        """Unless there is a value, take the cached one, or else the type's defaults."""
-        if self.value is MISSING and self._cache and (saved := self._cache.load()):
-            self._replace_keys(saved.items)
-            try:
-                self.value, self.revision = self._fields.value(self._kind), saved.revision
-            except TypeMismatch as error:
-                _log.warning("ignoring the cache file %s: %s", self._cache.path, error)
-        if self.value is MISSING:
-            with suppress(Exception):  # A field has no default, or a validator rejects them.
-                self.value = Fields(self.prefix).value(self._kind)
-
-    def load(self, items: Iterable[KeyValue], revision: int) -> list[Callback]:
-        """Replace all keys, and return the callbacks to run."""
-        self._replace_keys(items)
-        return self._publish(revision)
-
-    def apply(self, change: Change) -> list[Callback]:
-        """Apply one revision, and return the callbacks to run."""
-        for event in change.events:
-            self._set(event.key, event.item)
-        return self._publish(change.revision)
-
-    def _replace_keys(self, items: Iterable[KeyValue]) -> None:
-        self._fields, self._items = Fields(self.prefix), {}
-        for item in items:
-            self._set(item.key, item)
-
-    def _set(self, key: str, item: KeyValue | None) -> None:
-        self._fields.set(key, item)
-        if item is None:
-            self._items.pop(key, None)
-        elif self._cache is not None:
-            self._items[key] = item
-
-    def _publish(self, revision: int) -> list[Callback]:
-        self._read_revision = revision
-        previous = self.value
-        try:
-            value: Any = self._fields.value(self._kind)
-        except Exception as error:  # noqa: BLE001 - an application's validator can raise anything
-            return self._reject(error)
-        if self._cache is not None:
-            self._cache.save(self._items.values(), revision)
-        self.value, self.revision, self.error = value, revision, None
-        if value == previous:
-            return []
-        return [partial(callback, value) for callback in self.on_change]
-
-    def _reject(self, cause: Exception) -> list[Callback]:
-        if isinstance(cause, TypeMismatch):
-            error = cause
-        else:
-            detail = f"the keys below {self.prefix!r} are invalid: {cause!r}"
-            error = TypeMismatch(detail, key=self.prefix)
-            error.__cause__ = cause
-        is_new, self.error = str(error) != str(self.error), error
-        if not is_new:
-            return []
-        kept = f"Keeping the value of revision {self.revision}"
-        _log.warning("%s. %s", error, kept if self.revision else "There is no earlier value")
-        return [partial(callback, error) for callback in self.on_error]

@@ -16,7 +16,7 @@ import httpx
 import pytest
 from msgspec import Struct
 
-from kvorum.client import Client, DeadlineExceeded, Unavailable, leasing, recipes
+from kvorum.client import Client, DeadlineExceeded, Unavailable, leasing, mirror_state
 from kvorum.client.mirror_cache import Origin
 from tests.support.client.fake_cluster import until
 from tests.support.client.scripted import (
@@ -65,7 +65,7 @@ def test_a_mirror_whose_callback_blocks_becomes_stale(
     with other.mirror(name, on_change=lambda _: (is_blocked.set(), may_return.wait())) as mirror:
         other.put(f"{name}/mode", 1)
         assert is_blocked.wait(30)
-        monkeypatch.setattr(recipes, "lease_clock", lambda: leasing.lease_clock() + 13)
+        monkeypatch.setattr(mirror_state, "lease_clock", lambda: leasing.lease_clock() + 13)
         assert mirror.is_stale
         with pytest.raises(DeadlineExceeded):
             mirror.catch_up(timeout_s=0.01)

@@ -16,7 +16,8 @@ from kvorum.client.aio.connections import Job, leader_job
 from kvorum.client.aio.executor import Executor
 from kvorum.client.aio.lease import Lease, OnLost
 from kvorum.client.aio.leases import Leases
-from kvorum.client.aio.recipes import Campaign, LeaderJob, Mirror, Registration
+from kvorum.client.aio.mirror import Mirror
+from kvorum.client.aio.recipes import Campaign, LeaderJob, Registration
 from kvorum.client.aio.streams import RangeItems, Watch
 from kvorum.client.aio.users import Users
 from kvorum.client.calls import Range
@@ -24,6 +25,7 @@ from kvorum.client.environment import DEFAULT_ENDPOINT, ClientOptions, Environme
 from kvorum.client.errors import NotFound, TypeMismatch
 from kvorum.client.feeds import HEARTBEAT_S, PAGE_SIZE, Pager, WatchFeed, WatchOptions
 from kvorum.client.http import Identity, RenewToken, authorization
+from kvorum.client.mirror_state import MirrorState
 from kvorum.client.model import (
     MISSING,
     BatchResult,
@@ -36,7 +38,7 @@ from kvorum.client.model import (
     Written,
 )
 from kvorum.client.old_names import OldClientNames
-from kvorum.client.recipes import AlreadyDecided, MirrorState, Once, Tick, Ticks, Update
+from kvorum.client.recipes import AlreadyDecided, Once, Tick, Ticks, Update
 from kvorum.client.request import to_seconds, whole_seconds
 from kvorum.client.retry import Limits, parse_endpoints
 from kvorum.client.state import Config, tls_context

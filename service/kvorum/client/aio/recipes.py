@@ -1,9 +1,9 @@
-"""The recipes that work in the background: mirrors, registrations and leader jobs."""
+"""Registrations and leader jobs, which work in the background."""
 
 import asyncio
 import logging
 import os
-from collections.abc import Callable, Iterable
+from collections.abc import Callable
 from contextlib import suppress
 from contextvars import ContextVar
 from functools import partial
@@ -21,25 +21,21 @@ from kvorum.client.aio.claims import Leadership
 from kvorum.client.aio.connections import run_until_lost
 from kvorum.client.aio.executor import Executor
 from kvorum.client.aio.lease import Lease, revoke_on_exit, revoke_or_warn
-from kvorum.client.aio.lifecycle import START_WAIT_S, Recipe, Worker
-from kvorum.client.aio.runtime import owner, wait_for, wait_in_property
-from kvorum.client.aio.streams import RangeItems, Watch
+from kvorum.client.aio.lifecycle import Recipe, Worker
+from kvorum.client.aio.mirror import Mirror  # noqa: F401  # A released import path.
+from kvorum.client.aio.runtime import wait_for
 from kvorum.client.calls import Kind
 from kvorum.client.errors import (
     ClientClosed,
     ClientError,
-    DeadlineExceeded,
     LeaseNotFound,
     PreconditionFailed,
     Taken,
-    TypeMismatch,
-    Unavailable,
 )
-from kvorum.client.feeds import Pager
 from kvorum.client.interruptions import raise_interruption
 from kvorum.client.leasing import ClaimPlan, lease_clock
 from kvorum.client.model import MISSING, Duration, Json
-from kvorum.client.recipes import Callback, MirrorState, Pulse, Retries, current_worker, is_outage
+from kvorum.client.recipes import Retries, current_worker, is_outage
 from kvorum.client.request import frozen_value, to_seconds
 
 T = TypeVar("T")
@@ -48,225 +44,6 @@ JOB_GRACE_S = 2.0
 """How long a job may take to return after it was asked to stop."""
 
 _log = logging.getLogger("kvorum.client")
-
-
-# --- mirror ----------------------------------------------------------------------------------
-
-
-class _MirrorWorker(Worker):
-    """Reads a mirror's keys, and applies their changes until the watch ends. Then it repeats."""
-
-    def __init__(self, executor: Executor, state: MirrorState[Any]) -> None:
-        super().__init__(executor, f"the mirror of {state.prefix!r}")
-        self.pulse = Pulse()
-        self.is_loaded = False
-        """Whether the keys were read before the work began."""
-        self._state = state
-        self._watch: Watch | None = None
-        self._waiting: list[asyncio.Event] = []  # One for each call of catch_up().
-
-    async def read(self, timeout_s: float | None = None) -> list[Callback]:
-        pager = Pager(calls.Range(prefix=self._state.prefix).page)
-        pages = RangeItems(self._executor, pager, timeout_s)
-        items = [item async for item in pages]  # noqa: C416, RUF100  # for sync
-        return [] if self.is_stopped else self._state.load(items, pages.revision)
-
-    async def work(self) -> None:
-        retries = Retries(f"{self.name} is disconnected", f"{self.name} is connected again")
-        while not self.is_stopped:
-            try:
-                with contained():
-                    await self._load_and_watch(retries)
-            except Exception as error:  # noqa: BLE001 - the mirror must keep running
-                self.pulse.end()
-                if self._executor.is_closed:
-                    return
-                if not is_outage(error):
-                    self._fail_start(error)
-                if not self.background.stopped.is_set():
-                    await self.background.pause(retries.delay_s(error))
-
-    async def _load(self) -> list[Callback]:
-        if self.is_loaded:
-            self.is_loaded = False
-            return []
-        callbacks = await self.read()
-        error = self._state.error
-        if error is not None and not self._state.revision:  # Defaults must not hide invalid keys.
-            self._fail_start(error)
-        is_first = self.is_awaited and not self.settled.is_set() and error is None
-        return [] if is_first or self.failure is not None else callbacks
-
-    async def _load_and_watch(self, retries: Retries) -> None:
-        served = () if self.is_loaded else tuple(self._waiting)
-        callbacks = await self._load()
-        # The watch does not resume, because a recovered cluster may have reused its revisions.
-        feed = self._state.feed(self.pulse)
-        self._watch = Watch(self._executor, feed, timeout_s=None, outage_s=0)
-        if self.is_stopped:
-            return
-        try:
-            await self._watch.open()
-        except ClientError:
-            self.pulse.end()
-            await self._announce(callbacks, served)
-            raise
-        async with self._watch:
-            retries.succeeded()
-            await self._announce(callbacks, served)
-            if all(caught_up.is_set() for caught_up in tuple(self._waiting)):
-                await self._apply(self._watch)
-
-    async def _announce(self, callbacks: list[Callback], served: Iterable[asyncio.Event]) -> None:
-        self.settled.set()
-        await self._notify(callbacks)
-        for caught_up in served:
-            caught_up.set()
-
-    async def _apply(self, changes: Watch) -> None:
-        try:
-            async for change in changes:
-                if not self.is_stopped:
-                    await self._notify(self._state.apply(change))
-        except Unavailable:
-            raise Unavailable("its watch was interrupted") from None
-
-    async def catch_up(self, timeout_s: float) -> bool:
-        """Have the keys read again, and return whether that has happened in time.
-
-        The watch cannot show that nothing is pending, except with its next heartbeat.
-        """
-        self._waiting.append(caught_up := asyncio.Event())
-        try:
-            if self._watch is not None:
-                await self._watch.close()
-            return await wait_for(caught_up, timeout_s)
-        finally:
-            self._waiting.remove(caught_up)
-
-    async def _notify(self, callbacks: list[Callback]) -> None:
-        for callback in callbacks:
-            try:
-                if not self.is_stopped:
-                    await run_isolated(callback)
-            except Exception:  # noqa: BLE001 - the mirror must keep running
-                _log.exception("a callback of %s raised an exception", self.name)
-
-    async def close(self) -> None:
-        await super().close()
-        if self._watch is not None:
-            await self._watch.close()
-
-
-class Mirror(Recipe[_MirrorWorker], Generic[T]):
-    """A local copy of the keys below a prefix, which ``start`` or ``async with`` keeps current."""
-
-    def __init__(self, shell: Executor, state: MirrorState[T]) -> None:
-        super().__init__(shell)
-        self._state = state
-
-    @property
-    def current(self) -> T:
-        """The latest valid value. A change replaces it with a new object; do not modify it."""
-        self._resume_if_forked()
-        if self._state.value is MISSING and self._runner.is_idle:
-            raise RuntimeError("the mirror is not loaded: call start(), or use it in a with block")
-        return self._state.current()
-
-    @property
-    def revision(self) -> int:
-        """The revision that ``current`` shows, or 0 if it shows the defaults."""
-        self._resume_if_forked()
-        return self._state.revision
-
-    @property
-    def error(self) -> TypeMismatch | None:
-        """The ``TypeMismatch`` while the stored keys are invalid, and otherwise None."""
-        self._resume_if_forked()
-        return self._state.error
-
-    @property
-    def is_connected(self) -> bool:
-        """Whether the watch is open, and has recently delivered a change or a heartbeat."""
-        self._resume_if_forked()
-        worker = self._runner.own_worker()
-        return worker is not None and worker.pulse.is_alive
-
-    @property
-    def is_stale(self) -> bool:
-        """Whether ``current`` may be outdated: the mirror is disconnected, or a key is invalid."""
-        return not self.is_connected or self._state.error is not None
-
-    async def catch_up(self, *, timeout_s: Duration | None = None) -> None:
-        """Wait until the mirror has seen all writes that were acknowledged before this call.
-
-        It reads all keys again, so it can skip revisions, and it runs the callbacks. If the keys
-        are invalid, ``error`` is set. Raises ``DeadlineExceeded`` after the timeout.
-        """
-        self._resume_if_forked()
-        worker = self._runner.own_worker()
-        if worker is None or worker.owner != owner():
-            raise RuntimeError("the mirror is not running in this event loop: call start() first")
-        if current_worker.get() is worker:
-            raise RuntimeError("a callback cannot wait for its own mirror")
-        limit_s = self._executor.limits.timeout_s if timeout_s is None else to_seconds(timeout_s)
-        if not await worker.catch_up(limit_s):
-            raise DeadlineExceeded(f"{worker.name} has not caught up after {limit_s:g} s")
-
-    def on_change(self, callback: Callable[[T], object]) -> Callable[[T], object]:
-        """Call ``callback`` with each new value of ``current``. This can be used as a decorator."""
-        self._state.on_change.append(callback)
-        return callback
-
-    def on_error(
-        self, callback: Callable[[TypeMismatch], object]
-    ) -> Callable[[TypeMismatch], object]:
-        """Call ``callback`` with each new ``error``. This can be used as a decorator."""
-        self._state.on_error.append(callback)
-        return callback
-
-    async def close(self) -> None:
-        """Stop following changes, like :meth:`stop`. ``current`` keeps its last value."""
-        await self.stop()
-
-    async def __aenter__(self) -> Self:
-        worker = self._runner.reserve()
-        try:
-            await self._enter(worker)
-        except BaseException:
-            await self._runner.abandon(worker)
-            raise
-        return self
-
-    async def _enter(self, worker: _MirrorWorker) -> None:
-        await worker.read()
-        if self._state.error is not None:
-            raise self._state.error
-        worker.is_loaded = True
-        self._runner.launch(worker)
-        await wait_for(worker.settled, min(START_WAIT_S, self._executor.limits.timeout_s))
-
-    async def _prepare(self, wait_s: float) -> None:
-        try:
-            await self._new_worker(None).read(wait_s)
-        except ClientError as error:
-            if not is_outage(error):
-                raise
-        if self._state.error is not None and not self._state.revision:
-            raise self._state.error
-
-    def _new_worker(self, parent: _MirrorWorker | None) -> _MirrorWorker:
-        if self._runner.is_started and parent is None:
-            self._state.fall_back()
-        self._executor.prepare_streams()  # A fork must not interrupt its import of httpx.
-        return _MirrorWorker(self._executor, self._state)
-
-    def _resume_if_forked(self) -> None:
-        """Resume on first use in a forked child, where a ``with`` block's value may be old."""
-        if self._runner.is_inherited:
-            self._runner.resume()
-            if not self._runner.is_started and (worker := self._runner.own_worker()) is not None:
-                wait_in_property(worker.settled, START_WAIT_S)
 
 
 # --- register --------------------------------------------------------------------------------

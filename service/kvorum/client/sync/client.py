@@ -15,6 +15,7 @@ from kvorum.client.environment import DEFAULT_ENDPOINT, ClientOptions, Environme
 from kvorum.client.errors import NotFound, TypeMismatch
 from kvorum.client.feeds import HEARTBEAT_S, PAGE_SIZE, Pager, WatchFeed, WatchOptions
 from kvorum.client.http import Identity, RenewToken, authorization
+from kvorum.client.mirror_state import MirrorState
 from kvorum.client.model import (
     MISSING,
     BatchResult,
@@ -27,7 +28,7 @@ from kvorum.client.model import (
     Written,
 )
 from kvorum.client.old_names import OldClientNames
-from kvorum.client.recipes import AlreadyDecided, MirrorState, Once, Tick, Ticks, Update
+from kvorum.client.recipes import AlreadyDecided, Once, Tick, Ticks, Update
 from kvorum.client.request import to_seconds, whole_seconds
 from kvorum.client.retry import Limits, parse_endpoints
 from kvorum.client.state import Config, tls_context
@@ -38,7 +39,8 @@ from kvorum.client.sync.connections import Job, leader_job
 from kvorum.client.sync.executor import Executor
 from kvorum.client.sync.lease import Lease, OnLost
 from kvorum.client.sync.leases import Leases
-from kvorum.client.sync.recipes import Campaign, LeaderJob, Mirror, Registration
+from kvorum.client.sync.mirror import Mirror
+from kvorum.client.sync.recipes import Campaign, LeaderJob, Registration
 from kvorum.client.sync.streams import RangeItems, Watch
 from kvorum.client.sync.users import Users
 from kvorum.client.txn import Comparison, Operation, Write
