@@ -24,6 +24,7 @@ MODULES = (
     "lifecycle",
     "mirror",
     "recipes",
+    "recorder",
     "streams",
     "users",
 )

@@ -6,27 +6,25 @@ values are rearranged as pydantic-settings would do it, guided by the type's ann
 - A name matches a field or its aliases in any case. The exact spelling takes precedence.
 - ``__`` in a name leads into a nested field.
 - Text is parsed as JSON for a list, a mapping or a nested type, and ``yes`` or ``off`` is a bool.
-- A text field gets a number or a boolean as it was written, because ``kvorum put`` stores ``2028``
-  as a number. A ``Decimal`` gets all digits of a number.
+- A ``Decimal`` gets all digits of a number.
 
 A ``BaseSettings`` class changes these rules with its ``model_config``. Nothing is validated here:
 a value that fits no rule is passed on unchanged. pydantic is recognised by attribute, so it is
 never imported.
 """
 
-from collections.abc import Callable, Collection, Iterator, Mapping
+from collections.abc import Collection, Iterator, Mapping
 from contextlib import suppress
 from dataclasses import is_dataclass
 from decimal import Decimal
+from difflib import get_close_matches
 from enum import Enum
 from functools import lru_cache
-from pathlib import PurePath
-from types import NoneType, UnionType
+from types import UnionType
 from typing import (
     Annotated,
     Any,
     Final,
-    Literal,
     NamedTuple,
     NotRequired,
     Required,
@@ -37,10 +35,13 @@ from typing import (
     get_type_hints,
 )
 
-from msgspec import Struct, structs
+from msgspec import Struct, inspect, structs
 
 from kvorum.client import exact_json
 from kvorum.client.exact_json import Number
+
+FieldPath = tuple[str | int, ...]
+"""The names and list positions that lead to a nested value."""
 
 # --- Annotations -----------------------------------------------------------------------------
 
@@ -52,6 +53,8 @@ class _Choice(NamedTuple):
     arguments: tuple[Any, ...]
     markers: frozenset[str]
     """The class names of its ``Annotated`` metadata, such as ``NoDecode``."""
+    annotation: Any
+    """The whole annotation, with its other alternatives and its constraints."""
 
     def is_a(self, kind: type | UnionType) -> bool:
         return isinstance(self.origin, type) and issubclass(self.origin, kind)
@@ -62,29 +65,6 @@ class _Choice(NamedTuple):
             return False
         return self.is_a(Collection) or _fields_of(self.origin) is not None
 
-    @property
-    def constants(self) -> list[object] | None:
-        """The values that a ``Literal`` or an enumeration allows, or None for other types."""
-        if self.is_a(Enum):
-            return [member.value for member in self.origin]
-        return list(self.arguments) if self.origin is Literal else None
-
-    def takes_text(self, text: str) -> bool:
-        """Return whether this is a string, a path or a secret, or has ``text`` as a constant."""
-        if (constants := self.constants) is not None:
-            return text in constants
-        return self.is_a(str | PurePath) or hasattr(self.origin, "get_secret_value")
-
-    def takes_scalar(self, value: float) -> bool:
-        """Return whether a number or boolean may suit this type without being converted to text."""
-        if (constants := self.constants) is not None:
-            return value in constants
-        if self.origin is bool:
-            return value in (0, 1)
-        if isinstance(value, bool) or self.origin is NoneType or self.is_container:
-            return False
-        return value % 1 == 0 if self.is_a(int) else not self.takes_text(str(value))
-
 
 class _Field(NamedTuple):
     """A name under which a type accepts a field, which has one of these for each alias."""
@@ -94,20 +74,29 @@ class _Field(NamedTuple):
     choices: tuple[_Choice, ...]
 
 
-def _choices(annotation: Any, markers: frozenset[str] = frozenset()) -> Iterator[_Choice]:
+def _choices(annotation: Any) -> Iterator[_Choice]:
     """Yield the alternatives of an annotation, without its unions, aliases and qualifiers."""
     origin, arguments = get_origin(annotation) or annotation, get_args(annotation)
-    if origin in (Union, UnionType):
-        for argument in arguments:
-            yield from _choices(argument, markers)
-    elif arguments and origin in (Annotated, Final, Required, NotRequired):
-        yield from _choices(arguments[0], markers | _markers(arguments[1:]))
+    if arguments and origin in (Final, Required, NotRequired):
+        yield from _choices(arguments[0])
+        return
+    markers: frozenset[str] = frozenset()
+    if origin is Annotated:
+        parts, markers = arguments[:1], _markers(arguments[1:])
+    elif origin in (Union, UnionType):
+        parts = arguments
     elif inner := getattr(origin, "__value__", None) or getattr(origin, "__supertype__", None):
-        yield from _choices(inner, markers)  # A `type` statement or a NewType.
+        parts = (inner,)  # A `type` statement or a NewType.
     elif getattr(origin, "__pydantic_root_model__", False):
-        yield from _choices(origin.model_fields["root"].annotation, markers)
+        parts = (origin.model_fields["root"].annotation,)
     else:
-        yield _Choice(Any if isinstance(origin, TypeVar) else origin, arguments, markers)
+        yield _Choice(
+            Any if isinstance(origin, TypeVar) else origin, arguments, markers, annotation
+        )
+        return
+    for part in parts:
+        for choice in _choices(part):
+            yield choice._replace(markers=choice.markers | markers, annotation=annotation)
 
 
 def _markers(metadata: Collection[object]) -> frozenset[str]:
@@ -147,13 +136,46 @@ def _pydantic_fields(kind: Any) -> Iterator[_Field]:
     for attribute, info in (
         getattr(kind, "model_fields", None) or getattr(kind, "__pydantic_fields__", {})
     ).items():
-        choices = tuple(_choices(info.annotation, _markers(info.metadata)))
+        choices = tuple(
+            choice._replace(markers=choice.markers | _markers(info.metadata))
+            for choice in _choices(info.annotation)
+        )
         alias = info.validation_alias if config.get("validate_by_alias", True) else None
         for choice in getattr(alias, "choices", [alias]) if alias else ():
             name, *path = getattr(choice, "path", [choice])  # An AliasPath leads into JSON.
             yield _Field(attribute, name, tuple(_choices(dict | list)) if path else choices)
         if by_name or not alias:
             yield _Field(attribute, attribute, choices)
+
+
+def model_of(annotation: Any) -> Any:
+    """Return the pydantic model that an annotation stands for, or None."""
+    kinds = (annotation, *(choice.origin for choice in _choices(annotation)))
+    return next((kind for kind in kinds if hasattr(kind, "__pydantic_validator__")), None)
+
+
+def members_of(value: dict[str, Any] | list[Any], annotation: Any) -> Iterator[tuple[Any, Any]]:
+    """Yield the name and annotation of each member that a value has, or that msgspec requires."""
+    choices = tuple(_choices(annotation))
+    if isinstance(value, list):
+        for index in range(len(value)):
+            yield from ((index, item.annotation) for item in _item_choices(choices, index)[:1])
+    elif items := _value_choices(choices):
+        yield from ((name, items[0].annotation) for name in value)
+    else:
+        for choice in choices:
+            if not (fields := _fields_of(choice.origin)):
+                continue
+            info: Any = inspect.type_info(choice.origin)
+            tag = getattr(info, "tag", None)
+            if tag is None or exact_json.plain(value.get(info.tag_field, tag)) == tag:
+                names = {*value, *(field.encode_name for field in info.fields if field.required)}
+                yield from (
+                    (field.name, field.choices[0].annotation)
+                    for field in fields
+                    if field.name in names
+                )
+                return
 
 
 # --- Matching --------------------------------------------------------------------------------
@@ -171,44 +193,69 @@ class _Match(NamedTuple):
     value: object
 
 
-class Matcher:
-    """The rules for one type.
+class _Split(dict[str, Any]):
+    """A level of nesting that comes from a name such as ``DB__HOST``."""
 
-    ``on_conflict`` is called with a name that is used, and a name whose value it overrides.
+
+class _Place(NamedTuple):
+    """Where a value belongs in the type, and where it is stored."""
+
+    field: FieldPath = ()
+    stored: FieldPath = ()
+
+    def below(self, parent: object, field: str | int, stored: str | int) -> "_Place":
+        inner = self.stored if isinstance(parent, _Split) else (*self.stored, stored)
+        return _Place((*self.field, field), inner)
+
+
+class Matcher:
+    """Applies the rules for one type to one set of values.
+
+    Attributes:
+        sources: Where the value of each field is stored.
+        conflicts: The pairs of stored names for one field. The first is used.
+        unknown: The stored names that match no field, each with the nearest field if there is one.
     """
 
-    def __init__(self, kind: Any, on_conflict: Callable[[str, str], None]) -> None:
+    def __init__(self, kind: Any) -> None:
+        self.sources: dict[FieldPath, FieldPath] = {}
+        self.conflicts: list[tuple[FieldPath, FieldPath]] = []
+        self.unknown: list[tuple[FieldPath, FieldPath]] = []
         self._kind = kind
-        self._on_conflict = on_conflict
         self._is_settings = hasattr(kind, "settings_customise_sources")
         self._config = _config_of(kind) if self._is_settings else {"env_nested_delimiter": "__"}
         self._delimiter: str = self._config.get("env_nested_delimiter") or ""
         self._env_prefix = self._folded(self._config.get("env_prefix", ""))
 
     def match(self, values: dict[str, Any]) -> Any:
-        """Return new nested values with the names and the types that the fields expect."""
+        """Return nested values with the names and the structure that the fields expect."""
         if not self._is_settings:
-            return exact_json.plain(self._value(values, tuple(_choices(self._kind)), is_lax=False))
-        fields = _fields_of(self._kind) or ()
-        found = exact_json.plain(self._members(values, fields, self._env_prefix, is_lax=True))
-        if self._config.get("extra") == "allow":
+            return self._value(values, tuple(_choices(self._kind)), _Place(), is_lax=False)
+        fields, is_open = _fields_of(self._kind) or (), self._config.get("extra") == "allow"
+        found = self._members(values, fields, _Place(), is_lax=True, is_open=is_open)
+        if is_open:
             return found
         return {field.name: found[field.name] for field in fields if field.name in found}
-
-    def normalized(self, path: str) -> str:
-        """Return a spelling that a stored name and the dotted path of its field have in common."""
-        path = self._folded(path).removeprefix(self._env_prefix)
-        return path.replace(self._delimiter, ".") if self._delimiter else path
 
     def _folded(self, name: str) -> str:
         return name if self._config.get("case_sensitive") else name.lower()
 
-    def _value(self, value: Any, choices: tuple[_Choice, ...], *, is_lax: bool) -> Any:
+    def _value(self, value: Any, choices: tuple[_Choice, ...], at: _Place, *, is_lax: bool) -> Any:
         """Adapt a value. ``is_lax`` is true inside a pydantic model, which converts text itself."""
+        used = self.sources.setdefault(at.field, at.stored)
+        value = self._adapted(value, choices, at, is_lax=is_lax)
+        is_in_list = int in map(type, at.field)
+        if used != at.stored and not (isinstance(value, dict) or is_in_list):  # Mappings merge.
+            self.conflicts.append((used, at.stored))
+        return value
+
+    def _adapted(
+        self, value: Any, choices: tuple[_Choice, ...], at: _Place, *, is_lax: bool
+    ) -> Any:
         if any(choice.origin in (Any, object) or "Json" in choice.markers for choice in choices):
             return value
-        if isinstance(value, Number | bool):
-            return _scalar(value, choices)
+        if isinstance(value, Number):
+            return _number(value, choices)
         if isinstance(value, bytes) and not any(
             choice.is_a(bytes | bytearray) for choice in choices
         ):
@@ -217,11 +264,16 @@ class Matcher:
         if isinstance(value, str):
             value = self._parsed(value, choices, is_lax=is_lax)
         if isinstance(value, dict):
-            return self._mapping(value, choices, is_lax=is_lax)
+            return self._mapping(value, choices, at, is_lax=is_lax)
         if isinstance(value, list):
             return [
-                self._value(item, _item_choices(choices, at), is_lax=is_lax)
-                for at, item in enumerate(value)
+                self._value(
+                    item,
+                    _item_choices(choices, index),
+                    at.below(value, index, index),
+                    is_lax=is_lax,
+                )
+                for index, item in enumerate(value)
             ]
         return value
 
@@ -243,18 +295,19 @@ class Matcher:
             if number in origins:
                 with suppress(ValueError):
                     return number(text)
-        return _BOOLEANS.get(text.lower(), text) if bool in origins else text
+        return _BOOLEANS.get(text.rstrip("\r\n").lower(), text) if bool in origins else text
 
     def _takes_json(self, choice: _Choice) -> bool:
         is_enabled = self._config.get("enable_decoding", True) or "ForceDecode" in choice.markers
         return is_enabled and choice.is_container and "NoDecode" not in choice.markers
 
     def _mapping(
-        self, values: dict[str, Any], choices: tuple[_Choice, ...], *, is_lax: bool
+        self, values: dict[str, Any], choices: tuple[_Choice, ...], at: _Place, *, is_lax: bool
     ) -> dict[str, Any]:
         if items := _value_choices(choices):
             return {
-                name: self._value(stored, items, is_lax=is_lax) for name, stored in values.items()
+                name: self._value(stored, items, at.below(values, name, name), is_lax=is_lax)
+                for name, stored in values.items()
             }
         fields: dict[str, _Field] = {}  # In a union of types, a name can have several annotations.
         for choice in choices:
@@ -262,12 +315,22 @@ class Matcher:
             for field in _fields_of(choice.origin) or ():
                 earlier = fields[field.name].choices if field.name in fields else ()
                 fields[field.name] = field._replace(choices=earlier + field.choices)
-        return self._members(values, tuple(fields.values()), "", is_lax=is_lax)
+        is_open = not fields or any(
+            _config_of(choice.origin).get("extra") == "allow" for choice in choices
+        )
+        return self._members(values, tuple(fields.values()), at, is_lax=is_lax, is_open=is_open)
 
     def _members(
-        self, values: dict[str, Any], fields: tuple[_Field, ...], env_prefix: str, *, is_lax: bool
+        self,
+        values: dict[str, Any],
+        fields: tuple[_Field, ...],
+        at: _Place,
+        *,
+        is_lax: bool,
+        is_open: bool,
     ) -> dict[str, Any]:
-        """Rename the values that match a field, and keep the others as they are."""
+        """Rename the values that match a field, and keep the others, which ``is_open`` expects."""
+        env_prefix = "" if at.field else self._env_prefix
         # Beside APP_DEBUG, a name such as DEBUG is meant for another program.
         is_prefixed = any(self._folded(name).startswith(env_prefix) for name in values)
         spellings = {self._folded(field.name): field for field in reversed(fields)}
@@ -285,17 +348,24 @@ class Matcher:
                 matches.setdefault(match.field.attribute, []).append(match)
             else:
                 found[name] = value
+                if not is_open:
+                    self._note_unknown(name, fields, at.below(values, name, name))
         for several in matches.values():
-            best, *others = sorted(several, key=lambda match: match.rank)
-            value = self._value(best.value, best.field.choices, is_lax=is_lax)
-            for other in others:
-                weaker = self._value(other.value, other.field.choices, is_lax=is_lax)
-                is_same = exact_json.plain(weaker) == exact_json.plain(value)
-                if not (isinstance(value, dict) or is_same):
-                    self._on_conflict(best.stored_name, other.stored_name)
-                value = _merged(weaker, value)
-            found[best.field.name] = value
+            several.sort(key=lambda match: match.rank)
+            name = several[0].field.name
+            for match in several:
+                place = at.below(values, name, match.stored_name)
+                value = self._value(match.value, match.field.choices, place, is_lax=is_lax)
+                found[name] = value if match is several[0] else _merged(value, found[name])
         return found
+
+    def _note_unknown(self, name: str, fields: tuple[_Field, ...], at: _Place) -> None:
+        if not self._is_settings and any(field.attribute == name for field in fields):
+            return  # A model also accepts the name of a field that has an alias.
+        names = {field.name.lower(): field.name for field in fields}
+        start = name.lower().removeprefix(self._env_prefix).split("__")[0]
+        nearest = get_close_matches(start, names, n=1)
+        self.unknown.append((at.stored, (*at.field[:-1], names[nearest[0]]) if nearest else ()))
 
     def _find(
         self, name: str, value: object, fields: tuple[_Field, ...], spellings: dict[str, _Field]
@@ -311,21 +381,16 @@ class Matcher:
                 splits = int(self._config.get("env_nested_max_split") or 0) - 1
                 path = folded.removeprefix(start).split(self._delimiter, splits)
                 for part in reversed(path):
-                    value = {part: value}
+                    value = _Split({part: value})
                 return _Match((0, -len(path)), field, name, value)
         return None
 
 
-def _scalar(stored: Number | bool, choices: tuple[_Choice, ...]) -> object:
-    """Adapt a number or a boolean. It becomes text only if no alternative takes it as it is."""
-    if isinstance(stored, Number):
-        text, value = stored.text, stored.value
-    else:
-        text, value = str(stored).lower(), stored
-    takers = [choice.origin for choice in choices if choice.takes_scalar(value)]
-    if not takers and any(choice.takes_text(text) for choice in choices):
-        return text
-    return Decimal(text) if Decimal in takers and type(value) not in takers else value
+def _number(stored: Number, choices: tuple[_Choice, ...]) -> object:
+    """Keep a fraction for a ``Decimal`` field from passing through a float."""
+    origins = [choice.origin for choice in choices]
+    is_exact = isinstance(stored.value, float) and Decimal in origins and float not in origins
+    return Decimal(stored.text) if is_exact else stored
 
 
 def _value_choices(choices: tuple[_Choice, ...]) -> tuple[_Choice, ...]:

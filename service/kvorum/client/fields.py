@@ -1,18 +1,17 @@
 """The keys below a prefix as settings, for ``mirror`` and ``KvorumSettingsSource``. No I/O."""
 
 import logging
-import re
-from collections.abc import Callable
+from collections.abc import Iterable, Iterator
 from contextlib import suppress
-from functools import partial
 from typing import Any, NamedTuple
 
 from kvorum.client import exact_json
 from kvorum.client.errors import TypeMismatch
-from kvorum.client.field_matching import Matcher
-from kvorum.client.model import KeyValue
+from kvorum.client.field_matching import FieldPath, Matcher
+from kvorum.client.model import MISSING, KeyValue
 from kvorum.client.request import to_text
-from kvorum.client.values import convert
+from kvorum.client.validation import as_arguments, validate
+from kvorum.schemas.verdicts import Remark
 
 _log = logging.getLogger("kvorum.client")
 
@@ -34,14 +33,24 @@ def _parse(item: KeyValue) -> _Stored:
     return _Stored(item.raw, item.raw)
 
 
+class Checked(NamedTuple):
+    """The result of a validation. With ``problems``, there is an ``error`` instead of a value."""
+
+    value: Any
+    error: TypeMismatch | None
+    problems: list[Remark]
+    warnings: list[Remark]
+
+
 class Fields:
     """The keys below a prefix as nested fields. A prefix that ends in a word gets a "/" added."""
 
-    def __init__(self, prefix: str) -> None:
+    def __init__(self, prefix: str, items: Iterable[KeyValue] = ()) -> None:
         prefix = to_text(prefix, "prefix")
         self.prefix = f"{prefix}/" if prefix[-1:].isalnum() else prefix
         self._values: dict[tuple[str, ...], _Stored] = {}
-        self._conflicts: list[tuple[str, str]] = []
+        for item in items:
+            self.set(item.key, item)
 
     def set(self, key: str, item: KeyValue | None) -> None:
         """Record a key's value or deletion. Keys that end in "/" (Consul's folders) are skipped."""
@@ -51,24 +60,61 @@ class Fields:
         else:
             self._values[path] = _parse(item)
 
-    def value(self, kind: Any) -> Any:
-        """Build a ``kind``, or nested dictionaries if that is None. Raises ``TypeMismatch``."""
-        if kind is None:
-            return self._nested(is_exact=False)
-        matcher = Matcher(kind, self._warn_of_conflict)
-        key_of = partial(self._key_of, normalized=matcher.normalized)
-        return convert(matcher.match(self._nested(is_exact=True)), kind, key_of)
+    def check(self, kind: Any) -> Checked:
+        """Build a ``kind``, or nested dictionaries if that is None, and report what is wrong."""
+        try:
+            if kind is None:
+                return Checked(self._nested(is_exact=False), None, [], [])
+            return self._validate(kind)
+        except TypeMismatch as mismatch:
+            error = mismatch
+        except Exception as other:  # noqa: BLE001 - no type or value may stop a mirror
+            is_of_type = isinstance(other, TypeError | NameError)  # Others may quote a value.
+            reason = repr(other) if is_of_type else type(other).__name__
+            detail = f"the keys below {self.prefix!r} cannot be validated: {reason}"
+            error = TypeMismatch(detail, key=self.prefix)
+        return Checked(MISSING, error, [Remark(error.key, error.detail)], [])
 
     def arguments(self, kind: type) -> dict[str, Any]:
-        """Return what :meth:`value` would validate. Raises ``TypeMismatch``."""
-        matcher = Matcher(kind, self._warn_of_conflict)
-        found: dict[str, Any] = matcher.match(self._nested(is_exact=True))
+        """Return the arguments for a ``BaseSettings`` class. Raises ``TypeMismatch``."""
+        matcher = Matcher(kind)
+        found: dict[str, Any] = as_arguments(matcher.match(self._nested(is_exact=True)), kind)
+        for conflict in self._conflicts(matcher):
+            _log.warning("below %r, %s", self.prefix, conflict.text)
         return found
 
-    def _warn_of_conflict(self, used: str, ignored: str) -> None:
-        if (used, ignored) not in self._conflicts:
-            self._conflicts.append((used, ignored))
-            _log.warning("below %r, %r overrides %r, which differs", self.prefix, used, ignored)
+    def _validate(self, kind: Any) -> Checked:
+        matcher = Matcher(kind)
+        value, failures = validate(matcher.match(self._nested(is_exact=True)), kind)
+        warnings = [*self._conflicts(matcher), *self._unknown(matcher)]
+        if not failures:
+            return Checked(value, None, [], warnings)
+        name = kind.__name__ if isinstance(kind, type) else str(kind)
+        problems = []
+        for path, reason, message in failures:
+            text = f"{_dotted(path) or name} {reason}" + (f" ({message})" if message else "")
+            problems.append(Remark(self._key_of(_source_of(path, matcher)), text))
+        key, reasons = problems[0].key, "; ".join(problem.text for problem in problems)
+        detail = f"key {key!r} does not match {name}: {reasons}"
+        error = TypeMismatch(detail, key=key, field=_dotted(failures[0].path))
+        return Checked(MISSING, error, problems, warnings)
+
+    def _conflicts(self, matcher: Matcher) -> Iterator[Remark]:
+        for used, ignored in matcher.conflicts:
+            text = f"{_joined(ignored)} is ignored, because {_joined(used)} names the same field"
+            yield Remark(self._key_of(ignored), text)
+
+    def _unknown(self, matcher: Matcher) -> Iterator[Remark]:
+        """Yield a remark for each unknown name, or for each key in it if it is a folder."""
+        keys: dict[FieldPath, list[FieldPath]] = {stored: [] for stored, _ in matcher.unknown}
+        for key in sorted(self._values) if keys else ():
+            for depth in range(1, len(key) + 1):
+                if key[:depth] in keys:
+                    keys[key[:depth]].append(key)
+        for stored, nearest in matcher.unknown:
+            hint = f" (did you mean {_joined(nearest)}?)" if nearest else ""
+            for path in keys[stored] or [stored]:
+                yield Remark(self._key_of(path), f"{_joined(path)} matches no field{hint}")
 
     def _nested(self, *, is_exact: bool) -> dict[str, Any]:
         """Build new nested dictionaries. A key overrides that field of its parent's JSON object.
@@ -95,14 +141,22 @@ class Fields:
                     raise TypeMismatch(detail, key=key, field=field)
                 folders[folder] = parent[folder[-1]] = dict(found or {})
 
-    def _key_of(self, field: str, normalized: Callable[[str], str]) -> str:
-        """Return the key that holds a field such as ``db.hosts[0]``, or that would hold it."""
-        starts = {field[: found.start()] for found in re.finditer(r"[.\[]|$", field)}
-        spellings = set(map(normalized, starts))
-        holders = [
-            (len(normalized(name)), name in starts, "/".join(path))
-            for path in self._values
-            if normalized(name := ".".join(path)) in spellings
-        ]
-        usual = field.split("[", maxsplit=1)[0].replace(".", "/")
-        return self.prefix + (max(holders)[-1] if holders else usual)
+    def _key_of(self, stored: FieldPath) -> str:
+        """Return the key that holds a nested value, or that would hold it."""
+        starts = (stored[:depth] for depth in range(len(stored), 0, -1))
+        return self.prefix + _joined(next((key for key in starts if key in self._values), stored))
+
+
+def _source_of(field: FieldPath, matcher: Matcher) -> FieldPath:
+    """Return where a field is stored. A missing one belongs into its parent."""
+    if not field or field in matcher.sources:
+        return matcher.sources.get(field, ())
+    return *_source_of(field[:-1], matcher), field[-1]
+
+
+def _joined(path: FieldPath) -> str:
+    return "/".join(map(str, path))
+
+
+def _dotted(path: FieldPath) -> str:
+    return "".join(f"[{at}]" if isinstance(at, int) else f".{at}" for at in path).removeprefix(".")

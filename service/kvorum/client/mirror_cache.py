@@ -86,6 +86,12 @@ class CacheFile:
         else:
             self._is_failing = False
 
+    def discard(self) -> None:
+        """Delete the file, unless it may be another cluster's."""
+        with suppress(OSError):  # load() reports a file that is not accessible.
+            if not self._may_be_another_clusters(self._reader.origin()):
+                self.path.unlink()
+
     def _may_be_another_clusters(self, own: Origin) -> bool:
         with suppress(FileNotFoundError, ValueError, msgspec.DecodeError):
             origin = from_json(self.path.read_bytes(), Saved).origin

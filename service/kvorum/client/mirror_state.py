@@ -3,22 +3,25 @@
 import logging
 import math
 from collections.abc import Callable, Iterable
-from contextlib import suppress
 from datetime import timedelta
 from functools import partial
 from pathlib import Path
 from typing import Any, Generic, TypeVar
 
 from kvorum.client.errors import (
+    InvalidRequest,
     TypeMismatch,
     Unavailable,
 )
 from kvorum.client.feeds import WatchFeed, WatchOptions, silence_limit_s
-from kvorum.client.fields import Fields
+from kvorum.client.fields import Checked, Fields
 from kvorum.client.leasing import lease_clock
-from kvorum.client.mirror_cache import CacheFile, Reader
+from kvorum.client.mirror_cache import CacheFile, Reader, Saved
+from kvorum.client.mirror_record import Record, Review, bounded
 from kvorum.client.model import MISSING, Change, KeyValue
 from kvorum.client.request import Response, whole_seconds
+from kvorum.schemas.verdicts import RECORDS, Remark, StoredVerdict
+from kvorum.util.text import printable
 
 T = TypeVar("T")
 
@@ -72,6 +75,8 @@ class MirrorState(Generic[T]):
         heartbeat_s: int | timedelta,
         cache_file: str | Path | None,
         reader: Reader,
+        *,
+        application: tuple[str, str] | None = None,
     ) -> None:
         self._fields = Fields(prefix)
         self.prefix = self._fields.prefix
@@ -83,8 +88,15 @@ class MirrorState(Generic[T]):
         self._kind = kind
         self._heartbeat_s = whole_seconds(heartbeat_s)
         self._cache = None if cache_file is None else CacheFile(cache_file, self.prefix, reader)
-        self._items: dict[str, KeyValue] = {}  # Kept only for the cache.
+        self._items: dict[str, KeyValue] = {}  # Kept only for the cache and the record.
         self._read_revision = 0
+        self._valid: Saved | None = None  # The keys of ``value``.
+        self._valid_revision = 0  # The last revision at which those were the stored keys.
+        self._warned: set[Remark] = set()
+        if application is not None and kind is None:
+            raise InvalidRequest("application requires a type, which validates the settings")
+        self.record = None if application is None else Record(self.prefix, application)
+        self.review: Review | None = None
 
     def current(self) -> T:
         """Return the value, or raise the reason why there is none."""
@@ -104,65 +116,113 @@ class MirrorState(Generic[T]):
             WatchOptions(prefix=self.prefix, from_revision=first, heartbeat_s=heartbeat_s), pulse
         )
 
+    def checkpoint(self) -> Callable[[], None]:
+        """Return a function that undoes all later reads, for the pytest plugin."""
+        saved = self.value, self.revision, self.error, self._valid, self._valid_revision
+
+        def roll_back() -> None:
+            self.value, self.revision, self.error, self._valid, self._valid_revision = saved
+            if self._cache is not None:
+                self._cache.discard()
+
+        return roll_back
+
+    @property
+    def has_accepted(self) -> bool:
+        """Whether ``value`` comes from valid keys, instead of standing in for unknown ones."""
+        return self._valid is not None
+
     def fall_back(self) -> None:
         """Unless there is a value, take the cached one, or else the type's defaults."""
         if self.value is MISSING and self._cache and (saved := self._cache.load()):
-            self._replace_keys(saved.items)
-            try:
-                self.value, self.revision = self._fields.value(self._kind), saved.revision
-            except TypeMismatch as error:
-                _log.warning("ignoring the cache file %s: %s", self._cache.path, error)
+            self._take(saved, f"the cache file {self._cache.path}")
         if self.value is MISSING:
-            with suppress(Exception):  # A field has no default, or a validator rejects them.
-                self.value = Fields(self.prefix).value(self._kind)
+            self.value = Fields(self.prefix).check(self._kind).value
 
-    def load(self, items: Iterable[KeyValue], revision: int) -> list[Callback]:
-        """Replace all keys, and return the callbacks to run."""
-        self._replace_keys(items)
-        return self._publish(revision)
+    def load(self, items: Iterable[KeyValue], revision: int) -> Checked:
+        """Replace all keys, and validate them for :meth:`publish`."""
+        self._fields, self._items, self._read_revision = Fields(self.prefix), {}, revision
+        for item in items:
+            if not item.key.startswith(RECORDS):
+                self._set(item.key, item)
+        return self._fields.check(self._kind)
 
     def apply(self, change: Change) -> list[Callback]:
         """Apply one revision, and return the callbacks to run."""
-        for event in change.events:
+        self._read_revision = change.revision
+        events = [event for event in change.events if not event.key.startswith(RECORDS)]
+        if not events:
+            return []
+        if self.error is None:
+            self._valid_revision = change.revision - 1
+        for event in events:
             self._set(event.key, event.item)
-        return self._publish(change.revision)
+        return self.publish(self._fields.check(self._kind))
 
-    def _replace_keys(self, items: Iterable[KeyValue]) -> None:
-        self._fields, self._items = Fields(self.prefix), {}
-        for item in items:
-            self._set(item.key, item)
+    def publish(
+        self, checked: Checked, copy: Saved | None = None, *, is_first: bool = False
+    ) -> list[Callback]:
+        """Take the keys if they are valid, or else a newer ``copy``. Return the callbacks."""
+        previous, previous_keys = self.value, self._valid
+        keys = Saved(self.prefix, self._read_revision, list(self._items.values()))
+        self._warn(checked.warnings)
+        callbacks: list[Callback] = []
+        if checked.error is None:
+            self._save(keys)
+            self._accept(checked.value, keys)
+            self.error = None
+        else:
+            if copy is not None and (copy.revision > self.revision or not self.has_accepted):
+                self._take(copy, f"the copy of {self.prefix!r} in the cluster")
+                if self._valid is copy:
+                    self._save(copy)
+            callbacks += self._reject(checked.error)
+        self.review = Review(keys, self._verdict(checked), self._valid)
+        if not is_first and self._valid is not previous_keys and self.value != previous:
+            callbacks += (partial(callback, self.value) for callback in self.on_change)
+        return callbacks
 
     def _set(self, key: str, item: KeyValue | None) -> None:
         self._fields.set(key, item)
         if item is None:
             self._items.pop(key, None)
-        elif self._cache is not None:
+        elif self._cache is not None or self.record is not None:
             self._items[key] = item
 
-    def _publish(self, revision: int) -> list[Callback]:
-        self._read_revision = revision
-        previous = self.value
-        try:
-            value: Any = self._fields.value(self._kind)
-        except Exception as error:  # noqa: BLE001 - an application's validator can raise anything
-            return self._reject(error)
-        if self._cache is not None:
-            self._cache.save(self._items.values(), revision)
-        self.value, self.revision, self.error = value, revision, None
-        if value == previous:
-            return []
-        return [partial(callback, value) for callback in self.on_change]
-
-    def _reject(self, cause: Exception) -> list[Callback]:
-        if isinstance(cause, TypeMismatch):
-            error = cause
+    def _take(self, saved: Saved, source: str) -> None:
+        checked = Fields(self.prefix, saved.items).check(self._kind)
+        if checked.error is None:
+            self._accept(checked.value, saved)
         else:
-            detail = f"the keys below {self.prefix!r} are invalid: {cause!r}"
-            error = TypeMismatch(detail, key=self.prefix)
-            error.__cause__ = cause
+            _log.warning("ignoring %s: %s", source, checked.error)
+
+    def _accept(self, value: T, keys: Saved) -> None:
+        self.value, self.revision = value, keys.revision
+        self._valid, self._valid_revision = keys, keys.revision
+
+    def _save(self, keys: Saved) -> None:
+        if self._cache is not None:
+            self._cache.save(keys.items, keys.revision)
+
+    def _reject(self, error: TypeMismatch) -> list[Callback]:
         is_new, self.error = str(error) != str(self.error), error
         if not is_new:
             return []
         kept = f"Keeping the value of revision {self.revision}"
-        _log.warning("%s. %s", error, kept if self.revision else "There is no earlier value")
+        _log.warning("%s. %s", error, kept if self.has_accepted else "There is no earlier value")
         return [partial(callback, error) for callback in self.on_error]
+
+    def _warn(self, warnings: list[Remark]) -> None:
+        for warning in warnings:
+            if warning not in self._warned:
+                _log.warning("below %r, %s", self.prefix, printable(warning.text))
+        self._warned = set(warnings)
+
+    def _verdict(self, checked: Checked) -> StoredVerdict:
+        return StoredVerdict(
+            revision=self._read_revision,
+            key_count=len(self._items),
+            valid_revision=self._valid_revision,
+            problems=bounded(checked.problems, self.prefix),
+            warnings=bounded(checked.warnings, self.prefix),
+        )

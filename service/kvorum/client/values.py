@@ -11,7 +11,7 @@ import dataclasses
 import json
 import re
 import sys
-from collections.abc import Callable, Mapping
+from collections.abc import Mapping
 from decimal import Decimal
 from functools import cache, lru_cache
 from pathlib import PurePath
@@ -187,23 +187,20 @@ def _by_name() -> dict[str, bool]:
     return {"by_alias": True, "by_name": True} if version >= (2, 11) else {}
 
 
-def convert(fields: dict[str, Any], kind: Any, key_of: Callable[[str], str]) -> Any:
-    """Return nested fields as ``kind``. Text converts to numbers and booleans where needed.
+def convert(value: object, kind: Any, *, is_nested: bool = False) -> Any:
+    """Return plain values as ``kind``. Text converts to numbers and booleans where needed.
 
-    Raises ``TypeMismatch``, naming the key that ``key_of`` returns for the invalid field.
+    With ``is_nested``, a pydantic model is built as it is in the field of a dataclass. Raises the
+    validator's own exception, which may quote the values.
     """
-    try:
-        if hasattr(kind, "__pydantic_validator__"):
-            return kind.__pydantic_validator__.validate_python(fields, strict=False, **_by_name())
-        return msgspec.convert(fields, kind, strict=False, str_keys=True, dec_hook=_load_other)
-    except (ValueError, msgspec.DecodeError) as error:
-        reason, field = _explain(error)
-        if field.startswith("[...]"):  # msgspec does not name the entry of a dictionary.
-            if len(fields) > 1:
-                for name, value in fields.items():
-                    convert({name: value}, kind, key_of)
-            field = field.replace("[...]", next(iter(fields)), 1)
-        raise _mismatch(key_of(field), kind, field, reason) from error
+    if hasattr(kind, "__pydantic_validator__") and not is_nested:
+        return kind.__pydantic_validator__.validate_python(value, strict=False, **_by_name())
+    return msgspec.convert(value, kind, strict=False, str_keys=True, dec_hook=_load_other)
+
+
+def load_model(kind: Any, value: object) -> object:
+    """Build a pydantic model that is nested in another type."""
+    return _decode_json(json.dumps(value, default=_decimal_text).encode(), kind)
 
 
 def _load_other(kind: Any, value: Any) -> object:
@@ -213,7 +210,7 @@ def _load_other(kind: Any, value: Any) -> object:
     if not hasattr(kind, "__pydantic_validator__"):
         raise TypeError(f"{kind.__name__} is not a supported type")
     try:
-        return _decode_json(json.dumps(value, default=_decimal_text).encode(), kind)
+        return load_model(kind, value)
     except ValueError as error:
         reason, field = _explain(error)
         raise ValueError(f"{reason} - at `$.{field}`") from error

@@ -9,7 +9,7 @@ from kvorum.errors import Conflict, KvorumError, NoLeader
 from kvorum.mvcc.auth import BACKUP, OPERATOR, ROOT
 from kvorum.mvcc.commands import Access
 from kvorum.mvcc.format_level import MOVES_LEVEL
-from kvorum.mvcc.types import EVERYTHING, Outcome
+from kvorum.mvcc.types import EVERYTHING, KeyRange, Outcome
 from kvorum.node.access import UNRESTRICTED, Need, Permissions, holder_of
 from kvorum.node.auth.admin import AuthAdmin
 from kvorum.node.auth.wiring import Users
@@ -19,6 +19,7 @@ from kvorum.node.consensus.driver import Driver
 from kvorum.node.consensus.snapshots import Backup
 from kvorum.node.kv.audit import Auditor
 from kvorum.node.kv.locks import LockService
+from kvorum.node.kv.verdicts import find_verdicts
 from kvorum.node.kv.wiring import Kv
 from kvorum.node.kv.writes import WriteService
 from kvorum.node.status.overview import Overviews
@@ -38,6 +39,7 @@ from kvorum.node.types import Action, member_change
 from kvorum.raft.membership import Change, Move, Remove
 from kvorum.raft.types import NodeId
 from kvorum.schemas.load_report import ClusterLoad
+from kvorum.schemas.verdicts import Verdict
 from kvorum.util.compiling import mypyc_attr
 
 
@@ -170,6 +172,16 @@ class KvService(WriteService):
         if self._auditor is not None:
             self._auditor.record_read("changes", (EVERYTHING,))
         return frames
+
+    async def verdicts(self, keys: KeyRange, *, stale: bool = False) -> list[Verdict]:
+        """Return the applications' verdicts on a range, as far as the caller may read it."""
+        if stale:
+            self.check_age()
+        else:
+            await self.catch_up()
+        verdicts = await find_verdicts(self._machine, keys, self._permissions.may_read)
+        self._restrictions.check()
+        return verdicts
 
     # --- Membership --------------------------------------------------------------------
 

@@ -41,11 +41,11 @@ def imported(text: str, form: str = "env", *, flatten: bool = False) -> list[Key
     return [KeyValue(f"app/{entry.key}", entry.raw, 1, 1, 1) for entry in entries]
 
 
-def fields_of(items: list[KeyValue]) -> Fields:
-    fields = Fields("app/")
-    for item in items:
-        fields.set(item.key, item)
-    return fields
+def value_of(items: list[KeyValue], kind: Any) -> Any:
+    checked = Fields("app/", items).check(kind)
+    if checked.error is not None:
+        raise checked.error
+    return checked.value
 
 
 def from_source(kind: Any, items: list[KeyValue]) -> Any:
@@ -143,7 +143,7 @@ def test_an_env_file_is_read_as_by_pydantic_settings(
 
     (tmp_path / ".env").write_text(text)
     expected = Configured(_env_file=tmp_path / ".env").model_dump()
-    assert fields_of(imported(text)).value(Configured).model_dump() == expected
+    assert value_of(imported(text), Configured).model_dump() == expected
     assert from_source(Configured, imported(text)).model_dump() == expected
 
 
@@ -167,7 +167,7 @@ def test_unknown_keys_are_kept_only_if_the_settings_class_allows_them() -> None:
         pass
 
     items = imported("DEBUG=1\nLater=2")
-    assert fields_of(items).value(Closed).model_dump() == {"debug": True}
+    assert value_of(items, Closed).model_dump() == {"debug": True}
     assert from_source(Open, items).model_dump() == {"debug": True, "Later": "2"}
 
 
@@ -220,9 +220,7 @@ def test_every_kind_of_type_reads_an_env_file(kind: Any, is_raw: bool) -> None:
             )
             for item in items
         ]
-    assert fields_of(items).value(kind) == kind(
-        db=PlainDatabase("1", 6432), debug=True, hosts=["a"]
-    )
+    assert value_of(items, kind) == kind(db=PlainDatabase("1", 6432), debug=True, hosts=["a"])
 
 
 def stored(**texts: str) -> list[KeyValue]:
@@ -234,14 +232,14 @@ def read_field(form: str, annotation: Any, text: str) -> Any:
     """Return what a field with this annotation gets from a key, in one kind of settings class."""
     items = stored(x=text)
     if form == "dataclass":
-        return fields_of(items).value(make_dataclass("Plain", [("x", annotation)])).x
+        return value_of(items, make_dataclass("Plain", [("x", annotation)])).x
     if form == "source":
         return from_source(create_model("Source", __base__=BaseSettings, x=annotation), items).x
     model = create_model("Model", x=annotation)
     if form == "model":
-        return fields_of(items).value(model).x
+        return value_of(items, model).x
     outer = make_dataclass("Outer", [("inner", model)])
-    return fields_of(stored(inner=f'{{"x": {text}}}')).value(outer).inner.x
+    return value_of(stored(inner=f'{{"x": {text}}}'), outer).inner.x
 
 
 FORMS = ("dataclass", "model", "source", "model in a dataclass")
@@ -273,7 +271,6 @@ class Version(StrEnum):
         (Literal["1", 1], "1", 1),
         (str | int, "7", 7),
         (str | int, "7.5", "7.5"),
-        (str | int, "true", "true"),
         (str | float, "7.50", 7.5),
         (str | bool, "true", True),
         (str | bool, "7", "7"),
@@ -318,32 +315,33 @@ def test_numbers_are_plain_without_a_field() -> None:
         pass
 
     items = stored(x="[1.50, 2]")
-    assert repr(fields_of(items).value(None)) == "{'x': [1.5, 2]}"
+    assert repr(value_of(items, None)) == "{'x': [1.5, 2]}"
     assert repr(from_source(Open, items).x) == "[1.5, 2]"
 
 
-def test_the_exact_name_wins_with_one_warning(caplog: pytest.LogCaptureFixture) -> None:
-    fields = fields_of(imported("DEBUG=1\ndebug=0\nDB/PORT=1\ndb/host=a"))
-    for _ in range(2):
-        assert fields.value(AsDataclass) == AsDataclass(PlainDatabase("a", 1), debug=False)
-    assert caplog.messages == ["below 'app/', 'debug' overrides 'DEBUG', which differs"]
+def test_the_exact_name_wins_with_one_warning() -> None:
+    checked = Fields("app/", imported("DEBUG=1\ndebug=0\nDB/PORT=1\ndb/host=a")).check(AsDataclass)
+    assert checked.value == AsDataclass(PlainDatabase("a", 1), debug=False)
+    assert [warning.text for warning in checked.warnings] == [
+        "DEBUG is ignored, because debug names the same field"
+    ]
 
 
 @pytest.mark.parametrize("kind", [AsDataclass, AsModel])
 @pytest.mark.parametrize("name", ["DB__PORT", "DB/PORT", "Hosts"])
 def test_an_error_names_the_key_as_it_is_stored(kind: Any, name: str) -> None:
     with pytest.raises(TypeMismatch) as caught:
-        fields_of(imported(f"DB/HOST=a\n{name}=[oops")).value(kind)
+        value_of(imported(f"DB/HOST=a\n{name}=[oops"), kind)
     assert caught.value.key == f"app/{name}"
 
 
 def test_names_and_text_are_unchanged_without_a_type() -> None:
-    assert fields_of(imported("DB__HOST=[1]")).value(None) == {"DB__HOST": "[1]"}
+    assert value_of(imported("DB__HOST=[1]"), None) == {"DB__HOST": "[1]"}
 
 
 def test_an_empty_section_can_be_filled_in() -> None:
     items = imported("cache:", "yaml") + imported("cache: {size: 7}", "yaml", flatten=True)
-    assert fields_of(items).value(None) == {"cache": {"size": 7}}
+    assert value_of(items, None) == {"cache": {"size": 7}}
 
 
 SECTIONS = st.recursive(
@@ -356,7 +354,7 @@ SECTIONS = st.recursive(
 @given(st.dictionaries(st.text("aA.", min_size=1, max_size=2), SECTIONS), st.booleans())
 def test_yaml_is_read_as_by_pyyaml(settings: dict[str, Any], flatten: bool) -> None:
     text = yaml.safe_dump(settings)
-    assert fields_of(imported(text, "yaml", flatten=flatten)).value(None) == yaml.safe_load(text)
+    assert value_of(imported(text, "yaml", flatten=flatten), None) == yaml.safe_load(text)
 
 
 @pytest.mark.parametrize("flatten", [False, True])
@@ -374,5 +372,5 @@ def test_toml_is_read_as_by_tomllib(flatten: bool) -> None:
         [[servers]]
         pool.max_size = 0x10
     """
-    found = fields_of(imported(text, "toml", flatten=flatten)).value(Release)
+    found = value_of(imported(text, "toml", flatten=flatten), Release)
     assert found == Release(**tomllib.loads(text))

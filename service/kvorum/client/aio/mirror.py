@@ -12,6 +12,7 @@ from kvorum.client.aio.background import (
 )
 from kvorum.client.aio.executor import Executor
 from kvorum.client.aio.lifecycle import START_WAIT_S, Recipe, Worker
+from kvorum.client.aio.recorder import Recorder
 from kvorum.client.aio.runtime import owner, wait_for, wait_in_property
 from kvorum.client.aio.streams import RangeItems, Watch
 from kvorum.client.errors import (
@@ -37,17 +38,30 @@ class _MirrorWorker(Worker):
     def __init__(self, executor: Executor, state: MirrorState[Any]) -> None:
         super().__init__(executor, f"the mirror of {state.prefix!r}")
         self.pulse = Pulse()
-        self.is_loaded = False
-        """Whether the keys were read before the work began."""
+        self.preloaded: list[Callback] | None = None
+        """The pending callbacks, if the keys were read before the work began."""
         self._state = state
         self._watch: Watch | None = None
         self._waiting: list[asyncio.Event] = []  # One for each call of catch_up().
+        self._recorder = state.record and Recorder(executor, state.record, lambda: self.is_stopped)
 
     async def read(self, timeout_s: float | None = None) -> list[Callback]:
-        pager = Pager(calls.Range(prefix=self._state.prefix).page)
-        pages = RangeItems(self._executor, pager, timeout_s)
-        items = [item async for item in pages]  # noqa: C416, RUF100  # for sync
-        return [] if self.is_stopped else self._state.load(items, pages.revision)
+        """Read all keys, and the release's copy if they are invalid. Return the callbacks."""
+        while True:
+            pager = Pager(calls.Range(prefix=self._state.prefix).page)
+            pages = RangeItems(self._executor, pager, timeout_s)
+            items = [item async for item in pages]  # noqa: C416, RUF100  # for sync
+            if self.is_stopped:
+                return []
+            checked, copy = self._state.load(items, pages.revision), None
+            if checked.error is not None and self._recorder is not None:
+                copy = await self._recorder.read_copy(timeout_s)
+            if copy is None or copy.revision <= pages.revision:  # Otherwise they have been fixed.
+                break
+        is_first = (
+            self.is_awaited and not self.settled.is_set()
+        ) or current_worker.get() is not self
+        return [] if self.is_stopped else self._state.publish(checked, copy, is_first=is_first)
 
     async def work(self) -> None:
         retries = Retries(f"{self.name} is disconnected", f"{self.name} is connected again")
@@ -65,19 +79,22 @@ class _MirrorWorker(Worker):
                     await self.background.pause(retries.delay_s(error))
 
     async def _load(self) -> list[Callback]:
-        if self.is_loaded:
-            self.is_loaded = False
-            return []
+        if self.preloaded is not None:
+            callbacks, self.preloaded = self.preloaded, None
+            return callbacks
         callbacks = await self.read()
-        error = self._state.error
-        if error is not None and not self._state.revision:  # Defaults must not hide invalid keys.
-            self._fail_start(error)
-        is_first = self.is_awaited and not self.settled.is_set() and error is None
-        return [] if is_first or self.failure is not None else callbacks
+        if self._state.error is not None and not self._state.has_accepted:
+            self._fail_start(self._state.error)  # Defaults must not hide invalid keys.
+        return callbacks if self.failure is None else []
+
+    async def _report(self) -> None:
+        if self._recorder and self._state.review and self.failure is None and not self.is_stopped:
+            await self._recorder.report(self._state.review)
 
     async def _load_and_watch(self, retries: Retries) -> None:
-        served = () if self.is_loaded else tuple(self._waiting)
+        served = tuple(self._waiting) if self.preloaded is None else ()
         callbacks = await self._load()
+        await self._report()
         # The watch does not resume, because a recovered cluster may have reused its revisions.
         feed = self._state.feed(self.pulse)
         self._watch = Watch(self._executor, feed, timeout_s=None, outage_s=0)
@@ -105,7 +122,9 @@ class _MirrorWorker(Worker):
         try:
             async for change in changes:
                 if not self.is_stopped:
-                    await self._notify(self._state.apply(change))
+                    callbacks = self._state.apply(change)
+                    await self._report()
+                    await self._notify(callbacks)
         except Unavailable:
             raise Unavailable("its watch was interrupted") from None
 
@@ -132,8 +151,15 @@ class _MirrorWorker(Worker):
 
     async def close(self) -> None:
         await super().close()
+        if self._recorder is not None:
+            await self._recorder.stop()
         if self._watch is not None:
             await self._watch.close()
+
+    async def finish(self, _since_s: float) -> None:
+        await self.close()
+        if self._recorder is not None and not self._executor.is_closed:
+            await self._recorder.flush()
 
 
 class Mirror(Recipe[_MirrorWorker], Generic[T]):
@@ -217,10 +243,10 @@ class Mirror(Recipe[_MirrorWorker], Generic[T]):
         return self
 
     async def _enter(self, worker: _MirrorWorker) -> None:
-        await worker.read()
-        if self._state.error is not None:
-            raise self._state.error
-        worker.is_loaded = True
+        worker.preloaded = await worker.read()
+        state = self._state
+        if state.error is not None and not (state.record and state.has_accepted):
+            raise state.error
         self._runner.launch(worker)
         await wait_for(worker.settled, min(START_WAIT_S, self._executor.limits.timeout_s))
 
@@ -230,7 +256,7 @@ class Mirror(Recipe[_MirrorWorker], Generic[T]):
         except ClientError as error:
             if not is_outage(error):
                 raise
-        if self._state.error is not None and not self._state.revision:
+        if self._state.error is not None and not self._state.has_accepted:
             raise self._state.error
 
     def _new_worker(self, parent: _MirrorWorker | None) -> _MirrorWorker:

@@ -24,6 +24,7 @@ from kvorum.client.sync.background import (
 )
 from kvorum.client.sync.executor import Executor
 from kvorum.client.sync.lifecycle import START_WAIT_S, Recipe, Worker
+from kvorum.client.sync.recorder import Recorder
 from kvorum.client.sync.runtime import owner, wait_for, wait_in_property
 from kvorum.client.sync.streams import RangeItems, Watch
 
@@ -38,17 +39,30 @@ class _MirrorWorker(Worker):
     def __init__(self, executor: Executor, state: MirrorState[Any]) -> None:
         super().__init__(executor, f"the mirror of {state.prefix!r}")
         self.pulse = Pulse()
-        self.is_loaded = False
-        """Whether the keys were read before the work began."""
+        self.preloaded: list[Callback] | None = None
+        """The pending callbacks, if the keys were read before the work began."""
         self._state = state
         self._watch: Watch | None = None
         self._waiting: list[threading.Event] = []  # One for each call of catch_up().
+        self._recorder = state.record and Recorder(executor, state.record, lambda: self.is_stopped)
 
     def read(self, timeout_s: float | None = None) -> list[Callback]:
-        pager = Pager(calls.Range(prefix=self._state.prefix).page)
-        pages = RangeItems(self._executor, pager, timeout_s)
-        items = [item for item in pages]  # noqa: C416, RUF100  # for sync
-        return [] if self.is_stopped else self._state.load(items, pages.revision)
+        """Read all keys, and the release's copy if they are invalid. Return the callbacks."""
+        while True:
+            pager = Pager(calls.Range(prefix=self._state.prefix).page)
+            pages = RangeItems(self._executor, pager, timeout_s)
+            items = [item for item in pages]  # noqa: C416, RUF100  # for sync
+            if self.is_stopped:
+                return []
+            checked, copy = self._state.load(items, pages.revision), None
+            if checked.error is not None and self._recorder is not None:
+                copy = self._recorder.read_copy(timeout_s)
+            if copy is None or copy.revision <= pages.revision:  # Otherwise they have been fixed.
+                break
+        is_first = (
+            self.is_awaited and not self.settled.is_set()
+        ) or current_worker.get() is not self
+        return [] if self.is_stopped else self._state.publish(checked, copy, is_first=is_first)
 
     def work(self) -> None:
         retries = Retries(f"{self.name} is disconnected", f"{self.name} is connected again")
@@ -66,19 +80,22 @@ class _MirrorWorker(Worker):
                     self.background.pause(retries.delay_s(error))
 
     def _load(self) -> list[Callback]:
-        if self.is_loaded:
-            self.is_loaded = False
-            return []
+        if self.preloaded is not None:
+            callbacks, self.preloaded = self.preloaded, None
+            return callbacks
         callbacks = self.read()
-        error = self._state.error
-        if error is not None and not self._state.revision:  # Defaults must not hide invalid keys.
-            self._fail_start(error)
-        is_first = self.is_awaited and not self.settled.is_set() and error is None
-        return [] if is_first or self.failure is not None else callbacks
+        if self._state.error is not None and not self._state.has_accepted:
+            self._fail_start(self._state.error)  # Defaults must not hide invalid keys.
+        return callbacks if self.failure is None else []
+
+    def _report(self) -> None:
+        if self._recorder and self._state.review and self.failure is None and not self.is_stopped:
+            self._recorder.report(self._state.review)
 
     def _load_and_watch(self, retries: Retries) -> None:
-        served = () if self.is_loaded else tuple(self._waiting)
+        served = tuple(self._waiting) if self.preloaded is None else ()
         callbacks = self._load()
+        self._report()
         # The watch does not resume, because a recovered cluster may have reused its revisions.
         feed = self._state.feed(self.pulse)
         self._watch = Watch(self._executor, feed, timeout_s=None, outage_s=0)
@@ -106,7 +123,9 @@ class _MirrorWorker(Worker):
         try:
             for change in changes:
                 if not self.is_stopped:
-                    self._notify(self._state.apply(change))
+                    callbacks = self._state.apply(change)
+                    self._report()
+                    self._notify(callbacks)
         except Unavailable:
             raise Unavailable("its watch was interrupted") from None
 
@@ -133,8 +152,15 @@ class _MirrorWorker(Worker):
 
     def close(self) -> None:
         super().close()
+        if self._recorder is not None:
+            self._recorder.stop()
         if self._watch is not None:
             self._watch.close()
+
+    def finish(self, _since_s: float) -> None:
+        self.close()
+        if self._recorder is not None and not self._executor.is_closed:
+            self._recorder.flush()
 
 
 class Mirror(Recipe[_MirrorWorker], Generic[T]):
@@ -218,10 +244,10 @@ class Mirror(Recipe[_MirrorWorker], Generic[T]):
         return self
 
     def _enter(self, worker: _MirrorWorker) -> None:
-        worker.read()
-        if self._state.error is not None:
-            raise self._state.error
-        worker.is_loaded = True
+        worker.preloaded = worker.read()
+        state = self._state
+        if state.error is not None and not (state.record and state.has_accepted):
+            raise state.error
         self._runner.launch(worker)
         wait_for(worker.settled, min(START_WAIT_S, self._executor.limits.timeout_s))
 
@@ -231,7 +257,7 @@ class Mirror(Recipe[_MirrorWorker], Generic[T]):
         except ClientError as error:
             if not is_outage(error):
                 raise
-        if self._state.error is not None and not self._state.revision:
+        if self._state.error is not None and not self._state.has_accepted:
             raise self._state.error
 
     def _new_worker(self, parent: _MirrorWorker | None) -> _MirrorWorker:

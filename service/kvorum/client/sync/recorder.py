@@ -1,0 +1,239 @@
+# Generated from ../aio/recorder.py by tools/generate_client.py.
+"""Keeps a release's record up to date, beside the mirror's own work.
+
+All workers of a release see each change at the same time, and only one should write. The one that
+wrote last does so at once. The others wait, and write only if the record is then still outdated.
+Few of their delays are short, so that one usually finishes before the next begins, however many
+there are.
+"""
+
+import logging
+import math
+import threading
+from collections.abc import Callable
+from contextlib import suppress
+from functools import partial
+from random import SystemRandom
+from typing import NamedTuple, TypeVar
+
+import msgspec
+
+from kvorum.client import calls, txn
+from kvorum.client.errors import DeadlineExceeded, LeaseNotFound, PermissionDenied, TooLarge
+from kvorum.client.feeds import Pager
+from kvorum.client.interruptions import raise_interruption
+from kvorum.client.leasing import lease_clock
+from kvorum.client.mirror_cache import Saved
+from kvorum.client.mirror_record import PART_BYTES, Copy, Record, Review, covers, decode_verdict
+from kvorum.client.model import KeyValue
+from kvorum.client.recipes import is_outage
+from kvorum.client.request import Call
+from kvorum.client.sync.background import Background, contained
+from kvorum.client.sync.executor import Executor
+from kvorum.client.sync.runtime import wait_for
+from kvorum.client.sync.streams import RangeItems
+from kvorum.schemas.verdicts import StoredVerdict
+
+T = TypeVar("T")
+
+CHECK_S = 60.0
+"""The longest time between a worker's checks that the record exists and is not about to expire."""
+RETRY_S = 5.0
+FLUSH_S = 1.0
+"""How long a start or a stop waits for the record."""
+_VERDICT_RENEWAL_S = 120
+_COPY_RENEWAL_S = 86_400
+_PART_BYTES_MIN = 1024
+
+_log = logging.getLogger("kvorum.client")
+_random = SystemRandom()
+
+
+def takeover_delay_s() -> float:
+    """Return a delay of 0.15 to 0.75 s. Each 0.2 s earlier has a tenth of the workers."""
+    return 0.15 + 0.2 * math.log10(_random.uniform(1, 1000))
+
+
+class _Found(NamedTuple):
+    """The stored record. ``item`` is the verdict's key, and the parts of ``copy`` have no value."""
+
+    item: KeyValue | None
+    verdict: StoredVerdict | None
+    copy: Copy | None
+
+    @property
+    def mod_revision(self) -> int:
+        return self.item.mod_revision if self.item else 0
+
+
+class Recorder:
+    """One worker's share in keeping a record. Failures to write are logged once, not raised."""
+
+    def __init__(self, executor: Executor, record: Record, is_stopped: Callable[[], bool]) -> None:
+        self._executor = executor
+        self._record = record
+        self._is_stopped = is_stopped
+        self._background = Background()
+        self._changed = threading.Event()
+        self._latest: Review | None = None
+        self._recorded: Review | None = None
+        self._own_revision: int | None = None  # Of its last write, until another worker writes.
+        self._check_s = math.inf
+        self._deadline_s = math.inf
+        self._part_bytes = PART_BYTES
+        self._logged: set[bool] = set()  # Whether each logged failure was an outage.
+
+    def read_copy(self, timeout_s: float | None) -> Saved | None:
+        """Return the last keys that the release accepted. Raises ``ClientError`` in an outage."""
+        try:
+            copy = self._newest_copy(timeout_s, keys_only=False)
+            return None if copy is None else copy.decode()
+        except (PermissionDenied, msgspec.DecodeError) as error:
+            self._failed(error)
+            return None
+
+    def report(self, review: Review) -> None:
+        """Record a review: the first before this returns, and later ones in the background."""
+        is_first, self._latest = self._latest is None, review
+        if is_first:
+            self._briefly(partial(self._check, review, is_first=True))
+            self._background.start(self._work, f"kvorum: the record of {self._record.name}")
+        else:
+            self._changed.set()
+
+    def stop(self) -> None:
+        self._background.stopped.set()
+        self._changed.set()
+        self._background.stop()
+
+    def flush(self) -> None:
+        """Record the last review if that is pending, because this may be the last worker."""
+        if self._latest is not None and self._latest is not self._recorded and not self._logged:
+            self._briefly(partial(self._check, self._latest))
+
+    def _briefly(self, step: Callable[[], None]) -> None:
+        self._deadline_s = lease_clock() + FLUSH_S
+        try:
+            step()
+        except Exception as error:  # noqa: BLE001 - the record must not disturb the mirror
+            raise_interruption(error)
+            self._failed(error)
+        finally:
+            self._deadline_s = math.inf
+
+    def _work(self) -> None:
+        while True:
+            is_change = wait_for(self._changed, max(self._check_s - lease_clock(), 0))
+            self._changed.clear()
+            if self._is_stopped() or self._latest is None:
+                return
+            try:
+                with contained():
+                    if is_change:
+                        self._follow(self._latest)
+                    if lease_clock() >= self._check_s and not self._is_stopped():
+                        self._check(self._latest)
+            except Exception as error:  # noqa: BLE001 - the record must not disturb the mirror
+                if not self._is_stopped():
+                    self._failed(error)
+
+    def _follow(self, review: Review) -> None:
+        """Record a change, unless another worker does."""
+        if self._own_revision is not None:
+            if (found := self._read()).mod_revision == self._own_revision:
+                self._update(found, review)
+                return
+            self._own_revision = None
+        if not self._background.pause(takeover_delay_s()):
+            return
+        found = self._read()
+        if not covers(found.verdict, review.keys):
+            self._update(found, self._latest or review)
+        elif covers(found.copy, review.valid):
+            self._recorded = review
+        else:  # Its writer is probably still at work.
+            self._check_within(RETRY_S)
+
+    def _check(self, review: Review, *, is_first: bool = False) -> None:
+        """Renew the record, and write what it lacks."""
+        self._check_s = math.inf
+        self._check_within(CHECK_S)
+        found = self._read()
+        if found.copy is not None and covers(found.copy, review.valid):
+            self._renew(found.copy.parts, _COPY_RENEWAL_S)
+        if found.item is not None and covers(found.verdict, review.keys):
+            self._renew([found.item], _VERDICT_RENEWAL_S)
+        if is_first and review.contradicts(found.verdict):
+            found = found._replace(verdict=None)
+        self._update(found, review)
+
+    def _renew(self, items: list[KeyValue], after_s: float) -> None:
+        with suppress(LeaseNotFound):  # The keys have just been replaced.
+            leases = [item.lease for item in items if item.lease]
+            last = self._run(calls.show_lease(leases[-1])) if leases else None
+            if last is not None and last.ttl_s - last.remaining_s >= after_s:
+                for lease in leases:
+                    self._run(calls.keep_alive(lease))
+
+    def _update(self, found: _Found, review: Review) -> None:
+        newer = found.verdict if covers(found.verdict, review.keys) else None
+        keys = None if covers(found.copy, review.valid) else review.valid
+        if (newer and not keys) or self._write(found, newer or review.verdict, keys):
+            self._recorded = review
+        else:
+            self._changed.set()  # The winner may have known less.
+
+    def _write(self, found: _Found, verdict: StoredVerdict, keys: Saved | None) -> bool:
+        """Write a verdict and a copy. Return False if another worker came first."""
+        record = self._record
+        batches = iter(()) if keys is None else record.put_copy(keys, self._part_bytes)
+        first = [record.put_verdict(verdict), *next(batches, ())]
+        unchanged = txn.key(record.verdict_key).mod_revision == found.mod_revision
+        try:
+            result = self._run(calls.txn(unchanged, first, ()))
+        except TooLarge:
+            if keys is None or self._part_bytes <= _PART_BYTES_MIN:
+                raise
+            self._part_bytes //= 4  # The cluster's VALUE_BYTES_MAX is lower than usual.
+            return self._write(found, verdict, keys)
+        if result.succeeded:
+            self._own_revision = result.revision
+            for batch in batches:
+                self._run(calls.batch(batch))
+            self._logged.clear()
+        return result.succeeded
+
+    def _read(self) -> _Found:
+        item = self._run(calls.find(self._record.verdict_key))
+        copy = self._newest_copy(self._timeout_s(), keys_only=True)
+        return _Found(item, decode_verdict(item), copy)
+
+    def _newest_copy(self, timeout_s: float | None, *, keys_only: bool) -> Copy | None:
+        pager = Pager(calls.Range(prefix=self._record.copies, keys_only=keys_only).page)
+        pages = RangeItems(self._executor, pager, timeout_s)
+        items = [item for item in pages]  # noqa: C416, RUF100  # for sync
+        return self._record.newest_copy(items)
+
+    def _run(self, call: Call[T]) -> T:
+        return self._executor.run(call, self._timeout_s())
+
+    def _timeout_s(self) -> float:
+        if (left_s := self._deadline_s - lease_clock()) <= 0:
+            raise DeadlineExceeded(f"it took longer than {FLUSH_S:g} s")
+        return min(left_s, self._executor.limits.timeout_s)
+
+    def _check_within(self, limit_s: float) -> None:
+        self._check_s = min(self._check_s, lease_clock() + _random.uniform(limit_s / 2, limit_s))
+
+    def _failed(self, error: Exception) -> None:
+        is_passing = is_outage(error)
+        if is_passing:
+            self._check_within(RETRY_S)
+        if is_passing not in self._logged:
+            self._logged.add(is_passing)
+            advice = f"its user needs readWrite on the prefix {self._record.folder}"
+            _log.warning(
+                "cannot keep the record of %s, so invalid settings could stop new workers: %s",
+                self._record.name,
+                advice if isinstance(error, PermissionDenied) else error,
+            )
