@@ -1,10 +1,11 @@
-"""Importing keys from files and exporting them. The `kvorum` command only parses and prints.
+"""Imports, exports and rollbacks of keys. The `kvorum` command only parses and prints.
 
 - ``readers``, ``writers``: the file formats.
 - ``source``: the input of an import, with its encoding, format and conversions.
 - ``importing``: the steps of an import, which ``importer`` or ``replacing`` then writes.
 - ``exporting``: the selection of keys, and the output file.
 - ``change_set``: the keys that a bulk change adds, changes and deletes.
+- ``history``, ``rollback``: the past changes of a key or prefix, and reverting them.
 - ``comparing``: the keys that differ between a backup and the cluster.
 
 This package is part of kvorum-client, so it must not import the server's dependencies.

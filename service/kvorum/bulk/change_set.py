@@ -33,6 +33,10 @@ class KeyChange(NamedTuple):
         return "deleted" if self.new is None else "changed"
 
     @property
+    def reverse(self) -> "KeyChange":
+        return KeyChange(self.key, self.new, self.old)
+
+    @property
     def operation(self) -> Write:
         """The operation of a transaction that makes this change."""
         if self.new is None:

@@ -17,7 +17,7 @@ from kvorum.bulk.batching import Batch
 from kvorum.bulk.readers import Entry
 from kvorum.client import Client
 from kvorum.client.errors import Full, NotSignedIn, Refused
-from kvorum.client.txn import put
+from kvorum.client.txn import delete, put
 from kvorum.storage.fs import OsFileSystem
 from kvorum.storage.new_file import written
 from kvorum.util.reporting import Progress, ToolError
@@ -54,6 +54,7 @@ class ImportState(Struct, rename="camel"):
     imported: int = 0
     failed: int = 0
     failures: list[Failure] = []
+    deleted: int = 0
 
 
 def job_of(path: Path, *, prefix: str, form: str, cluster_id: str) -> Job:
@@ -139,7 +140,10 @@ class Importer:
         for future in finished:
             failures = future.result()
             batch = self._in_flight.pop(future)
-            self.state.imported += len(batch.entries) - len(failures)
+            rejected = {failure.key for failure in failures}
+            deleted = sum(entry.is_delete and entry.key not in rejected for entry in batch.entries)
+            self.state.deleted += deleted
+            self.state.imported += len(batch.entries) - len(failures) - deleted
             for failure in failures:
                 self.fail(failure)
         firsts = (batch.first for batch in self._in_flight.values())
@@ -160,7 +164,10 @@ class Importer:
         """Write a batch and return its failures. A rejected batch is bisected to find them."""
         try:
             self.client.batch(
-                put(entry.key, entry.raw, content_type=entry.content_type) for entry in entries
+                delete(entry.key)
+                if entry.is_delete
+                else put(entry.key, entry.raw, content_type=entry.content_type)
+                for entry in entries
             )
         except (Full, NotSignedIn):  # not caused by any one entry
             raise

@@ -5,11 +5,13 @@ from collections import deque
 from collections.abc import Callable, Iterator, Sequence
 from contextlib import AbstractContextManager
 from dataclasses import dataclass
+from functools import partial
 from itertools import islice
 from pathlib import Path
 from typing import NamedTuple
 
 from kvorum.bulk.batching import OPERATIONS_MAX, batches
+from kvorum.bulk.change_set import KeyChange, count_of
 from kvorum.bulk.importer import (
     SUFFIX,
     Failure,
@@ -21,8 +23,16 @@ from kvorum.bulk.importer import (
     save_state,
 )
 from kvorum.bulk.readers import Entry, InvalidEntry, Skipped
-from kvorum.bulk.replacing import Entries, Replacement, difference, first_overlap
+from kvorum.bulk.replacing import (
+    Difference,
+    Entries,
+    Replacement,
+    difference,
+    first_overlap,
+    preview,
+)
 from kvorum.bulk.source import Source
+from kvorum.bulk.validating import validate
 from kvorum.client import Client
 from kvorum.client.errors import ClientError, InvalidRequest, PermissionDenied, Refused
 from kvorum.client.txn import key
@@ -31,6 +41,7 @@ from kvorum.util.reporting import InvalidOption, Reporter, ToolError
 from kvorum.util.text import printable
 
 PARALLEL_MAX = 64
+NAMED_KEYS_MAX = 1000
 LAST_KEYS = 100
 """How many keys before the saved position are checked. If all are gone, the import restarts."""
 
@@ -44,23 +55,37 @@ class ImportOptions:
     replace: bool = False
     dry_run: bool = False
     again: bool = False
+    settings_type: type | None = None  # must accept the resulting keys
 
 
 class Replaced(NamedTuple):
-    """The effect of ``replace``. ``pending`` counts the keys that a dry run would write."""
+    """The keys equal the file at ``revision``, after writes at the revisions ``writes``."""
 
     revision: int
-    deleted: int
-    transactions: int = 0
-    pending: int = 0
+    writes: Sequence[int] = ()
+    was_empty: bool = False
 
 
 class ImportResult(NamedTuple):
+    """``changes`` is None unless the file was compared with the cluster."""
+
     imported: int
     skipped: Skipped
     failed: int = 0
     failures: Sequence[Failure] = ()
     replaced: Replaced | None = None
+    changes: Sequence[KeyChange] | None = None
+    deleted: int = 0
+    why_not_compared: str = ""
+    written: Sequence[str] = ()  # the first NAMED_KEYS_MAX keys that were sent
+
+
+class DoubledPrefix(ToolError):
+    """--replace would move the keys that the file names to a second copy of the prefix."""
+
+
+def _written(entries: Entries) -> Entries:
+    return {name: entry for name, entry in entries.items() if not entry.is_delete}
 
 
 class FileImport:
@@ -81,26 +106,29 @@ class FileImport:
         self._state_file = Path(folder, with_ending(name, SUFFIX))
         self._skipped = Skipped()
         self._invalid = 0
+        self._sent: list[str] = []
         self._saved_position = 0
         self._has_warned_of_state_file = False
 
     def run(self) -> ImportResult:
         """Import the file. Raises :class:`ToolError` or the client's errors."""
         source, options = self._source, self._options
-        if options.replace and (not source.prefix or source.prefix[-1].isalnum()):
+        if options.replace and (not source.folder or source.folder[-1].isalnum()):
             raise InvalidOption(
                 "--replace deletes all other keys that start with the prefix, so it requires a "
-                "--prefix that ends in a separator, such as app/"
+                "--prefix that ends in a separator, such as app/. If the file's keys have that "
+                "prefix already, use --only app/ instead"
             )
         if options.batch > OPERATIONS_MAX or options.parallel > PARALLEL_MAX:
             raise InvalidOption(
                 f"--batch must be at most {OPERATIONS_MAX}, and --parallel at most {PARALLEL_MAX}"
             )
+        if options.settings_type is not None:
+            self._validate(options.settings_type)
         if options.replace:
             return self._replace()
         if options.dry_run:
-            valid = sum(1 for _ in self._valid_entries())
-            return ImportResult(valid, self._skipped, self._invalid)
+            return self._preview()
         if source.is_stream and source.form != "jsonl":
             source.keep()
         # Read the whole file first, so that nothing is written if it has a fatal error.
@@ -110,6 +138,35 @@ class FileImport:
                 self._check_overlaps(client)
             return self._load(client, total)
 
+    def _validate(self, settings_type: type) -> None:
+        """Raise ``ToolError`` unless the type accepts the keys that the import would leave."""
+        folder = self._source.folder
+        if not folder:
+            raise InvalidOption("--type requires the settings' folder, as --prefix or --only")
+        self._source.keep()  # The entries that are written must be those that were validated.
+        entries, kept = self._complete_entries(), []
+        self._skipped = Skipped()  # The import counts them again.
+        if not self._options.replace:
+            with self._connect() as client:
+                kept = [item for item in client.range(prefix=folder) if item.key not in entries]
+        for warning in validate(settings_type, folder, kept, _written(entries).values()):
+            self._reporter.warn(warning)
+
+    def _preview(self) -> ImportResult:
+        """Check the file, and compare it with the cluster if that is possible."""
+        valid = list(self._valid_entries())
+        deleted = sum(entry.is_delete for entry in valid)
+        result = ImportResult(len(valid) - deleted, self._skipped, self._invalid, deleted=deleted)
+        entries = {entry.key: entry for entry in valid}
+        try:
+            with (
+                self._connect() as client,
+                self._reporter.progress("comparing", len(entries)) as on_progress,
+            ):
+                return result._replace(changes=preview(client, entries, on_progress))
+        except (ClientError, ToolError) as error:
+            return result._replace(why_not_compared=str(error))
+
     def _check_overlaps(self, client: Client) -> None:
         """Look for keys of an earlier import that a mirror would show instead of the new ones.
 
@@ -117,7 +174,7 @@ class FileImport:
         """
         entries = {entry.key: entry for entry in self._source.entries() if isinstance(entry, Entry)}
         try:
-            found = first_overlap(client, self._source.prefix, entries)
+            found = first_overlap(client, self._source.prefix, _written(entries))
         except Refused:  # an invalid key, which the import reports, or a write-only user
             return
         if found is None:
@@ -133,27 +190,56 @@ class FileImport:
         self._source.warnings.add((entries[new].line, f"{text}. {hint}"))
 
     def _replace(self) -> ImportResult:
-        entries, prefix = self._complete_entries(), self._source.prefix
+        entries, prefix = _written(self._complete_entries()), self._source.folder
+        check = partial(self._check_doubling, entries)
         with self._connect() as client:
             if self._options.dry_run:
                 found = difference(client, prefix, entries)
-                replaced = Replaced(found.revision, len(found.deletes), pending=len(found.puts))
+                check(found)
+                replaced, changes = Replaced(found.revision), found.changes
             else:
-                replacement = Replacement(client, prefix, entries)
-                revision = replacement.run()
-                replaced = Replaced(revision, replacement.deleted, len(replacement.revisions))
-        return ImportResult(len(entries), self._skipped, replaced=replaced)
+                replacement = Replacement(client, prefix, entries, check)
+                replaced = Replaced(replacement.run(), replacement.revisions, replacement.was_empty)
+                changes = replacement.changes
+                self._sent = [change.key for change in changes[:NAMED_KEYS_MAX]]
+        deleted = count_of("deleted", changes)
+        return ImportResult(
+            len(entries),
+            self._skipped,
+            replaced=replaced,
+            changes=changes,
+            deleted=deleted,
+            written=self._sent,
+        )
+
+    def _check_doubling(self, entries: Entries, found: Difference) -> None:
+        """Reject a replacement that deletes the keys which the file names.
+
+        A file that also has keys without the prefix may nest some on purpose. It is rejected only
+        if no stored key would remain, as with an export of the whole store.
+        """
+        prefix = self._source.prefix
+        deleted = [change.key for change in found.changes if change.new is None]
+        named = next((name for name in deleted if prefix + name in entries), None)
+        if named and (self._source.doubles_prefix or len(deleted) == found.stored):
+            raise DoubledPrefix(
+                printable(
+                    f"the file's keys already start with {prefix}, so this would delete {named} "
+                    f"and write {prefix}{named}; nothing was changed"
+                )
+            )
 
     def _complete_entries(self) -> Entries:
-        """Read the file for --replace, which would delete the key of any line that is lost."""
+        """Read the file for --replace or --type, whose result is wrong if any line is lost."""
         entries = {entry.key: entry for entry in self._valid_entries()}
         name = printable(self._source.name)
         if self._invalid:
             hint = self._source.format_hint(all_invalid=not entries)
             raise ToolError(f"{name} has invalid entries; nothing was changed", hint=hint)
-        if not entries:
+        if self._options.replace and not _written(entries):
             hint = "To delete all keys of a prefix, use `kvorum del --prefix`."
-            raise ToolError(f"{name} has no keys; nothing was changed", hint=hint)
+            selected = "" if self._source.folder == self._source.prefix else " that --only selects"
+            raise ToolError(f"{name} has no keys{selected}; nothing was changed", hint=hint)
         return entries
 
     def _valid_entries(self) -> Iterator[Entry]:
@@ -170,16 +256,25 @@ class FileImport:
         if state.done:
             self._reporter.warn(f"continuing after the first {state.done} entries")
         parallel = self._options.parallel
+        # Only the complete result was validated, so it is one transaction if it fits.
+        batch = self._options.batch if self._options.settings_type is None else OPERATIONS_MAX
         importer = Importer(client, state, parallel, self._report_failure, self._save)
         try:
             with self._reporter.progress("importing", total) as on_progress:
-                importer.run(batches(self._remaining(importer), self._options.batch), on_progress)
+                importer.run(batches(self._remaining(importer), batch), on_progress)
         except (ClientError, KeyboardInterrupt):
             self._reporter.warn(f"stopped; {self._resume_hint(state)}")
             raise
         if not self._source.is_stream:
             self._remove_state()
-        return ImportResult(state.imported, self._skipped, state.failed, state.failures)
+        return ImportResult(
+            state.imported,
+            self._skipped,
+            state.failed,
+            state.failures,
+            deleted=state.deleted,
+            written=self._sent if state.imported or state.deleted else (),
+        )
 
     def _remaining(self, importer: Importer) -> Iterator[tuple[int, Entry]]:
         """Yield the valid entries not yet imported, with their positions. Report invalid ones."""
@@ -190,6 +285,8 @@ class FileImport:
             if isinstance(entry, InvalidEntry):
                 importer.fail(Failure(entry.line, entry.reason))
             else:
+                if len(self._sent) < NAMED_KEYS_MAX:
+                    self._sent.append(entry.key)
                 yield number, entry
 
     def _should_skip(self, entry: Entry) -> bool:
@@ -227,7 +324,8 @@ class FileImport:
         put = (
             entry.key
             for entry in islice(self._source.entries(), state.done)
-            if isinstance(entry, Entry) and not (entry.had_lease or entry.is_record)
+            if isinstance(entry, Entry)
+            and not (entry.had_lease or entry.is_record or entry.is_delete)
         )
         last = deque((name for name in put if name not in rejected), LAST_KEYS)
         try:

@@ -1,16 +1,18 @@
-"""How an import treats the keys that a prefix already has: ``--replace``, and conflicts."""
+"""How an import treats the keys that are already stored: previews, conflicts, ``--replace``."""
 
 import re
-from collections.abc import Iterator, Mapping
+from collections.abc import Callable, Iterator, Mapping
 from dataclasses import dataclass, field
 from typing import NamedTuple
 
 from kvorum.bulk.batching import OPERATIONS_MAX, batches
-from kvorum.bulk.readers import LOCK_PREFIXES, Entry
+from kvorum.bulk.change_set import KeyChange, changes_between, is_same
+from kvorum.bulk.history import Scope
+from kvorum.bulk.readers import Entry
 from kvorum.client import Client
 from kvorum.client.errors import ClientError, TooLarge
-from kvorum.client.txn import Write, delete, keys, put
-from kvorum.util.reporting import ToolError
+from kvorum.client.txn import Write, delete, get, keys, put
+from kvorum.util.reporting import Progress, ToolError
 from kvorum.util.text import counted, printable, shortened
 
 ATTEMPTS_MAX = 5
@@ -19,6 +21,21 @@ _POSITION = re.compile(r"then\[(\d+)\]\.put\.(.*)")
 
 Entries = Mapping[str, Entry]
 """The entries of a file by their keys, which include the prefix."""
+
+# --- Previews --------------------------------------------------------------------------------
+
+
+def preview(client: Client, entries: Entries, on_progress: Progress) -> list[KeyChange]:
+    """Return the changes of a plain import. It reads only the keys that the file names."""
+    changes = []
+    for batch in batches(enumerate(entries[key] for key in sorted(entries)), OPERATIONS_MAX):
+        results = client.txn(then=[get(entry.key) for entry in batch.entries]).results
+        stored = {item.key: item for result in results for item in result.items}
+        written = {entry.key: entry for entry in batch.entries if not entry.is_delete}
+        changes += changes_between(stored, written)
+        on_progress(batch.first + len(batch.entries))
+    return changes
+
 
 # --- Conflicts -------------------------------------------------------------------------------
 
@@ -63,32 +80,33 @@ class PartlyApplied(ToolError):
 
 
 class Difference(NamedTuple):
-    """The keys to write and to delete, as of ``revision``. ``lock_keys`` are left alone."""
+    """The changes to the ``stored`` keys as of ``revision``, of which ``ignored`` are kvorum's."""
 
     revision: int
-    puts: list[Entry]
-    deletes: list[str]
-    lock_keys: int
+    changes: list[KeyChange]
+    stored: int
+    ignored: int
 
 
 def difference(client: Client, prefix: str, entries: Entries) -> Difference:
-    """Compare the keys below ``prefix`` with the entries."""
-    puts, deletes, lock_keys = dict(entries), [], 0
-    items = client.range(prefix=prefix)
+    """Compare the keys below ``prefix`` with the entries. Losing a lease counts as a change."""
+    added, changes, stored, ignored = dict(entries), [], 0, 0
+    scope, items = Scope(prefix, is_prefix=True), client.range(prefix=prefix)
     for item in items:
-        entry = entries.get(item.key)
+        stored += 1
+        entry = added.pop(item.key, None)
         if item.key_bytes is not None:
             raise ToolError(
                 f"the key {printable(item.key)} is not UTF-8; delete it with etcdctl, or delete "
                 "the whole prefix with `kvorum del --prefix`"
             )
-        if item.key.startswith(LOCK_PREFIXES):
-            lock_keys += 1
-        elif entry is None:
-            deletes.append(item.key)
-        elif (item.raw, item.content_type, item.lease) == (entry.raw, entry.content_type, ""):
-            del puts[item.key]
-    return Difference(items.revision or 0, list(puts.values()), deletes, lock_keys)
+        if entry is None and not scope.covers(item.key):
+            ignored += 1
+        elif item.lease or not is_same(item, entry):
+            changes.append(KeyChange(item.key, item, entry))
+    changes += changes_between({}, added)
+    changes.sort(key=lambda change: change.key)
+    return Difference(items.revision or 0, changes, stored, ignored)
 
 
 @dataclass
@@ -98,7 +116,10 @@ class Replacement:
     client: Client
     prefix: str
     entries: Entries
-    deleted: int = 0
+    check: Callable[[Difference], None] = lambda _: None
+    """Raises if a difference must not be written."""
+    changes: list[KeyChange] = field(default_factory=list)
+    was_empty: bool = False
     revisions: list[int] = field(default_factory=list)
     """The revisions of its writes."""
 
@@ -119,14 +140,17 @@ class Replacement:
     def _attempt(self) -> int | None:
         """Write the difference. Return None if another client has interfered."""
         found = difference(self.client, self.prefix, self.entries)
+        if not self.revisions:
+            self.check(found)
+            self.was_empty = not found.stored
         # The largest value goes first, so that nothing has changed if the nodes reject it.
-        changes = sorted(found.puts, key=lambda entry: -len(entry.raw))
-        changes += [Entry(0, key, b"") for key in found.deletes]
+        changes = [self.entries[change.key] for change in found.changes if change.new is not None]
+        changes.sort(key=lambda entry: -len(entry.raw))
+        changes += [Entry(0, change.key, b"") for change in found.changes if change.new is None]
         if not changes:
             return found.revision
         if len(changes) >= OPERATIONS_MAX:
-            self._write_batches(changes)
-            return self._confirmed()
+            return self._write_batches(found, changes)
         unchanged = keys(prefix=self.prefix).mod_revision < found.revision + 1
         try:
             result = self.client.txn(when=unchanged, then=map(self._operation, changes))
@@ -135,24 +159,21 @@ class Replacement:
                 entry = changes[int(position[1])]
                 reason = f"{shortened(printable(entry.key), 80)}: the {position[2]}"
                 raise ToolError(f"line {entry.line}: {reason}; nothing was changed") from error
-            self._write_batches(changes)
-            return self._confirmed()
+            return self._write_batches(found, changes)
         if not result.succeeded:
             return None
         self.revisions.append(result.revision)
-        self.deleted += len(found.deletes)
+        self.changes += found.changes
         # The comparison cannot see a key that was deleted after it was read.
         count = self.client.count(prefix=self.prefix, revision=result.revision)
-        return result.revision if count == len(self.entries) + found.lock_keys else None
+        return result.revision if count == len(self.entries) + found.ignored else None
 
-    def _write_batches(self, changes: list[Entry]) -> None:
+    def _write_batches(self, found: Difference, changes: list[Entry]) -> int | None:
         for batch in batches(enumerate(changes), OPERATIONS_MAX):
             self.revisions.append(self.client.batch(map(self._operation, batch.entries)).revision)
-            self.deleted += sum(key not in self.entries for key in batch.keys)
-
-    def _confirmed(self) -> int | None:
-        found = difference(self.client, self.prefix, self.entries)
-        return None if found.puts or found.deletes else found.revision
+        self.changes += found.changes
+        left = difference(self.client, self.prefix, self.entries)
+        return None if left.changes else left.revision
 
     def _operation(self, entry: Entry) -> Write:
         if entry.key not in self.entries:

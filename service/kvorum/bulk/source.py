@@ -60,6 +60,7 @@ class SourceOptions:
 
     form: str | None = None
     prefix: str = ""
+    only: str = ""  # selects entries by the start of their keys, before ``prefix`` is prepended
     document: int | None = None
     flatten: bool = False
     raw: bool = False
@@ -72,6 +73,9 @@ class Source:
         self.name = name
         self.form = options.form or format_of(name)
         self.prefix = options.prefix
+        self.folder = options.prefix + options.only
+        """The start of all imported keys."""
+        self._has_prefix: set[bool] = set()  # of the keys in the file
         self.flattens = options.flatten
         self.warnings: set[tuple[int, str]] = set()
         """Warnings with their line numbers, complete once the file has been read."""
@@ -106,17 +110,26 @@ class Source:
                     entries = map(self._inspected, entries)
                 if self.flattens or self._options.raw:
                     entries = (part for entry in entries for part in self._converted(entry))
-                yield from map(self._with_prefix, entries)
+                yield from map(self._with_prefix, filter(self._is_selected, entries))
             except (Unreadable, UnicodeError) as error:
                 is_syntax = isinstance(error, Unreadable)
                 reason = error if is_syntax else "it is not UTF-8: save it as UTF-8"
                 raise ToolError(f"{self.name} cannot be read as {self.form}: {reason}") from error
 
+    def _is_selected(self, entry: Entry | InvalidEntry) -> bool:
+        return isinstance(entry, InvalidEntry) or entry.key.startswith(self._options.only)
+
+    @property
+    def doubles_prefix(self) -> bool:
+        """Whether all keys of the file have the prefix already. This is known once it was read."""
+        return bool(self.prefix) and self._has_prefix == {True}
+
     @property
     def conversion(self) -> str:
         """The format and the options that decide which entries the file has."""
         document = f"+{self._options.document}" if self._options.document else ""
-        return self.form + "+flatten" * self.flattens + "+raw" * self._options.raw + document
+        only = f"+only={self._options.only}" if self._options.only else ""
+        return self.form + "+flatten" * self.flattens + "+raw" * self._options.raw + document + only
 
     def format_hint(self, *, all_invalid: bool) -> str:
         """Return a hint that the file's format may have been guessed wrongly, or "".
@@ -217,13 +230,14 @@ class Source:
     def _with_prefix(self, entry: Entry | InvalidEntry) -> Entry | InvalidEntry:
         if isinstance(entry, InvalidEntry) or entry.had_lease:
             return entry
+        self._has_prefix.add(entry.key.startswith(self.prefix))
         key = self.prefix + entry.key
         if not key:
             return InvalidEntry(entry.line, "the key is empty")
         if key.startswith(LOCK_PREFIXES):
             reason = "lock and election keys cannot be imported, because they need their lease"
             return InvalidEntry(entry.line, reason)
-        if key.startswith(INTERNAL_PREFIXES) and not self.prefix.startswith(INTERNAL_PREFIXES):
+        if key.startswith(INTERNAL_PREFIXES) and not self.folder.startswith(INTERNAL_PREFIXES):
             return entry._replace(is_record=True)
         return entry._replace(key=key) if self.prefix else entry
 

@@ -25,6 +25,7 @@ from kvorum.client.errors import InvalidRequest
 
 TOPICS = {
     "Keys": ("get", "put", "del", "cas", "increment", "ls", "du", "txn", "watch", "compact"),
+    "History": ("history", "rollback"),
     "Leases and locks": ("lease", "lock", "elect"),
     "Import and export": ("import", "export"),
     "Authentication": ("login", "logout", "whoami", "auth", "user", "role", "token"),

@@ -94,14 +94,24 @@ def _escaped(word: str) -> str:
     return "$'" + raw.decode("latin-1").encode("unicode_escape").decode().replace("'", r"\'") + "'"
 
 
-def prefix_words(prefix: str) -> list[str]:
-    return [f"--prefix={prefix}"] if prefix.startswith("-") else ["--prefix", prefix]
+def _option(name: str, value: str) -> list[str]:
+    return [f"{name}={value}"] if value.startswith("-") else [name, value]
 
 
 def rollback_command(arguments: Namespace, name: str, revision: int, *, is_prefix: bool) -> str:
     """Return the command that rolls a key or a prefix back to a revision."""
     target = ["--to", str(revision)]
     if is_prefix:
-        return command_line(arguments, "rollback", *prefix_words(name), *target)
+        return command_line(arguments, "rollback", *_option("--prefix", name), *target)
     words = [*target, "--", name] if name.startswith("-") else [name, *target]
     return command_line(arguments, "rollback", *words)
+
+
+def reimport_command(arguments: Namespace, prefix: str, revision: int, *, was_empty: bool) -> str:
+    """Return the commands that give a prefix its keys of a revision, in several transactions."""
+    selected, file = _option("--prefix", prefix), f"revision-{revision}.jsonl"
+    if was_empty:
+        return command_line(arguments, "del", *selected)
+    save = command_line(arguments, "export", file, *selected, "--revision", str(revision))
+    load = command_line(arguments, "import", file, *_option("--only", prefix), "--replace")
+    return f"{save} && {load}"

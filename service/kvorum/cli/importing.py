@@ -1,21 +1,40 @@
 """The `kvorum import` command."""
 
+import re
 from argparse import Namespace
 from collections.abc import Iterator
 from contextlib import contextmanager
 from functools import partial
 
-from kvorum.bulk.importing import FileImport, ImportOptions, ImportResult, Replaced
+from kvorum.bulk.importing import (
+    NAMED_KEYS_MAX,
+    DoubledPrefix,
+    FileImport,
+    ImportOptions,
+    ImportResult,
+)
 from kvorum.bulk.replacing import PartlyApplied
+from kvorum.bulk.rollback import is_sure_to_fit
 from kvorum.bulk.source import Source, SourceOptions
+from kvorum.bulk.validating import load_type
+from kvorum.cli.change_set import (
+    change_counts,
+    change_fields,
+    change_lines,
+    reimport_command,
+    rollback_command,
+    shell_line,
+    shows_values,
+)
 from kvorum.cli.console import Console, Exit
-from kvorum.cli.errors import partial_failure
+from kvorum.cli.errors import CommandFailed, partial_failure
 from kvorum.cli.output import counted, json_block, printable
 from kvorum.cli.parsers.common import load
 from kvorum.cli.progress import ConsoleReporter
 from kvorum.cli.session import options_of, reports_errors
 from kvorum.cli.signals import graceful_termination
-from kvorum.client import Client
+from kvorum.cli.verdicts import show_verdicts
+from kvorum.client.tool_client import ToolClient
 from kvorum.util.reporting import InvalidOption
 
 
@@ -23,18 +42,22 @@ from kvorum.util.reporting import InvalidOption
 def run_import(arguments: Namespace, console: Console) -> int:
     """Import keys. Exit with code 1 if any entry failed."""
     if arguments.etcd:
-        if arguments.flatten or arguments.document:
-            raise InvalidOption(
-                f"--{'flatten' if arguments.flatten else 'document'} requires a FILE"
-            )
+        for option in ("flatten", "document", "type"):
+            if getattr(arguments, option):
+                raise InvalidOption(f"--{option} requires a FILE")
         return load(".migration:run_from_etcd")(arguments, console)
     if not arguments.file:
         raise InvalidOption("give a FILE, - for standard input, or --from-etcd HOST:PORT")
-    if arguments.only is not None or arguments.once:
-        raise InvalidOption("--only and --once require --from-etcd")
+    if arguments.once:
+        raise InvalidOption("--once requires --from-etcd")
+    return _import_file(arguments, console)
+
+
+def _import_file(arguments: Namespace, console: Console) -> int:
     reading = SourceOptions(
         form=arguments.format,
         prefix=arguments.prefix,
+        only=arguments.only or "",
         document=arguments.document,
         flatten=arguments.flatten,
         raw=arguments.raw,
@@ -45,6 +68,7 @@ def run_import(arguments: Namespace, console: Console) -> int:
         replace=arguments.replace,
         dry_run=arguments.dry_run,
         again=arguments.again,
+        settings_type=load_type(arguments.type) if arguments.type else None,
     )
     source = Source(arguments.file, reading, console.stdin)
     as_json = arguments.output == "json"
@@ -53,25 +77,68 @@ def run_import(arguments: Namespace, console: Console) -> int:
         result = FileImport(source, options, partial(_connect, arguments), reporter).run()
     except PartlyApplied as partly:
         raise partial_failure(partly.error, str(partly), hint=partly.hint) from partly.error
+    except DoubledPrefix as error:
+        command = _without_prepending(arguments)
+        hint = f"To keep their names, run: {command}"
+        raise CommandFailed(Exit.FAILED, str(error), hint=hint, command=command) from error
     finally:
         reporter.finish()
-    _print_warnings(source, ConsoleReporter(console, as_json=as_json))
+    _print_warnings(source, arguments, ConsoleReporter(console, as_json=as_json))
+    undo = _undo_command(result, source.folder, arguments)
     if as_json:
-        console.say(_as_json(result, dry_run=options.dry_run))
+        console.say(_as_json(result, undo, arguments))
     else:
         if hint := source.format_hint(all_invalid=result.failed > 0 and not result.imported):
             reporter.warn(hint)
-        console.say(_summary(result, source.name, dry_run=options.dry_run))
+        _print_result(result, undo, arguments, console)
+    if result.written:
+        _show_verdicts(result, source.folder, arguments, console)
     return Exit.FAILED if result.failed else Exit.DONE
 
 
+def _show_verdicts(
+    result: ImportResult, folder: str, arguments: Namespace, console: Console
+) -> None:
+    keys, revision = result.written, result.replaced.revision if result.replaced else 0
+    prefix = folder if len(keys) == NAMED_KEYS_MAX else None
+    with _connect(arguments) as client:
+        show_verdicts(client, arguments, console, keys=keys, prefix=prefix, revision=revision)
+
+
 @contextmanager
-def _connect(arguments: Namespace) -> Iterator[Client]:
-    with Client(**options_of(arguments)) as client, graceful_termination():
+def _connect(arguments: Namespace) -> Iterator[ToolClient]:
+    is_optional = arguments.dry_run and not (arguments.replace or arguments.type)
+    with (
+        ToolClient(one_round=is_optional, **options_of(arguments)) as client,
+        graceful_termination(),
+    ):
         yield client
 
 
-def _print_warnings(source: Source, warnings: ConsoleReporter) -> None:
+def _without_prepending(arguments: Namespace) -> str:
+    """Return the running command with --only in place of --prefix."""
+    words = [re.sub("^--prefix(?==|$)", "--only", word) for word in arguments.argv]
+    if arguments.only:  # It is the narrower one, and the last one counts.
+        words += ["--only", max(arguments.only, arguments.prefix, key=len)]
+    return shell_line(["kvorum", *words])
+
+
+def _undo_command(result: ImportResult, prefix: str, arguments: Namespace) -> str | None:
+    if not (result.replaced and result.replaced.writes and result.changes):
+        return None
+    before = result.replaced.writes[0] - 1
+    if is_sure_to_fit([change.reverse for change in result.changes], result.imported):
+        return rollback_command(arguments, prefix, before, is_prefix=True)
+    return reimport_command(arguments, prefix, before, was_empty=result.replaced.was_empty)
+
+
+def _print_warnings(source: Source, arguments: Namespace, warnings: ConsoleReporter) -> None:
+    if source.doubles_prefix:
+        text = (
+            f"all keys of the file already start with {source.prefix}, so they are stored under "
+            f"{source.prefix * 2}. To keep their names, run: {_without_prepending(arguments)}"
+        )
+        warnings.add({"warning": text}, printable(text))
     if (prefix := source.prefix) and not prefix.endswith("/"):
         text = f"--prefix does not end in /, so a key such as port is stored as {prefix}port"
         warnings.add({"warning": text}, printable(text))
@@ -80,24 +147,45 @@ def _print_warnings(source: Source, warnings: ConsoleReporter) -> None:
     warnings.finish()
 
 
-def _as_json(result: ImportResult, *, dry_run: bool) -> str:
+def _as_json(result: ImportResult, undo: str | None, arguments: Namespace) -> str:
     fields = {"imported": result.imported, "failed": result.failed, "failures": result.failures}
-    fields |= {"leftOut": result.skipped.count, "dryRun": dry_run}
+    fields |= {"leftOut": result.skipped.count, "dryRun": arguments.dry_run}
+    if result.replaced or result.deleted:
+        fields["deleted"] = result.deleted
     if result.replaced:
-        fields |= {"deleted": result.replaced.deleted, "revision": result.replaced.revision}
+        fields |= {"revision": result.replaced.revision, "undo": undo}
+    if result.changes is not None:
+        values = arguments.values
+        fields["changes"] = [change_fields(change, values=values) for change in result.changes]
+    if result.why_not_compared:
+        fields["notCompared"] = result.why_not_compared
     return json_block(fields)
 
 
-def _summary(result: ImportResult, name: str, *, dry_run: bool) -> str:
-    verb, keys = "would import" if dry_run else "imported", counted(result.imported, "key")
-    replaced = f"; {_replacement(result.replaced, dry_run=dry_run)}" if result.replaced else ""
+def _print_result(
+    result: ImportResult, undo: str | None, arguments: Namespace, console: Console
+) -> None:
+    for line in change_lines(result.changes or (), values=shows_values(arguments, console.stdout)):
+        console.say(line)
+    verb = "would import" if arguments.dry_run else "imported"
+    done = f"{verb} {counted(result.imported, 'key')} from {printable(arguments.file)}"
     failed = f"; {result.failed} failed" if result.failed else ""
-    return f"{verb} {keys} from {printable(name)}{replaced}{result.skipped.summary}{failed}"
+    effect = _effect(result, dry_run=arguments.dry_run)
+    console.say(f"{done}{effect}{result.skipped.summary}{failed}")
+    if result.why_not_compared:
+        console.say(f"not compared with the cluster: {printable(result.why_not_compared)}")
+    if undo:
+        console.say(f"To undo it: {undo}")
 
 
-def _replacement(replaced: Replaced, *, dry_run: bool) -> str:
-    if dry_run:
-        return f"would change {replaced.pending} and delete {replaced.deleted}"
-    writes = replaced.transactions
-    when = f"at revision {replaced.revision}" if writes == 1 else f"in {writes} transactions"
-    return f"deleted {replaced.deleted}, {when}" if writes else "nothing changed"
+def _effect(result: ImportResult, *, dry_run: bool) -> str:
+    if result.changes is None:
+        return f"; {result.deleted} deleted" if result.deleted else ""
+    if not result.changes:
+        return "; nothing would change" if dry_run else "; nothing changed"
+    counts = f"; {change_counts(result.changes)}"
+    if dry_run or result.replaced is None:
+        return counts
+    writes = result.replaced.writes
+    when = f"at revision {writes[0]}" if len(writes) == 1 else f"in {len(writes)} transactions"
+    return f"{counts}, {when}"

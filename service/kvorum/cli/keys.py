@@ -26,7 +26,16 @@ from kvorum.cli.output import (
 )
 from kvorum.cli.session import warn_of_replay, with_client
 from kvorum.cli.signals import graceful_termination
-from kvorum.cli.values import from_word, given, new_value, read_file, text_of, warn_of_file
+from kvorum.cli.values import (
+    from_word,
+    given,
+    new_value,
+    read_file,
+    text_of,
+    warn_if_empty,
+    warn_of_file,
+)
+from kvorum.cli.verdicts import show_verdicts
 from kvorum.client.calls import read_call, reader
 from kvorum.client.errors import (
     ClientError,
@@ -73,6 +82,7 @@ def run_put(client: ToolClient, arguments: Namespace, console: Console) -> None:
         request_id=arguments.request_id,
     )
     _show_written("put", arguments.key, written, arguments, console)
+    show_verdicts(client, arguments, console, keys=[arguments.key], revision=written.revision)
 
 
 @with_client
@@ -85,7 +95,9 @@ def run_cas(client: ToolClient, arguments: Namespace, console: Console) -> None:
     if arguments.file is None:
         value = Raw(new_value(arguments.value, arguments, console))
     else:
-        value = Raw(from_word(text_of(read_file(arguments.file)), arguments))
+        raw = read_file(arguments.file)
+        value = Raw(from_word(text_of(raw), arguments))
+        warn_if_empty(raw, arguments.file, console.warn)
     try:
         written = client.cas(arguments.key, expected, value, request_id=arguments.request_id)
     except NotFound as error:
@@ -94,6 +106,7 @@ def run_cas(client: ToolClient, arguments: Namespace, console: Console) -> None:
         text = f"{printable(arguments.key)} does not have the expected value"
         raise CommandFailed(Exit.CONFLICT, text, key=arguments.key) from error
     _show_written("put", arguments.key, written, arguments, console)
+    show_verdicts(client, arguments, console, keys=[arguments.key], revision=written.revision)
 
 
 @with_client
@@ -103,6 +116,7 @@ def run_increment(client: ToolClient, arguments: Namespace, console: Console) ->
     )
     is_json = arguments.output == "json"
     console.say(json_block({"key": arguments.key, "value": value}) if is_json else str(value))
+    show_verdicts(client, arguments, console, keys=[arguments.key])
 
 
 def _show_written(
@@ -160,7 +174,8 @@ def run_del(client: ToolClient, arguments: Namespace, console: Console) -> int:
 def _delete_each(client: ToolClient, arguments: Namespace, console: Console) -> int:
     """Delete keys one by one, continuing after a missing key or an output error."""
     code: int = Exit.DONE
-    deleted = 0
+    deleted: list[str] = []
+    revision = 0
     unprintable: Unprintable | None = None
     for key in arguments.keys:
         try:
@@ -178,11 +193,12 @@ def _delete_each(client: ToolClient, arguments: Namespace, console: Console) -> 
             is_unknown = isinstance(error, OutcomeUnknown)
             if len(arguments.keys) == 1 or not (deleted or is_unknown):
                 raise
-            done = f"deleted {counted(deleted, 'key')} before {printable(key)}"
+            done = f"deleted {counted(len(deleted), 'key')} before {printable(key)}"
             hint = _retry_hint(key, error)
-            raise partial_failure(error, done, hint=hint, key=key, deleted=deleted) from error
+            raise partial_failure(error, done, hint=hint, key=key, deleted=len(deleted)) from error
         else:
-            deleted += 1
+            deleted.append(key)
+            revision = written.revision
             try:
                 _show_written("deleted", key, written, arguments, console)
             except BrokenPipeError:
@@ -191,6 +207,7 @@ def _delete_each(client: ToolClient, arguments: Namespace, console: Console) -> 
                 unprintable = error
     if unprintable:
         raise unprintable
+    show_verdicts(client, arguments, console, keys=deleted, revision=revision)
     return code
 
 
@@ -234,6 +251,9 @@ def _delete_range(client: ToolClient, arguments: Namespace, console: Console) ->
         raw=str(deleted),
         text=_deleted(deleted, first, done.revision),
     )
+    if deleted:
+        prefix = arguments.prefix or ""
+        show_verdicts(client, arguments, console, prefix=prefix, revision=done.revision)
     return Exit.DONE
 
 

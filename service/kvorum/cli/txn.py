@@ -16,11 +16,12 @@ from kvorum.cli.console import Console, Exit
 from kvorum.cli.output import as_fields, json_block, printable, value_text
 from kvorum.cli.parsers.common import duration_s
 from kvorum.cli.session import warn_of_replay, with_client
-from kvorum.cli.values import as_string, lenient, read_file, text_of, warn_of_file
-from kvorum.client import Client
+from kvorum.cli.values import as_string, lenient, read_file, text_of, warn_if_empty, warn_of_file
+from kvorum.cli.verdicts import show_verdicts
 from kvorum.client.errors import ClientError
 from kvorum.client.model import OpResult, TxnResult
-from kvorum.client.txn import Comparison, Delete, Get, Operation, Put
+from kvorum.client.tool_client import ToolClient
+from kvorum.client.txn import Comparison, Delete, Get, Operation, Put, Write
 from kvorum.util.reporting import InvalidOption
 from kvorum.util.saved_text import STANDARD_INPUT, with_home
 from kvorum.util.text import json_text
@@ -61,7 +62,8 @@ class TxnSyntaxError(ValueError):
 class _Line:
     """A tokenizer for one line. ``rest`` is the text not yet consumed."""
 
-    def __init__(self, text: str) -> None:
+    def __init__(self, text: str, warn: Callable[[str], None] = lambda _: None) -> None:
+        self.warn = warn
         self.rest = text.strip()
         self.value_text = ""
 
@@ -136,7 +138,7 @@ def parse_txn(text: str, warn: Callable[[str], None] = lambda _: None) -> Fields
     txn: Fields = {"compare": [], "then": [], "else": []}
     branch = "then"
     for number, written in enumerate(StringIO(text, newline=None), 1):
-        line = _Line(written)
+        line = _Line(written, warn)
         if not line.rest or line.rest.startswith("#"):
             continue
         try:
@@ -227,7 +229,9 @@ def _put(line: _Line) -> Fields:
     options |= line.options_at_end(**_LIVES)
     put: Fields = {"key": key}
     if line.rest.startswith("--file "):
-        put["valueBase64"] = read_file(Path(line.options(file=with_home)["file"]))
+        file = Path(line.options(file=with_home)["file"])
+        put["valueBase64"] = raw = read_file(file)
+        warn_if_empty(raw, file, line.warn)
     else:
         put["value"] = line.value()
     if "ttl" in options:
@@ -267,13 +271,19 @@ class _Wire(msgspec.Struct, forbid_unknown_fields=True):
 
 
 @with_client
-def run_txn(client: Client, arguments: Namespace, console: Console) -> int:
+def run_txn(client: ToolClient, arguments: Namespace, console: Console) -> int:
     fields = _parse(_text(arguments, console), console)
     then, otherwise = (_operations(fields[branch]) for branch in ("then", "else"))
     when = [Comparison(compare) for compare in fields["compare"]]
     done = client.txn(when=when, then=then, otherwise=otherwise, request_id=arguments.request_id)
     warn_of_replay(done, arguments, console)
-    _show(done, then if done.succeeded else otherwise, arguments, console)
+    branch = then if done.succeeded else otherwise
+    _show(done, branch, arguments, console)
+    writes = [operation.fields for operation in branch if isinstance(operation, Write)]
+    keys = [str(write["key"]) for write in writes if "key" in write]
+    ranges = {str(write.get("prefix", "")) for write in writes if "key" not in write}
+    prefix = "" if len(ranges) > 1 else next(iter(ranges), None)
+    show_verdicts(client, arguments, console, keys=keys, prefix=prefix, revision=done.revision)
     return Exit.DONE if done.succeeded else Exit.CONFLICT
 
 

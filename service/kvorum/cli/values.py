@@ -16,7 +16,7 @@ from kvorum.client.model import JSON_TYPE
 from kvorum.client.request import RAW_TYPE
 from kvorum.util.reporting import InvalidOption, ToolError
 from kvorum.util.saved_text import STANDARD_INPUT, decoded, with_home
-from kvorum.util.text import json_text
+from kvorum.util.text import json_text, printable
 
 
 class Value(NamedTuple):
@@ -63,10 +63,11 @@ def given(arguments: Namespace, console: Console) -> Value:
     """Return the value for `kvorum put` from its argument, standard input or --file."""
     if (arguments.value is None) == (arguments.file is None):
         raise InvalidOption("give exactly one of VALUE, - for standard input, or --file FILE")
-    if arguments.file is not None:
-        return _from_bytes(read_file(arguments.file), arguments)
-    if arguments.value == STANDARD_INPUT:
-        return _from_bytes(console.stdin.buffer.read(), arguments)
+    if arguments.file is not None or arguments.value == STANDARD_INPUT:
+        raw = console.stdin.buffer.read() if arguments.file is None else read_file(arguments.file)
+        value = _from_bytes(raw, arguments)
+        warn_if_empty(raw, arguments.file, console.warn)
+        return value
     if arguments.raw or arguments.content_type not in (None, JSON_TYPE):
         return _from_bytes(arguments.value.encode(errors="surrogateescape"), arguments)
     return Value(new_value(arguments.value, arguments, console))
@@ -77,6 +78,8 @@ def new_value(word: str, arguments: Namespace, console: Console) -> bytes:
     raw = from_word(word, arguments)
     if arguments.string:
         return raw
+    if not word:  # as from "$(command)", if the command fails
+        console.warn("kvorum: the value is empty; use --string to silence this warning")
     if word.lstrip().startswith(("{", "[")) and raw.startswith(b'"'):
         console.warn(
             "kvorum: the value looks like JSON but is invalid, so it is stored as a string; use "
@@ -95,6 +98,16 @@ def warn_of_file(word: str, quoting: str, warn: Callable[[str], None]) -> None:
         warn(
             f"kvorum: using the literal string {word}; use --file {word[1:]} to store the file's "
             f"contents, or {quoting} to silence this warning"
+        )
+
+
+def warn_if_empty(raw: bytes, file: Path | None, warn: Callable[[str], None]) -> None:
+    """Warn if a file or standard input has no value, as after a failed command in a pipe."""
+    if not raw.strip():
+        name, state = printable(str(file or "standard input")), "blank" if raw else "empty"
+        warn(
+            f"kvorum: {name} is {state}, so the new value is {state}; `kvorum history` shows "
+            "earlier values, and `kvorum rollback` restores them"
         )
 
 

@@ -320,7 +320,8 @@ class Settings(BaseSettings):
     no new cluster."""
     restore_port: int = Field(8002, ge=1, le=65_535)
     """Port for `kvorum rollout restore`, the same on all nodes. It is open only under the Helm
-    chart, at the host of LISTEN_ADDRESS, and is protected like the peer port."""
+    chart, at the host of LISTEN_ADDRESS, and is protected like the peer port. The chart's
+    restorePort overrides it."""
     log_level: LogLevel = "info"
     """Minimum log level: debug, info, warning or error."""
     log_format: LogFormat = "auto"

@@ -26,7 +26,7 @@ def test_a_replacement_that_fails_midway_reports_what_was_written(
     def node(_request: httpx.Request) -> httpx.Response:
         return next(responses)
 
-    monkeypatch.setattr(importing, "Client", lambda *_, **__: make_client("sync", node))
+    monkeypatch.setattr(importing, "ToolClient", lambda *_, **__: make_client("sync", node))
     file = tmp_path / "app.env"
     file.write_text("".join(f"K{number}=1\n" for number in range(OPERATIONS_MAX + 1)))
     run = CommandLine("http://a:1")

@@ -56,6 +56,8 @@ ITS_COMMANDS = (
     "compact 1",
     "import x.json",
     "export",
+    "history a",
+    "rollback a --to 1",
     "lock a -- ls",
     "elect a -- ls",
     "lease list",

@@ -99,7 +99,7 @@ def test_without_a_command_all_are_listed(exits: Exits) -> None:
         ("snap", "did you mean snapshot?"),
         *(
             (other, "see `kvorum --help`")
-            for other in ("stop", "select", "unlock", "hget", "expire", "rollback", "dek", "log")
+            for other in ("stop", "select", "unlock", "hget", "expire", "teleport", "dek", "log")
         ),
         ("recovr", "see `kvorum --help`"),
         ("member remov", "see `kvorum member --help`"),

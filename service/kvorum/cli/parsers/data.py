@@ -1,5 +1,6 @@
-"""Arguments and help of the commands for leases, locks, elections, import and export."""
+"""Arguments and help of the commands for leases, locks, elections, history, import and export."""
 
+import time
 from argparse import ArgumentTypeError
 from typing import NamedTuple
 
@@ -8,9 +9,10 @@ from kvorum.cli.parsers.common import (
     Commands,
     add_request_id,
     non_empty,
+    number,
 )
 from kvorum.cli.parsers.keys import COUNT, REVISION, add_text_options, add_values
-from kvorum.cli.parsers.node import add_point_options, backup_source
+from kvorum.cli.parsers.node import add_point_options, backup_source, time_ms
 from kvorum.util.addresses import split_address
 
 
@@ -18,6 +20,8 @@ def add_commands(commands: Commands) -> None:
     _add_lease(commands)
     _add_lock(commands)
     _add_elect(commands)
+    _add_history(commands)
+    _add_rollback(commands)
     _add_import(commands)
     _add_export(commands)
     summary = "print a shell completion script"
@@ -79,15 +83,17 @@ examples:
 
 LOCK = """\
 Run COMMAND while holding a lock, and exit with its exit code. Waiters get the lock in order of
-arrival. Signals are forwarded to COMMAND. Without COMMAND, print the fencing token and hold the
-lock until Ctrl-C.
+arrival. COMMAND inherits open file descriptors, and signals are forwarded to it. Without COMMAND,
+print the fencing token and hold the lock until Ctrl-C.
 
 COMMAND gets KVORUM_LOCK_TOKEN (the fencing token), KVORUM_LOCK_NAME and KVORUM_LOCK_LEASE in its
 environment. Pass the token to the protected resource, which should reject tokens lower than the
 highest it has seen: a suspended machine can lose the lock and still write before it notices.
 
-The lock is lost if no node is reachable for the TTL. COMMAND then gets SIGTERM, followed by
-SIGKILL after 10 s, and the exit code is 1. With --lost=warn, it keeps running after a warning.
+The lock is lost if no node is reachable for the TTL, or if an operator releases it. COMMAND then
+gets SIGTERM, followed by SIGKILL after 10 s, and the exit code is 1. With --lost=warn, it keeps
+running after a warning.
+
 If `kvorum` itself gets SIGKILL, COMMAND keeps running without the lock. On Linux, prevent this
 by prefixing COMMAND with `setpriv --pdeathsig KILL`.
 
@@ -162,6 +168,79 @@ def _add_ttl(parser: Arguments) -> None:
     parser.duration("--ttl TIME", summary, default=10.0)
 
 
+# --- History and rollback --------------------------------------------------------------------
+
+HISTORY = """\
+List the changes of a key or a prefix, newest first: + added, ~ changed, - deleted. Old and new
+values are shown on a terminal, or with --values. Times are local. If the node has been down or cut
+off, it may know only their bounds. The last line says how far back the history reaches.
+
+examples:
+  kvorum history shop/settings/rate_limit
+  kvorum history --prefix shop/settings/
+  kvorum history --prefix shop/settings/ --values -o json
+"""
+
+ROLLBACK = """\
+Give a key or a prefix the values that it had at a revision or a time, and delete the keys that were
+added since. Keys with a lease, now or then, are left alone.
+
+The command shows its changes, asks on a terminal, and writes them in one transaction of at most 511
+keys. If another client has changed a selected key since the preview, nothing is written, and the
+exit code is 4. It ends with the command that undoes it.
+
+With --from, read the state from a backup, as `kvorum export --from` does. --to then selects a point
+of a continuous backup, like --until and --until-revision.
+
+examples:
+  kvorum rollback shop/settings/rate_limit --to 40
+  kvorum rollback --prefix shop/settings/ --to '20m ago' --dry-run
+  kvorum rollback --prefix shop/settings/ --from /var/backups/kvorum --to 'yesterday 14:30'
+"""
+
+_BACKUP = "read a backup file, the DEST of `kvorum backup --follow`, or a data directory"
+_ROUNDING_MS = 1000
+"""`kvorum history` rounds times up, so they can be this far in the future."""
+
+
+def _add_history(commands: Commands) -> None:
+    summary = "list the changes of a key or prefix"
+    history = commands.client("history", summary, HISTORY, ".history:run_history")
+    history.add("[KEY]", type=non_empty)
+    history.add("--prefix PREFIX", "select all keys that start with PREFIX")
+    history.add("--limit N", "list at most N changes (default: 50, or all in JSON)", type=COUNT)
+    add_values(history)
+
+
+def _add_rollback(commands: Commands) -> None:
+    summary = "restore the earlier values of a key or prefix"
+    rollback = commands.client("rollback", summary, ROLLBACK, ".history:run_rollback")
+    rollback.add("[KEY]", type=non_empty)
+    rollback.add("--prefix PREFIX", "select all keys that start with PREFIX", type=non_empty)
+    summary = "a revision, or a time such as '20m ago', 'yesterday 14:30' or 2026-11-23T14:30:00Z"
+    rollback.add("--to POINT", summary, type=_point)
+    rollback.flag("--dry-run", "only show the changes")
+    rollback.flag("--yes", "do not ask for confirmation")
+    add_values(rollback)
+    rollback.add("--from BACKUP", _BACKUP, dest="source", type=backup_source)
+    add_point_options(rollback)
+
+
+def _point(text: str) -> tuple[int, None] | tuple[None, int]:
+    """Parse a revision, or else a Unix time in milliseconds."""
+    if text.isdigit():
+        return number("revision", 0)(text), None
+    try:
+        point_ms = time_ms(text)
+    except ArgumentTypeError:
+        raise ArgumentTypeError(
+            f"{text!r} is neither a revision nor a time such as '20m ago' or 'yesterday 14:30'"
+        ) from None
+    if point_ms > time.time() * 1000 + _ROUNDING_MS:
+        raise ArgumentTypeError(f"{text!r} is in the future; add a date, or 'yesterday'")
+    return None, point_ms
+
+
 # --- Import, export and shell completion -----------------------------------------------------
 
 EXPORT_FORMATS = ("json", "jsonl", "env")
@@ -185,7 +264,8 @@ Import keys from a file, in batches. The format is detected from the file name, 
           `kvorum export`, `ls -o json`, `get -o json`, `consul kv export`, Consul's
           `/v1/kv/?recurse` or `etcdctl get -w json`
   jsonl   one object per key: {"key": ..., "value": ...}, or for bytes
-          {"key": ..., "valueBase64": ..., "contentType": ...}
+          {"key": ..., "valueBase64": ..., "contentType": ...};
+          {"key": ..., "delete": true} deletes a key
   env     KEY=value lines; values are strings, and ${NAME} is not expanded
   yaml    one mapping, read as YAML 1.2: `no`, `1:30` and `010` are strings
   toml    one table; dates and times become strings
@@ -196,7 +276,11 @@ FILE.kvorum-import. If the most recently imported keys have since been deleted, 
 
 With --replace, the keys under --prefix become equal to the file: changed keys are written, and the
 others, also those with a lease, are deleted. This is one transaction if at most 512 keys differ and
-they fit in one request. If the file has an invalid line or no keys, nothing is changed.
+they fit in one request. If the file has an invalid line or no keys, nothing is changed. If its keys
+have the prefix already, as after `kvorum export --prefix`, use --only instead of --prefix.
+
+--replace and --dry-run list the keys that are added (+), changed (~) and deleted (-). Without a
+cluster, a plain --dry-run only checks the file.
 
 --flatten keeps a mapping in one key if one of its names contains `/`. It fails if a stored key,
 such as `cache`, conflicts with a new one, such as `cache/size`; use --replace then.
@@ -209,8 +293,9 @@ examples:
   kvorum import settings.env --prefix app/
   kvorum import app.yaml --flatten          # db: {port: 5432} becomes db/port
   kvorum import app.yaml --flatten --prefix app/ --replace
+  kvorum import exported.jsonl --only app/ --replace
   consul kv export | kvorum import - --raw  # for programs that use the etcd API
-  kvorum import users.jsonl --dry-run       # only check the file
+  kvorum import users.jsonl --dry-run       # only show the changes
   zcat users.jsonl.gz | kvorum import -
   kvorum import --from-etcd localhost:2379          # copy, then mirror changes
   kvorum import --from-etcd localhost:2379 --once   # copy and exit
@@ -269,9 +354,7 @@ def _add_import(commands: Commands) -> None:
     load.add("[FILE]", "file to import, or `-` for standard input", type=_named)
     load.add("--format", _FORMAT, choices=IMPORT_FORMATS)
     _add_move(load, "--from-etcd", "copy the keys of this etcd cluster, then mirror its changes")
-    load.add(
-        "--only PREFIX", "with --from-etcd: copy only keys that start with PREFIX", type=non_empty
-    )
+    load.add("--only PREFIX", "import only keys that already start with PREFIX", type=non_empty)
     load.add("--prefix PREFIX", "prepend PREFIX to each key", default="")
     load.flag("--flatten", "store each nested member as a key, such as db/port")
     load.flag(
@@ -279,11 +362,16 @@ def _add_import(commands: Commands) -> None:
     )
     load.flag(
         "--replace",
-        "delete the keys under --prefix that the file lacks; with --from-etcd, overwrite or delete "
-        "the keys that already exist in kvorum",
+        "delete the keys under --prefix or --only that the file lacks; with --from-etcd, overwrite "
+        "or delete the keys that already exist in kvorum",
     )
     load.add("--document N", "read the Nth of several YAML documents, from 1", type=COUNT)
-    load.flag("--dry-run", "validate the file without importing it")
+    load.flag("--dry-run", "validate the file and show its changes, without importing it")
+    add_values(load)
+    summary = (
+        "validate the resulting settings with this type, and write nothing if they are invalid"
+    )
+    load.add("--type MODULE:CLASS", summary, type=non_empty)
     load.flag("--again", "start from the beginning instead of resuming")
     summary = "keys per batch, at most 512; 500 is faster for small values (default: 100)"
     load.add("--batch N", summary, type=COUNT, default=100)
@@ -302,8 +390,7 @@ def _add_export(commands: Commands) -> None:
     save.flag("--strip", "remove PREFIX from the keys")
     save.flag("--leased", "include keys with a lease")
     save.add("--revision N", "export the data at revision N", type=REVISION)
-    summary = "read a backup file, the DEST of `kvorum backup --follow`, or a data directory"
-    save.add("--from BACKUP", summary, dest="source", type=backup_source)
+    save.add("--from BACKUP", _BACKUP, dest="source", type=backup_source)
     save.flag("--diff", "with --from: export only the keys that differ from the cluster's")
     save.flag(
         "--changes", "with --from: export only the writes and deletes that the cluster missed"

@@ -237,7 +237,8 @@ class TestImport:
         path = tmp_path / "a.env"
         path.write_text("A=1\nwhat is this\n")
         ran = nobody("import", str(path), "--dry-run", code=1)
-        assert ran.out == f"would import 1 key from {path}; 1 failed\n"
+        assert ran.lines[0] == f"would import 1 key from {path}; 1 failed"
+        assert ran.lines[1].startswith("not compared with the cluster: ")
         assert ran.err == "kvorum: line 2: expected NAME=value: what is this\n"
 
     @pytest.mark.parametrize("file", UNREADABLE)
@@ -392,7 +393,8 @@ class TestExport:
         path.write_bytes(kvorum("ls", filled, "-o", "json").raw)
         words = ("import", str(path), "--prefix", "again/")
         left_out = f"2 keys from {path}; 1 skipped (with a lease)\n"
-        assert kvorum(*words, "--dry-run").out == f"would import {left_out}"
+        previewed = left_out.replace(";", "; 2 added, 0 changed, 0 deleted;")
+        assert kvorum(*words, "--dry-run").out.endswith(f"\nwould import {previewed}")
         assert kvorum(*words).out == f"imported {left_out}"
         assert kvorum(*words, "-o", "json").json["leftOut"] == 1
         assert keys(kvorum, f"again/{filled}").keys() == {"A", "B"}

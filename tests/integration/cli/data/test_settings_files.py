@@ -97,7 +97,7 @@ class TestReplace:
         load("same: 1\nchanged: 1\ngone: 1")
         before = client.get(f"{own}same")
         text = "same: 1\nchanged: 2\nnew: 3\nleased: 1"
-        assert "would change 3 and delete 1" in load(text, "--replace", "--dry-run").out
+        assert "1 added, 2 changed, 1 deleted" in load(text, "--replace", "--dry-run").out
         result = json.loads(load(text, "--replace", "-o", "json").out)
         assert (result["deleted"], result["revision"]) == (1, before.mod_revision + 1)
         assert stored(client, own) == {"same": 1, "changed": 2, "new": 3, "leased": 1}
@@ -111,7 +111,9 @@ class TestReplace:
     ) -> None:
         load("gone: 1")
         wanted = {f"k{number}": number for number in range(600)}
-        assert load(json.dumps(wanted), "--replace").out.endswith("deleted 1, in 2 transactions\n")
+        assert (
+            load(json.dumps(wanted), "--replace").lines[-2].endswith("1 deleted, in 2 transactions")
+        )
         assert stored(client, own) == wanted
 
     @pytest.mark.parametrize(

@@ -1,0 +1,291 @@
+"""`kvorum history`, `kvorum rollback` and the change sets of imports, against a real node."""
+
+import json
+import shlex
+from collections.abc import Iterator
+from pathlib import Path
+from random import Random
+
+import pytest
+
+from kvorum.cli.console import Console
+from kvorum.client import Client
+from kvorum.client.tool_client import ToolClient
+from kvorum.client.txn import delete, put
+from tests.integration.cli.data.test_terminal import terminal
+from tests.support.cli.command_line import CommandLine
+from tests.support.nodes import NodeProcess
+
+VALUES = (
+    (b"1.10", "application/json"),
+    (b"1.1", "application/json"),
+    (b"1.1", "text/plain"),
+    (b"null", "application/json"),
+    (b'{ "b": 12345678901234567890123,\n "a": "\\u00e9" }', "application/json"),
+    (b"", "application/octet-stream"),
+    (b"false\n", "text/plain; charset=utf-8"),
+    (b"\xff\0", "image/png"),
+)
+
+
+@pytest.fixture
+def client(node: NodeProcess) -> Iterator[Client]:
+    with Client(node.url) as client:
+        yield client
+
+
+@pytest.fixture(autouse=True)
+def _in_own_directory(node: NodeProcess, tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
+    monkeypatch.chdir(tmp_path)
+
+
+def state(client: Client, prefix: str) -> dict[str, tuple[bytes, str]]:
+    return {item.key: (item.raw, item.content_type) for item in client.range(prefix=prefix)}
+
+
+def follow(kvorum: CommandLine, message: str) -> None:
+    """Run the commands at the end of a message."""
+    for command in message[message.index(": kvorum ") + 2 :].split(" && "):
+        kvorum(*shlex.split(command)[1:])
+
+
+def fill(client: Client, prefix: str, count: int, value: object) -> int:
+    for first in range(0, count, 500):
+        numbers = range(first, min(count, first + 500))
+        done = client.batch(put(f"{prefix}{number:05}", value) for number in numbers)
+    return done.revision
+
+
+# --- Rollback --------------------------------------------------------------------------------
+
+
+@pytest.mark.parametrize("seed", range(5))
+def test_a_rollback_equals_the_old_state_and_can_be_undone(
+    kvorum: CommandLine, client: Client, own: str, seed: int
+) -> None:
+    random, prefix = Random(seed), f"{own}it's/"
+    inside = [prefix + name for name in ("", "a", "a/b", "é ?&", "line\nbreak", "z")]
+    keys = [*inside, f"{own}it's", f"{own}it's0"]
+    states = {}
+    for _ in range(4):
+        for _ in range(8):
+            chosen = {
+                key: random.choice(VALUES) for key in random.sample(keys, random.randint(1, 4))
+            }
+            done = client.batch(
+                delete(key) if random.random() < 0.35 else put(key, raw, content_type=kind)
+                for key, (raw, kind) in chosen.items()
+            )
+            states[done.revision] = state(client, own)
+        target, before = random.choice(list(states)), state(client, own)
+        expected = {key: value for key, value in before.items() if key not in inside}
+        expected |= {key: value for key, value in states[target].items() if key in inside}
+
+        result = kvorum("rollback", "--prefix", prefix, "--to", str(target), "-o", "json").json
+
+        assert state(client, own) == expected
+        differing = sorted(key for key in keys if before.get(key) != expected.get(key))
+        assert [change["key"] for change in result["changes"]] == differing
+        if differing:
+            kvorum(*shlex.split(result["undo"])[1:])
+            assert state(client, own) == before
+
+
+def test_the_undo_of_one_key_reaches_the_same_cluster(
+    nobody: CommandLine, node: NodeProcess, client: Client, own: str
+) -> None:
+    key = f"-{own}a"
+    before = client.put(f"{key}b", 1).revision
+    client.batch([put(key, 2), put(f"{key}b", 2)])
+    done = nobody("rollback", "--endpoint", node.url, "--to", str(before), "--", key)
+    assert (client.value(key, None), client.value(f"{key}b")) == (None, 2)
+    follow(nobody, done.out)
+    assert client.value(key) == 2
+
+
+def test_only_a_confirmed_rollback_writes(kvorum: CommandLine, client: Client, own: str) -> None:
+    words = ("rollback", "--prefix", own, "--to", str(client.put(f"{own}a", "old").revision))
+    client.put(f"{own}a", "new")
+    assert kvorum(*words, "--dry-run").lines[0] == f"~ {own}a"
+    assert f"~ {own}a\nRoll back 1 key?" in kvorum(*words, typed="\n", code=1).err
+    assert client.value(f"{own}a") == "new"
+    with terminal(kvorum, *words) as shown:
+        shown.read_until("[y/N]")
+        assert f'~ {own}a: "new" -> "old"' in shown.shown
+        shown.press(b"y\n")
+        shown.read_until("To undo it")
+    assert client.value(f"{own}a") == "old"
+    assert "nothing to change" in kvorum(*words).out
+
+
+@pytest.mark.parametrize("other", ["write", "add", "delete", "delete a changed key"])
+@pytest.mark.parametrize(("count", "step"), [(3, (ToolClient, "txn")), (600, (Console, "ask"))])
+def test_a_change_since_the_preview_stops_the_rollback(
+    kvorum: CommandLine, client: Client, own: str, other: str, *, count: int, step: tuple[type, str]
+) -> None:
+    good, last = fill(client, own, count, 1), f"{own}{count - 1:05}"
+    client.put(f"{own}00000", 2)
+    operation = {
+        "write": put(last, 1),
+        "add": put(f"{own}new", 1),
+        "delete": delete(last),
+        "delete a changed key": delete(f"{own}00000"),
+    }[other]
+    original = getattr(*step)
+
+    def interfere(*arguments: object, **options: object) -> object:
+        client.batch([operation])
+        return original(*arguments, **options)
+
+    words = ("rollback", "--prefix", own, "--to", str(good))
+    with pytest.MonkeyPatch.context() as patch:
+        patch.setattr(*step, interfere)
+        assert "since the preview" in kvorum(*words, typed="y\n", code=4).err
+    assert client.value(f"{own}00000", None) != 1
+    kvorum(*words)
+    assert [item.value for item in client.range(prefix=own)] == [1] * count
+
+
+def test_keys_with_a_lease_are_left_alone(kvorum: CommandLine, client: Client, own: str) -> None:
+    good = client.batch([put(f"{own}then", 1, ttl_s=600), put(f"{own}plain", 1)]).revision
+    client.batch([delete(f"{own}then"), delete(f"{own}plain"), put(f"{own}now", 1, ttl_s=600)])
+    assert "2 keys with a lease" in kvorum("rollback", "--prefix", own, "--to", str(good)).out
+    assert list(state(client, own)) == [f"{own}now", f"{own}plain"]
+    client.delete(f"{own}now")
+
+
+@pytest.mark.parametrize(("count", "size_bytes"), [(512, 1), (4, 1_000_000)])
+def test_a_rollback_that_does_not_fit_gives_another_way(
+    kvorum: CommandLine, client: Client, own: str, count: int, size_bytes: int
+) -> None:
+    fill(client, own, count, 0)
+    good = max(client.put(f"{own}{number:05}", bytes(size_bytes)).revision for number in range(4))
+    before = state(client, own)
+    client.delete_range(prefix=own)
+    error = kvorum("rollback", "--prefix", own, "--to", str(good), code=1).err
+    assert "does not fit one transaction" in error
+    assert state(client, own) == {}
+    follow(kvorum, error)
+    assert state(client, own) == before
+    client.delete_range(prefix=own)
+
+
+def test_a_backup_reaches_beyond_the_history(kvorum: CommandLine, client: Client, own: str) -> None:
+    good = client.batch([put(f"{own}a", b"\xff", content_type="a/b"), put(f"{own}ab", 1)]).revision
+    before = state(client, own)
+    kvorum("snapshot", "save", "saved")
+    client.delete_range(prefix=own)
+    oldest = client.cluster.compact(client.put(f"{own}new", 1).revision)
+    for point in (str(good), "0", "2d ago"):
+        error = kvorum("rollback", "--prefix", own, "--to", point, code=1).err
+        assert f"reaches back to revision {oldest}" in error
+        assert "--from BACKUP" in error
+    kvorum("rollback", f"{own}new", "--from", "saved", code=3)
+    kvorum("rollback", f"{own}a", "--from", "saved")
+    assert list(state(client, own)) == [f"{own}a", f"{own}new"]
+    kvorum("rollback", "--prefix", own, "--from", "saved")
+    assert state(client, own) == before
+
+
+def test_a_prefix_given_as_a_key_is_an_error(kvorum: CommandLine, client: Client, own: str) -> None:
+    good = client.put(f"{own}a", 1).revision
+    assert f"--prefix {own}" in kvorum("rollback", own, "--to", str(good), code=3).err
+
+
+# --- History ---------------------------------------------------------------------------------
+
+
+def test_the_history_includes_deleted_keys(kvorum: CommandLine, client: Client, own: str) -> None:
+    first = client.put(f"{own}a", "secret").revision
+    client.put(f"{own}a", None)
+    client.put(own[:-1], "outside")
+    client.delete(f"{own}a")
+    lines = kvorum("history", "--prefix", own, "--values").lines
+    assert [line.split("  ")[-1] for line in lines[1:4]] == [
+        f"- {own}a: null",
+        f'~ {own}a: "secret" -> null',
+        f'+ {own}a: "secret"',
+    ]
+    assert "reaches back to revision" in lines[-1]
+    for output in ("table", "json"):
+        assert "secret" not in kvorum("history", f"{own}a", "-o", output).out
+    oldest = kvorum("history", f"{own}a", "-o", "json", "--values").json["changes"][-1]
+    assert (oldest["revision"], oldest["old"], oldest["new"]) == (first, None, {"value": "secret"})
+
+
+def test_only_the_text_form_is_bounded(kvorum: CommandLine, client: Client, own: str) -> None:
+    fill(client, own, 600, 1)
+    client.delete_range(prefix=own)
+    text = kvorum("history", "--prefix", own).out
+    assert (text.count(own), "older changes" in text) == (50, True)
+    changes = kvorum("history", "--prefix", own, "-o", "json").json["changes"]
+    assert len(changes) == len({(change["key"], change["change"]) for change in changes}) == 1200
+
+
+@pytest.mark.parametrize("cursor", ["x", "0.0", "5", "1.-1", "999999999999.0"])
+def test_an_invalid_cursor_is_rejected(node: NodeProcess, cursor: str) -> None:
+    assert node.request("GET", f"/history/changes?cursor={cursor}").status_code == 400
+
+
+# --- Imports ---------------------------------------------------------------------------------
+
+
+def test_a_dry_run_names_the_keys(kvorum: CommandLine, client: Client, own: str) -> None:
+    client.batch(put(own + name, 1) for name in ("same", "other", "gone"))
+    before = state(client, own)
+    Path("a.json").write_text('{"same": 1, "other": "secret", "new": 1}')
+    words = ("import", "a.json", "--prefix", own, "--dry-run")
+    assert kvorum(*words).lines[:-1] == [f"+ {own}new", f"~ {own}other"]
+    assert f'~ {own}other: 1 -> "secret"' in kvorum(*words, "--values").lines
+    assert kvorum(*words, "--replace", "-o", "json").json["changes"] == [
+        {"key": f"{own}gone", "change": "deleted"},
+        {"key": f"{own}new", "change": "added"},
+        {"key": f"{own}other", "change": "changed"},
+    ]
+    assert state(client, own) == before
+
+
+@pytest.mark.parametrize(("stored", "count"), [(0, 2), (3, 2), (0, 600), (3, 600)])
+def test_a_replacement_can_be_undone(
+    kvorum: CommandLine, client: Client, own: str, stored: int, count: int
+) -> None:
+    for number in range(stored):
+        client.put(f"{own}{-number}", b"old")
+    before = state(client, own)
+    Path("a.json").write_text(json.dumps(dict.fromkeys(range(count), 1)))
+    done = kvorum("import", "a.json", "--prefix", own, "--replace")
+    assert (len(state(client, own)), len(done.lines) < 30) == (count, True)
+    follow(kvorum, done.out)
+    assert state(client, own) == before
+
+
+@pytest.mark.parametrize("exported", ["app/", ""])
+def test_a_doubled_prefix_gives_the_intended_command(
+    kvorum: CommandLine, client: Client, own: str, exported: str
+) -> None:
+    client.batch([put(f"{own}app/rate", 5), put(f"{own}other", 1)])
+    kvorum("export", "my file.json", "--prefix", own + exported)
+    client.batch([put(f"{own}app/rate", 6), put(f"{own}app/new", 1), put(f"{own}other", 2)])
+    words = ("import", "my file.json", f"--prefix={own}app/", "--replace")
+    kvorum(*words, "--dry-run", code=1)
+    error = kvorum(*words, code=1).err
+    assert client.value(f"{own}app/rate") == 6
+    follow(kvorum, error)
+    values = {item.key: item.value for item in client.range(prefix=own)}
+    assert values == {f"{own}app/rate": 5, f"{own}other": 2}
+
+
+def test_an_intended_doubling_only_warns(kvorum: CommandLine, client: Client, own: str) -> None:
+    for value, options in enumerate([(), ("--replace",)]):
+        Path("a.json").write_text(json.dumps({f"{own}a": value}))
+        assert "already start with" in kvorum("import", "a.json", "--prefix", own, *options).err
+        assert client.value(f"{own}{own}a") == value
+
+
+def test_empty_input_warns(kvorum: CommandLine, own: str) -> None:
+    Path("file").touch()
+    for words in (["-"], ["-", "--string"], ["--file", "file"], [""]):
+        assert "is empty" in kvorum("put", own, *words).err
+    assert "is empty" in kvorum("cas", own, "", "--file", "file").err
+    assert "is empty" in kvorum("txn", stdin=f"put {own} --file file".encode()).err
+    assert kvorum("put", own, "", "--string").err == kvorum("put", own, "-", stdin=b"0").err == ""

@@ -1,0 +1,57 @@
+"""Finding the revision at a time, and showing a change."""
+
+from types import SimpleNamespace
+
+import pytest
+
+from kvorum.bulk.change_set import KeyChange
+from kvorum.bulk.history import ChangeHistory, Scope, _Item, _Page
+from kvorum.bulk.readers import Entry
+from kvorum.cli.change_set import change_line
+from kvorum.util.reporting import ToolError
+
+NOW_MS = 1_800_000_000_000
+AGES = {30: (1000, 1100), 20: (5000, 9000), 10: (20_000, 20_100)}
+
+
+def revision_at(age_ms: int, ages: dict[int, tuple[int, int | None]]) -> int:
+    items = [_Item(revision, "a", None, None, *bounds) for revision, bounds in ages.items()]
+    pages = iter([_Page([], 40, 3, 60_000, "35.0"), _Page(items, 41, 3, 60_000)])
+    client = SimpleNamespace(executor=SimpleNamespace(run=lambda _: next(pages)))
+    history = ChangeHistory(client, Scope("a", is_prefix=False), lambda: NOW_MS / 1000)
+    return history.revision_at(NOW_MS - age_ms)
+
+
+@pytest.mark.parametrize(("age_ms", "revision"), [(1000, 30), (1200, 20), (9500, 10), (60_000, 9)])
+def test_a_time_selects_the_changes_before_it(age_ms: int, revision: int) -> None:
+    assert revision_at(age_ms, AGES) == revision
+
+
+def test_without_changes_a_time_selects_the_revision_that_was_read() -> None:
+    assert revision_at(5000, {}) == 40
+
+
+def test_a_change_from_before_a_restart_precedes_only_later_times() -> None:
+    assert revision_at(4000, {20: (5000, None)}) == 20
+    with pytest.raises(ToolError, match="or earlier, is uncertain because of downtime"):
+        revision_at(6000, {20: (5000, None)})
+
+
+@pytest.mark.parametrize(
+    ("age_ms", "reason"), [(1050, "too close"), (7000, "downtime"), (60_001, "back to revision 3")]
+)
+def test_a_time_is_never_guessed(age_ms: int, reason: str) -> None:
+    with pytest.raises(ToolError, match=reason):
+        revision_at(age_ms, AGES)
+
+
+def test_a_line_shows_where_long_values_differ() -> None:
+    old, new = (Entry(0, "", b"x" * 900 + end * 99, "text/plain") for end in (b"1\x1b", b"2\n"))
+    line = change_line(KeyChange("a", old, new), values=True)
+    assert ("x1" in line, "x2" in line, line.isprintable()) == (True, True, True)
+    assert len(line) < 140
+
+
+def test_a_line_shows_a_changed_content_type() -> None:
+    change = KeyChange("a", Entry(0, "", b"1"), Entry(0, "", b"1", "text/plain"))
+    assert change_line(change, values=True) == "~ a: 1 (application/json) -> 1 (text/plain)"
