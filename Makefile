@@ -23,7 +23,7 @@ UNCOMPILED_BY_DEFAULT = $(if $(COMPILED),,--build-arg COMPILED=0)
 
 .DEFAULT_GOAL := help
 .PHONY: compiled-package programs runtime run-tiers types rules
-.PHONY: image image-test kind kind-down kind-test compose-test systemd-test dist installs wheels test-compiled soak
+.PHONY: image image-test kind kind-down kind-test compose-test systemd-test dist installs wheels test-compiled soak object-stores
 .PHONY: gate ci check-workflows release release-image site publish pypi github-release audit
 .PHONY: console console-scale help setup cluster test test-system test-deploy test-long etcd sim sim-coverage chaos upgrade coverage check fix generate lock clean accidents explore mutants pods bench
 
@@ -99,6 +99,9 @@ upgrade: setup $(SELECTED_PACKAGE) ## upgrade clusters of the latest release to 
 installs: setup ## test every installation method (minutes; PYTHONS="python3.12 python3.13")
 	@PYTHONS="$(PYTHONS)" $(BIN)/pytest --timeout=1800 tests/compat/installs/every_way.py $(ARGS)
 
+object-stores: setup ## test backups against MinIO and SeaweedFS, which it downloads (two minutes; needs zstd)
+	@$(BIN)/pytest --timeout=900 tests/integration/cli/backup/try_real_stores.py $(ARGS)
+
 console-scale: setup programs $(SELECTED_PACKAGE) ## test the console with 100,000 keys and nine browser tabs (minutes)
 	@$(SELECTED_ENV) $(BIN)/pytest -s tests/integration/console/try_scale.py
 
@@ -163,7 +166,7 @@ kind-test: setup ## test install, login, restore and a lost machine on kind (ARG
 
 ##@ Releases
 
-gate: ## run every release check that has not passed on this commit, as root (hours; STEPS="etcd pods" selects some)
+gate: ## run every release check that has no valid pass, as root (up to two hours; STEPS="etcd pods" selects some)
 	@$(PYTHON) -m tools.gate $(STEPS)
 
 dist: ## build kvorum and kvorum-client into dist/, as wheels and sdists

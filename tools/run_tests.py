@@ -230,10 +230,14 @@ def run_jobs(jobs: Sequence[Job], options: Sequence[str]) -> int:
         Worker("3", options, compute, waiting, virtual),
         Worker("4", options, virtual, compute),
     )
-    for worker in workers:
-        worker.start()
-    for worker in workers:
-        worker.join()
+    try:
+        for worker in workers:
+            worker.start()
+        for worker in workers:
+            worker.join()
+    finally:  # Ctrl-C reaches only the running jobs, so the workers must not start further ones.
+        for queue in (waiting, compute, virtual):
+            queue.clear()
     counts = sum((worker.counts for worker in workers), Counter[str]())
     failures = [line for worker in workers for line in worker.failures]
     failures += [f"ERROR worker {worker.name} crashed" for worker in workers if not worker.finished]

@@ -11,6 +11,7 @@ permissions:
 concurrency:
   group: ${{ github.workflow }}
 
+# Each check that the release gate samples runs here in full. A hosted runner ends a job after six hours.
 jobs:
   audit:
     name: Known vulnerabilities in the locked dependencies
@@ -42,6 +43,66 @@ jobs:
           persist-credentials: false
       - run: make soak
 
+  checks:
+    name: make ${{ matrix.target }}
+    runs-on: ubuntu-24.04
+    timeout-minutes: 180
+    strategy:
+      fail-fast: false
+      matrix:
+        target: [mutants, explore, object-stores]
+    steps:
+      - uses: actions/checkout@3d3c42e5aac5ba805825da76410c181273ba90b1 # v7.0.1
+        with:
+          persist-credentials: false
+      - run: make "$TARGET" SECONDS=3600
+        env:
+          TARGET: ${{ matrix.target }}
+
+  accidents:
+    name: Accidents (${{ matrix.setup }})
+    runs-on: ubuntu-24.04
+    timeout-minutes: 300
+    strategy:
+      fail-fast: false
+      matrix:
+        setup: [formed, no_wait, grown, restored, five]
+    steps:
+      - uses: actions/checkout@3d3c42e5aac5ba805825da76410c181273ba90b1 # v7.0.1
+        with:
+          persist-credentials: false
+      - run: make accidents ARGS="--setup $SETUP"
+        env:
+          SETUP: ${{ matrix.setup }}
+
+  processes:
+    name: make ${{ matrix.target }} ${{ matrix.variable }}
+    runs-on: ubuntu-24.04
+    timeout-minutes: 330
+    strategy:
+      fail-fast: false
+      matrix:
+        include:
+          # With ARGS, test-long leaves the accidents to their own jobs.
+          - { target: test-long, variable: ARGS=tests/deploy }
+          - { target: test-long, variable: ARGS=--ignore=tests/deploy }
+          - { target: chaos, variable: COMPILED=1 }
+          - { target: upgrade, variable: COMPILED=1 }
+    # These tests need root on Debian, as in ci.yml.
+    container:
+      image: python:3.15-bookworm
+      options: --privileged --init
+    steps:
+      - uses: actions/checkout@3d3c42e5aac5ba805825da76410c181273ba90b1 # v7.0.1
+        with:
+          persist-credentials: false
+      - run: git config --system --add safe.directory '*'
+      - run: apt-get update && apt-get install --yes --no-install-recommends nftables python3-dev python3-venv
+      - run: PATH="/usr/bin:$PATH" make programs "$TARGET" "$VARIABLE"
+        env:
+          TARGET: ${{ matrix.target }}
+          VARIABLE: ${{ matrix.variable }}
+
   installs:
     name: Every installation method, with the oldest and newest dependencies
     runs-on: ubuntu-24.04
@@ -53,9 +114,13 @@ jobs:
       - run: make installs
 
   kind:
-    name: The chart on kind, with Prometheus and Grafana
+    name: make ${{ matrix.target }}
     runs-on: ubuntu-24.04
-    timeout-minutes: 45
+    timeout-minutes: 150
+    strategy:
+      fail-fast: false
+      matrix:
+        target: [kind, kind-test] # The first has the real Prometheus and Grafana.
     steps:
       - uses: actions/checkout@3d3c42e5aac5ba805825da76410c181273ba90b1 # v7.0.1
         with:
@@ -64,4 +129,6 @@ jobs:
         with:
           install_only: true
           ignore_failed_clean: true # It would fail to delete a registry that it did not create.
-      - run: make kind
+      - run: make "$TARGET"
+        env:
+          TARGET: ${{ matrix.target }}

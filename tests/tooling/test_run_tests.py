@@ -1,5 +1,6 @@
 """The test runner runs every test exactly once and reports every failure."""
 
+import threading
 from pathlib import Path
 
 import pytest
@@ -67,3 +68,27 @@ def test_the_last_line_counts_the_results(
     monkeypatch.setenv("PYTEST_DISABLE_PLUGIN_AUTOLOAD", "1")
     assert run_jobs([Job(["tests"], [], niceness=0)], []) == code
     assert capsys.readouterr().out.splitlines()[-1] == summary
+
+
+def test_no_job_starts_after_an_interrupt(monkeypatch: pytest.MonkeyPatch) -> None:
+    workers, started, interrupted = [], [], threading.Event()
+
+    class InterruptedWorker(run_tests.Worker):
+        def start(self) -> None:
+            workers.append(self)
+            super().start()
+
+        def join(self) -> None:
+            raise KeyboardInterrupt
+
+        def _run_job(self, job: Job) -> None:
+            started.append(job)
+            interrupted.wait(60)
+
+    monkeypatch.setattr(run_tests, "Worker", InterruptedWorker)
+    with pytest.raises(KeyboardInterrupt):
+        run_jobs([Job(["tests"], [], niceness=0)] * 10, [])
+    interrupted.set()
+    for worker in workers:
+        threading.Thread.join(worker)
+    assert len(started) <= len(workers)

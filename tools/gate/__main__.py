@@ -1,4 +1,4 @@
-"""Run the release checks that have not passed on this commit. Exit with 0 only if all have."""
+"""Run the release checks that have no valid pass. Exit with 0 only if all have passed."""
 
 import argparse
 import fcntl
@@ -46,15 +46,15 @@ def run_gate(root: Path, steps: Sequence[Step], selected: Sequence[str]) -> bool
         raise GateError(f"there is no step {unknown[0]!r}; choose from: {' '.join(names)}")
     checkout = Checkout(root)
     with exclusive(checkout):
-        recorded = checkout.recorded_results().items()
+        recorded = checkout.recorded_results(steps).items()
         passed = {name: result for name, result in recorded if result.outcome is Outcome.PASSED}
         schedule = Schedule(steps, selected or names, passed)
-        say(f"the logs and records are in {checkout.directory}")
+        say(f"the logs and the report are in {checkout.directory}")
         runner = Runner(checkout, schedule)
         with forwarding_signals(runner):
             runner.run()
         # A step that failed in an earlier run must not be reported as "not run".
-        records = checkout.recorded_results()
+        records = checkout.recorded_results(steps)
         results = {step: records.get(step.name, own) for step, own in schedule.results.items()}
         text = report(checkout.commit, results)
         checkout.report.write_text(text, encoding="utf-8")

@@ -1,12 +1,14 @@
-"""The commit under test, and the records and logs that belong to it."""
+"""The commit under test, its logs, and the records that are valid for its files."""
 
 import json
 import subprocess
-from collections.abc import Iterator
+from collections.abc import Iterable
 from datetime import UTC, datetime
 from pathlib import Path
 
+from tools.gate.inputs import fingerprint
 from tools.gate.schedule import Outcome, Result
+from tools.gate.steps import Step
 
 
 class GateError(Exception):
@@ -26,6 +28,12 @@ class Checkout:
         self.directory = self.cache / self.commit
         self.report = self.directory / "report.md"
         self.directory.mkdir(parents=True, exist_ok=True)
+        self._records = self.cache / "records"
+        self._records.mkdir(exist_ok=True)
+        self.commit_time = self._git("show", "--no-show-signature", "-s", "--format=%ct")
+        listing = self._git("ls-tree", "-r", "-z", self.commit).split("\0")
+        entries = (entry.split("\t", 1) for entry in listing if entry)
+        self._files = {name: content for content, name in entries}
 
     def first_change(self) -> str | None:
         """Return "HEAD" or the name of a file that has changed, even if the edit was undone."""
@@ -37,27 +45,36 @@ class Checkout:
     def log(self, step: str) -> Path:
         return self.directory / f"{step}.log"
 
-    def record(self, step: str, outcome: Outcome, duration_s: float) -> None:
+    def record(self, step: Step, outcome: Outcome, duration_s: float) -> None:
         """Record a pass or a failure. A pass does not remove the record of an earlier failure."""
-        record = {"at": f"{datetime.now(UTC):%Y-%m-%d %H:%M} UTC", "duration_s": duration_s}
-        partial = self.directory / f"{step}.partial"
+        at = f"{datetime.now(UTC):%Y-%m-%d %H:%M} UTC"
+        record = {"at": at, "commit": self.commit, "duration_s": duration_s}
+        file = self._record_file(step, outcome)
+        partial = file.with_suffix(".partial")
         partial.write_text(json.dumps(record), encoding="utf-8")
-        partial.replace(self.directory / f"{step}.{outcome.name.lower()}")
+        partial.replace(file)
 
-    def recorded_results(self) -> dict[str, Result]:
-        """Return the result of each step that has passed or failed on this commit."""
-        results = {}
-        for step, _at, duration_s in self._records(Outcome.FAILED):
-            results[step] = Result(Outcome.FAILED, f"see {step}.log", duration_s)
-        for step, at, duration_s in self._records(Outcome.PASSED):
-            detail = f"recorded {at}, after a failure" if step in results else f"recorded {at}"
-            results[step] = Result(Outcome.PASSED, detail, duration_s)
-        return results
+    def recorded_results(self, steps: Iterable[Step]) -> dict[str, Result]:
+        """Return the result of each step that has run with the files that it now depends on."""
+        return {step.name: result for step in steps if (result := self._recorded_result(step))}
 
-    def _records(self, outcome: Outcome) -> Iterator[tuple[str, str, float]]:
-        for file in self.directory.glob(f"*.{outcome.name.lower()}"):
-            record = json.loads(file.read_text(encoding="utf-8"))
-            yield file.stem, record["at"], record["duration_s"]
+    def _recorded_result(self, step: Step) -> Result | None:
+        has_passed = self._record_file(step, Outcome.PASSED).exists()
+        has_failed = self._record_file(step, Outcome.FAILED).exists()
+        if not (has_passed or has_failed):
+            return None
+        outcome = Outcome.PASSED if has_passed else Outcome.FAILED
+        record = json.loads(self._record_file(step, outcome).read_text(encoding="utf-8"))
+        detail = f"recorded {record['at']}" if has_passed else f"see {step.name}.log"
+        if record["commit"] != self.commit:
+            detail += f" for {record['commit'][:8]}"
+        if has_passed and has_failed:
+            detail += ", after a failure"
+        return Result(outcome, detail, record["duration_s"])
+
+    def _record_file(self, step: Step, outcome: Outcome) -> Path:
+        inputs = fingerprint(self._files, step.reads)
+        return self._records / f"{step.name}.{inputs}.{outcome.name.lower()}"
 
     def _head(self) -> str:
         return self._git("rev-parse", "HEAD")

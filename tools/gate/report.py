@@ -52,9 +52,12 @@ def verdict(commit: str, outcomes: Mapping[str, Outcome]) -> str:
 
 
 def report(commit: str, results: Mapping[Step, Result]) -> str:
-    """Return the verdict and the table, which are also the message of a release's tag."""
+    """Return the verdict, the table and the samples, as the message of a release's tag."""
     outcomes = {step.name: result.outcome for step, result in results.items()}
-    return f"{verdict(commit, outcomes)}\n\n{table(results)}\n"
+    parts = [verdict(commit, outcomes), table(results)]
+    if samples := [f"- {step.name}: {step.sample.description}" for step in results if step.sample]:
+        parts += ["These steps cover only a fixed sample:", "\n".join(samples)]
+    return "\n\n".join(parts) + "\n"
 
 
 def parse_outcomes(text: str) -> dict[str, Outcome]:

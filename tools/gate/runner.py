@@ -3,17 +3,21 @@
 import os
 import signal
 import subprocess
+import sys
 import time
 from contextlib import suppress
 from typing import NamedTuple
 
+from tools.gate import supervisor
 from tools.gate.checkout import Checkout
 from tools.gate.report import duration
 from tools.gate.schedule import Outcome, Result, Schedule
-from tools.gate.steps import COMPILE, Step
+from tools.gate.steps import COMPILE, Build, Step
 
 POLL_INTERVAL_S = 0.1
 PROGRESS_INTERVAL_S = 60
+GRACE_S = 60.0
+"""How long an interrupted step may clean up before its processes are killed."""
 
 MAKE_OPTIONS = {"MAKEFLAGS", "GNUMAKEFLAGS", "MAKELEVEL"}
 PYTHON_OPTIONS = {"KVORUM_NODE_PYTHON", "PYTEST_ADDOPTS", "PYTHONOPTIMIZE", "PYTHONPATH"}
@@ -77,6 +81,8 @@ class Runner:
             self._run_steps()
         finally:
             self._signal_jobs(signal.SIGINT)
+            for job in self._jobs:
+                job.process.wait()
 
     def _run_steps(self) -> None:
         shown_s = time.monotonic()
@@ -84,7 +90,7 @@ class Runner:
         while self._schedule.remaining:
             if handled_interrupts < self._interrupts:
                 handled_interrupts = self._interrupts
-                self._stop(signal.SIGINT if handled_interrupts == 1 else signal.SIGKILL)
+                self._stop(signal.SIGINT if handled_interrupts == 1 else signal.SIGTERM)
             for job in [job for job in self._jobs if job.process.poll() is not None]:
                 self._jobs.remove(job)
                 self._finish(job.step, self._result_of(job))
@@ -103,9 +109,13 @@ class Runner:
                 self._finish(step, Result(Outcome.NOT_RUN, problem))
                 return
         environ = {name: os.environ[name] for name in os.environ.keys() - IGNORED_VARIABLES}
+        if step.build is Build.COMPILED_IMAGE:
+            # With the same timestamp, the steps share the image's compiled layers.
+            environ.setdefault("SOURCE_DATE_EPOCH", self._checkout.commit_time)
+        command = ["nice", "-n", str(step.lane.niceness), "make", *step.make_arguments]
         with self._checkout.log(step.name).open("wb") as log:
             process = subprocess.Popen(
-                ["nice", "-n", str(step.lane.niceness), "make", *step.make_arguments],
+                [sys.executable, "-I", supervisor.__file__, str(GRACE_S), *command],
                 cwd=self._checkout.root,
                 env=environ | {"PYTHONUNBUFFERED": "1"},
                 stdin=subprocess.DEVNULL,
@@ -128,7 +138,7 @@ class Runner:
         else:
             result = Result(Outcome.FAILED, f"see {job.step.name}.log", job.elapsed_s)
         if job.step != COMPILE:
-            self._checkout.record(job.step.name, result.outcome, job.elapsed_s)
+            self._checkout.record(job.step, result.outcome, job.elapsed_s)
         return result
 
     def _finish(self, step: Step, result: Result) -> None:
@@ -138,10 +148,12 @@ class Runner:
 
     def _stop(self, number: signal.Signals) -> None:
         self._schedule.cancel("interrupted")
-        say(f"sending {number.name} to the running steps")
+        if number == signal.SIGINT:
+            say(f"the running steps have {GRACE_S:.0f} s to clean up; Ctrl-C again kills them")
         self._signal_jobs(number)
 
     def _signal_jobs(self, number: signal.Signals) -> None:
         for job in self._jobs:
             with suppress(ProcessLookupError):  # The step has just exited.
                 os.killpg(job.process.pid, number)
+                os.killpg(job.process.pid, signal.SIGCONT)  # A stopped process handles no signal.

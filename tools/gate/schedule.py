@@ -22,7 +22,7 @@ class Result(NamedTuple):
 class Schedule:
     """The steps of one run. Each is waiting, is running, or has a result.
 
-    ``passed`` has the results of the steps that passed on this commit before. A failed step does
+    ``passed`` has the results of the steps whose earlier pass is still valid. A failed step does
     not stop the others, so that one run finds as many failures as it can.
     """
 
@@ -67,8 +67,10 @@ class Schedule:
         for step in self._waiting:
             if step.lane is Lane.ALONE:
                 return None if busy else step  # No later step overtakes it.
-            if step.lane not in busy:
+            lacks_package = step.build is Build.COMPILED_PACKAGE and COMPILE in self._running
+            if step.lane not in busy and not lacks_package:
                 return step
+            busy.add(step.lane)  # The steps of a lane keep their order.
         return None
 
     def finish(self, step: Step, result: Result) -> None:

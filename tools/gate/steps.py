@@ -3,6 +3,8 @@
 from enum import Enum, auto
 from typing import NamedTuple
 
+from tools.gate import samples
+from tools.gate.inputs import Reads
 from tools.gate.requirements import (
     Requirement,
     kind_engine,
@@ -24,14 +26,14 @@ class Lane(Enum):
     PROCESSES = auto()
     """These steps have deadlines and use fixed ports, but spend much of their time waiting."""
     SOAK = auto()
-    """The soak takes an hour at any speed, so it is limited to a share of a core."""
+    """The soak takes the same time at any speed, so it is limited to a share of a core."""
     SEARCHES = auto()
-    ACCIDENTS = auto()
+    BUILDS = auto()
 
     @property
     def niceness(self) -> int:
-        """Return 15 for the lanes that only compute, so that they get the others' idle time."""
-        return 15 if self in (Lane.SEARCHES, Lane.ACCIDENTS) else 0
+        """The lanes that mostly compute have a low priority, and use the others' idle time."""
+        return {Lane.BUILDS: 10, Lane.SEARCHES: 15}.get(self, 0)
 
 
 class Build(Enum):
@@ -50,10 +52,14 @@ class Step(NamedTuple):
     build: Build = Build.SOURCE
     requires: tuple[Requirement, ...] = ()
     variables: tuple[str, ...] = ()
+    reads: Reads = Reads.ALL
+    sample: samples.Sample | None = None
 
     @property
     def make_arguments(self) -> list[str]:
         arguments = [self.name, *self.variables]
+        if self.sample:
+            arguments.append(self.sample.variable)
         if self.build is not Build.SOURCE:
             arguments.append("COMPILED=1")
         if self.build is Build.COMPILED_PACKAGE:
@@ -64,7 +70,7 @@ class Step(NamedTuple):
 
 COMPILE = Step(
     "compiled-package",
-    Lane.ALONE,
+    Lane.BUILDS,
     requires=(programs("cc"),),
     variables=(f"COMPILED_DIR={PACKAGE_DIRECTORY}", "COMPILE_LEVEL=3"),
 )
@@ -78,32 +84,74 @@ STEPS = (
     Step("check-workflows", Lane.PROCESSES),
     Step("ci", Lane.ALONE, requires=(root_user, programs("apt-get"))),
     COMPILE,
-    Step("soak", Lane.SOAK, Build.COMPILED_PACKAGE, variables=("ARGS=--cpu 0.3",)),
-    Step("mutants", Lane.SEARCHES),
-    Step("explore", Lane.SEARCHES, variables=("SECONDS=3600",)),
-    Step("accidents", Lane.ACCIDENTS),
-    Step("test-compiled", Lane.PROCESSES, Build.COMPILED_PACKAGE, (root_user,)),
-    # With ARGS, it leaves the accidents to their own step.
-    Step("test-long", Lane.PROCESSES, requires=(root_user,), variables=("ARGS=tests",)),
-    Step("chaos", Lane.PROCESSES, Build.COMPILED_PACKAGE, (root_user,)),
-    Step("upgrade", Lane.PROCESSES, Build.COMPILED_PACKAGE),
-    Step("etcd", Lane.PROCESSES, Build.COMPILED_PACKAGE, (root_user, programs("node", "npm"))),
-    Step("installs", Lane.PROCESSES),
-    Step("pods", Lane.PROCESSES, requires=(root_user,)),
-    Step("release", Lane.PROCESSES, Build.COMPILED_IMAGE, (release_engine,)),
+    Step("release", Lane.BUILDS, Build.COMPILED_IMAGE, (release_engine,)),
     Step(
         "image-test",
-        Lane.PROCESSES,
+        Lane.BUILDS,
         Build.COMPILED_IMAGE,
         (root_user, programs("buildah", "debootstrap", "podman")),
+        reads=Reads.DEPLOY,
     ),
-    Step("console-scale", Lane.ALONE, Build.COMPILED_PACKAGE, (root_user,)),
-    Step("compose-test", Lane.ALONE, Build.COMPILED_IMAGE, (programs("docker-compose"), podman)),
-    Step("systemd-test", Lane.ALONE, Build.COMPILED_IMAGE, (root_user, podman)),
+    Step(
+        "soak",
+        Lane.SOAK,
+        Build.COMPILED_PACKAGE,
+        variables=("ARGS=--cpu 0.3",),
+        reads=Reads.COMMON,
+        sample=samples.SOAK,
+    ),
+    Step("mutants", Lane.SEARCHES, reads=Reads.TESTS, sample=samples.MUTANTS),
+    Step("explore", Lane.SEARCHES, variables=("SECONDS=3600",), reads=Reads.COMMON),
+    Step("accidents", Lane.SEARCHES, reads=Reads.COMMON, sample=samples.ACCIDENTS),
+    # These three run while the package is being compiled.
+    Step("pods", Lane.PROCESSES, requires=(root_user,), reads=Reads.DEPLOY),
+    Step("test-long", Lane.PROCESSES, requires=(root_user,), sample=samples.LONG),
+    Step("installs", Lane.PROCESSES, sample=samples.INSTALLS),
+    Step("test-compiled", Lane.PROCESSES, Build.COMPILED_PACKAGE, (root_user,), reads=Reads.TESTS),
+    Step(
+        "chaos",
+        Lane.PROCESSES,
+        Build.COMPILED_PACKAGE,
+        (root_user,),
+        reads=Reads.COMMON,
+        sample=samples.CHAOS,
+    ),
+    Step(
+        "upgrade",
+        Lane.PROCESSES,
+        Build.COMPILED_PACKAGE,
+        reads=Reads.COMMON,
+        sample=samples.UPGRADE,
+    ),
+    Step(
+        "etcd",
+        Lane.PROCESSES,
+        Build.COMPILED_PACKAGE,
+        (root_user, programs("node", "npm")),
+        reads=Reads.TESTS,
+    ),
+    Step("object-stores", Lane.PROCESSES, requires=(programs("zstd"),), reads=Reads.TESTS),
+    Step("console-scale", Lane.ALONE, Build.COMPILED_PACKAGE, (root_user,), reads=Reads.COMMON),
+    Step(
+        "compose-test",
+        Lane.ALONE,
+        Build.COMPILED_IMAGE,
+        (programs("docker-compose"), podman),
+        reads=Reads.DEPLOY,
+    ),
+    Step(
+        "systemd-test",
+        Lane.ALONE,
+        Build.COMPILED_IMAGE,
+        (root_user, podman),
+        reads=Reads.DEPLOY | Reads.DOCS,
+    ),
     Step(
         "kind-test",
         Lane.ALONE,
         Build.COMPILED_IMAGE,
         (programs("kind", "kubectl", "helm"), kind_engine),
+        reads=Reads.DEPLOY | Reads.DOCS,
+        sample=samples.KIND,
     ),
 )

@@ -1,1 +1,1 @@
-"""Build and publish a release. CONTRIBUTING.md describes the procedure and the files."""
+"""Build and publish a release. RELEASING.md describes the procedure and the files."""

@@ -1,6 +1,6 @@
 """Check a release's tag, whose message is the gate's report on the tagged commit.
 
-The gate takes hours, so it runs on a maintainer's machine and not in the release workflow. These
+The gate runs on a maintainer's machine, before the tag starts the release workflow. These
 checks catch mistakes, such as the report of another commit. They cannot prove that a step ran.
 """
 

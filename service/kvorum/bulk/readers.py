@@ -29,8 +29,8 @@ from kvorum.util.text import json_text
 
 LOCK_PREFIXES = ("_locks/", "_elections/")
 """Prefixes of lock and election keys. Imported without leases, they would be held forever."""
-INTERNAL_PREFIXES = ("_backups/", "_moves/")
-"""Prefixes of backup and migration records, which are valid only in their own cluster."""
+INTERNAL_PREFIXES = ("_backups/", "_moves/", "_mirrors/")
+"""Prefixes of backup, migration and mirror records, which are valid only in their own cluster."""
 
 
 class Entry(NamedTuple):

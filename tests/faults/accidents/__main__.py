@@ -23,8 +23,9 @@ def _parser():
     add("--setup", action="append", choices=SETUPS, help="search only this set-up")
     add("--seconds", type=float, default=3600, help="CPU time for triples, or for --random")
     add("--singles", action="store_true", help="run only the single steps")
+    add("--sample", type=int, metavar="N", help="run the single steps, N pairs and N triples")
     add("--random", type=int, metavar="LENGTH", help="run only random sequences of this length")
-    add("--seed", type=int, default=0, help="the seed of --random")
+    add("--seed", type=int, default=0, help="the seed of --random and --sample")
     add("--jobs", type=int, default=os.cpu_count(), help="processes at a time; all cores")
     return parser
 
@@ -41,9 +42,13 @@ def main():
         return 0
     if arguments.jobs < 1:
         parser.error("--jobs must be at least 1")
+    if arguments.sample is not None and arguments.sample < 1:
+        parser.error("--sample must be at least 1")
     search = Search(arguments.setup or SETUPS, arguments.jobs, partial(print, flush=True))
     if arguments.random:
         search.run_random(arguments.random, arguments.seconds, arguments.seed)
+    elif arguments.sample:
+        search.run_sample(arguments.sample, arguments.seed)
     elif arguments.singles:
         search.run_all(1)
     else:

@@ -12,7 +12,7 @@ import gc
 import os
 from collections import Counter
 from functools import partial
-from itertools import count, takewhile
+from itertools import count, islice, takewhile
 from random import Random
 
 from msgspec import Struct
@@ -169,10 +169,21 @@ class Search:
 
     def run_random(self, length, cpu_s, seed):
         """Run random sequences of ``length`` steps, for ``cpu_s`` more seconds of CPU time."""
+        self._run_random(_within(cpu_s, self._random_works(length, seed)))
+
+    def run_sample(self, size, seed):
+        """Run all single steps, and ``size`` pairs and triples that depend only on the seed."""
+        self.run_all(1)
+        for length in (2, 3):
+            self._run_random(islice(self._random_works(length, f"{seed} {length}"), size))
+
+    def _random_works(self, length, seed):
         randoms = (Random(f"{seed} {number}") for number in count())
         trials = list(self._trials.values())
-        works = (partial(_random_sequence, trials, length, random) for random in randoms)
-        for number in self._run(_within(cpu_s, works)):
+        return (partial(_random_sequence, trials, length, random) for random in randoms)
+
+    def _run_random(self, works):
+        for number in self._run(works):
             if number % RANDOM_PER_REPORT == 0:
                 self._report_progress("random")
 

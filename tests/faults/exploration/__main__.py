@@ -1,6 +1,7 @@
 """``make explore``: visit all states of three nodes within bounds given as NAME=number.
 
-If a property is violated, it prints the shortest path to the violation and exits with 1.
+If a property is violated, it prints the shortest path to the violation and exits with 1. It also
+exits with 1 if the time limit ends the search.
 
 The largest bounds that were fully explored within ten minutes, on one of two busy cores, are
 CRASHES=2 with the other defaults (7,497,838 states, 29,504,733 transitions, depth 52) and, for
@@ -48,6 +49,9 @@ def main(words: list[str]) -> int:
     print(report(bounds, result))
     if result.violation:
         print(describe_violation(world, result))
+        return 1
+    if not result.complete:
+        print(f"INCOMPLETE after {seconds:g} s: raise SECONDS, or lower the bounds")
         return 1
     return 0
 

@@ -10,7 +10,7 @@ from kvorum.raft.membership import Membership, Quorum, quorums_of
 from kvorum.raft.messages import Message
 from kvorum.raft.state import State
 from kvorum.raft.types import NodeId
-from tests.faults.exploration.__main__ import bounds_from, report
+from tests.faults.exploration.__main__ import bounds_from, main, report
 from tests.faults.exploration.bounds import Bounds
 from tests.faults.exploration.search import Result, Search
 from tests.faults.exploration.story import describe_violation
@@ -104,3 +104,9 @@ def test_bounds_are_given_by_name() -> None:
     assert seconds == 20
     with pytest.raises(SystemExit, match="TERMS"):
         bounds_from(["TERMS=many"])
+
+
+def test_the_command_fails_unless_its_search_is_complete(capsys) -> None:
+    assert main(["SECONDS=0.001"]) == 1
+    assert "INCOMPLETE" in capsys.readouterr().out
+    assert main(["TICKS=0", "CRASHES=0", "ENTRIES=0", "SECONDS=60"]) == 0

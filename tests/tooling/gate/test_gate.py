@@ -2,6 +2,7 @@
 
 import os
 import subprocess
+import sys
 from pathlib import Path
 
 import pytest
@@ -9,7 +10,9 @@ import pytest
 from tools.gate import runner
 from tools.gate.__main__ import exclusive, run_gate
 from tools.gate.checkout import Checkout, GateError
+from tools.gate.inputs import Reads
 from tools.gate.requirements import programs
+from tools.gate.samples import Sample
 from tools.gate.steps import COMPILE, Build, Lane, Step
 
 MAKEFILE = """\
@@ -27,6 +30,11 @@ commit:
 interrupt:
 	@trap 'echo cleaned up >>ignored/ran; exit 0' INT; kill -INT $(GATE); \\
 	while :; do sleep 0.05; done
+stray:
+	@setsid sh -c 'trap "" INT TERM; sleep 600 & echo $$$$ $$! >ignored/strays; kill -STOP $$$$' &
+	@until test -s ignored/strays; do sleep 0.01; done
+stubborn: stray
+	@trap '$(ON_INTERRUPT)' INT; trap '' TERM; kill -INT $(GATE); while :; do sleep 0.05; done
 """
 FIRST, SECOND = Step("first", Lane.PROCESSES), Step("second", Lane.PROCESSES)
 ON_COMPILED = Step("on-compiled", Lane.PROCESSES, Build.COMPILED_PACKAGE)
@@ -42,6 +50,13 @@ class Repository:
 
     def git(self, *arguments: str) -> None:
         subprocess.run(["git", *arguments], cwd=self.root, check=True, capture_output=True)
+
+    def commit_file(self, name: str) -> None:
+        (self.root / name).parent.mkdir(parents=True, exist_ok=True)
+        with (self.root / name).open("a") as file:
+            file.write("\n")
+        self.git("add", "--all")
+        self.git("commit", "--message", name)
 
     def gate(self, *steps: Step, selected: tuple[str, ...] = ()) -> bool:
         record = self.root / "ignored/ran"
@@ -105,11 +120,40 @@ def test_a_run_of_other_steps_still_reports_a_failure(repository):
     assert verdict == f"{checkout.commit} has NOT passed the gate: {totals}"
 
 
-def test_a_pass_counts_only_for_its_commit(repository):
-    assert repository.gate(FIRST)
+@pytest.mark.parametrize(
+    ("name", "repeated"),
+    [
+        ("CONTRIBUTING.md", ["first"]),
+        ("tests/deploy/test_chart.py", ["first"]),
+        ("deploy/values.yaml", ["first", "second"]),
+        ("tests/support/nodes.py", ["first", "second"]),
+        ("service/kvorum/page.md", ["first", "second"]),
+        ("Makefile", ["first", "second"]),
+    ],
+)
+def test_a_commit_repeats_the_steps_that_depend_on_its_files(repository, name, repeated):
+    steps = FIRST, SECOND._replace(reads=Reads.DEPLOY)
+    assert repository.gate(*steps)
+    repository.commit_file(name)
+    assert repository.gate(*steps)
+    assert repository.ran == repeated
+
+
+def test_a_result_of_an_earlier_commit_names_it_and_a_failure_is_not_forgotten(repository):
+    (repository.root / "ignored/break-first").touch()
+    assert not repository.gate(FIRST, SECOND)
+    earlier = Checkout(repository.root).commit[:8]
     repository.git("commit", "--allow-empty", "--message", "second")
-    assert repository.gate(FIRST)
-    assert repository.ran == ["first"]
+    assert not repository.gate(FIRST, SECOND, selected=("second",))
+    assert repository.rows["first"] == ("FAILED", f"see first.log for {earlier}")
+    assert repository.rows["second"][1].endswith(f"UTC for {earlier}")
+
+
+def test_a_sample_shortens_its_step_and_is_reported(repository):
+    assert repository.gate(FIRST._replace(sample=Sample("ARGS=few", "3 of 9 cases")), SECOND)
+    assert repository.ran == ["first few", "second"]
+    report = Checkout(repository.root).report.read_text()
+    assert report.endswith("only a fixed sample:\n\n- first: 3 of 9 cases\n")
 
 
 def test_a_step_that_cannot_run_here_keeps_the_gate_from_passing(repository):
@@ -168,7 +212,25 @@ def test_an_interrupted_step_cleans_up_and_is_not_recorded(repository):
     assert not repository.gate(FIRST, interrupt, SECOND)
     assert repository.ran == ["first", "cleaned up"]
     assert repository.rows["interrupt"] == repository.rows["second"] == ("not run", "interrupted")
-    assert list(Checkout(repository.root).recorded_results()) == ["first"]
+    assert list(Checkout(repository.root).recorded_results([FIRST, interrupt])) == ["first"]
+
+
+@pytest.mark.skipif(sys.platform != "linux", reason="only Linux lets a process adopt orphans")
+@pytest.mark.parametrize(
+    ("target", "on_interrupt", "grace_s"),
+    [
+        pytest.param("stray", "", 3600, id="passed"),
+        pytest.param("stubborn", "exit", 0.1, id="interrupted"),
+        pytest.param("stubborn", "", 0.1, id="interrupt ignored"),
+        pytest.param("stubborn", "kill -INT $(GATE)", 3600, id="interrupted twice"),
+    ],
+)
+def test_no_process_outlives_its_step(repository, monkeypatch, target, on_interrupt, grace_s):
+    monkeypatch.setattr(runner, "GRACE_S", grace_s)
+    variables = f"GATE={os.getpid()}", f"ON_INTERRUPT={on_interrupt}"
+    assert repository.gate(Step(target, Lane.PROCESSES, variables=variables)) == (target == "stray")
+    strays = (repository.root / "ignored/strays").read_text().split()
+    assert [Path("/proc", process).exists() for process in strays] == [False, False]
 
 
 @pytest.mark.parametrize("name", ["Makefile", "untracked"])

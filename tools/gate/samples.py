@@ -1,0 +1,59 @@
+"""The fixed samples of the checks that are too long for the gate.
+
+The nightly workflow runs each of these targets in full.
+"""
+
+import shlex
+from typing import NamedTuple
+
+
+class Sample(NamedTuple):
+    """A make variable that shortens a target, and the report's description of what remains."""
+
+    variable: str
+    description: str
+
+
+# Each is detected by another kind of test. CI has a sample of its own.
+MUTANT_NAMES = (
+    "merge-without-deletes",
+    "ack-before-sync",
+    "write-acknowledged-at-append",
+    "membership-survives-truncation",
+    "early-commit-without-quorum",
+    "early-commit-of-old-term",
+    "log-not-synced",
+    "results-not-in-snapshots",
+    "second-process-accepted",
+    "records-not-verified",
+    "transaction-partly-applied",
+    "etcd-watch-skips-on-resume",
+    "permission-not-replaced",
+    "restore-keeps-later-writes",
+    "recovery-drops-unconfirmed",
+)
+
+# The long tests of chaos, pods and the explorer are left to the steps of those names.
+LONG_TESTS = (
+    "tests/compat/released/test_mixed_quarantine.py::test_a_pod_waits_for_its_directory",
+    "tests/compat/released/test_mixed_restore.py::test_a_bare_cluster_id_still_names_the_cluster",
+    "tests/deploy/runbooks/test_paging.py::test_a_majority_of_the_disks_is_lost",
+    "tests/faults/file_errors/test_file_errors.py::test_every_fault[switch]",
+    "tests/integration/cli/test_restore_command.py",
+    "tests/integration/client/test_guide.py",
+)
+
+INSTALL_FILTER = "wheel or client_alone"
+KIND_CHECKS = ("helm", "restore")
+
+ACCIDENTS = Sample("ARGS=--sample 300", "all single accidents, 300 pairs and 300 triples")
+CHAOS = Sample("TIME=120", "every scenario, with 120 of 300 seconds of faults")
+INSTALLS = Sample(f"ARGS=-k '{INSTALL_FILTER}'", "the server's wheel, and the client alone")
+KIND = Sample(f"ARGS={' '.join(KIND_CHECKS)}", f"the checks {' and '.join(KIND_CHECKS)}")
+LONG = Sample(
+    f"ARGS={shlex.join(LONG_TESTS)}",
+    "some tests of mixed versions, runbooks, file errors, restores and the client's guide",
+)
+MUTANTS = Sample(f"MUTANTS={' '.join(MUTANT_NAMES)}", f"{len(MUTANT_NAMES)} of the mutants")
+SOAK = Sample("TIME=600", "10 of 60 minutes")
+UPGRADE = Sample("TIME=60", "every scenario, for 60 of 300 seconds")
