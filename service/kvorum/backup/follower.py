@@ -268,7 +268,7 @@ class Follower:
         source = shlex.join(["--from", self._target.shown(""), "--chain", other.label])
         return (
             "It may be the only copy of writes that this cluster lacks; "
-            f"`kvorum export lost.jsonl {source} --diff` saves them."
+            f"`kvorum export lost.jsonl {source} --changes` saves them."
         )
 
     def _position(self) -> Position:

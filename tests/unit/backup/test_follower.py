@@ -210,7 +210,7 @@ def test_a_restored_cluster_deletes_nothing_of_the_one_that_it_came_from(address
     assert [len(one.fulls) for one in world.archive().timelines] == [1, 1]
     replaced = world.archive().timelines[0].label
     assert f"--keep does not delete {replaced}" in world.log[-1]
-    assert f"--chain {replaced} --diff` saves them" in world.log[-1]
+    assert f"--chain {replaced} --changes` saves them" in world.log[-1]
 
 
 @pytest.mark.parametrize("too_large", [".snapshot", ""], ids=["nearly full", "full"])
