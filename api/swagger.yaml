@@ -1337,6 +1337,91 @@ paths:
           $ref: '#/components/responses/InternalError'
         '503':
           $ref: '#/components/responses/NoLeader'
+  /verdicts:
+    get:
+      tags:
+      - keys
+      summary: List the applications' verdicts on their settings
+      description: Returns those whose prefix overlaps `key` or `prefix`, or else all, as far as you may
+        read the keys. A verdict covers your write once `isCurrent` is true or `revision` has reached
+        it.
+      operationId: listVerdicts
+      parameters:
+      - name: key
+        in: query
+        required: false
+        description: Select only this key.
+        schema:
+          type: string
+          minLength: 1
+      - name: prefix
+        in: query
+        required: false
+        description: Select keys with this prefix, or all if empty.
+        example: config/
+        schema:
+          type: string
+      - name: consistency
+        in: query
+        required: false
+        description: '`linearizable` includes every write acknowledged before the request, at the cost
+          of a round trip to a quorum. `stale` uses this node''s local state, and works without a leader.'
+        schema:
+          type: string
+          enum:
+          - linearizable
+          - stale
+          default: linearizable
+      - name: Idempotency-Key
+        in: header
+        required: false
+        description: 'The request id: 1 to 128 visible ASCII characters, quoted or bare. A write with
+          an id that was already used is not applied again. Any node returns the first outcome instead,
+          for as long as outcomes are kept (OUTCOMES_COUNT_MAX, OUTCOMES_AGE_S_MAX). That response has
+          `Idempotent-Replayed: true`, unless the node accepted the retry before it learned of the outcome.'
+        schema:
+          type: string
+          maxLength: 130
+          minLength: 1
+      responses:
+        '200':
+          description: The verdicts of the running releases of applications.
+          content:
+            application/json:
+              schema:
+                $ref: '#/components/schemas/VerdictsAnswer'
+              example:
+                isLeader: true
+                leaderId: Node-1
+                requestId: 2a599fd1f6949ec5-1
+                verdicts:
+                - prefix: text
+                  application: text
+                  release: text
+                  revision: 0
+                  validRevision: 0
+                  isAccepted: true
+                  isCurrent: true
+                  problems:
+                  - key: text
+                    text: text
+                  warnings:
+                  - key: text
+                    text: text
+        '400':
+          $ref: '#/components/responses/InvalidRequest'
+        '401':
+          $ref: '#/components/responses/Unauthenticated'
+        '403':
+          $ref: '#/components/responses/PermissionDenied'
+        '413':
+          $ref: '#/components/responses/TooLarge'
+        '429':
+          $ref: '#/components/responses/Overloaded'
+        '500':
+          $ref: '#/components/responses/InternalError'
+        '503':
+          $ref: '#/components/responses/NoLeader'
   /batch:
     post:
       tags:
@@ -8480,6 +8565,18 @@ components:
       - leaderId
       - requestId
       - released
+    Remark:
+      title: Remark
+      description: What is wrong with a key, or with the whole prefix. The text contains no value.
+      type: object
+      properties:
+        key:
+          type: string
+        text:
+          type: string
+      required:
+      - key
+      - text
     RevokeAnswer:
       title: RevokeAnswer
       description: The lease was revoked.
@@ -9215,6 +9312,78 @@ components:
       - leaderId
       - requestId
       - users
+    Verdict:
+      title: Verdict
+      description: Whether a release of an application accepts the keys below a prefix.
+      type: object
+      properties:
+        prefix:
+          type: string
+        application:
+          type: string
+        release:
+          type: string
+        revision:
+          description: The revision that the application validated.
+          type: integer
+          format: int64
+        validRevision:
+          description: The last valid one in the history, or 0.
+          type: integer
+          format: int64
+        isAccepted:
+          type: boolean
+        isCurrent:
+          description: Whether the keys are still as at `revision`.
+          type: boolean
+        problems:
+          description: The invalid fields.
+          type: array
+          items:
+            $ref: '#/components/schemas/Remark'
+        warnings:
+          description: The keys that have no effect.
+          type: array
+          items:
+            $ref: '#/components/schemas/Remark'
+      required:
+      - prefix
+      - application
+      - release
+      - revision
+      - validRevision
+      - isAccepted
+      - isCurrent
+      - problems
+      - warnings
+    VerdictsAnswer:
+      title: VerdictsAnswer
+      description: The verdicts of the running releases of applications.
+      type: object
+      properties:
+        isLeader:
+          description: Whether the responding node is the leader.
+          type: boolean
+        leaderId:
+          description: SELF_ID of the leader, or empty if none is known.
+          examples:
+          - Node-1
+          type: string
+        requestId:
+          description: Id of this request. Look it up at `/command/{id}`, or use it as the `Idempotency-Key`
+            of a retry.
+          examples:
+          - 2a599fd1f6949ec5-1
+          type: string
+        verdicts:
+          type: array
+          items:
+            $ref: '#/components/schemas/Verdict'
+      required:
+      - isLeader
+      - leaderId
+      - requestId
+      - verdicts
     VisitorItem:
       title: VisitorItem
       description: A client whose requests would be rejected in mode `on`.

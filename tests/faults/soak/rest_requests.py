@@ -132,6 +132,7 @@ async def _ranges(rest: Rest, _unique: str) -> None:
     await rest("GET /history?key=r/a&limit=3")
     await rest("GET /history/changes?prefix=r/&limit=3")
     await rest("GET /usage?prefix=r/")
+    await rest("GET /verdicts?prefix=r/")
     await rest.stream("/watch?prefix=r/")
     await rest.stream(f"/watch?prefix=r/&previous=true&fromRevision={page['revision'] - 5}")
     await rest.stream(f"/changes?after={page['revision'] - 5}")

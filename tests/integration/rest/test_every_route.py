@@ -63,6 +63,7 @@ ROWS = (
     Row("GET", "/cluster/info"),
     Row("GET", "/cluster/status"),
     Row("GET", "/cluster/load"),
+    Row("GET", "/verdicts"),
     Row("GET", "/cluster/members"),
     Row("GET", "/cluster/log", ROOTS),
     Row("GET", "/snapshot", BACKUP),
