@@ -130,12 +130,16 @@ class _Simulation:
         self._trace = trace
         self._random = Random(seed)  # noqa: S311 - runs must be reproducible
         self._cluster: SimulatedCluster | None = None
+        self._unretrieved: list[BaseException] = []
 
     def on_loop_error(self, _loop: asyncio.AbstractEventLoop, context: dict[str, object]) -> None:
-        """Handle an event loop error: re-raise a callback's exception, and ignore other errors."""
+        """Fail the run: at once for a callback's exception, and at its end for a task's."""
         error = context.get("exception")
-        if "handle" in context and isinstance(error, BaseException):
+        if not isinstance(error, BaseException):
+            return
+        if "handle" in context:
             raise error
+        self._unretrieved.append(error)  # A destructor reports it, so raising has no effect.
 
     def close(self) -> None:
         if self._cluster is not None:
@@ -168,10 +172,13 @@ class _Simulation:
         await faults.run(kinds, chosen, until_s)
         faults.heal()
         await self._recover(cluster, operator)
-        reconciling.cancel()
+        if not reconciling.cancel():
+            reconciling.result()
         self._check_results(cluster)
         for workload in self._workloads:
             await workload.epilogue()
+        if self._unretrieved:
+            raise self._unretrieved[0]
         return self._report(cluster)
 
     def _random_for(self, purpose: str) -> Random:

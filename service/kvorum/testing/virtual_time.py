@@ -219,9 +219,12 @@ class VirtualTimeLoop(asyncio.BaseEventLoop):
         except (KeyboardInterrupt, SystemExit):
             raise
         except BaseException as error:  # noqa: BLE001 - as every event loop does
-            self.call_exception_handler(
-                {"message": f"exception in {call!r}", "exception": error, "handle": call}
-            )
+            context = {"message": f"exception in {call!r}", "exception": error, "handle": call}
+            if handler := self.get_exception_handler():
+                # A handler ends the run by raising. call_exception_handler would only log that.
+                handler(self, context)
+            else:
+                self.default_exception_handler(context)
 
     def _process_events(self, event_list: object) -> None:
         """Do nothing, because there are no I/O events."""
