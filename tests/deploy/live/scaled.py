@@ -6,7 +6,6 @@ in real time, while ratios and quantiles are unaffected.
 """
 
 import re
-from collections.abc import Collection
 from pathlib import Path
 from typing import Any
 
@@ -19,11 +18,10 @@ _UNITS = {"s": 1, "m": 60, "h": 3600, "d": 86_400}
 _SPAN = re.compile(r"(?<=\[)(\d+)([smhd])(?=\])|(?<=offset )(\d+)([smhd])\b")
 
 
-def scaled(source: Path, target: Path, without: Collection[str] = ()) -> Path:
-    """Write the scaled rules to ``target``, omitting the alerts in ``without``, and return it."""
+def scaled(source: Path, target: Path) -> Path:
+    """Write the scaled rules to ``target``, and return it."""
     document: dict[str, Any] = yaml.safe_load(source.read_text(encoding="utf-8"))
     for group in document["groups"]:
-        group["rules"] = [rule for rule in group["rules"] if rule.get("alert") not in without]
         for rule in group["rules"]:
             rule["expr"] = _SPAN.sub(_quicker, rule["expr"])
             if "for" in rule:

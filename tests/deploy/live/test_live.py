@@ -5,7 +5,7 @@ The rules run ``PACE`` times faster than in production. See :mod:`tests.deploy.l
 
 import asyncio
 import shutil
-from collections.abc import AsyncIterator, Collection, Mapping
+from collections.abc import AsyncIterator, Collection, Mapping, Sequence
 from contextlib import asynccontextmanager
 from functools import partial
 from pathlib import Path
@@ -15,6 +15,7 @@ import pytest_asyncio
 
 from tests.deploy.dashboards.panels import Target, annotations, targets
 from tests.deploy.dashboards.rare import RARE
+from tests.deploy.live.fixed_disk import SERVE_WITH_FIXED_DISK
 from tests.deploy.live.load import Load, prepare
 from tests.deploy.live.prometheus import Alert, Preferred, Prometheus
 from tests.deploy.live.scaled import scaled
@@ -113,6 +114,11 @@ class Scene:
         return bool(await self._watcher.query_range(query, now_s - 15, now_s))
 
 
+class NodesWithFixedDisks(Processes):
+    def _command(self, node: int) -> Sequence[str]:
+        return SERVE_WITH_FIXED_DISK
+
+
 def targets_of(rest: Mapping[int, str]) -> Mapping[str, str]:
     return {f"Node-{node}": address for node, address in rest.items()}
 
@@ -126,12 +132,10 @@ async def scene(directory: Path) -> AsyncIterator[Scene]:
         for addresses in (places.peers, places.clients)
     )
     watcher_port = places.clients[SPARE][1]
-    with Processes(places, settings=SETTINGS) as nodes:
+    with NodesWithFixedDisks(places, settings=SETTINGS) as nodes:
         nodes.start()
         leader = await nodes.leader()
-        disk = shutil.disk_usage(directory)
-        true_here = ["KvorumDiskSpaceLow"] if disk.free < disk.total / 5 else []
-        rules = scaled(RULES, directory / "rules.yaml", without=true_here)
+        rules = scaled(RULES, directory / "rules.yaml")
         async with Prometheus(directory, watcher_port, targets_of(rest), rules) as watcher:
             await prepare(f"http://{rest[leader]}", await watcher.now_s())
             load = asyncio.create_task(Load(rest, peers).run())

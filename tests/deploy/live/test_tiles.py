@@ -2,7 +2,6 @@
 
 import asyncio
 import re
-import shutil
 from collections.abc import Mapping
 from pathlib import Path
 
@@ -10,6 +9,7 @@ import yaml
 
 from tests.deploy.dashboards.panels import DIRECTORY, Json, load, panels
 from tests.deploy.dashboards.tiles import Shown, shown
+from tests.deploy.live.fixed_disk import SERVE_WITH_FIXED_DISK
 from tests.deploy.live.prometheus import JOB, Prometheus
 from tests.faults.chaos.waiting import eventually
 from tests.support.cli.command_line import kvorum
@@ -33,6 +33,7 @@ HEALTHY: Expected = {
     "Error rate": ("0", "green"),
     "Last backup": (NUMBER, "green"),
     "Quota used": (NUMBER, "green"),
+    "Lowest free disk space": (NUMBER, "green"),
     "Keys": (NUMBER, "text"),
     "Nodes scraped": ("3 3", "text"),
     "Shortest uptime": (NUMBER, "text"),
@@ -84,11 +85,9 @@ class Overview:
                     await asyncio.to_thread(node.request, "GET", "/key/absent")
             await self._next_scrape()
             found = {tile["title"]: await self._tile(tile) for tile in TILES}
-            # Other processes share the disk, so its free space can change between two checks.
-            current = {"Lowest free disk space": (NUMBER, self._disk_colour()), **expected}
-            assert current.keys() == found.keys()
+            assert expected.keys() == found.keys()
             wrong.clear()
-            wrong.update({name: it for name, it in found.items() if not _fits(it, *current[name])})
+            wrong.update({name: it for name, it in found.items() if not _fits(it, *expected[name])})
             return not wrong
 
         try:
@@ -104,11 +103,6 @@ class Overview:
             return await self._watcher.number(latest) != before
 
         await eventually("Prometheus scrapes again", is_newer)
-
-    def _disk_colour(self) -> str:
-        disk = shutil.disk_usage(self._nodes[0].directory)
-        free = disk.free / disk.total
-        return "green" if free >= 0.15 else "orange" if free >= 0.05 else "red"
 
     async def _tile(self, panel: Json) -> list[Shown]:
         series = []
@@ -139,6 +133,8 @@ async def test_tiles_in_every_state_beside_a_cluster_of_the_same_name(tmp_path: 
         LocalCluster(tmp_path, REQUEST_TIMEOUT_MS="1000") as cluster,
         LocalCluster(tmp_path / "other", 1, QUOTA_BYTES="0") as other,
     ):
+        for node in (*cluster.nodes, *other.nodes):
+            node.command = SERVE_WITH_FIXED_DISK
         other[1].launch()
         cluster.start_all()
         targets = {f"prod/Node-{n}": cluster[n].environ["REST_ADDRESS"] for n in (1, 2, 3)}

@@ -5,7 +5,6 @@ import signal
 import socket
 import ssl
 import threading
-import time
 from collections import Counter
 from concurrent.futures import ThreadPoolExecutor
 from pathlib import Path
@@ -333,11 +332,11 @@ def test_a_certificate_from_an_untrusted_ca_fails_at_once(
 
     outsider = Authority(tmp_path, "stranger").user("alice")
     shown = ("--cacert", str(authority.ca), "--cert", str(outsider.certificate))
-    start_s = time.monotonic()
-    message = run("get", "x", *shown, "--key", str(outsider.key), code=5).err
+    # Waiting for either limit would outlast the test.
+    with patch.multiple("kvorum.cli.session", TIMEOUT_S=3600.0, UNREACHED_S=3600.0):
+        message = run("get", "x", *shown, "--key", str(outsider.key), code=5).err
     assert "a CA that the node does not trust" in message
     assert "Check that a node is running there" not in message
-    assert time.monotonic() - start_s < 2
 
 
 def test_a_node_warns_if_its_certificate_is_for_another_host(

@@ -1,13 +1,11 @@
 """A ``DeleteRange`` of a million keys, or of a full store, on three real nodes."""
 
-import shutil
-import time
 from collections.abc import Callable, Iterator
 from concurrent.futures import ThreadPoolExecutor
 from contextlib import ExitStack, contextmanager, suppress
 from pathlib import Path
 from threading import Event
-from typing import Any, NamedTuple
+from typing import Any
 
 import grpc
 import pytest
@@ -91,7 +89,6 @@ def test_a_million_keys_are_deleted_at_one_revision_without_an_election(tmp_path
 
 
 TTL_S = 3
-DEFAULT_TIMEOUT_S, AMPLE_TIMEOUT_S = 5, 120
 VALUE, VALUES_PER_TXN = bytes(2048), 500
 
 
@@ -130,18 +127,16 @@ def renewed_lease(client: Client) -> Iterator[str]:
         renewing.result()
 
 
-class Deletion(NamedTuple):
-    """The duration of a full store's deletion, and what is left afterwards."""
+@pytest.mark.long
+@pytest.mark.timeout(900)
+def test_leases_and_locks_survive_the_deletion_of_a_full_store(tmp_path: Path) -> None:
+    """Fill the quota and delete everything, while each node serves one lock holder.
 
-    seconds: float
-    leases: int
-    locks: int
-    logs: str
-
-
-def delete_full_store(directory: Path, **changes: str) -> Deletion:
-    """Fill the default quota of 2 GiB and delete it, while each node serves one lock holder."""
-    with LocalCluster(directory, 3, **SETTINGS, **changes) as cluster, ExitStack() as stack:
+    Leases gain at most one request timeout, so it must cover the deletion on any machine.
+    ``test_clocks_during_slices.py`` tests both sides of that limit in virtual time.
+    """
+    limits = {"QUOTA_BYTES": str(256 << 20), "REQUEST_TIMEOUT_MS": "120000"}
+    with LocalCluster(tmp_path, 3, **SETTINGS, **limits) as cluster, ExitStack() as stack:
         channel = stack.enter_context(grpc.insecure_channel(start(cluster)))
         locks = []
         for number, node in enumerate(cluster.nodes):
@@ -150,42 +145,11 @@ def delete_full_store(directory: Path, **changes: str) -> Deletion:
             client.put(f"alive/{number}", "yes", lease=lease)
             locks.append(client.lock(f"job/{number}", lease=lease).acquire())
         written = fill_to_quota(channel)
-        assert written > 900_000
+        assert written > 110_000
 
         delete = method(channel, "KV/DeleteRange", pb.DeleteRangeResponse)
-        start_s = time.monotonic()
         assert delete(pb.DeleteRangeRequest(**EVERY_KEY), timeout=300).deleted == written
-        seconds = time.monotonic() - start_s
-        print(f"deleted {written:,} keys in {seconds:.1f} s")
 
         # These are writes, so they follow every expiry that became due during the deletion.
         held = sum(client.txn(when=lock.still_held, then=put("n", 0)).succeeded for lock in locks)
-        logs = "".join(node.full_log for node in cluster.nodes)
-        return Deletion(seconds, client.count(prefix="alive/"), held, logs)
-
-
-@pytest.fixture
-def directory(tmp_path: Path) -> Iterator[Path]:
-    """Yield a temporary directory that pytest does not keep, because a full store leaves 10 GB."""
-    yield tmp_path
-    shutil.rmtree(tmp_path)
-
-
-@pytest.mark.long
-@pytest.mark.timeout(900)
-def test_leases_and_locks_survive_the_deletion_of_a_full_store(directory: Path) -> None:
-    """Leases gain at most one request timeout, so it must cover the deletion on any machine."""
-    deletion = delete_full_store(directory, REQUEST_TIMEOUT_MS=f"{AMPLE_TIMEOUT_S}000")
-    assert (deletion.leases, deletion.locks) == (3, 3)
-
-
-@pytest.mark.long
-@pytest.mark.timeout(900)
-def test_a_deletion_ends_leases_only_after_the_default_timeout_and_a_warning(
-    directory: Path,
-) -> None:
-    """Three nodes on two idle cores need about that timeout, so either outcome can occur."""
-    deletion = delete_full_store(directory)
-    if (deletion.leases, deletion.locks) != (3, 3):
-        assert deletion.seconds > DEFAULT_TIMEOUT_S
-        assert "leases may expire although they are renewed" in deletion.logs
+        assert (client.count(prefix="alive/"), held) == (3, 3)

@@ -10,7 +10,7 @@ from contextlib import asynccontextmanager, suppress
 import pytest
 
 from kvorum.errors import OutcomeUnknown, Overloaded, Rejected
-from kvorum.mvcc.commands import Compare, EtcdTxn, Field, PutOp, Relation
+from kvorum.mvcc.commands import Compare, DeleteOp, EtcdTxn, Field, PutOp, Relation
 from kvorum.mvcc.format_level import NEWEST_LEVEL
 from kvorum.mvcc.state_machine import StateMachine
 from kvorum.mvcc.thresholds import Thresholds
@@ -135,6 +135,33 @@ async def test_a_renewed_lease_survives_an_entry_that_takes_longer_than_its_ttl(
             await asyncio.sleep(ttl_ms / 3000)
             assert (await node.service.keep_alive(f"renewal {number}", "lease")).success
         assert comparing.result().success
+
+
+@pytest.mark.parametrize(("timeout_s", "survives"), [(TIMEOUT_S, False), (120.0, True)])
+@in_virtual_time
+async def test_a_deletion_expires_a_renewed_lease_only_after_the_timeout_and_a_warning(
+    timeout_s: float, survives: bool, caplog: pytest.LogCaptureFixture
+) -> None:
+    in_slices = Thresholds(step_keys=2, delete_keys_max=2)
+    async with filled_node(request_timeout_s=timeout_s, thresholds=in_slices) as node:
+        await node.service.grant_lease("grant", "lease", 3000)
+        await node.service.put("put", b"lock", b"1", lease="lease")
+
+        async def keep_renewing() -> None:
+            while True:
+                await asyncio.sleep(1)
+                with suppress(OutcomeUnknown):
+                    await node.service.keep_alive(node.service.new_request_id(), "lease")
+
+        start_s = now_s()
+        deleting: asyncio.Future[Outcome] = asyncio.Future()
+        node.service.submit(EtcdTxn("delete", (), (DeleteOp(b"k", b"l"),)), deleting)
+        async with in_background(keep_renewing()):
+            assert (await deleting).success
+            assert 4 * TIMEOUT_S < now_s() - start_s < 120
+            await asyncio.sleep(10)
+        assert (node.machine.get(b"lock") is not None) == survives
+        assert ("leases may expire although they are renewed" in caplog.text) != survives
 
 
 @in_virtual_time

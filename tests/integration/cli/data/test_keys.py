@@ -4,13 +4,11 @@ import json
 import os
 import subprocess
 import sys
-import time
 from collections.abc import Callable
 from pathlib import Path
 
 import pytest
 
-from kvorum.cli.session import TIMEOUT_S
 from tests.support.cli.command_line import CommandLine
 from tests.support.nodes import NodeProcess
 
@@ -444,11 +442,12 @@ class TestUnreachableEndpoint:
             second == "  Check that a node is running there, or set --endpoint or KVORUM_ENDPOINT."
         )
 
-    def test_fails_before_the_default_timeout(self, nobody: CommandLine) -> None:
-        start_s = time.monotonic()
+    def test_fails_before_the_default_timeout(
+        self, nobody: CommandLine, monkeypatch: pytest.MonkeyPatch
+    ) -> None:
+        monkeypatch.setattr("kvorum.cli.session.TIMEOUT_S", 3600.0)  # It would outlast the test.
         ran = nobody("get", "a", code=5)
         assert ran.err.startswith("kvorum: gave up after ")
-        assert time.monotonic() - start_s < TIMEOUT_S
 
     def test_another_port_of_a_node_is_recognised(self, node: NodeProcess) -> None:
         peers = CommandLine(f"http://{node.environ['SELF_ADDRESS']}")
