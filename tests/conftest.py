@@ -11,6 +11,7 @@ import pytest
 from hypothesis import HealthCheck, settings
 
 from kvorum.cli import arguments
+from tests.support.background_failures import BackgroundFailures
 from tests.support.compiled import skip_if_compiled
 from tests.support.net.late_accepts import close_late_accepts
 from tools.run_tests import TIERS, files_of, possible_tiers, tier_of
@@ -38,6 +39,10 @@ arguments.make_parser = cache(arguments.make_parser)
 close_late_accepts()
 
 gc.disable()  # Objects created during collection live until the end, so scanning them is wasted.
+
+
+def pytest_configure(config: pytest.Config) -> None:
+    config.pluginmanager.register(BackgroundFailures())
 
 
 def pytest_addoption(parser: pytest.Parser) -> None:

@@ -20,6 +20,7 @@ import httpx
 from tests.support.forked_node import ForkedNode, can_fork
 from tests.support.plain_http import NO_TLS
 from tests.support.ports import free_port
+from tests.support.tracebacks import node_logs
 from tests.support.wait import eventually
 
 EXIT_S_MAX = 30
@@ -89,6 +90,7 @@ class NodeProcess:
         environ = {**os.environ, **self.environ, **changes}
         terminal = self.terminal
         take_terminal = None if terminal is None else partial(ioctl, terminal, TIOCSCTTY, 0)
+        node_logs.watch(self.log_file, lambda: self.is_running)
         with self.log_file.open("ab") as log:
             self._log_offset = log.tell()
             if self.command is None and terminal is None and can_fork(environ):

@@ -4,7 +4,7 @@ import asyncio
 import ssl
 import threading
 from collections.abc import Iterator, Sequence
-from contextlib import contextmanager
+from contextlib import contextmanager, suppress
 from datetime import UTC, datetime, timedelta
 from ipaddress import ip_address
 from pathlib import Path
@@ -12,6 +12,8 @@ from pathlib import Path
 from cryptography import x509
 from cryptography.hazmat.primitives import hashes, serialization
 from cryptography.hazmat.primitives.asymmetric import ec
+
+from tests.support.tasks import cancel_and_join
 
 LOCAL = "127.0.0.1"
 
@@ -51,7 +53,9 @@ def tls_proxy(node_port: int, certificate: Path, key: Path) -> Iterator[int]:
     async def forward(reader: asyncio.StreamReader, writer: asyncio.StreamWriter) -> None:
         theirs, ours = await asyncio.open_connection(LOCAL, node_port)
         writers.extend((writer, ours))
-        await asyncio.gather(_pump(reader, ours), _pump(theirs, writer))
+        # Some versions of asyncio report a handler's cancellation as an error.
+        with suppress(asyncio.CancelledError):
+            await asyncio.gather(_pump(reader, ours), _pump(theirs, writer))
 
     server = loop.run_until_complete(asyncio.start_server(forward, LOCAL, 0, ssl=context))
     thread = threading.Thread(target=loop.run_forever)
@@ -70,6 +74,8 @@ async def _pump(source: asyncio.StreamReader, sink: asyncio.StreamWriter) -> Non
         while part := await source.read(1 << 16):
             sink.write(part)
             await sink.drain()
+    except OSError:
+        pass  # One end is gone, and closing notifies the other.
     finally:
         if not sink.is_closing():  # In Python 3.11.2, a second close() breaks abort().
             sink.close()
@@ -78,9 +84,9 @@ async def _pump(source: asyncio.StreamReader, sink: asyncio.StreamWriter) -> Non
 async def _end(server: asyncio.Server, writers: Sequence[asyncio.StreamWriter]) -> None:
     server.close()
     others = asyncio.all_tasks() - {asyncio.current_task()}
-    for task in others:
-        task.cancel()
-    await asyncio.gather(*others, return_exceptions=True)
+    await cancel_and_join(*others)
     for writer in writers:
         writer.transport.abort()
-    await asyncio.gather(*(each.wait_closed() for each in writers), return_exceptions=True)
+    for writer in writers:
+        with suppress(OSError):  # It raises the error that ended the connection.
+            await writer.wait_closed()

@@ -14,6 +14,7 @@ from tests.deploy.pods.cluster import JobFailed
 from tests.deploy.pods.objects import Refused
 from tests.deploy.pods.stage import Stage
 from tests.faults.chaos.waiting import eventually
+from tests.support.tasks import cancel_and_join
 
 Play = Callable[[Stage], Awaitable[None]]
 
@@ -186,8 +187,7 @@ async def bad_upgrade(stage: Stage) -> None:
 
         await eventually("the new pod has crashed", crashed)
         assert stage.pids()[:last] == before[:last], "an upgrade continued past a broken pod"
-        upgrade.cancel()
-        await asyncio.gather(upgrade, return_exceptions=True)
+        await cancel_and_join(upgrade)
         await stage.roll_back()
     assert stage.pids()[:last] == before[:last]
     assert chapter.elections <= 1, "at most the hand-over to pod 0"

@@ -11,6 +11,7 @@ import shutil
 import tempfile
 from collections import defaultdict
 from collections.abc import Sequence
+from contextlib import AsyncExitStack
 from pathlib import Path
 from types import TracebackType
 from typing import Self
@@ -29,6 +30,7 @@ from tests.deploy.pods.stateful_set import StatefulSet
 from tests.deploy.pods.volumes import Claims
 from tests.faults.chaos.rest_client import Access, Broken, NotSent, RestClient
 from tests.faults.chaos.waiting import eventually
+from tests.support.tasks import cancel_and_join, join
 
 _SYNC_S = 0.1
 _POLICY = "helm.sh/resource-policy"
@@ -105,14 +107,13 @@ class FakeKubernetes:
         error: BaseException | None,
         traceback: TracebackType | None,
     ) -> None:
-        if self._controller is not None:
-            self._controller.cancel()
-            await asyncio.gather(self._controller, return_exceptions=True)
-        await asyncio.gather(*(pod.kill() for pod in self.pods() if not pod.is_gone))
-        await self.services.close()
-        await self.names.close()
-        await self.api.close()
-        self.network.close()
+        async with AsyncExitStack() as cleanup:  # Runs each step, last first, even if one fails.
+            cleanup.callback(self.network.close)
+            for server in (self.api, self.names, self.services):
+                cleanup.push_async_callback(server.close)
+            cleanup.push_async_callback(self._kill_pods)
+            if self._controller is not None:
+                await cancel_and_join(self._controller)
         if error is None:
             shutil.rmtree(self.directory)
         else:
@@ -137,6 +138,9 @@ class FakeKubernetes:
 
     def _sets(self) -> list[StatefulSet]:
         return [each for each in (self._stateful, self.readers) if each is not None]
+
+    async def _kill_pods(self) -> None:
+        await join(*(asyncio.create_task(pod.kill()) for pod in self.pods() if not pod.is_gone))
 
     async def _control(self) -> None:
         while True:

@@ -25,6 +25,8 @@ from tests.deploy.pods.objects import Manifest, Refused, name_of
 from tests.deploy.pods.probes import Probe, probe, watch
 from tests.deploy.pods.sandbox import Box, Security
 from tests.deploy.pods.volumes import Claims, mounts, update_config_maps
+from tests.support.tasks import cancel_and_join, join
+from tests.support.tracebacks import node_logs
 
 _BACKOFF_S = 10.0
 
@@ -104,6 +106,7 @@ class Pod:
         """Assign the pod an address and start the task that runs its container."""
         self.ip, self.network = self._around.network.plug_in()
         self.log.parent.mkdir(parents=True, exist_ok=True)
+        node_logs.watch(self.log, lambda: not self.is_gone)
         self._life = asyncio.create_task(self._live(), name=self.name)
         self._around.changed()
 
@@ -138,11 +141,8 @@ class Pod:
         try:
             return await self.container.ended()
         finally:
-            watching.cancel()
-            (ended,) = await asyncio.gather(watching, return_exceptions=True)
+            await cancel_and_join(watching)
             self._set_ready(ready=False)
-            if isinstance(ended, Exception):
-                raise ended
 
     async def _watch(self, container: Container) -> None:
         started = asyncio.Event()
@@ -233,7 +233,7 @@ class Pod:
         if self._life is not None:
             if self._is_pausing:
                 self._life.cancel()
-            await asyncio.gather(self._life, return_exceptions=True)
+            await join(self._life)
         if self.ip:
             self._around.network.unplug(self.ip)
             shutil.rmtree(self._directory, ignore_errors=True)

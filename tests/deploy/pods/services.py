@@ -12,6 +12,7 @@ from tests.deploy.pods.network import Network
 from tests.deploy.pods.objects import Manifest, name_of, selects
 from tests.deploy.pods.pods import Pod
 from tests.deploy.pods.probes import port_number
+from tests.support.tasks import cancel_and_join, join
 
 
 class Forwarder:
@@ -59,15 +60,11 @@ class Forwarder:
             await asyncio.wait(ways, return_when=asyncio.FIRST_COMPLETED)
         finally:
             their_writer.transport.abort()
-            for way in ways:
-                way.cancel()
-            await asyncio.gather(*ways, return_exceptions=True)
+            await cancel_and_join(*ways)
 
     async def close(self) -> None:
         await self.lead_to(())
-        for task in tuple(self._open):
-            task.cancel()
-        await asyncio.gather(*self._open, return_exceptions=True)
+        await cancel_and_join(*self._open)
 
 
 async def _copy(reader: asyncio.StreamReader, writer: asyncio.StreamWriter) -> None:
@@ -165,7 +162,7 @@ class Services:
                     yield (name, port["port"]), ends
 
     async def close(self) -> None:
-        await asyncio.gather(*self._following, return_exceptions=True)
+        await join(*self._following)
         for forwarder in self._forwarders.values():
             await forwarder.close()
 

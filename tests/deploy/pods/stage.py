@@ -1,6 +1,5 @@
 """The environment for chapters: a cluster, an installed release, and continuous writers."""
 
-import asyncio
 import time
 from collections.abc import AsyncIterator, Mapping, Sequence
 from contextlib import asynccontextmanager
@@ -171,14 +170,9 @@ async def staged(
         try:
             yield stage
         except BaseException:
-            await _silence(stage.traffic)
+            await stage.traffic.stop()
             raise
         await stage.judge()
-
-
-async def _silence(traffic: Traffic) -> None:
-    """Stop the writers and ignore their errors, so that they do not mask the original failure."""
-    await asyncio.gather(traffic.stop(), return_exceptions=True)
 
 
 def table(rows: Sequence[Row]) -> str:

@@ -12,6 +12,7 @@ from collections import Counter
 from msgspec import Struct, field
 
 from tests.faults.chaos.rest_client import Access, Broken, NotSent, RestClient, RestResponse
+from tests.support.tasks import cancel_and_join
 
 _PREFIX = "traffic/"
 _PAUSE_S = 0.005
@@ -63,11 +64,7 @@ class Traffic:
 
     async def stop(self) -> None:
         """Stop the writers and raise their errors. Writes in flight remain unacknowledged."""
-        for task in self._tasks:
-            task.cancel()
-        for ended in await asyncio.gather(*self._tasks, return_exceptions=True):
-            if isinstance(ended, Exception):
-                raise ended
+        await cancel_and_join(*self._tasks)
 
     def take(self) -> Tally:
         """Return the tally since the last call. Raise the exception of any failed writer."""

@@ -8,6 +8,8 @@ from contextlib import closing, suppress
 from functools import partial
 from random import Random
 
+from tests.support.tasks import cancel_and_join
+
 Address = tuple[str, int]
 
 _LENGTH = re.compile(rb"\r\ncontent-length: (\d+)", re.IGNORECASE)
@@ -61,9 +63,7 @@ class Proxy:
 
     async def disconnect(self) -> None:
         """Close all open connections, so that the client has to resolve its endpoints again."""
-        for relay in self._relays:
-            relay.cancel()
-        await asyncio.gather(*self._relays, return_exceptions=True)
+        await cancel_and_join(*self._relays)
 
     def _accept(self, node: Address, reader: StreamReader, writer: StreamWriter) -> None:
         if not all(server.is_serving() for server in self._servers):

@@ -3,6 +3,7 @@
 import asyncio
 import itertools
 from collections.abc import Callable, Mapping, Sequence
+from contextlib import suppress
 from typing import Any
 from urllib.parse import quote
 
@@ -129,7 +130,8 @@ async def leader_dies_during_change(arena: Arena) -> None:
     )
     await asyncio.sleep(arena.random.uniform(0, 0.02))
     arena.processes.kill([leader])
-    await asyncio.gather(asking, return_exceptions=True)  # The result is checked below.
+    with suppress(NotSent, Broken):  # The result is checked below.
+        await asking
     await arena.workload.progress(20)
     arena.processes.start([leader])
     await add(arena, SPARE)

@@ -1,4 +1,4 @@
-"""A five-node cluster shared by all tests. A traceback in its logs fails the test."""
+"""A five-node cluster shared by all tests."""
 
 from collections.abc import Iterator
 
@@ -6,7 +6,6 @@ import pytest
 
 from tests.integration.e2e.shipped_cluster import NODES, ShippedCluster
 from tests.support.ports import shipped_ports
-from tests.support.tracebacks import tracebacks
 
 
 @pytest.fixture(scope="module")
@@ -22,12 +21,9 @@ def processes(tmp_path_factory: pytest.TempPathFactory) -> Iterator[ShippedClust
 @pytest.fixture
 def cluster(processes: ShippedCluster) -> Iterator[ShippedCluster]:
     """Heal the cluster, so that all nodes run and agree on a leader."""
-    known = {node: len(processes[node].full_log) for node in NODES}
     try:
         processes.heal()
         yield processes
-        for node in NODES:
-            assert not tracebacks(processes[node].full_log[known[node] :])
     finally:
         for node in NODES:
             print(f"--- Node-{node} ---\n{processes[node].full_log[-4000:]}")

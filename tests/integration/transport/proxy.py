@@ -5,6 +5,8 @@ from contextlib import closing
 from types import TracebackType
 from typing import Self
 
+from tests.support.tasks import cancel_and_join
+
 
 class Proxy:
     """A proxy that forwards connections to ``target`` until it is silenced."""
@@ -28,9 +30,7 @@ class Proxy:
         trace: TracebackType | None,
     ) -> None:
         self._server.close()
-        for task in self._tasks:
-            task.cancel()
-        await asyncio.gather(*self._tasks, return_exceptions=True)
+        await cancel_and_join(*self._tasks)
 
     def silence(self) -> None:
         """Stop forwarding data but keep the connections open."""

@@ -8,6 +8,7 @@ import pytest
 
 from kvorum.etcd.remote import Entry, Mark, Page, StoreFailed, Unreachable, WriteRejected
 from kvorum.migration.migrator import Callbacks, Migrator
+from tests.support.tasks import cancel_and_join
 from tests.support.wait import soon
 from tests.unit.migration.memory_store import MemoryStore
 
@@ -48,8 +49,7 @@ class Move:
             yield
             assert not task.done(), task
         finally:
-            task.cancel()
-            await asyncio.gather(task, return_exceptions=True)
+            await cancel_and_join(task)
 
     async def level(self) -> None:
         await soon(lambda: self.mover.revision == len(self.old.history))

@@ -9,6 +9,7 @@ import pytest
 
 from kvorum.raft.types import NodeId
 from kvorum.transport.links import LinkSet, OutgoingLink
+from tests.support.tasks import cancel_and_join
 from tests.support.transport.parties import ONE, THREE, TWO
 
 FAREWELL_S = 0.05
@@ -62,8 +63,7 @@ async def bench() -> AsyncIterator[Bench]:
     running = asyncio.create_task(bench.links.run())
     await bench.until(f"run {TWO}")
     yield bench
-    running.cancel()
-    await asyncio.gather(running, return_exceptions=True)
+    await cancel_and_join(running)
 
 
 async def test_unchanged_links_are_kept(bench: Bench) -> None:
