@@ -3,6 +3,7 @@
 import os
 from argparse import Namespace
 from collections.abc import Collection, Iterator
+from contextlib import suppress
 
 from msgspec import Struct
 
@@ -65,7 +66,8 @@ def show_verdicts(
     """
     if not keys and prefix is None:
         return
-    console.flush()
+    with suppress(BrokenPipeError):  # It must not replace the command's exit code.
+        console.flush()
     write = _Write(keys, prefix, revision)
     for verdict in _wait(client, write, console):
         for line in _describe(verdict, write, arguments):

@@ -193,6 +193,10 @@ class _Match(NamedTuple):
     value: object
 
 
+class ExpectedNumber(Number, frozen=True):
+    """A number for a numeric field. Its text must not get it past a validator that rejects it."""
+
+
 class _Split(dict[str, Any]):
     """A level of nesting that comes from a name such as ``DB__HOST``."""
 
@@ -387,10 +391,11 @@ class Matcher:
 
 
 def _number(stored: Number, choices: tuple[_Choice, ...]) -> object:
-    """Keep a fraction for a ``Decimal`` field from passing through a float."""
+    """Keep a number for a ``Decimal`` field from passing through a float."""
     origins = [choice.origin for choice in choices]
-    is_exact = isinstance(stored.value, float) and Decimal in origins and float not in origins
-    return Decimal(stored.text) if is_exact else stored
+    if float in origins or type(stored.value) in origins:
+        return ExpectedNumber(stored.text, stored.value)
+    return Decimal(stored.text) if Decimal in origins else stored
 
 
 def _value_choices(choices: tuple[_Choice, ...]) -> tuple[_Choice, ...]:

@@ -14,13 +14,14 @@ import re
 from collections.abc import Callable, Iterator
 from copy import deepcopy
 from functools import partial
+from itertools import takewhile
 from typing import Any, NamedTuple
 
 import msgspec
 
 from kvorum.client import exact_json
 from kvorum.client.exact_json import Number
-from kvorum.client.field_matching import FieldPath, members_of, model_of
+from kvorum.client.field_matching import ExpectedNumber, FieldPath, members_of, model_of
 from kvorum.client.model import MISSING
 from kvorum.client.values import convert, load_model
 
@@ -137,6 +138,8 @@ def _check_model(values: Any, build: _Build) -> list[Failure]:
         for failure in failures:
             if failure.path and _has(parent := _at(values, failure.path[:-1]), failure.path[-1]):
                 stored = parent[failure.path[-1]]
+                if isinstance(stored, ExpectedNumber) and failure.reason == _IS_REJECTED:
+                    continue
                 parent[failure.path[-1]] = text = _as_text(stored)
                 is_changed |= text is not stored and text != stored
         if not is_changed:
@@ -160,8 +163,12 @@ def _model_failures(values: Any, build: _Build) -> list[Failure]:
         path = _path_raising(error, values, build)
         if not path:
             return list(failures.values()) or [_raised((), error, values)]
+        field = tuple(takewhile(lambda name: isinstance(name, str), path))  # Items keep positions.
+        failures[field] = _raised(path, error, _at(values, path))
+        if not field:
+            break
         values = deepcopy(values)
-        failures[path] = _raised(path, error, _at(values, path[:-1]).pop(path[-1]))
+        del _at(values, field[:-1])[field[-1]]
     return list(failures.values())
 
 

@@ -14,6 +14,8 @@ from kvorum.client.errors import (
     Unavailable,
 )
 from kvorum.client.feeds import Pager
+from kvorum.client.fields import Checked
+from kvorum.client.mirror_cache import Saved
 from kvorum.client.mirror_state import Callback, MirrorState, Pulse
 from kvorum.client.model import MISSING, Duration
 from kvorum.client.recipes import Retries, current_worker, is_outage
@@ -44,24 +46,27 @@ class _MirrorWorker(Worker):
         self._state = state
         self._watch: Watch | None = None
         self._waiting: list[threading.Event] = []  # One for each call of catch_up().
-        self._recorder = state.record and Recorder(executor, state.record, lambda: self.is_stopped)
+        self._recorder: Recorder | None = None
+        if state.record is not None:
+            self._recorder = Recorder(executor, state.record, lambda: self.is_stopped)
 
     def read(self, timeout_s: float | None = None) -> list[Callback]:
         """Read all keys, and the release's copy if they are invalid. Return the callbacks."""
-        while True:
-            pager = Pager(calls.Range(prefix=self._state.prefix).page)
-            pages = RangeItems(self._executor, pager, timeout_s)
-            items = [item for item in pages]  # noqa: C416, RUF100  # for sync
-            if self.is_stopped:
-                return []
-            checked, copy = self._state.load(items, pages.revision), None
-            if checked.error is not None and self._recorder is not None:
-                copy = self._recorder.read_copy(timeout_s)
-            if copy is None or copy.revision <= pages.revision:  # Otherwise they have been fixed.
-                break
-        is_first = (
-            self.is_awaited and not self.settled.is_set()
-        ) or current_worker.get() is not self
+        pager = Pager(calls.Range(prefix=self._state.prefix).page)
+        pages = RangeItems(self._executor, pager, timeout_s)
+        items = [item for item in pages]  # noqa: C416, RUF100  # for sync
+        if self.is_stopped:
+            return []
+        checked, copy = self._state.load(items, pages.revision), None
+        if checked.error is not None and self._recorder is not None:
+            copy = self._recorder.read_copy(timeout_s)
+        if copy is not None and copy.revision > pages.revision:  # They have just been fixed.
+            return self.read(timeout_s)
+        return self._publish(checked, copy)
+
+    def _publish(self, checked: Checked, copy: Saved | None) -> list[Callback]:
+        is_in_caller = current_worker.get() is not self
+        is_first = is_in_caller or (self.is_awaited and not self.settled.is_set())
         return [] if self.is_stopped else self._state.publish(checked, copy, is_first=is_first)
 
     def work(self) -> None:
