@@ -9,26 +9,12 @@ from kvorum.util.addresses import pod_of, short_name
 NOTICE_S = 7 * 24 * 3600
 """How long the status notes a restore."""
 
-DEPRECATION = (
-    "the restore values are deprecated, because Helm can run them later than intended. Remove "
-    "them afterwards, and next time use `kvorum rollout restore-job`, or the bootstrap values"
-)
-
 
 def restore_command(node: str, options: str) -> str:
     """Return the pipeline that starts a restore, for the pod with this peer address."""
     pod, namespace = pod_of(node) or (node, "")
     kubectl = f"kubectl -n {namespace}" if namespace else "kubectl"
     return f"{kubectl} exec {pod} -- kvorum rollout restore-job {options} | {kubectl} create -f -"
-
-
-def warning(request: RestoreRequest, survey: Survey) -> str:
-    """Return the warning about a request that is about to be loaded, or ""."""
-    if request.is_command:
-        return ""
-    if request.token is not None or not survey.clusters:
-        return DEPRECATION
-    return f"{DEPRECATION}. These can also replace the data of another cluster, and do not expire"
 
 
 def undo_advice(voters: Sequence[str], replaced: str) -> str:

@@ -1,10 +1,8 @@
-"""Whether a restore request may replace the data that the nodes have.
+"""Whether a restore command may replace the data that the nodes have.
 
 A token (:mod:`kvorum.schemas.replace_token`) names one cluster's data for a short time. Every
 restore changes the cluster ID, so a request that has run does not match again.
 """
-
-from collections.abc import Mapping
 
 from kvorum.restore.request import EMPTY, RestoreRequest
 from kvorum.restore.survey import Survey
@@ -17,23 +15,15 @@ _CLOCK_SKEW_S = 900
 
 def objection(request: RestoreRequest, survey: Survey, now_s: float) -> str:
     """Say why the request must not replace the nodes' data, or return ""."""
-    replaces, token, clusters = request.replaces, request.token, survey.clusters
     if request.is_bootstrap:
         return "a node has data" if survey.has_data else ""
-    if request.is_command:
-        if token is None:
-            return "the manifest names no data to replace"
-        expiry = _expiry_problem("the manifest", token, now_s)
-        return expiry or _other_data(token, survey) or _other_voters(survey)
-    if token is not None:
-        return _expiry_problem("restore.replaces", token, now_s) or _other_cluster(token, clusters)
-    if replaces and clusters.keys() - {replaces}:
-        found = " and ".join(sorted(clusters))
-        return f"restore.replaces is {replaces}, but this is cluster {found}"
-    return ""
+    if (token := request.token) is None:
+        return "the manifest names no data to replace"
+    expiry = expiry_problem("the manifest", token, now_s)
+    return expiry or _other_data(token, survey) or _other_voters(survey)
 
 
-def _expiry_problem(subject: str, token: ReplaceToken, now_s: float) -> str:
+def expiry_problem(subject: str, token: ReplaceToken, now_s: float) -> str:
     expiry = f"{token.expiry:%Y-%m-%d %H:%M} UTC"
     if now_s > token.expires_s:
         return f"{subject} expired at {expiry}"
@@ -75,21 +65,3 @@ def _data_text(uid: str, cluster_id: str) -> str:
     if cluster_id == UNKNOWN_UID:
         return "unreadable data"
     return f"the data of cluster {cluster_id} (UID {uid})"
-
-
-def _other_cluster(token: ReplaceToken, clusters: Mapping[str, str]) -> str:
-    """Say how the cluster differs from what ``restore.replaces`` names, or return ""."""
-    if not clusters:
-        return ""
-    if token.cluster_id not in clusters:
-        found = " and ".join(sorted(clusters))
-        return f"restore.replaces is for cluster {token.cluster_id}, but this is cluster {found}"
-    uid = clusters[token.cluster_id]
-    if token.cluster_uid == (uid or UNKNOWN_UID):
-        return ""
-    if not uid:
-        return "restore.replaces cannot be checked, because no node reports the cluster's UID"
-    return (
-        f"restore.replaces is for another cluster, with the UID {token.cluster_uid}, but this one "
-        f"has the UID {uid}. Check the Kubernetes context and the values file"
-    )

@@ -6,9 +6,12 @@ from typing import Protocol
 
 from msgspec.structs import replace
 
-from kvorum.restore.advice import consequences, undo_advice, warning
+from kvorum.restore.advice import consequences, undo_advice
+from kvorum.restore.deprecated_values import warning
 from kvorum.restore.participant import Unavailable
-from kvorum.restore.plan import (
+from kvorum.restore.plan import next_step
+from kvorum.restore.request import NodeState
+from kvorum.restore.steps import (
     Abort,
     Attempt,
     Claim,
@@ -21,9 +24,7 @@ from kvorum.restore.plan import (
     Step,
     Switch,
     Wait,
-    next_step,
 )
-from kvorum.restore.request import NodeState
 from kvorum.restore.survey import Survey
 from kvorum.util.reporting import ToolError
 
@@ -178,8 +179,7 @@ class Coordinator:
         except ToolError as error:
             survey = Survey(self.voters, {}, dict.fromkeys(self.voters, str(error)))
         # A node can learn that the request is closed before it learns why.
-        is_passive = self.attempt.role in (Role.FOLLOW, Role.WAIT)
-        reason = (survey.failure if is_passive else "") or why
+        reason = (survey.failure if self.attempt.role.is_passive else "") or why
         is_untouched = self._is_untouched(survey)
         request = self.attempt.request
         hint = consequences(request, survey, self._switched, is_untouched=is_untouched)

@@ -31,8 +31,9 @@ from kvorum.restore.load import (
     write_snapshot,
 )
 from kvorum.restore.participant import Unavailable
-from kvorum.restore.plan import Attempt, Finished, Wait, replaced_cluster, staged_directories
+from kvorum.restore.plan import replaced_cluster, staged_directories
 from kvorum.restore.request import Copy, NodeState, first_history
+from kvorum.restore.steps import Attempt, Finished, Wait
 from kvorum.restore.survey import Survey
 from kvorum.restore.undo import copy_to_bring_back
 from kvorum.restore.users import reset_initial_users

@@ -5,16 +5,7 @@ one holder at a time. It closes the request permanently, and discards the staged
 the holder has not renewed it for ``LEASE_S``, or a coordinator reports a failure. So a Job that is
 killed leaves nothing open.
 
-A command is *open* from its claim, and a configured request from when the node sees it. The latter
-is also closed in these cases:
-
-- No attempt has claimed it, and the node has had a leader for ``CLAIM_WITHIN_S``. Time without a
-  leader does not count, because no write is acknowledged then, and a new release may start slowly.
-- It is withdrawn, or another operation delivers it again. An *operation* is the install or upgrade
-  that introduces the request, and the chart gives each a name. Later upgrades are all named
-  ``kept``. Without cluster access, the chart cannot distinguish any of them.
-- The node has seen it with ``restore.replaces``, and that value was dropped.
-- A command is claimed.
+A command is *open* from its claim. The :mod:`.deprecated_values` have further rules.
 """
 
 import logging
@@ -22,18 +13,14 @@ from typing import Protocol
 
 from msgspec.structs import replace
 
+from kvorum.restore.deprecated_values import ClaimTimer, Configured
 from kvorum.restore.history import History, Opening, parse_history
-from kvorum.restore.request import NodeState, RestoreRequest
+from kvorum.restore.request import NodeState, RestoreRequest, command_of
 
 _log = logging.getLogger("kvorum.node")
 
 LEASE_S = 60.0
 """Long enough for Kubernetes to replace the holder's pod, or to publish a node's new address."""
-CLAIM_WITHIN_S = 600.0
-"""Long enough for `helm upgrade --wait` to replace the pods before it runs its hook."""
-
-_KEPT = "kept"
-"""The operation of an upgrade that found the request in the release already."""
 
 
 class Unavailable(Exception):
@@ -64,18 +51,19 @@ class Participant:
     def __init__(self, volume: Volume) -> None:
         self._volume = volume
         self._saved = History()
-        self._operation = ""
+        self._claim_timer = ClaimTimer()
         self._failures: dict[RestoreRequest, str] = {}
         self._renewed_s: dict[RestoreRequest, float] = {}
         self.history = History()
-        self.configured: RestoreRequest | None = None
+        self.configured = Configured()
         self.node: NodeState | None = None
         """What the node has reported, or None while it creates or replaces its directory."""
 
     @property
     def is_pending(self) -> bool:
         """Whether a restore is requested that this node has not been part of."""
-        is_configured = self.configured is not None and not self._is_done(self.configured)
+        configured = self.configured.request
+        is_configured = configured is not None and not self._is_done(configured)
         return is_configured or bool(self._open_requests())
 
     def _is_done(self, request: RestoreRequest) -> bool:
@@ -85,13 +73,13 @@ class Participant:
         return request.digest not in self.history.closed and not self._is_done(request)
 
     def _open_requests(self) -> list[RestoreRequest]:
-        commands = (_command_of(opening) for opening in self.history.openings)
-        requests = (self.configured, *commands)
+        commands = (command_of(opening) for opening in self.history.openings)
+        requests = (self.configured.request, *commands)
         return [request for request in requests if request is not None and self._is_open(request)]
 
     def _opening(self, request: RestoreRequest, attempt: str = "") -> Opening:
         # A command is its own operation, so a node that restarts finds it in its history.
-        operation = request.text if request.is_command else self._operation
+        operation = request.text if request.is_command else self.configured.operation
         return Opening(request.digest, operation, attempt)
 
     def _holder(self, request: RestoreRequest) -> str:
@@ -120,34 +108,18 @@ class Participant:
 
     def see(self, request: RestoreRequest | None, operation: str, now_s: float) -> None:
         """Take the configured request, and close what has ended. Call ``save`` afterwards."""
-        self.configured, self._operation = request, operation
-        if request is not None:
-            self._record(self._opening(request))
-            if request.replaces:
-                self._record_closed(request.without_replaces.digest)
-        self._close_earlier()
+        self.configured = Configured(request, operation)
+        self.history = self.configured.recorded_in(self.history)
         self._expire(now_s)
-
-    def _close_earlier(self) -> None:
-        current = None
-        if self.configured is not None and self._operation != _KEPT:
-            current = self._opening(self.configured)
-        for opening in self.history.openings:
-            if _command_of(opening) is None and replace(opening, attempt="") != current:
-                self._record_closed(opening.digest)
 
     def _expire(self, now_s: float) -> None:
         has_leader = self.node is not None and self.node.has_leader
         for request in self._open_requests():
-            holder = self._holder(request)
-            if request not in self._renewed_s or not (holder or has_leader):
-                self._renewed_s[request] = now_s
-            silent_s = now_s - self._renewed_s[request]
-            if holder and silent_s > LEASE_S:
-                self._cancel(request, "its Job has stopped, or cannot reach this node")
-            elif silent_s > CLAIM_WITHIN_S:
-                minutes = CLAIM_WITHIN_S / 60
-                self._cancel(request, f"no Job has started it within {minutes:g} minutes")
+            if self._holder(request):
+                if now_s - self._renewed_s.setdefault(request, now_s) > LEASE_S:
+                    self._cancel(request, "its Job has stopped, or cannot reach this node")
+            elif why := self._claim_timer.why_expired(request, now_s, has_leader=has_leader):
+                self._cancel(request, why)
 
     def _cancel(self, request: RestoreRequest, why: str) -> None:
         self._close(request, f"restore {request.name} was cancelled: {why}")
@@ -173,11 +145,8 @@ class Participant:
 
     def admit(self, request: RestoreRequest, operation: str, attempt: str, now_s: float) -> None:
         """Check the caller at the start of each call. A call of the holder renews the request."""
-        if not request.is_command:
-            if request != self.configured:
-                raise Unavailable("it has another restore request")
-            if operation and self._operation and operation != self._operation:
-                raise Unavailable("it has the request of another install or upgrade")
+        if why := self.configured.mismatch(request, operation):
+            raise Unavailable(why)
         self._expire(now_s)
         self.renew(request, attempt, now_s)
         if self.node is None:
@@ -245,11 +214,6 @@ class Participant:
     def _require_open(self, request: RestoreRequest) -> None:
         if not self._is_open(request):
             raise Unavailable("it has finished with this request")
-
-
-def _command_of(opening: Opening) -> RestoreRequest | None:
-    request = RestoreRequest(opening.operation)
-    return request if request.is_command else None
 
 
 def unreplicated(history: History, node: NodeState) -> frozenset[str]:

@@ -22,102 +22,26 @@ Every node keeps the data that it sets aside. An :mod:`.undo` restores the newes
 """
 
 from collections.abc import Collection, Mapping
-from enum import Enum, auto
 
-from msgspec import Struct
-
-from kvorum.restore.advice import restore_command
+from kvorum.restore import deprecated_values
 from kvorum.restore.consent import objection
 from kvorum.restore.request import NodeState, RestoreRequest, directory_uid
+from kvorum.restore.steps import (
+    Abort,
+    Attempt,
+    Claim,
+    Finished,
+    Load,
+    Progress,
+    Repeated,
+    Role,
+    Stage,
+    Step,
+    Switch,
+    Wait,
+    wait_for_absent,
+)
 from kvorum.restore.survey import Survey
-
-
-class Role(Enum):
-    """What a Job may do. A command's Job has the role ``START``.
-
-    The other roles are for the ``restore`` values. Helm applies the same objects in a rollback as
-    in the original operation, and only its hooks differ. So only a hook of an install or upgrade
-    replaces data that is being served. But `helm --wait` and Argo CD run that hook only when the
-    pods are ready, so an ordinary Job restores a cluster that has no leader.
-    """
-
-    START = auto()
-    """Restore the cluster."""
-    START_WITHOUT_LEADER = auto()
-    """As ``FINISH``, but restore a cluster that stays without a leader. This is the ordinary Job,
-    if the hooks have shown that an install or upgrade created it."""
-    FINISH = auto()
-    """As ``FOLLOW``, but complete a restore that is past its commit point."""
-    FOLLOW = auto()
-    """As ``WAIT``, but succeed if the cluster has a leader and no restore is running."""
-    WAIT = auto()
-    """Change nothing, and succeed only when the restore is complete."""
-
-
-class Attempt(Struct, frozen=True, kw_only=True):
-    """One Job's attempt at a request. ``name`` identifies the Job, in all its pods, to nodes."""
-
-    request: RestoreRequest
-    role: Role
-    name: str
-    started_s: float  # since 1970
-    survivor: str = ""  # the node whose data is restored in place of a backup
-    undoes: str = ""  # the replaced cluster whose data is restored in place of a backup
-
-
-class Progress(Struct, frozen=True, kw_only=True):
-    """What a coordinator remembers between steps."""
-
-    loaded: str = ""  # the cluster ID of its snapshot
-    saw_unfinished: bool = False  # it has seen the cluster before the restore was complete
-    is_settled: bool = False  # the nodes have been in the same situation for a while
-    is_untouched: bool = False  # it knows that no node has switched, not even an absent one
-    is_stopping: bool = False  # its Job was deleted, or its pod evicted
-
-
-class Claim(Struct, frozen=True):
-    node: str
-
-
-class Load(Struct, frozen=True):
-    pass
-
-
-class Stage(Struct, frozen=True):
-    node: str
-
-
-class Switch(Struct, frozen=True):
-    """Restart a node with the staged data of ``cluster_id``, or empty if that is ""."""
-
-    node: str
-    cluster_id: str
-
-
-class Wait(Struct, frozen=True):
-    why: str
-
-
-class Abort(Struct, frozen=True):
-    """Close the request, and fail."""
-
-    why: str
-
-
-class Repeated(Struct, frozen=True):
-    """Fail, because another Job has carried out this command."""
-
-    why: str
-
-
-class Finished(Struct, frozen=True):
-    """Succeed. ``replaced`` is the cluster that an undo would bring back, if there is one."""
-
-    message: str
-    replaced: str = ""
-
-
-Step = Claim | Load | Stage | Switch | Wait | Abort | Repeated | Finished
 
 _IN_PROGRESS = Wait("another Job is running the restore")
 
@@ -126,8 +50,7 @@ def next_step(attempt: Attempt, survey: Survey, progress: Progress) -> Step:
     request = attempt.request
     if survey.restored(request):
         step = _repetition(attempt, survey) or _after_commit(attempt, survey, progress)
-        is_passive = attempt.role in (Role.FOLLOW, Role.WAIT)
-        return _IN_PROGRESS if is_passive and isinstance(step, Switch) else step
+        return _IN_PROGRESS if attempt.role.is_passive and isinstance(step, Switch) else step
     if request.is_bootstrap and survey.has_data and attempt.name not in survey.holders:
         return Finished("a node has data, so the cluster is not filled from the backup")
     if progress.is_stopping:
@@ -142,7 +65,7 @@ def next_step(attempt: Attempt, survey: Survey, progress: Progress) -> Step:
 
 def _cancellation(request: RestoreRequest, survey: Survey, progress: Progress) -> Wait | Abort:
     """Cancel the request, unless the first voter may be restarting with the restored data."""
-    if not progress.is_untouched and (absence := _absence(survey, survey.voters[:1])):
+    if not progress.is_untouched and (absence := wait_for_absent(survey, survey.voters[:1])):
         return absence
     return Abort(f"restore {request.name} was cancelled: its Job was deleted, or its pod evicted")
 
@@ -150,24 +73,13 @@ def _cancellation(request: RestoreRequest, survey: Survey, progress: Progress) -
 def _reason_not_to_start(attempt: Attempt, survey: Survey, progress: Progress) -> Step | None:
     """Return the step of a Job that must leave the request alone, or None if it may run it."""
     is_holder = attempt.name in survey.holders
-    is_standing_by = attempt.role not in (Role.START, Role.WAIT) and not is_holder
     if why := _why_closed(attempt.request, survey):
-        is_harmless = is_standing_by and survey.has_leader
-        return Finished(f"{why}. The cluster keeps its data") if is_harmless else Abort(why)
+        return deprecated_values.harmless_closure(attempt, survey, why) or Abort(why)
     if survey.holders - {attempt.name}:
         return Abort("two Jobs have started the restore at once") if is_holder else _IN_PROGRESS
     if attempt.role is Role.WAIT:
-        return _absence(survey, survey.voters) or Wait("no Job has restored the cluster yet")
-    if is_standing_by:
-        return _reason_to_stand_by(attempt, survey, progress)
-    if attempt.role is not Role.START and survey.has_leader:
-        return Abort("the cluster has a leader again, so the restore would discard new writes")
-    return None
-
-
-def _absence(survey: Survey, nodes: Collection[str]) -> Wait | None:
-    absent = [node for node in nodes if node in survey.absent]
-    return Wait(f"{absent[0]}: {survey.absent[absent[0]]}") if absent else None
+        return wait_for_absent(survey, survey.voters) or Wait("no Job has restored the cluster yet")
+    return deprecated_values.reason_not_to_start(attempt, survey, progress)
 
 
 def _why_closed(request: RestoreRequest, survey: Survey) -> str:
@@ -184,43 +96,15 @@ def _why_closed(request: RestoreRequest, survey: Survey) -> str:
     return ""
 
 
-def _reason_to_stand_by(attempt: Attempt, survey: Survey, progress: Progress) -> Step | None:
-    """Return the step of a Job that is not the hook, or None if it must start the restore."""
-    only_hooks = "an install or upgrade starts a restore with its hooks, and a rollback never does"
-    if survey.has_leader:
-        if progress.is_settled:
-            fact = f"restore {attempt.request.name} has not run on this cluster"
-            return Finished(f"{fact}: {only_hooks}{_unready_note(survey)}")
-        return Wait("the cluster has a leader, so only a hook can start the restore")
-    if absence := _absence(survey, survey.voters):
-        return absence
-    if attempt.role is not Role.START_WITHOUT_LEADER:
-        command = restore_command(next(iter(survey.current)), "--from BACKUP")
-        return Wait(
-            f"the cluster has no leader, but {only_hooks}. If none is running, restore with "
-            f"`{command}`"
-        )
-    return None if progress.is_settled else Wait("checking that the cluster elects no leader")
-
-
-def _unready_note(survey: Survey) -> str:
-    unready = [node for node, state in survey.states.items() if not state.has_leader]
-    if not unready:
-        return ""
-    return (
-        f". `helm --wait` and Argo CD run that hook only when all pods are ready, so check "
-        f"{', '.join(unready)}"
-    )
-
-
 def _before_commit(attempt: Attempt, survey: Survey, loaded: str) -> Step:
     request, states = attempt.request, survey.states
     needed = _needed_nodes(attempt, survey)
-    absence = _absence(survey, needed)
+    absence = wait_for_absent(survey, needed)
+    check = objection if request.is_command else deprecated_values.objection
     # A Job that is on the wrong cluster claims nothing there, and does not wait for a voter.
     # After the claim, an absent voter may be restarting with the restored data.
     is_evident = not absence or (request.is_command and survey.has_leader and not survey.holders)
-    if is_evident and (why := objection(request, survey, attempt.started_s)):
+    if is_evident and (why := check(request, survey, attempt.started_s)):
         return Abort(why)
     for node in needed:
         if node in states and not states[node].holder:

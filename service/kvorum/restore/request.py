@@ -5,9 +5,7 @@ no change of the release can start it. It names the data that it replaces, and e
 (:mod:`.consent`). Nodes close it unless the Job keeps renewing it (:mod:`.participant`), and a
 closed request stays closed (:mod:`.history`).
 
-The chart's deprecated ``restore`` values *configure* a request in a file on each node instead.
-Values come back, by a rollback, a revert or a retry, so such a request is also tied to the install
-or upgrade that delivers it, and a rollback runs no Job that may start it (:class:`.plan.Role`).
+The chart's :mod:`.deprecated_values` *configure* a request in a file on each node instead.
 """
 
 import hashlib
@@ -19,7 +17,7 @@ from msgspec import Struct
 from msgspec.structs import replace
 
 from kvorum.raft.types import EntryId
-from kvorum.restore.history import History, Replacement, parse_history
+from kvorum.restore.history import History, Opening, Replacement, parse_history
 from kvorum.schemas.replace_token import UNKNOWN_UID, ReplaceToken
 
 EMPTY = "empty"
@@ -103,6 +101,12 @@ INQUIRY = RestoreRequest(f"inquiry{_COMMAND}")
 @lru_cache
 def _hash(text: str) -> str:
     return hashlib.sha256(text.encode()).hexdigest()
+
+
+def command_of(opening: Opening) -> RestoreRequest | None:
+    """Return the command that a node has recorded, or None if the request was configured."""
+    request = RestoreRequest(opening.operation)
+    return request if request.is_command else None
 
 
 def directory_uid(cluster_id: str, address: str) -> str:

@@ -10,7 +10,7 @@ from enum import Enum
 from pathlib import Path
 from typing import NamedTuple
 
-from kvorum.restore.participant import CLAIM_WITHIN_S
+from kvorum.restore.deprecated_values import CLAIM_WITHIN_S
 from kvorum.restore.request import RestoreRequest
 from kvorum.schemas.replace_token import ReplaceToken
 from tests.deploy.restores.renderings import DESIRED, SURVIVOR, Rendering, Resource, Values, render

@@ -239,12 +239,11 @@ def _processes(release: Release) -> Iterator[Hashable]:
         if release.setup.has_commands:
             yield pod.has_had_leader, *_copies(world, pod)
         if (participant := pod.participant) is not None:
-            yield participant.configured, participant.configured in participant._failures
+            configured = participant.configured.request
+            yield configured, configured in participant._failures
+            since_s = participant._claim_timer._since_s | participant._renewed_s
             for request in participant._open_requests():
-                yield (
-                    request,
-                    (world.now_s - participant._renewed_s.get(request, world.now_s)) // 60,
-                )
+                yield request, (world.now_s - since_s.get(request, world.now_s)) // 60
     for name, job in world.jobs.items():
         if job.succeeded is None:
             yield name, job.options.attempt.role, job.loaded, job.is_paused

@@ -5,6 +5,7 @@ from collections.abc import Iterator
 
 import pytest
 
+from kvorum.restore.deprecated_values import Configured
 from kvorum.restore.participant import Participant
 from kvorum.schemas.replace_token import LIFETIME_S
 from tests.deploy.chart.helm import CHART
@@ -108,6 +109,7 @@ def test_a_switch_that_keeps_no_copy_is_found(monkeypatch: pytest.MonkeyPatch) -
 @pytest.mark.timeout(600)
 def test_nodes_that_never_close_a_request_are_found(monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setattr(Participant, "_record_closed", lambda _self, _digest: None)
+    monkeypatch.setattr(Configured, "recorded_in", lambda _self, history: history)
 
     result = explore(Setup(CHART, Program(), Tool.HELM, Form.CLUSTER_ID), 3, 1)
 

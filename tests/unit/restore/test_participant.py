@@ -2,8 +2,9 @@
 
 import pytest
 
+from kvorum.restore.deprecated_values import CLAIM_WITHIN_S
 from kvorum.restore.history import History, Opening, Replacement, parse_history
-from kvorum.restore.participant import CLAIM_WITHIN_S, LEASE_S, Participant, Unavailable
+from kvorum.restore.participant import LEASE_S, Participant, Unavailable
 from kvorum.restore.request import NodeState, RestoreRequest
 
 REQUEST = RestoreRequest("1/point")

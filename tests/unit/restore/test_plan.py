@@ -3,10 +3,13 @@
 import pytest
 from msgspec.structs import replace
 
-from kvorum.restore.advice import consequences, warning
+from kvorum.restore.advice import consequences
+from kvorum.restore.deprecated_values import warning
 from kvorum.restore.history import History, Replacement
 from kvorum.restore.manifest import VALID_S, new_request
-from kvorum.restore.plan import (
+from kvorum.restore.plan import next_step
+from kvorum.restore.request import NodeState, RestoreRequest, first_history
+from kvorum.restore.steps import (
     Abort,
     Attempt,
     Claim,
@@ -19,9 +22,7 @@ from kvorum.restore.plan import (
     Step,
     Switch,
     Wait,
-    next_step,
 )
-from kvorum.restore.request import NodeState, RestoreRequest, first_history
 from kvorum.restore.survey import Survey
 from kvorum.schemas.replace_token import ReplaceToken
 
@@ -291,6 +292,16 @@ def test_only_an_unfinished_restore_names_the_cluster_that_it_has_left() -> None
     assert step(switched, OLD, OLD, request=command(switched), survivor="a") == Load()
     assert step(None, STAGED, STAGED, request=command(switched), survivor="a") == Wait("a: down")
     assert isinstance(step(cut_off, OLD, OLD, request=command(cut_off)), Abort)
+
+
+def test_an_unfinished_restore_of_another_cluster_does_not_name_this_one() -> None:
+    switched = restored_by(REQUEST.text, "killed", has_leader=False, last_index=7)
+    other = replace(OLD, cluster_id="other", history=frozenset({"other"}))
+
+    taken = step(switched, other, other, request=command(switched), survivor="a")
+
+    assert isinstance(taken, Abort)
+    assert "but b has the data of cluster other" in taken.why
 
 
 def test_a_job_that_must_stop_cancels_only_before_the_first_switch() -> None:

@@ -44,6 +44,16 @@ def test_the_most_up_to_date_trusted_log_is_chosen() -> None:
         choose(None, damaged, None)
 
 
+def test_the_copy_of_a_read_replica_is_used_but_does_not_count_towards_a_majority() -> None:
+    copies = {"a": [Copy("1", EntryId(2, 8))], "b": [], "replica": [Copy("1", EntryId(2, 9))]}
+    log: list[str] = []
+
+    node, _ = copy_to_bring_back("old", copies, ("a", "b", "c"), log.append)
+
+    assert node == "replica"
+    assert "only 1 of the 3 voters have an intact copy" in log[0]
+
+
 def test_the_status_notes_a_restore_for_a_week_and_an_unfinished_one_until_it_is_finished() -> None:
     def notice(node: NodeState, age_s: int) -> str:
         return status_notice(PODS[1], node, PODS, RECORD.time_s + age_s)
