@@ -19,7 +19,14 @@ from kvorum.client import calls
 from kvorum.client.environment import ClientOptions
 from kvorum.client.model import Members
 from kvorum.client.request import Call
-from kvorum.rollout.phases import NodeSet, Phases, RolloutOptions, may_exist, nothing_to_prepare
+from kvorum.rollout.phases import (
+    NodeSet,
+    Phases,
+    Preparation,
+    RolloutOptions,
+    may_exist,
+    preparation_for,
+)
 from kvorum.rollout.plan import REPLICAS_MAX, Ordinals, Reported
 from kvorum.schemas.peer_releases import is_older_than_peers
 from kvorum.util.addresses import short_name
@@ -143,8 +150,14 @@ def run_before(arguments: Namespace, console: Console) -> None:
     """Prepare the cluster for a change of pods. Exit code 0 means that they can be changed."""
     options, wanted = rollout_options(arguments), os.environ.get(_WANTED)
     is_applied = os.environ.get(_APPLIED) == wanted
-    if wanted and (why := nothing_to_prepare(options.voters, may_exist, is_applied=is_applied)):
-        ProgressLines(console, as_json=arguments.output == "json").report("done", why)
+    needed = Preparation.EVERYTHING
+    if wanted:
+        needed = preparation_for(options.voters, may_exist, is_applied=is_applied)
+    if needed is Preparation.NOTHING:
+        progress = ProgressLines(console, as_json=arguments.output == "json")
+        progress.report("done", "no pod exists yet, so there is no cluster to prepare")
+    elif needed is Preparation.MISSING_MEMBERS:
+        _phases(options, arguments, console).add_missing_members()
     else:
         request = os.environ.get(_RESTORE_WANTED)
         _phases(options, arguments, console).before(

@@ -3,14 +3,22 @@
 import socket
 from collections.abc import Callable
 from dataclasses import dataclass
+from enum import Enum, auto
 from functools import partial
 
 from msgspec import Struct
 
 from kvorum.rollout.loop import Leader, Limits, Plan, Reporter, Rollout
-from kvorum.rollout.plan import Ordinals, next_after, next_before, next_replica_step
+from kvorum.rollout.plan import (
+    Ordinals,
+    View,
+    next_addition,
+    next_after,
+    next_before,
+    next_replica_step,
+)
 from kvorum.util.addresses import pod_of, split_address
-from kvorum.util.reporting import Unavailable
+from kvorum.util.reporting import ToolError, Unavailable
 
 NO_HOOKS = (
     "To upgrade anyway, without this check or any membership change, run `helm upgrade "
@@ -91,6 +99,27 @@ class Phases:
                 raise
             self.progress.report("done", "the cluster is unavailable, and this upgrade restores it")
 
+    def add_missing_members(self) -> None:
+        """Add the members that an unchanged StatefulSet lacks, for example after a restore.
+
+        Their pods are not ready until then, so `helm --wait` would never reach the last hook. That
+        hook removes surplus members. An unavailable cluster is no reason to stop an upgrade that
+        changes no pod.
+        """
+        voters = self.options.voters
+        unchanged = "the StatefulSet already has these values, so no pod is about to change"
+        try:
+            members = self.leader.read_members()
+        except ToolError as error:
+            self.progress.report("done", f"{unchanged}. The members were not checked: {error}")
+            return
+        if not View(voters.ordinals, voters.replicas, members).missing:
+            self.progress.report("done", f"{unchanged}, and no member is missing")
+            return
+        timeout_s = self.options.timeout_s or BEFORE_S
+        limits = Limits(timeout_s, wait_s=timeout_s, unreached_s=timeout_s, way_out=AGAIN)
+        self._run(next_addition, limits, removes=False)
+
     def after(self, *, removes: bool) -> None:
         """Wait until all nodes are voters that have caught up. ``removes`` surplus voters first."""
         timeout_s = self.options.timeout_s or AFTER_S
@@ -111,19 +140,27 @@ class Phases:
             second.execute_plan(next_replica_step, removes=removes)
 
 
-def nothing_to_prepare(voters: NodeSet, exists: Callable[[str], bool], *, is_applied: bool) -> str:
-    """Return why the chart's hook has no work before the pods change, or "".
+class Preparation(Enum):
+    """What the chart's hook has to do before the pods change."""
 
-    Argo CD runs the hook before the first install too, and `kubectl apply` runs it when the
-    StatefulSet ``is_applied`` already. ``exists`` is called with the address of a pod.
+    NOTHING = auto()
+    MISSING_MEMBERS = auto()
+    EVERYTHING = auto()
+
+
+def preparation_for(
+    voters: NodeSet, exists: Callable[[str], bool], *, is_applied: bool
+) -> Preparation:
+    """Decide what the chart's first hook does.
+
+    Argo CD runs the hook before the first install too. `kubectl apply` and a repeated upgrade run
+    it when the StatefulSet ``is_applied`` already. ``exists`` is called with the address of a pod.
     """
     if exists(voters.ordinals.address(voters.replicas)):
-        return ""  # That pod will be removed, and its member first.
-    if is_applied:
-        return "the StatefulSet already has these values, so no pod is about to change"
+        return Preparation.EVERYTHING  # That pod will be removed, and its member first.
     if not any(map(exists, voters.addresses)):
-        return "no pod exists yet, so there is no cluster to prepare"
-    return ""
+        return Preparation.NOTHING
+    return Preparation.MISSING_MEMBERS if is_applied else Preparation.EVERYTHING
 
 
 def may_exist(address: str) -> bool:

@@ -271,6 +271,13 @@ def next_after(view: View, *, removes: bool = False) -> Step:
     )
 
 
+def next_addition(view: View) -> Step:
+    """Return the next step that adds a missing node. It does not depend on the members' health."""
+    if not view.missing:
+        return Finished(f"all {view.replicas} nodes are members")
+    return _blocking_step(view) or AddMember(view.missing[0])
+
+
 def next_replica_step(view: View) -> Step:
     """Return the next rollout step for read replicas: remove a surplus one, or finish.
 

@@ -23,7 +23,14 @@ from kvorum.client.request import Call, Response
 from kvorum.client.tool_client import ToolClient
 from kvorum.mvcc.format_level import NEWEST_LEVEL
 from kvorum.rollout.loop import Limits, Plan, Rollout
-from kvorum.rollout.phases import NodeSet, Phases, RolloutOptions, may_exist, nothing_to_prepare
+from kvorum.rollout.phases import (
+    NodeSet,
+    Phases,
+    Preparation,
+    RolloutOptions,
+    may_exist,
+    preparation_for,
+)
 from kvorum.rollout.plan import Reported, Step, View, next_after, next_before, next_replica_step
 from kvorum.util.reporting import ToolError, Unavailable, UnknownOutcome
 from tests.support.cli.documented_status import documented
@@ -343,19 +350,30 @@ def test_the_charts_last_hook_removes_members_whose_pods_are_gone() -> None:
 @pytest.mark.parametrize(
     ("pods", "is_applied", "expected"),
     [
-        ((), False, "no pod exists yet"),
-        ((2,), False, ""),
-        ((0, 1, 2), True, "the StatefulSet already has these values"),
-        ((0, 1, 2, 3), True, ""),
+        ((), False, Preparation.NOTHING),
+        ((2,), False, Preparation.EVERYTHING),
+        ((0, 1, 2), True, Preparation.MISSING_MEMBERS),
+        ((0, 1, 2, 3), True, Preparation.EVERYTHING),
     ],
     ids=["first sync", "upgrade", "kubectl apply", "surplus pod"],
 )
 def test_the_charts_first_hook_runs_only_if_there_is_something_to_prepare(
-    pods: tuple[int, ...], expected: str, *, is_applied: bool
+    pods: tuple[int, ...], expected: Preparation, *, is_applied: bool
 ) -> None:
     exists = set(map(ORDINALS.address, pods)).__contains__
-    why = nothing_to_prepare(NodeSet(ORDINALS, 3), exists, is_applied=is_applied)
-    assert why.partition(",")[0] == expected
+    assert preparation_for(NodeSet(ORDINALS, 3), exists, is_applied=is_applied) is expected
+
+
+def test_an_unchanged_stateful_set_gets_its_missing_members_without_a_health_check() -> None:
+    members = (*voters(0, 1), silent(2), to_come(3), to_come(4))
+    cluster = FakeCluster([members_response(*members[:count]) for count in (3, 4, 5)])
+    cluster.at_first, progress = [UNREACHED], Mock()
+    phases = Phases(cluster, RolloutOptions(voters=NodeSet(ORDINALS, 5)), progress, Mock())
+
+    for outcome in ("were not checked", "all 5 nodes are members", "no member is missing"):
+        phases.add_missing_members()
+        assert outcome in progress.report.call_args.args[1]
+    assert cluster.asked == ["POST kv-3", "POST kv-4"]
 
 
 @pytest.mark.parametrize(("code", "exists"), [(socket.EAI_NONAME, False), (socket.EAI_AGAIN, True)])
