@@ -28,12 +28,19 @@ async def hold_formation(node: Node, awaited: Sequence[str], agent: RestoreAgent
     """
     member, logged = node.member, ""
     while not member.raft.log.last_index and (why := _reason_to_wait(node, awaited, agent)):
+        member.restrictions.explain(Cause.FORMATION_HELD, _explanation_for_clients(agent))
         if not member.leadership.rejection:
             member.leadership.on_rejected(why)
         if why != logged:
             _log.info(logged := why)
         await asyncio.sleep(_POLL_S)
     member.restrictions.clear(Cause.FORMATION_HELD)
+
+
+def _explanation_for_clients(agent: RestoreAgent) -> str:
+    """Return what replaces the status while there are no users to read it, or ""."""
+    why = agent.why_not_to_form()
+    return (agent.notice() or why) if why else ""
 
 
 def _reason_to_wait(node: Node, awaited: Sequence[str], agent: RestoreAgent) -> str:

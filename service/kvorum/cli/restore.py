@@ -21,8 +21,8 @@ from kvorum.cli.signals import ENDING, handling
 from kvorum.restore.checks import limit_warnings
 from kvorum.restore.job import RestoreOptions, Termination, run_job
 from kvorum.restore.load import Backup
-from kvorum.restore.plan import Attempt, Role
 from kvorum.restore.request import RestoreRequest
+from kvorum.restore.steps import Attempt, Role
 from kvorum.settings import Settings
 from kvorum.util.addresses import short_name
 from kvorum.util.reporting import InvalidOption, ToolError

@@ -27,6 +27,7 @@ from kvorum.restore.manifest import (
 )
 from kvorum.restore.own_pod import OwnPod
 from kvorum.restore.request import NodeState
+from kvorum.restore.undo import describe_replaced
 from kvorum.util.addresses import short_name
 from kvorum.util.reporting import InvalidOption, ToolError
 
@@ -50,7 +51,12 @@ def run_restore_job(arguments: Namespace, console: Console) -> None:
     words = [*template_arguments(template), "--request", request.text, *source.arguments]
     options = restore_options(parse(words, {}), {}, now_s)  # as the Job will
     job = build_job(template, request, source)
-    for line in _summary(job, options, settings.self_id, node, source_text(arguments)):
+    if arguments.undo is None:
+        pod.record_intent()
+        restored = source_text(arguments)
+    else:
+        restored = describe_replaced(node.past, arguments.undo)
+    for line in _summary(job, options, settings.self_id, node, restored):
         console.warn(line)
     console.say(json_block(job))
 

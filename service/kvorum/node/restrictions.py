@@ -113,6 +113,9 @@ class Restrictions:
     def has(self, *causes: Cause) -> bool:
         return any(cause in self._causes for cause in causes)
 
+    def explanation_of(self, cause: Cause) -> str:
+        return self._causes.get(cause, "")
+
     def check(self) -> None:
         """Raise ``Stopped`` if this node must not serve."""
         if self.reason is not None:

@@ -2,18 +2,25 @@
 
 from collections.abc import Collection, Sequence
 
-from kvorum.restore.request import NodeState, RestoreRequest
+from kvorum.restore.request import RestoreRequest
 from kvorum.restore.survey import Survey
 from kvorum.util.addresses import pod_of, short_name
 
 NOTICE_S = 7 * 24 * 3600
 """How long the status notes a restore."""
 
+GUIDE = "docs/how-to/restore-on-kubernetes.md"
+
+
+def kubectl_for(node: str) -> str:
+    """Return the start of a kubectl command in the namespace of the pod with this peer address."""
+    pod = pod_of(node)
+    return "kubectl" if pod is None else f"kubectl -n {pod[1]}"
+
 
 def restore_command(node: str, options: str) -> str:
     """Return the pipeline that starts a restore, for the pod with this peer address."""
-    pod, namespace = pod_of(node) or (node, "")
-    kubectl = f"kubectl -n {namespace}" if namespace else "kubectl"
+    pod, kubectl = short_name(node), kubectl_for(node)
     return f"{kubectl} exec {pod} -- kvorum rollout restore-job {options} | {kubectl} create -f -"
 
 
@@ -22,7 +29,7 @@ def undo_advice(voters: Sequence[str], replaced: str) -> str:
     return f"each node has kept its old data. To undo this restore, run: {command}"
 
 
-def _finishing_command(restored_node: str) -> str:
+def finishing_command(restored_node: str) -> str:
     """Return the command that gives all voters the data of one that has switched."""
     return restore_command(restored_node, f"--from-node {short_name(restored_node)}")
 
@@ -58,7 +65,7 @@ def consequences(
 def _next_steps(request: RestoreRequest, survey: Survey, changed: Collection[str]) -> str:
     start = "" if survey.has_all_voters else "Start all voters. "
     if changed:
-        command = _finishing_command(min(changed))
+        command = finishing_command(min(changed))
         back = (
             " To keep the old data instead, copy any before-restore directories of that minority, "
             "and replace its volumes."
@@ -71,23 +78,3 @@ def _next_steps(request: RestoreRequest, survey: Survey, changed: Collection[str
         )
     pod = next(iter(survey.current), survey.voters[0])
     return f"{start}To restore, run `{restore_command(pod, '…')}`."
-
-
-def status_notice(address: str, node: NodeState, voters: Sequence[str], now_s: float) -> str:
-    """Return what the status of the node at ``address`` says about its last restore, or ""."""
-    record = node.past.replacement_of(node.cluster_id)
-    if record is None or node.is_empty:
-        return ""
-    when = f"at {record.time_text} with {record.source}"
-    if node.unfinished:
-        return (
-            f"{short_name(address)} was restored {when}, and has had no leader since. If the "
-            "restore Job is gone and most voters still have the old data, finish the restore with "
-            f"`{_finishing_command(address)}`"
-        )
-    if now_s - record.time_s >= NOTICE_S:
-        return ""
-    if not record.former_cluster_id:
-        return f"the cluster was filled {when}"
-    command = restore_command(voters[0], f"--undo-to {record.former_cluster_id}")
-    return f"the data was replaced {when}. To undo that, run `{command}`"

@@ -6,6 +6,7 @@ cannot start can be restored too.
 
 =================  =============================================================================
 ``GET /state``     the :class:`NodeState`
+``POST /intent``   record that an operator has printed the manifest of a restore
 ``POST /claim``    make the calling attempt the holder, whose every call renews the request
 ``GET /copies``    the :class:`Copy` of the given cluster's data in each directory that has one
 ``GET /backup``    a backup of everything in the given directory's log, committed or not
@@ -14,15 +15,7 @@ cannot start can be restored too.
 ``POST /failure``  close the request, and keep the reason for those that wait for it
 =================  =============================================================================
 
-The chart provides RESTORE_REQUEST_FILE, and further files whose names add a suffix to it. The port
-is open while there is a configured request or a template.
-
-==============  ================================================================================
-no suffix       the configured request, if there is one
-``-operation``  the install or upgrade that delivered that request
-``-job``        the template of a command's Job (:mod:`kvorum.restore.manifest`)
-``-bootstrap``  not empty if a Job fills the cluster while it has no data
-==============  ================================================================================
+The port is open while the :mod:`.chart_files` have a configured request or a Job's template.
 """
 
 import json
@@ -45,17 +38,17 @@ from typing import Any, cast
 from urllib.parse import parse_qsl, urlsplit
 
 import msgspec
-from msgspec import Struct
 from msgspec.structs import replace
 
-from kvorum.errors import DataDirectoryError, KvorumError, StartError
+from kvorum.errors import DataDirectoryError, KvorumError
 from kvorum.net.listen import bind
 from kvorum.net.tls.peer_certificate import verified
 from kvorum.raft.types import ORIGIN
-from kvorum.restore.advice import status_notice
 from kvorum.restore.calls import WARNINGS_HEADER, authenticator_for
+from kvorum.restore.chart_files import ChartFiles, read_chart_files, restore_port
 from kvorum.restore.checks import survivor_warnings
 from kvorum.restore.load import Download, load_survivor, write_snapshot
+from kvorum.restore.notices import Notices
 from kvorum.restore.participant import Participant, Unavailable, unreplicated
 from kvorum.restore.request import Copy, NodeState, RestoreRequest, directory_uid
 from kvorum.settings import Settings
@@ -74,19 +67,6 @@ _log = logging.getLogger("kvorum.node")
 _POLL_S = 0.5
 _CALLER_TIMEOUT_S = 30.0
 _CHUNK_BYTES = 1 << 20
-
-
-class _Configuration(Struct, frozen=True):
-    """The contents of the chart's files."""
-
-    request: RestoreRequest | None = None
-    operation: str = ""
-    accepts_commands: bool = False
-    awaits_bootstrap: bool = False
-
-    @property
-    def opens_port(self) -> bool:
-        return self.request is not None or self.accepts_commands
 
 
 class _Directory:
@@ -127,8 +107,9 @@ class RestoreAgent:
         self._fs, self._path = OsFileSystem(), settings.data_dir
         self._lock = Lock()
         self.committed = Event()
-        self._participant = Participant(_Directory(self._path, self.committed))
-        self._configuration = _Configuration()
+        self._participant = Participant(_Directory(self._path, self.committed), time.time)
+        self._configuration = ChartFiles()
+        self._notices = Notices(settings.self_address, settings.members, "")
         self._reported: NodeState | None = None
 
     # --- For the event loop --------------------------------------------------------------------
@@ -141,29 +122,31 @@ class RestoreAgent:
     def why_not_to_form(self) -> str:
         """Say why an empty node must not form a new cluster, or return ""."""
         if (request := self._configuration.request) is not None:
-            awaited, values = f"restore {request.name}", "restore"
-        elif self._configuration.awaits_bootstrap:
-            awaited, values = "the bootstrap Job", "bootstrap"
-        else:
-            return ""
-        return (
-            f"this node is empty, and waits for {awaited} or to join its cluster. If the Job has "
-            f"ended, read its log. To start without data, remove the {values} values"
-        )
+            return (
+                f"this node is empty, and waits for restore {request.name} or to join its cluster. "
+                "If the Job has ended, read its log. To start without data, remove the restore "
+                "values"
+            )
+        return self._notices.awaiting_bootstrap() if self._configuration.awaits_bootstrap else ""
 
     def notice(self) -> str:
-        """Return what the status says about the last restore, or ""."""
+        """Return what the status says about the waiting or the last restore, or ""."""
         if (node := self._reported) is None:
             return ""
         # A membership change drops the replicated records for a moment.
         node = replace(node, history=node.history | self._participant.history.records())
-        return status_notice(self._settings.self_address, node, self._settings.members, time.time())
+        # An empty node cannot know that a configured request was carried out long ago.
+        requests = self._participant.open_requests()
+        waiting = [request for request in requests if request.is_command or not node.is_empty]
+        note = self._notices.status(node, waiting, time.time())
+        awaited = self.why_not_to_form() if node.is_empty and not node.has_leader else ""
+        return "; ".join(filter(None, (note, awaited)))
 
     # --- For the process, while no node runs ---------------------------------------------------
 
     @property
     def accepts_commands(self) -> bool:
-        return self._configuration.accepts_commands
+        return bool(self._configuration.job_template)
 
     def is_pending(self) -> bool:
         """Return whether a restore is requested that this node has not been part of."""
@@ -210,23 +193,16 @@ class RestoreAgent:
         """Run the thread, if RESTORE_REQUEST_FILE is set. Raises StartError if it is unreadable."""
         stop = Event()
         if self._settings.restore_request_file is not None:
-            self._configure(self._read_configuration())
+            self._configure(read_chart_files(self._settings))
             Thread(target=self._run, args=(stop,), name="restore", daemon=True).start()
         try:
             yield
         finally:
             stop.set()
 
-    def _read_configuration(self) -> _Configuration:
-        """Read the chart's files. The kubelet may replace all of them between two reads."""
-        file = self._settings.restore_request_file
-        assert file is not None, "the agent runs only with this setting"
-        found = _read_files(file)
-        while (again := _read_files(file)) != found:
-            found = again
-        return found
-
-    def _configure(self, configuration: _Configuration) -> None:
+    def _configure(self, configuration: ChartFiles) -> None:
+        if configuration != self._configuration:
+            self._notices = replace(self._notices, job_prefix=configuration.job_prefix)
         self._configuration = configuration
         self._participant.see(configuration.request, configuration.operation, time.monotonic())
 
@@ -250,7 +226,7 @@ class RestoreAgent:
 
         While it is, ``POST /claim`` reports a failure to record the request.
         """
-        configuration = self._read_configuration()
+        configuration = read_chart_files(self._settings)
         with self._lock, suppress(OSError) if configuration.opens_port else nullcontext():
             self._take_report()
             self._configure(configuration)
@@ -259,13 +235,13 @@ class RestoreAgent:
         return configuration.opens_port
 
     def _serve(self, stop: Event) -> None:
-        host = split_address(self._settings.listen_address)[0]
+        host, port = split_address(self._settings.listen_address)[0], restore_port(self._settings)
         with ExitStack() as stack:
-            bound = bind(host, self._settings.restore_port, variable="RESTORE_PORT")
+            bound = bind(host, port, variable="restorePort")
             listeners = [stack.enter_context(listener) for listener in bound]
             for listener in listeners:
                 listener.listen()
-            while not stop.is_set() and self._poll():
+            while not stop.is_set() and self._poll() and restore_port(self._settings) == port:
                 for listener in select(listeners, [], [], _POLL_S)[0]:
                     self._accept(listener)
 
@@ -317,6 +293,8 @@ class RestoreAgent:
         match call.command, urlsplit(call.path).path:
             case "GET", "/state":
                 response = msgspec.json.encode(participant.state(request))
+            case "POST", "/intent":
+                participant.record_requested()
             case "POST", "/claim":
                 participant.claim(request, query["attempt"], time.monotonic())
             case "GET", "/copies":
@@ -394,38 +372,6 @@ def describe_copy(fs: FileSystem, data_dir: Path, name: str) -> Copy:
     if data.log.damage:
         return Copy(name, None, (data.log.damage,))
     return Copy(name, data.last, (*marks, *data.warnings), is_trusted=not marks)
-
-
-def job_template_file(settings: Settings) -> Path | None:
-    file = settings.restore_request_file
-    return None if file is None else _beside(file, "job")
-
-
-def _beside(request_file: Path, suffix: str) -> Path:
-    return request_file.with_name(f"{request_file.name}-{suffix}")
-
-
-def _read_files(request_file: Path) -> _Configuration:
-    """Read the request's file, and those beside it that exist. Raises StartError."""
-
-    def optional(suffix: str) -> str:
-        try:
-            return _beside(request_file, suffix).read_text("utf-8-sig", "replace").strip()
-        except FileNotFoundError:
-            return ""
-
-    try:
-        text = request_file.read_text("utf-8-sig", "replace").strip()
-        return _Configuration(
-            request=RestoreRequest(text) if text else None,
-            operation=optional("operation"),
-            accepts_commands=bool(optional("job")),
-            awaits_bootstrap=bool(optional("bootstrap")),
-        )
-    except OSError as error:
-        raise StartError(
-            f"RESTORE_REQUEST_FILE {error.filename} cannot be read: {error.strerror}"
-        ) from error
 
 
 class _Call(BaseHTTPRequestHandler):

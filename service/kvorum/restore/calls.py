@@ -11,6 +11,7 @@ import httpx
 
 from kvorum.errors import KvorumError
 from kvorum.mvcc.auth import ROOT
+from kvorum.restore.chart_files import restore_port
 from kvorum.restore.participant import Unavailable
 from kvorum.restore.request import RestoreRequest
 from kvorum.settings import Settings
@@ -60,10 +61,11 @@ def call_agent(
     try:
         tls, peers = peer_access(settings)
         authenticator = authenticator_for(request, peers, settings)
+        port = restore_port(settings)
     except KvorumError as error:
         raise ToolError(str(error)) from error
     method, path = route.split()
-    host, port = split_address(node)[0], settings.restore_port
+    host = split_address(node)[0]
     try:
         with httpx.stream(
             method,

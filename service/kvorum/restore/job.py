@@ -22,7 +22,7 @@ from kvorum.raft.membership import Membership
 from kvorum.raft.types import EntryId, Index, NodeId
 from kvorum.restore.calls import WARNINGS_HEADER, call_agent
 from kvorum.restore.coordinator import Coordinator
-from kvorum.restore.history import Replacement, parse_history
+from kvorum.restore.history import History, Replacement, parse_history
 from kvorum.restore.load import (
     Backup,
     first_revision,
@@ -238,8 +238,7 @@ class _Agents:
     def _first_snapshot(self, backup: Backup, highest_revision: int, survey: Survey) -> _Snapshot:
         options, machine, former = self._options, backup.machine, backup.machine.revision
         uid = inherited_uid(backup, options.voters)
-        seen = (state.revision for state in survey.states.values())
-        highest = max(former, highest_revision, *seen)
+        highest = max(former, highest_revision, survey.highest_revision)
         revision = first_revision(highest, options.bump_revision, time.time_ns() // 1000)
         cluster_id, path = options.attempt.request.new_cluster_id(), self._scratch / "snapshot"
         record = Replacement(
@@ -253,6 +252,7 @@ class _Agents:
         )
         earlier = survey.history | parse_history(backup.history)
         history = first_history(options.attempt.request, earlier, record)
+        history |= History(first_revisions=frozenset({revision}))
         records = {RECORD + text: Introduction("", "") for text in history.records()}
         directories = {
             voter: Introduction(directory, "")

@@ -45,11 +45,16 @@ def template_arguments(template: str) -> list[str]:
     return list(_parts(template)[2]["args"])
 
 
+def job_prefix(template: str) -> str:
+    """Return the name of a command's Job, without that of its request. Raises ToolError."""
+    return f"{_parts(template)[0]['metadata']['name']}-"
+
+
 def build_job(template: str, request: RestoreRequest, source: Source) -> Manifest:
     """Complete the template. Raises ToolError."""
     job, pod, container = _parts(template)
     metadata = job["metadata"]
-    metadata["name"] = f"{metadata['name']}-{request.name}"
+    metadata["name"] = job_prefix(template) + request.name
     release_claim = metadata.pop("annotations", {}).get(_CLAIM_ANNOTATION, "")
     arguments = ["--request", request.text, *source.arguments]
 

@@ -2,8 +2,9 @@
 
 import msgspec
 
-from kvorum.restore.agent import job_template_file
+from kvorum.errors import StartError
 from kvorum.restore.calls import call_agent
+from kvorum.restore.chart_files import read_chart_files
 from kvorum.restore.participant import Unavailable
 from kvorum.restore.request import INQUIRY, NodeState
 from kvorum.restore.undo import cluster_to_bring_back
@@ -20,26 +21,30 @@ class OwnPod:
         self._settings = settings
 
     def job_template(self) -> str:
-        file = job_template_file(self._settings)
-        missing = ToolError(
-            "there is no template of the restore Job here",
-            hint="Run this with `kubectl exec` in a node's pod, after upgrading the Helm chart. "
-            "On machines, use `kvorum snapshot restore`.",
-        )
-        if file is None:
-            raise missing
         try:
-            return file.read_text("utf-8")
-        except FileNotFoundError as error:
-            raise missing from error
-        except OSError as error:
-            raise ToolError(describe_error(error, file)) from error
+            template = read_chart_files(self._settings).job_template
+        except StartError as error:
+            raise ToolError(str(error)) from error
+        if not template:
+            raise ToolError(
+                "there is no template of the restore Job here",
+                hint="Run this with `kubectl exec` in a node's pod, after upgrading the Helm "
+                "chart. On machines, use `kvorum snapshot restore`.",
+            )
+        return template
 
     def state(self) -> NodeState:
+        return msgspec.json.decode(self._call("GET /state"), type=NodeState)
+
+    def record_intent(self) -> None:
+        """Report a new manifest to the node, which never hears of a Job that does not start."""
+        self._call("POST /intent")
+
+    def _call(self, route: str) -> bytes:
         settings = self._settings
         try:
-            with call_agent(settings, settings.self_address, INQUIRY, "GET /state", {}) as response:
-                return msgspec.json.decode(response.read(), type=NodeState)
+            with call_agent(settings, settings.self_address, INQUIRY, route, {}) as response:
+                return response.read()
         except Unavailable as error:
             raise ToolError(
                 f"{settings.self_id} cannot say which data it has: {error}",

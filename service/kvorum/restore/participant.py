@@ -9,12 +9,13 @@ A command is *open* from its claim. The :mod:`.deprecated_values` have further r
 """
 
 import logging
+from collections.abc import Callable
 from typing import Protocol
 
 from msgspec.structs import replace
 
 from kvorum.restore.deprecated_values import ClaimTimer, Configured
-from kvorum.restore.history import History, Opening, parse_history
+from kvorum.restore.history import Failure, History, NodeSwitch, Opening, parse_history
 from kvorum.restore.request import NodeState, RestoreRequest, command_of
 
 _log = logging.getLogger("kvorum.node")
@@ -45,11 +46,14 @@ class Participant:
     """What one node knows about restore requests, and the calls that it accepts.
 
     It is not thread-safe. ``history`` and ``configured`` are immutable values, so another thread
-    may read them. Times are monotonic.
+    may read them, and call ``open_requests``. Times are monotonic, except that of ``wall_clock``,
+    which only dates records.
     """
 
-    def __init__(self, volume: Volume) -> None:
+    def __init__(self, volume: Volume, wall_clock: Callable[[], float]) -> None:
         self._volume = volume
+        self._wall_clock = wall_clock
+        self._cluster_id = ""
         self._saved = History()
         self._claim_timer = ClaimTimer()
         self._failures: dict[RestoreRequest, str] = {}
@@ -64,7 +68,7 @@ class Participant:
         """Whether a restore is requested that this node has not been part of."""
         configured = self.configured.request
         is_configured = configured is not None and not self._is_done(configured)
-        return is_configured or bool(self._open_requests())
+        return is_configured or bool(self.open_requests())
 
     def _is_done(self, request: RestoreRequest) -> bool:
         return any(map(request.has_id_of, self.history.clusters))
@@ -72,7 +76,7 @@ class Participant:
     def _is_open(self, request: RestoreRequest) -> bool:
         return request.digest not in self.history.closed and not self._is_done(request)
 
-    def _open_requests(self) -> list[RestoreRequest]:
+    def open_requests(self) -> list[RestoreRequest]:
         commands = (command_of(opening) for opening in self.history.openings)
         requests = (self.configured.request, *commands)
         return [request for request in requests if request is not None and self._is_open(request)]
@@ -93,28 +97,42 @@ class Participant:
     def _record_closed(self, digest: str) -> None:
         self.history |= History(closed=frozenset({digest}))
 
+    def _record_failure(self, request: RestoreRequest, *, is_cancelled: bool) -> None:
+        failure = Failure(self._cluster_id, int(self._wall_clock()), is_cancelled, request.text)
+        self.history |= History(failures=frozenset({failure}))
+
+    def record_requested(self) -> None:
+        """Record that the restore which created this node's cluster is no longer the last one."""
+        self.history |= History(requested=frozenset({self._cluster_id}))
+
     # --- The node ------------------------------------------------------------------------------
 
     def recover(self, saved: frozenset[str], cluster_id: str) -> None:
         """Take the history and the cluster ID from the volume, before the node starts."""
         self._saved = parse_history(saved)
+        self._cluster_id = cluster_id
         self.history |= parse_history(saved | {cluster_id})
 
     def update(self, state: NodeState) -> None:
         """Take the node's state with its replicated history."""
         if state.cluster_id and not state.is_empty:
             self.history |= parse_history(state.history | {state.cluster_id})
+        self._cluster_id = state.cluster_id
         self.node = state
 
     def see(self, request: RestoreRequest | None, operation: str, now_s: float) -> None:
         """Take the configured request, and close what has ended. Call ``save`` afterwards."""
+        held = [each for each in self.open_requests() if self._holder(each)]
         self.configured = Configured(request, operation)
         self.history = self.configured.recorded_in(self.history)
+        for each in held:
+            if not self._is_open(each):
+                self._record_failure(each, is_cancelled=True)
         self._expire(now_s)
 
     def _expire(self, now_s: float) -> None:
         has_leader = self.node is not None and self.node.has_leader
-        for request in self._open_requests():
+        for request in self.open_requests():
             if self._holder(request):
                 if now_s - self._renewed_s.setdefault(request, now_s) > LEASE_S:
                     self._cancel(request, "its Job has stopped, or cannot reach this node")
@@ -122,19 +140,21 @@ class Participant:
                 self._cancel(request, why)
 
     def _cancel(self, request: RestoreRequest, why: str) -> None:
-        self._close(request, f"restore {request.name} was cancelled: {why}")
+        self._close(request, request.cancellation(why))
 
     def _close(self, request: RestoreRequest, why: str) -> None:
         if request not in self._failures:
             self._failures[request] = why
             _log.error("the restore request is closed: %s", why)
+        if self._is_open(request) and not request.created(self._cluster_id):
+            self._record_failure(request, is_cancelled=why.startswith(request.cancellation("")))
         self._record_closed(request.digest)
 
     def save(self) -> None:
         """Store the history, and discard staged data that must not be used. Raises OSError."""
         if self.node is None:
             return
-        requests = self._open_requests()
+        requests = self.open_requests()
         if not any(request.created(self._volume.staged_cluster()) for request in requests):
             self._volume.discard_staged()
         if self.history != self._saved:
@@ -172,13 +192,15 @@ class Participant:
         self._require_open(request)
         if self._holder(request) not in ("", attempt):
             raise Unavailable("another Job is running this restore")
-        others = [other for other in self._open_requests() if other != request]
+        others = [other for other in self.open_requests() if other != request]
         for other in others:
             if self._holder(other):
                 raise Unavailable(f"it takes part in restore {other.name}")
         for other in others:
             self._cancel(other, f"restore {request.name} has started")
         self._record(self._opening(request, attempt))
+        self.record_requested()
+        _log.warning("restore %s has started, and will replace this node's data", request.name)
         self._renewed_s[request] = now_s
         self.save()
 
@@ -198,7 +220,11 @@ class Participant:
                 raise Unavailable("its staged data has changed")
         elif self._is_done(request):
             raise Unavailable("it is restored already")
+        revision = 0 if self.node is None else self.node.revision
         self.commit(cluster_id)
+        if cluster_id:
+            switch = NodeSwitch(cluster_id, self._cluster_id, int(self._wall_clock()), revision)
+            self.history |= History(switches=frozenset({switch}))
 
     def commit(self, cluster_id: str) -> None:
         """Set the data aside for the cluster that replaces it, with its data if that is staged."""

@@ -25,6 +25,7 @@ from collections.abc import Collection, Mapping
 
 from kvorum.restore import deprecated_values
 from kvorum.restore.consent import objection
+from kvorum.restore.history import minute_text
 from kvorum.restore.request import NodeState, RestoreRequest, directory_uid
 from kvorum.restore.steps import (
     Abort,
@@ -67,7 +68,7 @@ def _cancellation(request: RestoreRequest, survey: Survey, progress: Progress) -
     """Cancel the request, unless the first voter may be restarting with the restored data."""
     if not progress.is_untouched and (absence := wait_for_absent(survey, survey.voters[:1])):
         return absence
-    return Abort(f"restore {request.name} was cancelled: its Job was deleted, or its pod evicted")
+    return Abort(request.cancellation("its Job was deleted, or its pod evicted"))
 
 
 def _reason_not_to_start(attempt: Attempt, survey: Survey, progress: Progress) -> Step | None:
@@ -194,9 +195,8 @@ def _repetition(attempt: Attempt, survey: Survey) -> Repeated | None:
     request = attempt.request
     for record in survey.history.replacements if request.is_command else ():
         if request.created(record.cluster_id) and record.attempt != attempt.name:
-            return Repeated(
-                f"restore {request.name} ran at {record.time_text}, and does not run again"
-            )
+            when = minute_text(survey.history.switched_s(record))
+            return Repeated(f"restore {request.name} ran at {when}, and does not run again")
     return None
 
 

@@ -79,6 +79,10 @@ class RestoreRequest(Struct, frozen=True):
         """The hash by which a history refers to this request."""
         return _hash(self.text)[:16]
 
+    def cancellation(self, why: str) -> str:
+        """Return the reason for closing this request that nodes recognize as a cancellation."""
+        return f"restore {self.name} was cancelled: {why}"
+
     def new_cluster_id(self) -> str:
         return self._prefix + secrets.token_hex(3)
 
@@ -95,7 +99,7 @@ class RestoreRequest(Struct, frozen=True):
 
 
 INQUIRY = RestoreRequest(f"inquiry{_COMMAND}")
-"""The request of a caller that only reads a node's state. It names no data, so it cannot run."""
+"""The request of `kvorum rollout restore-job` itself. It names no data, so it cannot run."""
 
 
 @lru_cache

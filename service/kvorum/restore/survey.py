@@ -22,6 +22,12 @@ class Survey(Struct, frozen=True):
         return reduce(or_, (state.past for state in self.states.values()), History())
 
     @property
+    def highest_revision(self) -> int:
+        """The highest known revision. The history speaks for nodes that cannot read their data."""
+        reported = (state.revision for state in self.states.values())
+        return max((self.history.highest_revision, *reported))
+
+    @property
     def failure(self) -> str:
         """The reason for which the request was closed, if a node still has it."""
         return next((state.failure for state in self.states.values() if state.failure), "")

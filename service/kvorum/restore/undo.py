@@ -7,6 +7,8 @@ log of any set of voters that overlaps all majorities has all of them (thesis §
 
 from collections.abc import Callable, Collection, Mapping, Sequence
 
+from kvorum.restore.history import History, minute_text
+from kvorum.restore.notices import failure_text
 from kvorum.restore.request import Copy, NodeState
 from kvorum.util.reporting import InvalidOption, ToolError
 
@@ -21,6 +23,7 @@ def cluster_to_bring_back(choice: str, node: NodeState, kept: Mapping[str, str])
         record = node.past.replacement_of(node.cluster_id)
         newest = next(reversed([*kept.values()]), "")  # Releases up to 0.8.0 kept no record.
         if cluster_id := newest if record is None else record.former_cluster_id:
+            _check_is_last(node, cluster_id)
             return cluster_id
         raise ToolError("this pod knows of no restore that has replaced data")
     if choice in kept:
@@ -32,6 +35,40 @@ def cluster_to_bring_back(choice: str, node: NodeState, kept: Mapping[str, str])
         f"--undo-to {choice} is neither a directory of this pod nor a cluster that was replaced",
         hint=f"This pod has {found or 'no old data'}.",
     )
+
+
+def _check_is_last(node: NodeState, replaced: str) -> None:
+    """Reject ``--undo`` if the operator may mean a later restore, which has replaced nothing."""
+    history = node.past
+    if failure := history.last_failure_of(node.cluster_id):
+        why = failure_text(failure)
+    elif node.cluster_id in history.requested:
+        why = "the last restore has not run: its Job is waiting, was deleted, or was never created"
+    else:
+        return
+    raise ToolError(
+        f"{why}. It has not replaced this pod's data, so there is nothing to undo",
+        hint=f"To undo the restore before it, use --undo-to {replaced}. That replaces the current "
+        f"data with {describe_replaced(history, replaced)}.",
+    )
+
+
+def describe_replaced(history: History, cluster_id: str) -> str:
+    """Say from when the data of a replaced cluster is, and which revision it has reached."""
+    switches = [each for each in history.switches if each.former_cluster_id == cluster_id]
+    records = [each for each in history.replacements if each.former_cluster_id == cluster_id]
+    if records:
+        last = max(records, key=history.switched_s)
+        switches = [each for each in switches if each.cluster_id == last.cluster_id]
+        time_s = history.switched_s(last)
+    else:
+        time_s = max((each.time_s for each in switches), default=0)
+    when = f"at {minute_text(time_s)}" if time_s else "when it was replaced, at an unknown time"
+    text = f"the data that cluster {cluster_id} had {when}"
+    # A node can apply a few more writes while it stops.
+    if revision := max((each.former_revision for each in switches), default=0):
+        return f"{text}, when it had reached revision {revision}"
+    return f"{text} (`kvorum snapshot status` shows the revision of each before-restore-N)"
 
 
 def copy_to_bring_back(

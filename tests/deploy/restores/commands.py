@@ -5,8 +5,8 @@ from enum import Enum
 
 from msgspec.structs import replace
 
-from kvorum.restore.advice import status_notice
 from kvorum.restore.manifest import VALID_S, Source, build_job, new_request
+from kvorum.restore.notices import Notices
 from kvorum.restore.request import INQUIRY, NodeState
 from kvorum.restore.undo import cluster_to_bring_back
 from kvorum.util.addresses import short_name
@@ -49,8 +49,10 @@ def issue(release: Release, voter: str, options: str, *, is_foreign: bool = Fals
         kept = {name: data.cluster_id for name, data in pod.directories.items() if name}
         try:
             value = cluster_to_bring_back(value, node, kept)
-        except ToolError:
-            return ""
+        except ToolError as error:
+            if not (earlier := re.search(r"use --undo-to (\w+)", error.hint)):
+                return ""
+            value = earlier[1]  # The operator asks for the earlier restore.
     if is_foreign:
         node = replace(node, cluster_uid="other", directory_uid="other")
     # A time that is rounded down lets sequences end in the same state.
@@ -139,7 +141,7 @@ def notices(world: World) -> list[str]:
     """Return what `kvorum status` notes about restores, in each running pod."""
     states = {voter: own_state(world, voter) for voter in VOTERS}
     return [
-        status_notice(voter, node, VOTERS, world.now_s)
+        Notices(voter, VOTERS, "restore-").status(node, (), world.now_s)
         for voter, node in states.items()
         if node is not None
     ]

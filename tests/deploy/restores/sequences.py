@@ -242,7 +242,7 @@ def _processes(release: Release) -> Iterator[Hashable]:
             configured = participant.configured.request
             yield configured, configured in participant._failures
             since_s = participant._claim_timer._since_s | participant._renewed_s
-            for request in participant._open_requests():
+            for request in participant.open_requests():
                 yield request, (world.now_s - since_s.get(request, world.now_s)) // 60
     for name, job in world.jobs.items():
         if job.succeeded is None:

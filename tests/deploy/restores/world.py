@@ -102,6 +102,11 @@ class Pod:
         return kept | {"": Data(self.cluster_id, self.writes)}
 
 
+def _date_of_records() -> float:
+    """Return a constant, so that equivalent sequences have the same records."""
+    return _START_S
+
+
 @cache
 def _parsed(args: tuple[str, ...]) -> Namespace:
     return parse(args, {})
@@ -325,7 +330,7 @@ class World:
 
     def start_pod(self, voter: str) -> None:
         pod = self.pods[voter]
-        pod.participant, pod.is_restarting = Participant(pod), True
+        pod.participant, pod.is_restarting = Participant(pod, _date_of_records), True
 
     def stop_pod(self, voter: str) -> None:
         self.pods[voter].participant = None

@@ -1,5 +1,6 @@
 """`kvorum rollout restore-job` and its Job, against real nodes with the chart's files."""
 
+import re
 import signal
 import socket
 from collections.abc import Iterator
@@ -14,11 +15,15 @@ import pytest
 
 from kvorum.client import Client, ClientError
 from kvorum.restore import job
+from kvorum.restore.advice import GUIDE
+from kvorum.restore.participant import LEASE_S
 from tests.support.cli.command_line import CommandLine, ended
 from tests.support.nodes import PodCluster
+from tests.support.ports import free_port
 from tests.support.restore_in_place import PASSWORDS, Release, save_backup
 from tests.support.restore_jobs import Jobs, arguments_of
 from tests.support.wait import eventually
+from tools.generated_files import ROOT
 
 
 def jobs_of(size: int, directory: Path) -> Iterator[Jobs]:
@@ -59,14 +64,14 @@ def colour(jobs: Jobs, number: int = 0) -> str:
         return client.value("colour")
 
 
-def await_status(jobs: Jobs, number: int, text: str) -> str:
+def await_status(jobs: Jobs, number: int, text: str, within_s: float = 60) -> str:
     kvorum = CommandLine(jobs.release.pods.url(number))
 
     def status() -> str:
         output = kvorum.shown("status", "--once")[0]
         return output if text in output else ""
 
-    return eventually(f"the status says {text}", status, within_s=60)
+    return eventually(f"the status says {text}", status, within_s=within_s)
 
 
 @contextmanager
@@ -134,12 +139,16 @@ def test_a_deleted_job_cancels_the_restore_and_its_manifest(three: Jobs) -> None
     three.release.pods[2].stop()
 
     with three.started(manifest, "first") as pod:
-        assert "waiting" in pod.stdout.readline()
+        symptom = "it is down, or runs an older release"
+        assert symptom in pod.stdout.readline()
+        assert symptom in (ROOT / GUIDE).read_text("utf-8")
+        await_status(three, 1, f"delete job {manifest['metadata']['name']} ")
         pod.terminate()
         code, _, error = ended(pod)
 
     assert (code, "was cancelled" in error, "No data was changed" in error) == (143, True, True)
     three.release.start(2)
+    await_status(three, 2, "was cancelled at")
     for uid in ("first", "second"):  # the next pod after an eviction, and the saved manifest
         code, output = three.run(manifest, uid)
         assert (code, "was cancelled" in output) == (1, True), output
@@ -166,9 +175,8 @@ class Killed(BaseException):
     pass
 
 
-@pytest.mark.long
-@pytest.mark.timeout(400)
-def test_the_status_says_how_to_finish_the_restore_of_a_killed_job(three: Jobs) -> None:
+def kill_job_halfway(three: Jobs) -> None:
+    """Switch only the first voter. The others then change the colour to blue."""
     backup, switch = start_with_backup(three), job._Agents.switch
 
     def switch_and_die(agents: object, node: str, cluster_id: str) -> None:
@@ -180,6 +188,25 @@ def test_the_status_says_how_to_finish_the_restore_of_a_killed_job(three: Jobs) 
     Path(backup).unlink()
     with three.release.client(1) as client:
         client.put("colour", "blue")
+
+
+@pytest.mark.long
+@pytest.mark.timeout(400)
+def test_the_guide_keeps_the_live_data_after_a_killed_job(three: Jobs) -> None:
+    kill_job_halfway(three)
+    await_status(three, 0, "#if-the-job-was-killed-halfway")
+
+    await_status(three, 1, "the cluster kept its data", within_s=LEASE_S + 60)
+    three.release.replace_volume(0)
+    three.release.start(0)
+
+    assert colour(three, 0) == "blue"
+
+
+@pytest.mark.long
+@pytest.mark.timeout(400)
+def test_the_status_says_how_to_finish_the_restore_of_a_killed_job(three: Jobs) -> None:
+    kill_job_halfway(three)
 
     await_status(three, 1, "`kvorum status` on kv-0 says how to finish it")
     log = three.follow_advice(await_status(three, 0, "finish the restore"))
@@ -272,3 +299,98 @@ def test_a_bootstrap_can_be_retried_and_fills_only_empty_nodes(single: Jobs) -> 
     assert "waits for the bootstrap Job" in release.pods[0].request("GET", "/readyz?verbose").text
     code, output = bootstrap(backup)
     assert (code, "--undo" in output, colour(single)) == (0, False, "green"), output
+
+
+@pytest.mark.parametrize("is_secured", [False, True])
+def test_the_status_says_what_to_do_after_the_loss_of_all_volumes(
+    single: Jobs, tmp_path: Path, *, is_secured: bool
+) -> None:
+    release, backup = single.release, start_with_backup(single)
+    (release.directory / "request-bootstrap").write_text("true")
+    if is_secured:
+        release.require_users(tmp_path / "users")
+    release.replace_volume(0)
+    release.start(0)
+
+    status = await_status(single, 0, "this node is empty")
+    await_agent(single, 0, "is empty")
+    single.follow_advice(status.replace("BACKUP", backup))
+
+    assert "initial users" not in status
+    access = {"user": "root", "password": PASSWORDS["root"]} if is_secured else {}
+    with release.client(0, **access) as client:
+        assert client.value("colour") == "green"
+
+
+def test_an_undo_does_not_go_past_a_restore_that_replaced_nothing(single: Jobs) -> None:
+    backup = start_with_backup(single)
+    with single.release.client(0) as client:
+        revision = client.put("colour", "blue").revision
+    await_agent(single, 0, f"at revision {revision}")
+    single.restore(0, "--from", backup)
+    assert f"UTC, when it had reached revision {revision}\n" in single.issue(0, "--undo").err
+
+    manifest = single.issue(0, "--from", f"{backup}.missing").json
+    assert "has not run" in single.issue(0, "--undo", code=1).err
+    assert single.run(manifest)[0] == 1
+    single.release.pods[0].stop(signal.SIGKILL)
+    single.release.start(0)
+    await_agent(single, 0, "with 1 key")
+
+    await_status(single, 0, f"logs job/{manifest['metadata']['name']}")
+    rejection = single.issue(0, "--undo", code=1).err
+    assert "failed at" in rejection
+    single.restore(0, *re.search(r"--undo-to \w+", rejection)[0].split())
+    assert colour(single) == "blue"
+    assert "the last restore" not in await_status(single, 0, "the data was replaced")
+
+
+@pytest.mark.parametrize("is_damaged", [False, True])
+def test_an_undo_does_not_lower_a_revision_that_is_ahead_of_the_clock(
+    single: Jobs, *, is_damaged: bool
+) -> None:
+    release, backup = single.release, start_with_backup(single)
+    with patch("kvorum.cli.restore.BUMP", 7 * 10**15):
+        single.restore(0, "--from", backup)
+    with release.client(0) as client:
+        before = client.put("colour", "blue").revision
+    if is_damaged:
+        release.pods[0].stop()
+        (release.pods.data(0) / "identity.json").write_text("damaged")
+        release.start(0)
+        await_agent(single, 0, "cannot read")
+
+    single.restore(0, "--undo-to=before-restore-1")
+
+    with release.client(0) as client:
+        assert client.put("other", 1).revision > before
+
+
+def test_the_restore_port_changes_without_a_restart(single: Jobs) -> None:
+    release, backup = single.release, start_with_backup(single)
+
+    (release.directory / "request-port").write_text(str(free_port()))
+    await_agent(single, 0, "with 1 key")
+
+    with socket.create_server((release.pods.host(0), int(release.settings["RESTORE_PORT"]))):
+        single.restore(0, "--from", backup)
+    assert colour(single) == "green"
+
+
+@pytest.mark.timeout(300)
+def test_a_repeated_upgrade_adds_the_members_that_a_restore_dropped(
+    single: Jobs, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    pods, backup = single.release.pods, start_with_backup(single)
+    kvorum = CommandLine(pods.url(0))
+    options = ("--replicas=3", "--members", pods.pattern, f"--rest-port={pods.rest_port}")
+    kvorum("rollout", "before", *options)
+    single.restore(0, "--from", backup)
+    single.release.start(1, 2)
+
+    monkeypatch.setenv("KVORUM_ROLLOUT_WANTED", "the same")
+    monkeypatch.setenv("KVORUM_ROLLOUT_APPLIED", "the same")
+    monkeypatch.setattr("kvorum.cli.rollout.may_exist", lambda address: address != pods.peer(3))
+    kvorum("rollout", "before", *options)
+
+    assert [colour(single, number) for number in (1, 2)] == ["green"] * 2

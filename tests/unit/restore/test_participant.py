@@ -3,10 +3,11 @@
 import pytest
 
 from kvorum.restore.deprecated_values import CLAIM_WITHIN_S
-from kvorum.restore.history import History, Opening, Replacement, parse_history
+from kvorum.restore.history import Failure, History, NodeSwitch, Opening, Replacement, parse_history
 from kvorum.restore.participant import LEASE_S, Participant, Unavailable
 from kvorum.restore.request import NodeState, RestoreRequest
 
+NOW_S = 1_800_000_000
 REQUEST = RestoreRequest("1/point")
 COMMAND = RestoreRequest("1a2b@uid.0a-old-20270115T0800Z/command")
 
@@ -27,8 +28,12 @@ class Node:
     def discard_staged(self) -> None:
         self.staged = ""
 
+    def commit(self, *, is_empty: bool) -> None:
+        assert not is_empty
+        self.staged = ""
+
     def restart(self) -> None:
-        self.participant = Participant(self)
+        self.participant = Participant(self, lambda: NOW_S)
         self.participant.recover(self.history, "old")
         self.participant.update(NodeState(cluster_id="old", has_leader=self.has_leader))
 
@@ -170,3 +175,44 @@ def test_the_stored_records_keep_their_form() -> None:
         openings=frozenset({Opening("0b"), Opening("0c", "2-47"), Opening("0c", "2-47", "job-1")}),
         replacements=frozenset({replacement}),
     )
+
+
+def test_the_records_of_outcomes_keep_their_form() -> None:
+    records = frozenset({"requested-a", "failed-a,5,1,x%20y/z", "switched-b,a,6,7", "revision-8"})
+
+    assert parse_history(records).records() == records
+    assert parse_history(records) == History(
+        requested=frozenset({"a"}),
+        failures=frozenset({Failure("a", 5, is_cancelled=True, request="x y/z")}),
+        switches=frozenset({NodeSwitch("b", "a", 6, 7)}),
+        first_revisions=frozenset({8}),
+    )
+
+
+def test_a_node_remembers_how_a_restore_ended() -> None:
+    failed, deleted, killed, withdrawn = commanded(), commanded(), commanded(), claimed()
+    failed.participant.close(COMMAND, "the backup is missing")
+    deleted.participant.close(COMMAND, COMMAND.cancellation("its Job was deleted"))
+    deleted.participant.close(COMMAND, "its saved manifest has ended earlier")
+    killed.participant.see(None, "", LEASE_S + 1)
+    withdrawn.participant.see(None, "", 1)
+
+    for node in (failed, deleted, killed, withdrawn):
+        node.participant.save()
+        node.restart()
+        (failure,) = node.participant.history.failures
+        assert (failure.cluster_id, failure.is_cancelled) == ("old", node is not failed)
+
+
+def test_a_node_that_has_switched_records_when_and_no_later_failure() -> None:
+    node = commanded()
+    participant, new = node.participant, node.staged
+    participant.update(NodeState(cluster_id="old", revision=42))
+
+    participant.switch(COMMAND, new)
+    participant.recover(node.history, new)
+    participant.update(NodeState(cluster_id=new))
+    participant.close(COMMAND, "it timed out")
+
+    saved = parse_history(node.history)
+    assert (saved.switches, saved.failures) == ({NodeSwitch(new, "old", NOW_S, 42)}, set())

@@ -4,10 +4,11 @@ import pytest
 from msgspec.structs import replace
 
 from kvorum.raft.types import EntryId
-from kvorum.restore.advice import NOTICE_S, status_notice
-from kvorum.restore.history import Replacement
-from kvorum.restore.request import Copy, NodeState
-from kvorum.restore.undo import cluster_to_bring_back, copy_to_bring_back
+from kvorum.restore.advice import NOTICE_S
+from kvorum.restore.history import Failure, NodeSwitch, Replacement
+from kvorum.restore.notices import Notices
+from kvorum.restore.request import Copy, NodeState, RestoreRequest
+from kvorum.restore.undo import cluster_to_bring_back, copy_to_bring_back, describe_replaced
 from kvorum.util.reporting import ToolError
 
 RECORD = Replacement("third", "second", 1_800_000_000, 7, "job", "the backup /backups")
@@ -56,7 +57,7 @@ def test_the_copy_of_a_read_replica_is_used_but_does_not_count_towards_a_majorit
 
 def test_the_status_notes_a_restore_for_a_week_and_an_unfinished_one_until_it_is_finished() -> None:
     def notice(node: NodeState, age_s: int) -> str:
-        return status_notice(PODS[1], node, PODS, RECORD.time_s + age_s)
+        return Notices(PODS[1], PODS, "kv-restore-").status(node, (), RECORD.time_s + age_s)
 
     assert notice(NODE, NOTICE_S - 1) == (
         "the data was replaced at 2027-01-15 08:00 UTC with the backup /backups. To undo that, run "
@@ -66,3 +67,57 @@ def test_the_status_notes_a_restore_for_a_week_and_an_unfinished_one_until_it_is
     assert notice(NODE, NOTICE_S) == ""
     unfinished = notice(replace(NODE, last_index=7), NOTICE_S)
     assert "exec kv-1 -- kvorum rollout restore-job --from-node kv-1 |" in unfinished
+
+
+def knowing(*records: object) -> NodeState:
+    return replace(NODE, history=NODE.history | {*map(str, records)}, has_leader=True)
+
+
+def note(node: NodeState, *waiting: str, age_s: int = 0) -> str:
+    requests = [*map(RestoreRequest, waiting)]
+    return Notices(PODS[1], PODS, "kv-restore-").status(node, requests, RECORD.time_s + age_s)
+
+
+FAILED = Failure("third", RECORD.time_s + 60, is_cancelled=False, request="1a2b@x/command")
+CANCELLED = Failure("third", RECORD.time_s + 120, is_cancelled=True, request="3c4d@x/command")
+
+
+def test_the_status_says_how_to_cancel_a_waiting_restore() -> None:
+    assert "`kubectl -n db delete job kv-restore-5e6f " in note(knowing(FAILED), "5e6f@x/command")
+    assert "remove the restore values" in note(NODE, "1/point")
+
+
+def test_the_status_says_how_the_last_restore_ended() -> None:
+    assert note(knowing(FAILED)).startswith(
+        "the last restore, 1a2b, failed at 2027-01-15 08:01 UTC, and the cluster kept its data. "
+        "For the reason, run `kubectl -n db logs job/kv-restore-1a2b`. Before that, the data was"
+    )
+    closed_late = replace(FAILED, time_s=RECORD.time_s + 600)
+    assert "3c4d, was cancelled at" in note(knowing(FAILED, CANCELLED, closed_late))
+    assert "kept its data" not in note(replace(knowing(FAILED), has_leader=False))
+    assert "failed" not in note(knowing(replace(FAILED, cluster_id="second")))
+    assert note(knowing(FAILED), age_s=NOTICE_S + 60) == ""
+
+
+@pytest.mark.parametrize("later", [FAILED, CANCELLED, "requested-third"], ids=str)
+def test_a_restore_before_the_last_one_is_undone_only_by_name(later: object) -> None:
+    with pytest.raises(ToolError, match="nothing to undo") as raised:
+        cluster_to_bring_back("last", knowing(later), KEPT)
+
+    assert "--undo-to second" in raised.value.hint
+    assert "2027-01-15 08:00 UTC" in raised.value.hint
+    assert cluster_to_bring_back("second", knowing(later), KEPT) == "second"
+
+
+def test_data_is_dated_by_the_first_switch_and_has_the_highest_revision() -> None:
+    node = knowing(
+        NodeSwitch("abandoned", "second", RECORD.time_s - 600, 5),
+        NodeSwitch("third", "second", RECORD.time_s + 1800, 40),
+        NodeSwitch("third", "second", RECORD.time_s + 1860, 42),
+    )
+
+    assert "replaced at 2027-01-15 08:30 UTC" in note(node)
+    assert describe_replaced(node.past, "second").endswith(
+        "at 2027-01-15 08:30 UTC, when it had reached revision 42"
+    )
+    assert "at an unknown time" in describe_replaced(node.past, "first")

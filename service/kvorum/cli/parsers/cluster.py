@@ -386,7 +386,7 @@ def _add_restore_job_options(parser: Arguments) -> None:
     summary = "restore /backups, a file below it, or an s3:// URL"
     source.add("--from FILE", summary, dest="source", type=backup_source)
     source.add("--from-node NAME", "recover from the data of this pod", type=non_empty)
-    summary = "bring back the data from before the last restore"
+    summary = "bring back the data from before the last restore, if that has replaced it"
     source.add("--undo", summary, action="store_const", const="last")
     summary = "bring back the data of this pod's before-restore-N, or of this replaced cluster"
     source.add("--undo-to WHICH", summary, dest="undo", type=non_empty)

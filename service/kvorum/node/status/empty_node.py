@@ -1,16 +1,19 @@
-"""What an empty node of an existing cluster tells clients, who cannot log in to see its status."""
+"""What an empty node tells clients, who cannot log in to see its status."""
 
 from kvorum.node.consensus.context import NodeContext
 from kvorum.node.integrity.wiring import Integrity
+from kvorum.node.restrictions import Cause
 from kvorum.node.status.repairs import KnownNode, check_recovery
 from kvorum.raft.membership import address_of
 
 
 def explain_empty_node(context: NodeContext, integrity: Integrity) -> str:
-    """Say why this node is empty and what to do, or return "" if its cluster may be new."""
+    """Say why this node is empty and what to do, or return "" if it is forming a new cluster."""
     holder = integrity.suspects.data_holder()
-    if context.raft.log.last_index or not holder:
+    if context.raft.log.last_index:
         return ""
+    if not holder:
+        return context.restrictions.explanation_of(Cause.FORMATION_HELD)
     own = {address_of(context.raft.node): integrity.quarantine.condition()}
     conditions = integrity.suspects.conditions() | own
     voters = [address_of(voter) for voter in context.raft.membership.voters]
