@@ -66,6 +66,10 @@ extraEnv: []
 extraEnvFrom: []
 # -- Listen address of the nodes: 0.0.0.0 or [::]. Both accept IPv4 and IPv6.
 bindAddress: 0.0.0.0
+# -- The port on which the nodes take part in a restore. The default is 8002 or, if that number
+# appears in extraContainers or initContainers, the first one from 18002 that does not. Changing it
+# restarts no pod.
+restorePort: null
 
 # Disk -------------------------------------------------------------------------------------------
 
@@ -294,7 +298,7 @@ networkPolicy:
     # -- Destinations of the trace collector. Empty allows any address. Port 4317 and the port in
     # the collector's URL are allowed.
     otlpTo: []
-    # -- Destinations of the object store. Empty lets backups connect to any address.
+    # -- Destinations of the object store. Empty lets backups and restores connect to any address.
     s3To: []
     # -- Destinations of the OIDC issuer or Kubernetes API server, if applications log in with its
     # tokens. Empty allows any address. Ports 443, 6443, 8443 and the issuer's are allowed.
@@ -555,6 +559,7 @@ backup:
 bootstrap:
   # -- Fill a release whose pods are all empty from this backup or etcd snapshot. It never replaces
   # data. Give `s3://bucket/path` or `/backups` for a continuous backup, or a file below them.
+  # After the first fill, point it at the release's own backups, for when all volumes are lost.
   from: ""
   # -- Restore a continuous backup to this time, such as 2026-11-23T14:30:00Z. Empty: the newest state.
   until: ""

@@ -50,11 +50,12 @@ def test_the_job_is_valid_and_names_all_pods() -> None:
     assert not pod_of(job)["automountServiceAccountToken"]
 
 
-def test_no_deployment_tool_takes_the_job_for_its_own() -> None:
-    tracked = {"commonLabels": {"argocd/app": "kv"}, "commonAnnotations": {"tracking-id": "kv"}}
-    metadata = job_for(tracked)["metadata"]
+def test_the_job_has_the_common_labels_but_no_deployment_tool_takes_it_for_its_own() -> None:
+    labels = {"team": "a", "argocd.argoproj.io/instance": "kv"}
+    metadata = job_for({"commonLabels": labels, "commonAnnotations": {"id": "kv"}})["metadata"]
 
-    assert metadata["labels"].keys() == {"app.kubernetes.io/name", "app.kubernetes.io/component"}
+    own = {"app.kubernetes.io/name", "app.kubernetes.io/component"}
+    assert metadata["labels"].keys() == {"team", *own}
     assert "annotations" not in metadata
 
 
@@ -89,6 +90,42 @@ def test_only_restore_jobs_may_reach_the_restore_port(default: list[Manifest]) -
     labels = job_for({})["spec"]["template"]["metadata"]["labels"]
 
     assert peer == {"podSelector": {"matchLabels": labels}}
+
+
+def test_the_job_may_reach_s3_whatever_the_release_backs_up_to(default: list[Manifest]) -> None:
+    policy = one(default, "NetworkPolicy", "prod-kvorum-restore-s3")["spec"]
+    labels = job_for({})["spec"]["template"]["metadata"]["labels"]
+
+    assert (policy["podSelector"], policy["egress"]) == ({"matchLabels": labels}, [{}])
+
+
+def sidecar(*ports: int, **fields: object) -> list[Manifest]:
+    declared = [{"containerPort": port} for port in ports]
+    return [{"name": "side", "image": "side", "ports": declared, **fields}]
+
+
+@pytest.mark.parametrize(
+    ("values", "port"),
+    [
+        ({"extraContainers": sidecar(18002)}, 8002),
+        ({"extraContainers": sidecar(8002, 18002)}, 18003),
+        ({"initContainers": sidecar(args=["--listen=:8002"], restartPolicy="Always")}, 18002),
+        ({"restorePort": 9000}, 9000),
+    ],
+)
+def test_the_restore_port_gives_way_to_sidecars(values: dict[str, object], port: int) -> None:
+    found = render(values)
+    (ingress,) = one(found, "NetworkPolicy", "prod-kvorum-restore")["spec"]["ingress"]
+    egress = one(found, "NetworkPolicy", "prod-kvorum-jobs")["spec"]["egress"][-1]
+
+    assert desired(found).get("restore-port", "8002") == str(port)
+    assert ingress["ports"] == egress["ports"][1:] == [{"port": port, "protocol": "TCP"}]
+
+
+@pytest.mark.parametrize(("port", "container"), [(8081, "kvorum"), (9000, "side")])
+def test_a_restore_port_that_is_in_use_is_rejected(port: int, container: str) -> None:
+    with pytest.raises(Refused, match=f"already a port of the container {container}"):
+        render({"restorePort": port, "extraContainers": sidecar(9000)})
 
 
 def test_the_bootstrap_values_can_stay(default: list[Manifest]) -> None:

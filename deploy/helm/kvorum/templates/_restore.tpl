@@ -149,16 +149,32 @@ lacks the labels and annotations by which Helm, Argo CD and Flux would take it f
 {{- $template := include "kvorum.restoreTemplate" (dict "root" . "source" $source "args" list "isForCommand" true) | fromYaml -}}
 {{- /* A Job that is deleted after the first switch uses this time to finish. */ -}}
 {{- $_ := set $template.spec "terminationGracePeriodSeconds" 300 -}}
+{{- $labels := dict "app.kubernetes.io/name" (include "kvorum.name" .) "app.kubernetes.io/component" "restore" -}}
 {{- $metadata := dict
   "name" (printf "%s-restore" (include "kvorum.fullname" .))
   "namespace" .Release.Namespace
-  "labels" (dict "app.kubernetes.io/name" (include "kvorum.name" .) "app.kubernetes.io/component" "restore")
+  "labels" (merge $labels (omit (.Values.commonLabels | default dict) "argocd.argoproj.io/instance"))
   "annotations" (dict "kvorum/backup-claim" ($source.existingClaim | default "")) -}}
 {{- $spec := merge (include "kvorum.restoreFailurePolicy" . | fromYaml) (dict
   "backoffLimit" 6
   "ttlSecondsAfterFinished" 604800
   "template" $template) -}}
 {{- toJson (dict "apiVersion" "batch/v1" "kind" "Job" "metadata" $metadata "spec" $spec) -}}
+{{- end -}}
+
+{{/*
+The port on which the nodes take part in a restore. A container need not declare its ports, so the
+default avoids every number in the other containers, such as those in arguments and probes.
+*/}}
+{{- define "kvorum.restorePort" -}}
+{{- if .Values.restorePort -}}
+{{- int .Values.restorePort -}}
+{{- else -}}
+{{- $numbers := regexFindAll "\\b[0-9]+\\b" (list .Values.extraContainers .Values.initContainers | toYaml) -1 -}}
+{{- range prepend (untilStep 18002 (add 18003 (len $numbers) | int) 1) 8002 -}}
+{{- if not (has (toString .) $numbers) }}{{ . }}{{ break }}{{ end -}}
+{{- end -}}
+{{- end -}}
 {{- end -}}
 
 {{/* "true" if a Job fills an empty release from a backup. */}}

@@ -26,6 +26,9 @@ data:
   {{- if include "kvorum.hasBootstrap" . }}
   restore-bootstrap: "true"
   {{- end }}
+  {{- if ne (include "kvorum.restorePort" .) "8002" }}
+  restore-port: {{ include "kvorum.restorePort" . | quote }}
+  {{- end }}
   restore-job: {{ include "kvorum.restoreJob" . | quote }}
   pods: {{ include "kvorum.podsChecksum" . | quote }}
 {{- if .Values.persistence.enabled }}

@@ -100,9 +100,16 @@ not a rename, but another aliased dependency of a parent chart.
 {{- if hasKey $config $name }}
 {{- $problems = append $problems (printf (cat
   "config.%s is set by the chart, from the pod name, replicaCount, readReplicas, clusterDomain, bindAddress,"
-  "persistence and restore. Remove it")
+  "persistence, restore and restorePort. Remove it")
   $name) }}
 {{- end }}
+{{- end }}
+{{- $ports := dict "8001" "kvorum" "8081" "kvorum" "2379" ($values.etcd.enabled | ternary "kvorum" "") }}
+{{- range $container := concat ($values.extraContainers | default list) ($values.initContainers | default list) }}
+{{- range $container.ports }}{{ $_ := set $ports (.containerPort | int | toString) $container.name }}{{ end }}
+{{- end }}
+{{- with get $ports (include "kvorum.restorePort" $) }}
+{{- $problems = append $problems (printf "restorePort is already a port of the container %s. Choose another one" .) }}
 {{- end }}
 {{- range $values.extraEnv }}
 {{- if or (has .name $owned) (has .name (list "POD_NAME" "POD_NAMESPACE" "NODE_NAME" "OTEL_RESOURCE_ATTRIBUTES")) }}

@@ -115,7 +115,7 @@ spec:
     - ports:
         - port: 8081
           protocol: TCP
-        - port: 8002
+        - port: {{ include "kvorum.restorePort" . }}
           protocol: TCP
       to:
         - podSelector:
@@ -142,7 +142,7 @@ spec:
     - Ingress
   ingress:
     - ports:
-        - port: 8002
+        - port: {{ include "kvorum.restorePort" . }}
           protocol: TCP
       from:
         - podSelector:
@@ -152,8 +152,8 @@ spec:
               {{- if not (include "kvorum.restoreWaiter" .) }}
               app.kubernetes.io/component: restore
               {{- end }}
-{{- $sources := list (.Values.bootstrap | default dict).from (.Values.restore | default dict).from | compact | join " " }}
-{{- if and $policy.egress.enabled (or .Values.backup.s3.bucket (hasPrefix "s3://" $sources)) }}
+{{- /* A restore command can name any bucket, whatever the values say. */}}
+{{- if $policy.egress.enabled }}
 ---
 {{ include "kvorum.objectStorePolicy" (list . "restore" "restore-s3") }}
 {{- end }}

@@ -149,6 +149,33 @@ spec:
               app.kubernetes.io/instance: prod
               app.kubernetes.io/component: restore
 ---
+# Source: kvorum/templates/networkpolicy.yaml
+# Allow connections to the object store.
+apiVersion: networking.k8s.io/v1
+kind: NetworkPolicy
+metadata:
+  name: store-restore-s3
+  namespace: data
+  labels:
+    helm.sh/chart: kvorum-VERSION
+    app.kubernetes.io/name: kvorum
+    app.kubernetes.io/instance: prod
+    app.kubernetes.io/component: restore
+    app.kubernetes.io/part-of: kvorum
+    app.kubernetes.io/version: "VERSION"
+    app.kubernetes.io/managed-by: Helm
+spec:
+  podSelector:
+    matchLabels:
+      app.kubernetes.io/name: kvorum
+      app.kubernetes.io/instance: prod
+      app.kubernetes.io/component: restore
+  policyTypes:
+    - Egress
+  egress:
+    # Allow all ports: policies apply to the Service's target port, which the URL does not show.
+    - {}
+---
 # Source: kvorum/templates/poddisruptionbudget.yaml
 apiVersion: policy/v1
 kind: PodDisruptionBudget
