@@ -27,6 +27,7 @@ from prometheus_client import CollectorRegistry, disable_created_metrics
 from kvorum.app.connected_node import Node
 from kvorum.app.etcd import EtcdServer
 from kvorum.app.formation import hold_formation
+from kvorum.app.guidance import log_missing_majority, log_urls
 from kvorum.app.options import (
     machine_name,
     node_options,
@@ -417,6 +418,7 @@ class _Process:
             "compiled": is_compiled(),
         }
         _log.info("started", extra=extra)
+        log_urls(self._settings)
         found.entries.clear()  # the core has its own list, which it compacts
         return await self._serve(node)
 
@@ -523,6 +525,7 @@ class _Process:
         yield "member", node.member.run()
         yield "transport", node.transport.run()
         yield "readiness", node.report_readiness()
+        yield "majority", log_missing_majority(node.member)
         yield "terminal", self._terminal.watch_detach()
         if address := os.environ.get("NOTIFY_SOCKET"):
             yield "systemd", notify_systemd(address, lambda: web.started, node.service.is_ready)

@@ -20,7 +20,7 @@ from kvorum.util.addresses import rest_url
 
 _WELCOME = """\
 kvorum: node {name}
-  clients      {url}  (API docs: {url}/swagger/index.html)
+  clients      {url}
   peers        {peers}
   data         {data_dir}
   try          kvorum put greeting hello{endpoint}

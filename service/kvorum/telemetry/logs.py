@@ -56,7 +56,7 @@ def configure_logs(
         handler = logging.StreamHandler(stream)
     on_terminal = stream.isatty()
     if log_format == "human" or (log_format == "auto" and on_terminal):
-        handler.setFormatter(HumanFormatter(colour=on_terminal))
+        handler.setFormatter(HumanFormatter(colour=on_terminal and not os.environ.get("NO_COLOR")))
     else:
         handler.setFormatter(JsonFormatter(fields or {}))
     root = logging.getLogger()

@@ -68,8 +68,14 @@ def test_human_line_on_a_terminal() -> None:
     assert "\x1b" not in line
 
 
-@pytest.mark.parametrize(("stream", "coloured"), [(Terminal(), True), (io.StringIO(), False)])
-def test_colour_only_on_a_terminal(stream: io.StringIO, coloured: bool) -> None:
+@pytest.mark.parametrize(
+    ("stream", "no_color", "coloured"),
+    [(Terminal(), "", True), (Terminal(), "1", False), (io.StringIO(), "", False)],
+)
+def test_colour_only_on_a_terminal_without_no_color(
+    stream: io.StringIO, no_color: str, coloured: bool, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    monkeypatch.setenv("NO_COLOR", no_color)
     configure_logs("info", "human", stream)
     log.warning("peer refused")
     assert ("\x1b[33m" in stream.getvalue()) is coloured

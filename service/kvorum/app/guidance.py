@@ -1,0 +1,60 @@
+"""Log lines for the operator who starts a node: its URLs, and how many more nodes it needs."""
+
+import asyncio
+import logging
+
+from kvorum.node.member import Member
+from kvorum.node.restrictions import Cause
+from kvorum.settings import Settings
+from kvorum.util.addresses import rest_url
+
+_log = logging.getLogger("kvorum.node")
+
+_PAGES = {
+    "API docs (Swagger)": "/swagger/index.html",
+    "web console": "/console/",
+    "metrics": "/metrics",
+}
+_POLL_S = 1.0
+
+
+def log_urls(settings: Settings) -> None:
+    local = rest_url(settings.rest_address, by_tls=settings.tls_mode == "required")
+    base = (settings.rest_url or local).rstrip("/")
+    for name, path in _PAGES.items():
+        _log.info(name, extra={"url": base + path})
+
+
+async def log_missing_majority(member: Member) -> None:
+    """Log how many nodes are running and needed, whenever that changes while too few are."""
+    logged = ""
+    while True:
+        await asyncio.sleep(_POLL_S)
+        text = _missing_majority(member)
+        if text and text != logged:
+            _log.warning(text)
+        logged = text
+
+
+def _missing_majority(member: Member) -> str:
+    """Describe the missing majority, or return "" if starting more nodes is not the remedy."""
+    context, leadership = member.context, member.leadership
+    has_other_reason = (
+        leadership.rejection
+        or member.restrictions.reason
+        or member.restrictions.has(Cause.FORMATION_HELD)
+    )
+    if has_other_reason or not leadership.is_leaderless():
+        return ""
+    voters, levels = member.raft.membership.voters, context.levels_of_peers()
+    absent = sorted(context.name_of(voter) for voter in voters if levels.get(voter) == 0)
+    running, majority = len(voters) - len(absent), len(voters) // 2 + 1
+    if running >= majority or not absent:
+        return ""
+    # An empty log tells a new cluster from one whose users this node has not loaded yet.
+    needs_all = member.bootstrap.first_users.are_awaited and not member.raft.log.last_index
+    needed = len(voters) if needs_all else majority
+    return (
+        f"{running} of {len(voters)} nodes are running; {needed} are needed "
+        f"(this node has no connection to {', '.join(absent)})"
+    )
