@@ -33,6 +33,8 @@ from typing import Final
 FIRST_LEVEL: Final = 3
 NEWEST_LEVEL: Final = 9
 """The highest level that this release supports."""
+NEW_CLUSTER_LEVEL: Final = 9
+"""The level of the oldest release that may be a peer. A new cluster uses it without waiting."""
 
 OUTCOMES_BYTES_LEVEL: Final = 4
 USERS_LEVEL: Final = 5

@@ -14,6 +14,7 @@ from kvorum.mvcc.format_level import FIRST_LEVEL
 from kvorum.net.http2.calls import CallFailed
 from kvorum.raft.membership import Move
 from tests.integration.etcd.closed_node import SecuredNode
+from tests.integration.node.clients import write
 from tests.support.node_cluster import NodeCluster, RunningNode, cluster_of
 from tests.support.virtual_time import in_virtual_time
 
@@ -38,9 +39,13 @@ REQUESTS: dict[str, Request] = {
 
 @asynccontextmanager
 async def before_the_raise(third_level: int) -> AsyncIterator[tuple[NodeCluster, RunningNode]]:
-    """Run a cluster whose third member reports this version, or 0 for not being connected."""
+    """Run an upgraded cluster whose third member reports this level, or 0 if it is down."""
     async with cluster_of(3, request_timeout_s=5.0) as cluster:
-        cluster.crash(cluster.ids[2])
+        await cluster.restart(level_max=FIRST_LEVEL)
+        await write(cluster, await cluster.leader(), b"k", b"1", "before the upgrade")
+        await cluster.level()
+        cluster.crash(*cluster.ids)
+        await cluster.start(*cluster.ids[:2])
         if third_level:
             await cluster.start(cluster.ids[2], level_max=third_level)
         follower = cluster[cluster.others(await cluster.leader())[0]]

@@ -49,6 +49,7 @@ async def test_the_level_rises_when_the_last_old_member_is_upgraded() -> None:
 async def test_a_learner_counts_too() -> None:
     async with cluster_of(1, level_max=FIRST_LEVEL) as cluster:
         leader = await cluster.leader()
+        await write(cluster, leader, b"k", b"1", "w1")
         new = await cluster.add_learner(leader)
         await cluster.restart(leader, level_max=NEWEST_LEVEL)
         await cluster.leader()

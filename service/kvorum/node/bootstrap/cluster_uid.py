@@ -11,12 +11,15 @@ they do with it.
 
 from collections.abc import Callable
 from hashlib import sha256
+from math import inf
 from typing import Final
 
 from kvorum.mvcc.commands import Introduce
 from kvorum.mvcc.format_level import CLUSTER_UID_LEVEL
 from kvorum.mvcc.members import CLUSTER
+from kvorum.node.bootstrap.first_revision import LEVEL_WAIT_S
 from kvorum.node.bootstrap.first_users import is_new
+from kvorum.node.bootstrap.format_level import common_level
 from kvorum.node.consensus.context import NodeContext
 
 NO_TAG: Final = b"none"
@@ -33,6 +36,7 @@ class ClusterUid:
         self._machine = context.machine
         self._propose = propose
         self._next_attempt_s = 0.0
+        self._level_expected_until_s = inf
         self._tagged_uid: str | None = None
         self._tag = NO_TAG
 
@@ -55,16 +59,19 @@ class ClusterUid:
         context = self._context
         if self._machine.cluster_uid or not is_new(self._machine):
             return False
-        levels = context.levels_of_peers().values()
-        supported = min([context.options.level_max, *levels])
+        # A leader of release 0.9 or older waits for absent members, which may never start.
+        is_expected = context.clock.monotonic_s() < self._level_expected_until_s
+        supported = common_level(context, is_new_cluster=is_expected)
         return max(self._machine.level, supported) >= CLUSTER_UID_LEVEL
 
     def tick(self) -> None:
         context = self._context
-        if self._machine.cluster_uid or self._machine.level < CLUSTER_UID_LEVEL:
+        if self._machine.cluster_uid or context.leadership.leader is None:
             return
         now_s = context.clock.monotonic_s()
-        if context.leadership.is_leader and now_s >= self._next_attempt_s:
+        if self._machine.level < CLUSTER_UID_LEVEL:
+            self._level_expected_until_s = min(self._level_expected_until_s, now_s + LEVEL_WAIT_S)
+        elif context.leadership.is_leader and now_s >= self._next_attempt_s:
             self._next_attempt_s = now_s + _RETRY_S
             # The incarnation is random, but request ids must not be guessable from the tag.
             random_uid = sha256(b"%d" % context.options.incarnation).hexdigest()[:16]

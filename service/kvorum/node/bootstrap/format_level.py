@@ -3,9 +3,10 @@
 import logging
 from collections.abc import Callable
 
-from kvorum.mvcc.format_level import decode_level
+from kvorum.mvcc.format_level import FIRST_LEVEL, NEW_CLUSTER_LEVEL, decode_level
+from kvorum.node.bootstrap.first_users import is_new
 from kvorum.node.consensus.context import NodeContext
-from kvorum.raft.types import EntryKind, Role
+from kvorum.raft.types import EntryKind, Index, Role
 from kvorum.raft.view import LogView
 
 _log = logging.getLogger("kvorum.node")
@@ -17,13 +18,15 @@ class FormatLevel:
     Until then an upgrade can be rolled back, because nothing is stored that the oldest member
     cannot read. Afterwards, peers and data directories reject releases that do not support the
     level (see :mod:`kvorum.mvcc.format_level`).
+
+    A new cluster has no upgrade to roll back, so it does not wait for members that are absent.
     """
 
     def __init__(self, context: NodeContext, *, propose: Callable[[int], None]) -> None:
+        self._context = context
         self._options = context.options
         self._raft = context.raft
         self._machine = context.machine
-        self._levels_of_peers = context.levels_of_peers
         self._propose = propose
         self._clock = context.clock
         self._freshness = context.leadership.freshness
@@ -43,16 +46,40 @@ class FormatLevel:
         if level >= self._options.level_max or self._raft.role is not Role.LEADER:
             return
         now_s = self._clock.monotonic_s()
-        if now_s >= self._next_attempt_s and self._common_level() > level:
+        if now_s < self._next_attempt_s:
+            return
+        common = common_level(self._context, is_new_cluster=self._leads_new_cluster())
+        if common > level:
             self._next_attempt_s = now_s + self._options.request_timeout_s
-            self._propose(self._common_level())
+            self._propose(common)
 
-    def _common_level(self) -> int:
-        """Return the highest format level that all members support.
+    def _leads_new_cluster(self) -> bool:
+        """Return whether this node is the cluster's first leader, or no key was ever written.
 
-        This is 0 while a member is disconnected, because it may return with any release.
+        The first leader may already have applied a write that was waiting for its election. A later
+        one knows that the store is unused only after it has applied an entry of its own term.
         """
-        return min([self._options.level_max, *self._levels_of_peers().values()])
+        log, term = self._raft.log, self._raft.term
+        if log.term_at(Index(1)) == term:
+            return True
+        return log.term_at(log.applied) == term and is_new(self._machine)
+
+
+def common_level(context: NodeContext, *, is_new_cluster: bool) -> int:
+    """Return the highest format level that all members support.
+
+    This is 0 while a member is disconnected, because it may return with an older release. A new
+    cluster assumes ``NEW_CLUSTER_LEVEL`` instead, unless its initial users need all members.
+    """
+    options = context.options
+    levels = [options.level_max, *context.levels_of_peers().values()]
+    may_assume = (
+        is_new_cluster
+        and context.machine.level == FIRST_LEVEL
+        and not options.begins_with_users
+        and not any(0 < level < NEW_CLUSTER_LEVEL for level in levels)
+    )
+    return max(min(levels), NEW_CLUSTER_LEVEL if may_assume else 0)
 
 
 def _highest_level_in(log: LogView) -> int:
