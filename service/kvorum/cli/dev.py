@@ -131,11 +131,22 @@ _ADDED_ETCD_PORTS = range(23791, 24000)
 """Not 2379, so that the same commands work beside a real etcd, and never write to it."""
 
 
-def with_etcd_api(nodes: Sequence[NodePlan], is_taken: Callable[[str], bool]) -> list[NodePlan]:
+def with_etcd_api(
+    nodes: Sequence[NodePlan],
+    is_taken: Callable[[str], bool],
+    report: Callable[[str], None] = lambda _: None,
+) -> list[NodePlan]:
     """Give a free etcd port to each node that does not set ETCD_ADDRESS, not even to ""."""
     configured = {split_address(address)[1] for node in nodes for _, address in _listeners(node)}
-    candidates = (f"localhost:{port}" for port in _ADDED_ETCD_PORTS if port not in configured)
-    free = (address for address in candidates if not is_taken(address))
+
+    def free_addresses() -> Iterator[str]:
+        for port in _ADDED_ETCD_PORTS:
+            if port in configured or is_taken(f"localhost:{port}"):
+                report(f"port {port} is in use, so the etcd API takes the next free port")
+            else:
+                yield f"localhost:{port}"
+
+    free = free_addresses()
     return [
         node
         if "etcd_address" in node.settings.model_fields_set
@@ -220,7 +231,7 @@ def tail(path: Path) -> list[str]:
 
 DIRECTORY = Path("kvorum-dev")
 
-_PORTS = (8001, 8081, 2379)  # peer, REST and etcd API
+_FIRST_PORTS = {"peer": 8001, "REST": 8081, "etcd": 2379}
 _STEP, _ATTEMPTS = 100, 50
 
 _ENV_FILE = """\
@@ -256,16 +267,18 @@ def generated_files(
     *,
     by_tls: bool = False,
     has_users: bool = False,
+    report: Callable[[str], None] = lambda _: None,
 ) -> tuple[list[Path], bool]:
     """Return the env files for a cluster of ``size`` nodes, and whether they were just created.
 
-    Existing files are reused. New ones use the default ports, or others if those are taken.
-    ``by_tls`` adds certificates. ``has_users`` enables authentication, with root's password in
-    ``users/root``. Raises ConfigurationError.
+    Existing files are reused. New ones use the default ports, or others if those are taken, which
+    is passed to ``report``. ``by_tls`` adds certificates. ``has_users`` enables authentication,
+    with root's password in ``users/root``. Raises ConfigurationError.
     """
     if directory.exists() and not _is_empty(directory):
         return _present(directory, size, by_tls=by_tls, has_users=has_users), False
-    addresses = _free_addresses(size, is_taken)
+    by_kind = (_free_addresses(kind, size, is_taken, report) for kind in _FIRST_PORTS)
+    addresses = [_Addresses(*own) for own in zip(*by_kind, strict=True)]
     # Do not replace an existing directory: it may be a mount point or a shell's working directory.
     unfinished = directory / _UNFINISHED if directory.exists() else Path(f"{directory}.tmp")
     try:
@@ -327,14 +340,20 @@ def _present(directory: Path, size: int, *, by_tls: bool, has_users: bool) -> li
     return files
 
 
-def _free_addresses(size: int, is_taken: Callable[[str], bool]) -> list[_Addresses]:
-    for shift in range(0, _ATTEMPTS * _STEP, _STEP):
-        found = [
-            _Addresses(*(f"localhost:{port + shift + number}" for port in _PORTS))
-            for number in range(size)
-        ]
-        if not any(is_taken(address) for own in found for address in own):
-            return found
+def _free_addresses(
+    kind: str, size: int, is_taken: Callable[[str], bool], report: Callable[[str], None]
+) -> list[str]:
+    """Return consecutive free addresses for one kind of port, and report a move."""
+    taken: list[int] = []
+    for attempt in range(_ATTEMPTS):
+        first = _FIRST_PORTS[kind] + attempt * _STEP
+        addresses = {port: f"localhost:{port}" for port in range(first, first + size)}
+        if in_use := [port for port, address in addresses.items() if is_taken(address)]:
+            taken += in_use
+            continue
+        if taken:
+            report(f"port {taken[0]} is in use, so the {kind} ports start at {first}")
+        return list(addresses.values())
     raise ConfigurationError(f"no ports are free for {size} nodes; `ss -ltn` shows those in use")
 
 
@@ -351,6 +370,20 @@ def ports_in_use(nodes: Sequence[NodePlan]) -> list[str]:
         for variable, address in _listeners(node)
         if is_taken(address)
     ]
+
+
+def ports_of(nodes: Sequence[NodePlan]) -> str:
+    """Describe the ports on which the nodes listen, such as "REST 8081, 8082; peer 8001, 8002"."""
+    by_kind = {
+        "REST": [node.settings.rest_address for node in nodes],
+        "etcd": [node.etcd_address for node in nodes if node.etcd_address],
+        "peer": [node.settings.listen_address for node in nodes],
+    }
+    return "; ".join(
+        f"{kind} {', '.join(str(split_address(address)[1]) for address in addresses)}"
+        for kind, addresses in by_kind.items()
+        if addresses
+    )
 
 
 def _listeners(node: NodePlan) -> Iterator[tuple[str, str]]:
@@ -606,18 +639,23 @@ class Supervisor:
 @reports_errors
 def run_dev(arguments: Namespace, console: Console) -> int:
     """Run a local cluster. Return 0 when stopped, 1 if it fails, or 2 for invalid settings."""
-    nodes = plan_nodes(_env_files(arguments, console), os.environ)
+
+    def report(text: str) -> None:
+        console.log(f"kvorum: {text}")
+
+    nodes = plan_nodes(_env_files(arguments, report), os.environ)
     if busy := ports_in_use(nodes):
         console.warn("\n  ".join(["kvorum: the cluster cannot start:", *busy]))
         console.warn("Is another cluster running? `ss -ltnp` shows which process is using a port.")
         return Exit.FAILED
-    nodes = with_etcd_api(nodes, is_taken)
+    nodes = with_etcd_api(nodes, is_taken, report)
+    report(f"ports: {ports_of(nodes)}")
     # Developers read these logs directly, so default to the human-readable format.
     supervisor = Supervisor(nodes, {"LOG_FORMAT": "human", **os.environ}, console)
     return asyncio.run(supervisor.run())
 
 
-def _env_files(arguments: Namespace, console: Console) -> Sequence[Path]:
+def _env_files(arguments: Namespace, report: Callable[[str], None]) -> Sequence[Path]:
     """Return the env files given as options, found in this directory, or generated for N nodes."""
     size, by_tls, has_users = arguments.size, arguments.tls, arguments.users
     if size is None:
@@ -630,7 +668,9 @@ def _env_files(arguments: Namespace, console: Console) -> Sequence[Path]:
     if arguments.env_file:
         raise ConfigurationError("give either a number of nodes or env files, not both")
     directory = (arguments.dir or DIRECTORY).absolute()
-    files, is_new = generated_files(directory, size, is_taken, by_tls=by_tls, has_users=has_users)
+    files, is_new = generated_files(
+        directory, size, is_taken, by_tls=by_tls, has_users=has_users, report=report
+    )
     if is_new:
-        console.log(f"kvorum: wrote {counted(size, 'env file')} to {nearby(directory)}")
+        report(f"wrote {counted(size, 'env file')} to {nearby(directory)}")
     return files

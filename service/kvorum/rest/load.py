@@ -18,7 +18,16 @@ WAITING: Final = ("/locks/", "/elections/", "/cluster/")
 _RESULTS: Final = frozenset({404, 409, 412})
 """The statuses of missing keys and failed conditions, which are not errors."""
 _SELECTORS: Final = ("key", "prefix", "start", "end")
-_DATA_ROUTES: Final = ("/key", "/increment/", "/history", "/txn", "/batch", "/leases", "/compact")
+_DATA_ROUTES: Final = (
+    "/key",
+    "/increment/",
+    "/history",
+    "/txn",
+    "/batch",
+    "/leases",
+    "/compact",
+    "/verdicts",
+)
 
 
 def error_of(status: int) -> str:
@@ -40,7 +49,7 @@ def keys_in_url(route: str, raw_path: bytes, query: bytes) -> KeyRange | None:
         return single_key(unquote_to_bytes(name))
     if "/{name}" in route and resource in (b"locks", b"elections"):
         return prefix_range(b"_%s/%s/" % (resource, unquote_to_bytes(name.partition(b"/")[0])))
-    if route in ("/keys", "/watch", "/history"):
+    if route in ("/keys", "/watch", "/history", "/history/changes"):
         with suppress(InvalidRequest):
             key, prefix, start, end = map(Query(query).take, _SELECTORS)
             selection = select(key, prefix, start, end, len(query))

@@ -55,6 +55,7 @@ OTHER: Final = "other"
 
 _METHODS: Final = frozenset({"GET", "HEAD", "POST", "PUT", "PATCH", "DELETE", "OPTIONS"})
 _UNTRACED: Final = PROBE_PATHS | {"/swagger", "/swagger/{asset}", "/"}
+_UNACCOUNTED: Final = PROBE_PATHS | {"/cluster/info"}  # `kvorum dev` polls it to find the leader.
 _LEADER_HIDDEN: Final = Leadership(False, "")
 
 
@@ -329,7 +330,7 @@ class LoadMiddleware(Struct):
     app: HttpApp
 
     async def __call__(self, scope: HTTPScope, receive: Receive, send: Send) -> None:
-        if context_of(scope).route in PROBE_PATHS:
+        if context_of(scope).route in _UNACCOUNTED:
             await self.app(scope, receive, send)
             return
         exchange = _Exchange(scope, receive, send)

@@ -8,7 +8,7 @@ from pathlib import Path
 
 import pytest
 
-from kvorum.cli.dev import find_env_files, generated_files, plan_nodes, with_etcd_api
+from kvorum.cli.dev import find_env_files, generated_files, plan_nodes, ports_of, with_etcd_api
 from kvorum.errors import ConfigurationError
 from kvorum.util.addresses import rest_url
 from tests.support.cli.command_line import CommandLine
@@ -53,12 +53,23 @@ def test_one_node_is_alone(tmp_path: Path) -> None:
     assert plan_nodes(files, {})[0].settings.members == ("localhost:8001",)
 
 
-@pytest.mark.parametrize("taken", ["localhost:8002", "localhost:8083"])
-def test_ports_in_use_are_left_alone(tmp_path: Path, taken: str) -> None:
-    files, _ = generated_files(tmp_path / "dev", 3, lambda address: address == taken)
-    settings = plan_nodes(files, {})[0].settings
-    assert (settings.self_address, settings.rest_address) == ("localhost:8101", "localhost:8181")
-    assert settings.etcd_address == "localhost:2479"
+@pytest.mark.parametrize(
+    ("taken", "ports", "moved"),
+    [
+        (8002, "REST 8081, 8082; etcd 2379, 2380; peer 8101, 8102", "peer ports start at 8101"),
+        (8081, "REST 8181, 8182; etcd 2379, 2380; peer 8001, 8002", "REST ports start at 8181"),
+        (2379, "REST 8081, 8082; etcd 2479, 2480; peer 8001, 8002", "etcd ports start at 2479"),
+    ],
+)
+def test_a_port_in_use_moves_only_its_kind_and_is_reported(
+    tmp_path: Path, taken: int, ports: str, moved: str
+) -> None:
+    reported: list[str] = []
+    files, _ = generated_files(
+        tmp_path, 2, lambda address: address == f"localhost:{taken}", report=reported.append
+    )
+    assert ports_of(plan_nodes(files, {})) == ports
+    assert reported == [f"port {taken} is in use, so the {moved}"]
 
 
 def test_the_users_option_creates_a_private_root_password(tmp_path: Path) -> None:
@@ -188,7 +199,9 @@ def test_wildcard_rest_address_is_reached_over_loopback() -> None:
 
 def test_nodes_without_an_etcd_address_get_a_free_one(directory: Directory) -> None:
     nodes = plan_nodes(find_env_files(directory.path), {})
-    served = with_etcd_api(nodes, lambda address: address == "localhost:23792")
+    reported: list[str] = []
+    served = with_etcd_api(nodes, lambda address: address == "localhost:23792", reported.append)
+    assert reported == ["port 23792 is in use, so the etcd API takes the next free port"]
     assert [node.etcd_address for node in served] == [f"localhost:2379{n}" for n in (1, 3, 4)]
 
 
