@@ -5,8 +5,9 @@ Passwords are never passed as arguments, which other users of the machine can se
 
 import json
 import os
+import sys
 from argparse import Namespace
-from collections.abc import Mapping, Sequence
+from collections.abc import Callable, Mapping, Sequence
 from contextlib import suppress
 from functools import partial
 from pathlib import Path
@@ -17,6 +18,7 @@ from kvorum.client.environment import (
     ClientOptions,
     Environment,
     read_secret,
+    read_token,
     reread_token,
 )
 from kvorum.client.errors import InvalidRequest
@@ -26,13 +28,14 @@ from kvorum.util.saved_text import with_home
 
 _SIGNING_IN = frozenset(("login", "logout"))
 _THIS_MACHINE = frozenset(("localhost", "127.0.0.1", "::1"))
+_TERMINAL = "CONIN$" if sys.platform == "win32" else "/dev/tty"
 
 
 def credentials_of(arguments: Namespace) -> ClientOptions:
     """Return the credentials for a command, prompting for a password at most once."""
     token_file, user = arguments.token_file, arguments.as_user
     if token_file:
-        token = first_line(token_file)
+        token = first_line(token_file, read_token)
         return ClientOptions(token=token, renew_token=partial(reread_token, token_file))
     if user:
         if arguments.password is None:
@@ -120,7 +123,7 @@ def prompt_password(question: str) -> str:
     from getpass import getpass  # noqa: PLC0415  # slow import
 
     try:
-        with Path("/dev/tty").open(encoding="utf-8"):
+        with Path(_TERMINAL).open(encoding="utf-8"):
             return getpass(question)
     except (OSError, EOFError):
         raise InvalidOption(
@@ -130,10 +133,10 @@ def prompt_password(question: str) -> str:
         ) from None
 
 
-def first_line(file: str | Path) -> str:
+def first_line(file: str | Path, read: Callable[[str | Path], str] = read_secret) -> str:
     """Read a secret from the first line of a file."""
     try:
-        return read_secret(file)
+        return read(file)
     except InvalidRequest as error:
         emptied = (
             ": the shell truncated it because this command's output is redirected to it. "
@@ -159,7 +162,8 @@ class Logins:
 
     def __init__(self) -> None:
         folder = os.environ.get("XDG_CONFIG_HOME")
-        config = Path(folder) if folder else Path(os.environ.get("HOME", "/")) / ".config"
+        home = os.environ.get("HOME", os.environ.get("USERPROFILE", "/"))  # Windows has no HOME.
+        config = Path(folder) if folder else Path(home) / ".config"
         self._file = config / "kvorum" / "logins.json"
 
     def token(self, endpoints: Sequence[str], cert_file: str | None = None) -> str:

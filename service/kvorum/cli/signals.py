@@ -84,9 +84,15 @@ def _descendants() -> Iterator[int]:
 
 # --- Signals ---------------------------------------------------------------------------------
 
-ENDING = (signal.SIGTERM, signal.SIGHUP)
-FORWARDED = (*ENDING, signal.SIGINT, signal.SIGQUIT, signal.SIGUSR1, signal.SIGUSR2)
-FROM_TERMINAL = (signal.SIGINT, signal.SIGQUIT)
+
+def _available(*names: str) -> tuple[signal.Signals, ...]:
+    """Return the signals that this system has. Windows has SIGTERM, SIGINT and SIGBREAK."""
+    return tuple(getattr(signal, name) for name in names if hasattr(signal, name))
+
+
+ENDING = _available("SIGTERM", "SIGHUP", "SIGBREAK")
+FROM_TERMINAL = _available("SIGINT", "SIGQUIT")
+FORWARDED = (*ENDING, *FROM_TERMINAL, *_available("SIGUSR1", "SIGUSR2"))
 
 
 class Interrupted(KeyboardInterrupt):
@@ -136,6 +142,10 @@ def waiting() -> Iterator[Wait]:
             reap(child.pid)
         return child.returncode if child.returncode >= 0 else 128 - child.returncode
 
+    if sys.platform == "win32":  # The console sends Ctrl-C and Ctrl-Break to the child, too.
+        with handling(FORWARDED, note):
+            yield lambda child, _forward: child.wait()
+        return
     reader, writer = socket.socketpair()
     writer.setblocking(False)
     of_children = signal.signal(signal.SIGCHLD, note)
@@ -146,6 +156,30 @@ def waiting() -> Iterator[Wait]:
         finally:
             signal.set_wakeup_fd(before)
             signal.signal(signal.SIGCHLD, of_children)
+
+
+def send(child: "subprocess.Popen[bytes]", number: int) -> None:
+    with suppress(PermissionError):  # it now runs as another user (sudo), so wait for it to exit
+        child.send_signal(number)
+
+
+def stop(child: "subprocess.Popen[bytes]") -> None:
+    """Send SIGTERM to a child, and SIGKILL if it is still running after :data:`GRACE_S`.
+
+    Windows has no such signals, so the child and its descendants are killed at once.
+    """
+    if sys.platform == "win32":
+        import subprocess  # noqa: PLC0415  # slow, and most commands start no children
+
+        with suppress(OSError):  # Without taskkill, only the child itself is killed.
+            command = ("taskkill", "/F", "/T", "/PID", str(child.pid))
+            subprocess.run(command, capture_output=True, check=False)  # noqa: S603  # a fixed command
+        child.terminate()
+        return
+    send(child, signal.SIGTERM)
+    kill = threading.Timer(GRACE_S, send, (child, signal.SIGKILL))
+    kill.daemon = True
+    kill.start()
 
 
 @contextmanager

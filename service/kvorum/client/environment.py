@@ -10,7 +10,7 @@ from typing import TYPE_CHECKING, Any, TypedDict
 from kvorum.client.errors import InvalidRequest
 from kvorum.client.model import Duration
 from kvorum.client.retry import parse_endpoints
-from kvorum.util.saved_text import with_home
+from kvorum.util.saved_text import decoded, with_home
 
 if TYPE_CHECKING:
     from opentelemetry.trace import TracerProvider
@@ -19,7 +19,7 @@ if TYPE_CHECKING:
 
 DEFAULT_ENDPOINT = "http://localhost:8081"
 
-_HAS_PORT = re.compile(r"https:.*|.*:\d+")
+_HAS_PORT = re.compile(r"https:.*|unix:.*|.*:\d+")
 
 
 class ClientOptions(TypedDict, total=False):
@@ -89,7 +89,7 @@ class Environment:
         if given.keys() & {"user", "token", "socket_file"}:
             return found | given
         if self.token_file:
-            found["token"] = read_secret(self.token_file)
+            found["token"] = read_token(self.token_file)
             found["renew_token"] = partial(reread_token, self.token_file)
         elif user := self.user:
             found["user"] = user
@@ -111,13 +111,25 @@ def endpoints_with_ports(text: str) -> tuple[str, ...]:
 
 
 def read_secret(file: str | Path) -> str:
-    """Read a password or token from the first line of a file, or raise ``InvalidRequest``."""
+    """Read a password from the first line of a file, or raise ``InvalidRequest``."""
+    return _first_line(_read_text(file), file)
+
+
+def read_token(file: str | Path) -> str:
+    """Read a token from a file, without surrounding white space, or raise ``InvalidRequest``."""
+    return _first_line(_read_text(file).lstrip(), file).rstrip()
+
+
+def _read_text(file: str | Path) -> str:
     try:
-        text = Path(file).read_text(encoding="utf-8-sig")
+        return decoded(Path(file).read_bytes())
     except (OSError, UnicodeDecodeError) as error:
         reason = error.strerror if isinstance(error, OSError) else "it is not UTF-8"
         raise InvalidRequest(f"{file} cannot be read: {reason}") from error
-    secret = text.partition("\n")[0].rstrip("\r")
+
+
+def _first_line(text: str, file: str | Path) -> str:
+    secret = text.partition("\n")[0].partition("\r")[0]
     if not secret:
         raise InvalidRequest(f"{file} is empty")
     return secret
@@ -127,5 +139,5 @@ def reread_token(file: str) -> str:
     """Reread a token file. Return "" if it is unreadable or a pipe, which can be read only once."""
     with suppress(InvalidRequest, OSError):
         if Path(file).is_file():
-            return read_secret(file)
+            return read_token(file)
     return ""
