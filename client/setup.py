@@ -5,7 +5,8 @@ delete the modules of the other. So this wheel installs its modules below `_kvor
 adds two files that point there:
 
 - `kvorum.py` serves imports. Python prefers a directory `kvorum/` to it, so the full package takes
-  precedence whenever it is installed. Unlike a .pth file, it also works with `pip --target`.
+  precedence whenever it is installed. An editable install has no such directory, so `kvorum.py`
+  looks for it. Unlike a .pth file, it also works with `pip --target`.
 - `_kvorum_client.pth` serves type checkers and editors, which do not run `kvorum.py`.
 
 The sources are in `../service` in a checkout, and in `service` in an sdist. No symlink joins the
@@ -36,7 +37,20 @@ REDIRECT = f'''\
 
 import os
 
-__path__ = [os.path.join(os.path.dirname(__file__), "{DIRECTORY}", "kvorum")]
+
+def _package_directory():
+    """Prefer an editable install of the full package, which sys.path lists after this file."""
+    here = os.path.dirname(__file__)
+    for name in os.listdir(here) if os.path.isdir(here) else ():
+        if name.startswith("__editable__.kvorum-") and name.endswith(".pth"):
+            with open(os.path.join(here, name), "rb") as file:
+                package = os.path.join(os.fsdecode(file.readline().strip()), "kvorum")
+            if os.path.isfile(os.path.join(package, "__init__.py")):
+                return package
+    return os.path.join(here, "{DIRECTORY}", "kvorum")
+
+
+__path__ = [_package_directory()]
 '''
 
 

@@ -3,6 +3,7 @@
 import shutil
 import subprocess
 import sys
+import sysconfig
 import zipfile
 from importlib.metadata import version
 from pathlib import Path
@@ -86,6 +87,20 @@ def test_the_full_package_takes_precedence_while_it_is_installed(
     assert imported().is_relative_to(tmp_path / "kvorum")
     (tmp_path / "kvorum").unlink()
     (tmp_path / "kvorum/__pycache__").mkdir(parents=True)  # An uninstall can leave this behind.
+    assert imported().is_relative_to(tmp_path / "_kvorum_client")
+
+
+def test_an_editable_install_takes_precedence_while_its_checkout_exists(
+    client_wheel: Path, tmp_path: Path
+) -> None:
+    def imported() -> Path:
+        return Path(subprocess.check_output([sys.executable, "-c", IMPORT, tmp_path], text=True))
+
+    shutil.unpack_archive(client_wheel, tmp_path, "zip")
+    [editable] = Path(sysconfig.get_path("purelib")).glob("*kvorum*.pth")
+    shutil.copy(editable, tmp_path)
+    assert imported().is_relative_to(ROOT / "service")
+    (tmp_path / editable.name).write_text(f"{tmp_path / 'deleted'}\n")
     assert imported().is_relative_to(tmp_path / "_kvorum_client")
 
 
