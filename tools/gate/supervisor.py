@@ -14,7 +14,7 @@ import os
 import signal
 import sys
 import time
-from collections.abc import Iterator, Sequence
+from collections.abc import Iterator
 from contextlib import suppress
 from math import inf
 from pathlib import Path
@@ -43,7 +43,7 @@ class Supervisor:
         self._grace_s = grace_s
         self._kill_at_s = inf
 
-    def run(self, command: Sequence[str]) -> int:
+    def run(self, command: list[str]) -> int:
         """Return the command's exit code, once no process is left."""
         for number in (signal.SIGINT, signal.SIGTERM, signal.SIGHUP):
             signal.signal(number, self._set_deadline)

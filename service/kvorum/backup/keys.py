@@ -8,11 +8,12 @@ from kvorum.restore.load import Backup
 
 
 class BackupKeys:
-    """A backup's keys with a prefix. It implements ``kvorum.bulk.comparing.SourceKeys``."""
+    """A backup's keys with a prefix. It implements ``SourceKeys`` and ``SourceHistory``."""
 
     def __init__(self, backup: Backup, prefix: str) -> None:
         self._store = backup.machine.store
         self._prefix = prefix.encode()
+        self.cluster_id = backup.head.cluster_id
         self.revision = backup.machine.revision
         self.oldest_revision = backup.machine.compacted_revision
         self.is_complete = not backup.damage
@@ -21,8 +22,16 @@ class BackupKeys:
         return (_item(key, record) for key, record in self._store if key.startswith(self._prefix))
 
     def get(self, key: bytes, revision: int) -> KeyValue | None:
-        record = self._store.get_at(key, revision)
-        return None if record is None else _item(key, record)
+        return _state(key, self._store.get_at(key, revision))
+
+    def events(self) -> Iterator[tuple[int, KeyValue | None, KeyValue | None]]:
+        for event, _ in self._store.timed_events(self.oldest_revision):
+            if (key := event.key).startswith(self._prefix):
+                yield event.revision, _state(key, event.previous), _state(key, event.record)
+
+
+def _state(key: bytes, record: Record | None) -> KeyValue | None:
+    return None if record is None else _item(key, record)
 
 
 def _item(key: bytes, record: Record) -> KeyValue:

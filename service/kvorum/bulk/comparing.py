@@ -11,6 +11,7 @@ from typing import NamedTuple, Protocol
 
 from msgspec import Struct
 
+from kvorum.bulk.merging import exact_key
 from kvorum.client.model import KeyValue
 
 
@@ -32,6 +33,7 @@ class KeysToReview(Struct, rename="camel"):
     conflicts: list[str] = []  # The import overwrites a value that the source has not seen.
     deleted: list[str] = []  # The source has deleted the version that the cluster serves.
     possibly_deleted: list[str] = []  # Only the cluster has them, and may have written them later.
+    revived: list[str] = []  # The cluster may have deleted them. This needs its history.
 
 
 class Difference(NamedTuple):
@@ -47,7 +49,7 @@ def compare(
     """Compare a source with the cluster's keys. Only keys that pass ``is_covered`` are named."""
     equal, named = set(), KeysToReview()
     for item in served:
-        own = source.get(_exact_key(item), source.revision)
+        own = source.get(exact_key(item), source.revision)
         if own is None:
             if not is_covered(item):
                 continue
@@ -56,10 +58,10 @@ def compare(
             elif not _is_new(source, item):
                 named.possibly_deleted.append(item.key)
         elif _content(own) == _content(item):
-            equal.add(_exact_key(item))
+            equal.add(exact_key(item))
         elif is_covered(own) and not _has_seen(source, item):
             named.conflicts.append(item.key)
-    return Difference([item for item in source if _exact_key(item) not in equal], named)
+    return Difference([item for item in source if exact_key(item) not in equal], named)
 
 
 def _has_seen(source: SourceKeys, item: KeyValue) -> bool:
@@ -78,11 +80,7 @@ def _is_new(source: SourceKeys, item: KeyValue) -> bool:
 
 def _nearest(source: SourceKeys, item: KeyValue, revision: int) -> KeyValue | None:
     """Return the source's version of a key at the point of its history nearest to a revision."""
-    return source.get(_exact_key(item), min(max(revision, source.oldest_revision), source.revision))
-
-
-def _exact_key(item: KeyValue) -> bytes:
-    return item.key_bytes or item.key.encode()
+    return source.get(exact_key(item), min(max(revision, source.oldest_revision), source.revision))
 
 
 def _content(item: KeyValue) -> tuple[bytes, str, bool]:

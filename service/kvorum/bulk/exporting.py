@@ -12,10 +12,12 @@ from typing import NamedTuple
 
 from msgspec.structs import replace
 
+from kvorum.bulk.merging import Transition
 from kvorum.bulk.readers import INTERNAL_PREFIXES, LOCK_PREFIXES, Skipped
-from kvorum.bulk.writers import lines_of
+from kvorum.bulk.writers import delete_line, lines_of
 from kvorum.client import Client
 from kvorum.client.model import KeyValue
+from kvorum.schemas.verdicts import RECORDS
 from kvorum.storage.fs import OsFileSystem
 from kvorum.storage.new_file import resolve_links, write_advice, written
 from kvorum.util.reporting import Progress, Reporter, ToolError
@@ -73,6 +75,16 @@ class FileExport:
             write(map(str.encode, lines_of(selected, self.form)))
         return getattr(listing.items, "revision", 0) or listing.revision
 
+    def run_changes(
+        self, steps: Sequence[Transition], write: Callable[[Iterable[bytes]], None]
+    ) -> list[Transition]:
+        """Pass puts and deletes to ``write`` as JSON lines. Return those that were not skipped."""
+        included = [step for step in steps if self._include(step.item)]
+        puts = lines_of((self._stripped(step.new) for step in included if step.new), "jsonl")
+        deletes = (delete_line(self._stripped(step.item).key) for step in included if not step.new)
+        write(map(str.encode, chain(puts, deletes)))
+        return included
+
     def covers(self, item: KeyValue) -> bool:
         """Return whether a key is of a kind that this export includes."""
         return not (self._is_temporary(item) or self._is_internal(item))
@@ -81,23 +93,33 @@ class FileExport:
         return _is_lock_key(item) or (bool(item.lease) and not self.leased)
 
     def _is_internal(self, item: KeyValue) -> bool:
-        is_asked_for = self.prefix.startswith(INTERNAL_PREFIXES)
+        is_asked_for = self.prefix.startswith(INTERNAL_PREFIXES) and not item.key.startswith(
+            RECORDS
+        )
         return item.key.startswith(INTERNAL_PREFIXES) and not is_asked_for
 
     def _selected(self, items: Iterable[KeyValue], on_progress: Progress) -> Iterator[KeyValue]:
-        strip = len(self.prefix) if self.strip else 0
         for number, item in enumerate(items, 1):
-            if self._is_temporary(item):
-                self.skipped.leased += 1
-            elif self._is_internal(item):
-                self.skipped.records += 1
-            elif item.key_bytes is not None:
-                self.skipped.not_utf8 += 1
-                self.reporter.failure(item.key, "the key is not UTF-8")
-            else:
-                self.exported += 1
-                yield replace(item, key=item.key[strip:]) if strip else item
+            if self._include(item):
+                yield self._stripped(item)
             on_progress(number)
+
+    def _include(self, item: KeyValue) -> bool:
+        """Count a key as exported or skipped, and return whether it is exported."""
+        if self._is_temporary(item) and not item.key.startswith(RECORDS):
+            self.skipped.leased += 1
+        elif self._is_internal(item):
+            self.skipped.records += 1
+        elif item.key_bytes is not None:
+            self.skipped.not_utf8 += 1
+            self.reporter.failure(item.key, "the key is not UTF-8")
+        else:
+            self.exported += 1
+            return True
+        return False
+
+    def _stripped(self, item: KeyValue) -> KeyValue:
+        return replace(item, key=item.key[len(self.prefix) :]) if self.strip else item
 
 
 def _is_lock_key(item: KeyValue) -> bool:
@@ -130,6 +152,7 @@ def _copy_owner_and_mode(new: Path, old: Path) -> None:
         os.umask(mask)
         new.chmod(0o666 & ~mask)
         return
-    with suppress(PermissionError):  # an unprivileged user keeps ownership
-        os.chown(new, status.st_uid, status.st_gid)
+    if hasattr(os, "chown"):  # not on Windows
+        with suppress(PermissionError):  # an unprivileged user keeps ownership
+            os.chown(new, status.st_uid, status.st_gid)
     new.chmod(stat.S_IMODE(status.st_mode))

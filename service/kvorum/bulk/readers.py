@@ -23,13 +23,14 @@ from msgspec import UNSET, Raw, Struct, UnsetType
 
 from kvorum.client.model import JSON_TYPE
 from kvorum.client.request import RAW_TYPE
+from kvorum.schemas.verdicts import RECORDS
 from kvorum.util.env_files import assignments
 from kvorum.util.reporting import ToolError
 from kvorum.util.text import json_text
 
 LOCK_PREFIXES = ("_locks/", "_elections/")
 """Prefixes of lock and election keys. Imported without leases, they would be held forever."""
-INTERNAL_PREFIXES = ("_backups/", "_moves/", "_mirrors/")
+INTERNAL_PREFIXES = ("_backups/", "_moves/", RECORDS)
 """Prefixes of backup, migration and mirror records, which are valid only in their own cluster."""
 
 
@@ -144,10 +145,16 @@ class _Fields(Struct, rename="camel"):
     value_text: Any = None
     content_type: str = RAW_TYPE
     lease: Any = None
+    delete: Any = None
     flags: Any = UNSET
     ttl: Any = None
     ttl_seconds: Any = None
     of_etcd: Any = msgspec.field(default=None, name="mod_revision")
+
+    @property
+    def is_delete(self) -> bool:
+        """Whether the entry deletes its key. Beside a value, the field is ignored like others."""
+        return self.delete is True and self.value is UNSET and self.value_base64 is UNSET
 
 
 class _ConsulPair(Struct, rename="pascal"):
@@ -399,6 +406,12 @@ def _entry(line: int, text: str) -> Entry | InvalidEntry:
         return _entry_of_etcd(line, fields)
     if reason := _unsupported_reason(fields):
         return InvalidEntry(line, reason)
+    return _supported_entry(line, fields)
+
+
+def _supported_entry(line: int, fields: _Fields) -> Entry | InvalidEntry:
+    if fields.is_delete:
+        return Entry(line, fields.key, b"", is_delete=True)
     if isinstance(fields.value, Raw):
         if type(fields.flags) is int:  # any other type is not Consul's field
             return _entry_of_consul(line, fields.key, fields.value)
@@ -432,7 +445,7 @@ def _exact(value: bytes, text: object) -> bytes:
 
 def _unsupported_reason(fields: _Fields) -> str:
     """Return the reason why an entry cannot be imported, or "". Unknown fields are ignored."""
-    if (fields.value is UNSET) == (fields.value_base64 is UNSET):
+    if (fields.value is UNSET) == (fields.value_base64 is UNSET) and not fields.is_delete:
         return 'invalid entry: exactly one of "value" and "valueBase64" is required'
     if fields.key_base64 is not None:
         return "the key is not UTF-8"  # its escaped form would name a different key

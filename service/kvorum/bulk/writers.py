@@ -23,6 +23,11 @@ def lines_of(items: Iterable[KeyValue], form: str) -> Iterator[str]:
     return map(_assignment if form == "env" else _entry, items)
 
 
+def delete_line(key: str) -> str:
+    """Return the JSON line that makes an import delete a key."""
+    return json_line({"key": key, "delete": True}) + "\n"
+
+
 def value_fields(item: KeyValue) -> dict[str, object]:
     """Return the JSON fields for a value: ``value``, or ``valueBase64`` and ``contentType``.
 

@@ -9,9 +9,14 @@ from msgspec import to_builtins
 
 from kvorum.bulk.comparing import Difference, KeysToReview, compare
 from kvorum.bulk.exporting import FileExport, Listing, list_prefix, list_ranges, write_file
+from kvorum.bulk.history import Scope
+from kvorum.bulk.lost_writes import cluster_side, select, source_side
+from kvorum.bulk.merging import Merge
 from kvorum.bulk.readers import UNSUPPORTED, format_of
+from kvorum.cli.change_set import change_counts, shows_values
 from kvorum.cli.console import Console, Exit
 from kvorum.cli.keys import own_ranges
+from kvorum.cli.lost_writes import merge_fields, merge_lines
 from kvorum.cli.output import counted, json_block, printable
 from kvorum.cli.parsers.common import load
 from kvorum.cli.parsers.data import Everything
@@ -37,8 +42,8 @@ def run_export(arguments: Namespace, console: Console) -> int:
     chosen = arguments.until, arguments.until_revision, arguments.chain, *arguments.identity
     if arguments.source is None and any(option is not None for option in chosen):
         raise InvalidOption("--until, --until-revision, --chain and --identity require --from")
-    if arguments.source is None and arguments.diff:
-        raise InvalidOption("--diff requires --from")
+    form = arguments.format or format_of(arguments.file)
+    _check_comparison(arguments, form)
     if arguments.source is not None and (arguments.etcd or arguments.revision):
         raise InvalidOption("--from takes --until-revision instead of --revision, and no --to-etcd")
     if arguments.etcd:
@@ -49,7 +54,6 @@ def run_export(arguments: Namespace, console: Console) -> int:
         raise InvalidOption("--once and --replace require --to-etcd")
     if arguments.strip and not arguments.prefix:
         raise InvalidOption("--strip requires --prefix")
-    form = arguments.format or format_of(arguments.file)
     if not arguments.format and Path(arguments.file).suffix.lower() in _OTHERS:
         console.warn(
             f"kvorum: writing JSON Lines to {printable(arguments.file)} despite its extension; "
@@ -65,21 +69,72 @@ def run_export(arguments: Namespace, console: Console) -> int:
     return _export_backup(export, arguments, console)
 
 
+def _check_comparison(arguments: Namespace, form: str) -> None:
+    if arguments.diff and arguments.changes:
+        raise InvalidOption("pass either --changes or --diff; --changes gets lost writes back")
+    if arguments.source is None and (arguments.diff or arguments.changes):
+        raise InvalidOption(f"{'--diff' if arguments.diff else '--changes'} requires --from")
+    if (arguments.take or arguments.take_all) and not arguments.changes:
+        raise InvalidOption("--take and --take-all require --changes")
+    if arguments.changes and form != "jsonl":
+        raise InvalidOption(
+            f"the {form} format cannot hold the deletes of --changes; export to a .jsonl file"
+        )
+
+
 def _export_backup(export: FileExport, arguments: Namespace, console: Console) -> int:
     from kvorum.cli.point_in_time import keys_of  # noqa: PLC0415  # not in kvorum-client
 
-    if arguments.diff:
+    if not (arguments.diff or arguments.changes):
+        keys = keys_of(arguments, console)
+        items = list(keys)
+        code = _export(export, Listing(keys.revision, len(items), items), arguments, console)
+    else:
+        scope = Scope(arguments.prefix, is_prefix=True)
         with connect(arguments, options_of(arguments)) as client:
             client.count(prefix=arguments.prefix)  # Fail now, and not after loading the source.
             keys = keys_of(arguments, console)
-            served = client.range(prefix=arguments.prefix, timeout_s=_page_timeout_s(arguments))
-            difference = compare(keys, served, export.covers)
-    else:
-        keys, difference = keys_of(arguments, console), None
-    items = list(keys) if difference is None else difference.items
-    listing = Listing(keys.revision, len(items), items)
-    code = _export(export, listing, arguments, console, difference)
+            cluster = cluster_side(client, scope, export.reporter, _page_timeout_s(arguments))
+            merge = Merge(source_side(keys, scope), cluster)
+            if arguments.changes:
+                code = _export_changes(export, merge, arguments, console)
+            else:
+                served = client.range(prefix=arguments.prefix, timeout_s=_page_timeout_s(arguments))
+                difference = compare(keys, served, export.covers)
+                code = _export_difference(export, difference, merge, arguments, console)
     return code if keys.is_complete else Exit.FAILED
+
+
+def _export_difference(
+    export: FileExport, difference: Difference, merge: Merge, arguments: Namespace, console: Console
+) -> int:
+    difference.named.revived = [step.item.key for step in merge.revived if export.covers(step.item)]
+    if arguments.output != "json":
+        console.warn("warning: --diff includes old values. To get lost writes back, use --changes")
+    listing = Listing(merge.source.revision, len(difference.items), difference.items)
+    return _export(export, listing, arguments, console, difference)
+
+
+def _export_changes(
+    export: FileExport, merge: Merge, arguments: Namespace, console: Console
+) -> int:
+    selection = select(merge, export.covers, set(arguments.take), takes_all=arguments.take_all)
+    with graceful_termination():
+        written = export.run_changes(selection.taken, partial(_write, arguments.file, console))
+    selection = selection._replace(taken=written)
+    is_piped = arguments.file in STANDARD_OUTPUTS
+    say = console.warn if is_piped else console.say
+    if arguments.output == "json":
+        counts = {"exported": export.exported, "leftOut": export.skipped.count}
+        fields = merge_fields(merge, selection, values=arguments.values)
+        say(json_block({**counts, "revision": merge.source.revision, **fields}))
+    else:
+        where = "" if is_piped else f" to {printable(arguments.file)}"
+        kinds = change_counts([step.change for step in written])
+        say(f"exported {counted(len(written), 'change')}{where}: {kinds}{export.skipped.summary}")
+        values = shows_values(arguments, console.stderr if is_piped else console.stdout)
+        say("\n".join(merge_lines(merge, selection, values=values)))
+    return Exit.FAILED if export.skipped.not_utf8 else Exit.DONE
 
 
 def _export(
@@ -91,8 +146,22 @@ def _export(
 ) -> int:
     with graceful_termination():
         revision = export.run(listing, partial(_write, arguments.file, console))
+    if difference is None and not export.exported:
+        _warn_of_empty_export(export, arguments, console)
     _print_result(export, revision, difference, arguments, console)
     return Exit.FAILED if export.skipped.not_utf8 else Exit.DONE
+
+
+def _warn_of_empty_export(export: FileExport, arguments: Namespace, console: Console) -> None:
+    if arguments.output == "json" and arguments.file in STANDARD_OUTPUTS:
+        return  # Programs parse stderr, which has the result.
+    if export.skipped.count:
+        reason = "all keys were skipped"
+    elif export.prefix:
+        reason = f"no key starts with {printable(export.prefix)}"
+    else:
+        reason = "no key was found"
+    console.warn(f"warning: the export is empty, because {reason}")
 
 
 def _page_timeout_s(arguments: Namespace) -> float:
@@ -144,6 +213,7 @@ def _print_result(
 def _review_lines(named: KeysToReview) -> Iterator[str]:
     for heading, keys in (
         ("An import overwrites these, whose value in the cluster may be newer:", named.conflicts),
+        ("An import brings these back, which the cluster may have deleted:", named.revived),
         ("The source has deleted these. An import does not delete them:", named.deleted),
         ("Only the cluster has these. The source may have deleted them:", named.possibly_deleted),
     ):

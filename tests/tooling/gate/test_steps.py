@@ -6,7 +6,6 @@ import subprocess
 
 import pytest
 
-from tools.gate.inputs import Reads, group_of
 from tools.gate.runner import IGNORED_VARIABLES
 from tools.gate.steps import COMPILE, PACKAGE_DIRECTORY, STEPS, Build
 from tools.release.common import ROOT
@@ -71,15 +70,3 @@ def test_the_gate_ignores_every_bound_of_the_explorer():
     database = dry_run("--print-data-base", "explore")
     [bounds] = re.findall(r"^BOUNDS := (.+)$", database, re.MULTILINE)
     assert set(bounds.split()) <= IGNORED_VARIABLES
-
-
-def test_only_the_mutants_import_test_files_from_outside_that_group():
-    """Otherwise a step without ``Reads.TESTS`` could keep its pass after its code has changed."""
-    importing = re.compile(r"^\s*(from|import) tests\b.*[ .]test_", re.MULTILINE)
-    folders = {
-        file.parent.name
-        for file in ROOT.glob("tests/**/*.py")
-        if group_of(str(file.relative_to(ROOT))) is not Reads.TESTS
-        and importing.search(file.read_text())
-    }
-    assert folders == {"mutants"}

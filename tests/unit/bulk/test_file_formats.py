@@ -141,11 +141,11 @@ class TestLines:
         wrong = found.pop(3)
         assert isinstance(wrong, InvalidEntry)
         assert [entry[1:] for entry in found] == [
-            ("a", b"hello", "application/octet-stream", False, False),
-            ("é", b'{"a": 1}', "application/json", False, False),
-            ("b", b" 1", "application/octet-stream", False, False),
-            ("empty", b"", "application/octet-stream", False, False),
-            ("l", b"", "application/octet-stream", True, False),
+            ("a", b"hello", "application/octet-stream", False, False, False),
+            ("é", b'{"a": 1}', "application/json", False, False, False),
+            ("b", b" 1", "application/octet-stream", False, False, False),
+            ("empty", b"", "application/octet-stream", False, False, False),
+            ("l", b"", "application/octet-stream", True, False, False),
         ]
 
     def test_keys_without_values_would_become_empty(self) -> None:
@@ -570,3 +570,10 @@ class TestWhatAFormatCannotSay:
 
     def test_other_json_values_are_written_as_text(self) -> None:
         assert list(lines_of([item("A", b'{"b": 1}')], "env")) == ["A='{\"b\": 1}'\n"]
+
+
+def test_only_a_line_without_a_value_deletes_its_key() -> None:
+    fields = ['"delete":true', '"delete":true,"value":1', '"delete":"false"']
+    deleted, written, invalid = read("".join(f'{{"key":"a",{f}}}\n' for f in fields), "jsonl")
+    assert (deleted, written) == (Entry(1, "a", b"", is_delete=True), Entry(2, "a", b"1"))
+    assert isinstance(invalid, InvalidEntry)

@@ -1,0 +1,98 @@
+"""Reading both sides of a three-way comparison, and selecting the changes to export."""
+
+import time
+from collections.abc import Callable, Collection, Iterable, Iterator
+from typing import NamedTuple, Protocol, TypeVar
+
+from kvorum.bulk.history import ChangeHistory, Scope
+from kvorum.bulk.merging import Merge, Side, Transition
+from kvorum.client.model import KeyValue
+from kvorum.client.tool_client import ToolClient
+from kvorum.util.reporting import InvalidOption, Reporter, ToolError
+from kvorum.util.text import printable
+
+_T = TypeVar("_T")
+
+
+class SourceHistory(Protocol):
+    """The keys of a backup or data directory, with their changes after ``oldest_revision``."""
+
+    cluster_id: str
+    revision: int
+    oldest_revision: int
+
+    def __iter__(self) -> Iterator[KeyValue]: ...
+
+    def events(self) -> Iterator[tuple[int, KeyValue | None, KeyValue | None]]:
+        """Yield the revision of each change, with the key's old and new state."""
+
+
+def source_side(source: SourceHistory, scope: Scope) -> Side:
+    events = ((revision, Transition(old, new)) for revision, old, new in source.events())
+    return Side(
+        source.cluster_id,
+        (item for item in source if scope.covers(item.key)),
+        ((revision, event) for revision, event in events if scope.covers(event.item.key)),
+        oldest_revision=source.oldest_revision,
+        revision=source.revision,
+    )
+
+
+def cluster_side(client: ToolClient, scope: Scope, reporter: Reporter, timeout_s: float) -> Side:
+    """Read the cluster's keys, and then the history up to their revision."""
+    listing = client.range(prefix=scope.name, timeout_s=timeout_s)
+    items = [
+        item for item in _counting(listing, "reading keys", reporter) if scope.covers(item.key)
+    ]
+    revision = listing.revision or 0
+    history = ChangeHistory(client, scope, time.time)
+    try:
+        changes = list(_counting(history, "reading the history", reporter))
+        oldest_revision = min(history.oldest_revision, revision)
+    except ToolError as error:
+        reporter.warn(f"{error}; comparing without it")
+        changes, oldest_revision = [], revision
+    events = (
+        (past.revision, Transition(_stored(past.change.old), _stored(past.change.new)))
+        for past in changes
+    )
+    cluster_id = client.cluster.members().cluster_id
+    return Side(cluster_id, items, events, oldest_revision=oldest_revision, revision=revision)
+
+
+def _stored(value: object) -> KeyValue | None:
+    assert value is None or isinstance(value, KeyValue), "the history has only stored keys"
+    return value
+
+
+def _counting(items: Iterable[_T], title: str, reporter: Reporter) -> Iterator[_T]:
+    with reporter.progress(title, None) as on_progress:
+        for number, item in enumerate(items, 1):
+            yield item
+            on_progress(number)
+
+
+class Selection(NamedTuple):
+    """The changes to export, and the conflicts that the operator has not resolved."""
+
+    taken: list[Transition]
+    conflicts: list[Transition]
+    uncertain: list[Transition]
+
+
+def select(
+    merge: Merge, is_covered: Callable[[KeyValue], bool], keys: Collection[str], *, takes_all: bool
+) -> Selection:
+    """Add the conflicts of ``keys``, or all, to the changes. Raises :class:`InvalidOption`."""
+    chosen = Selection(list(merge.changes), [], [])
+    for steps, left in ((merge.conflicts, chosen.conflicts), (merge.uncertain, chosen.uncertain)):
+        for step in steps:
+            if is_covered(step.item):
+                (chosen.taken if takes_all or step.item.key in keys else left).append(step)
+    if unknown := set(keys).difference(step.item.key for step in chosen.taken):
+        raise InvalidOption(
+            f"--take {printable(min(unknown))}: this key has no conflict. Run the command without "
+            "--take to list the conflicts"
+        )
+    chosen.taken.sort(key=lambda step: step.item.key)
+    return chosen

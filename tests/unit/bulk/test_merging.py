@@ -1,0 +1,119 @@
+"""The three-way comparison, checked against a model that knows what each side has changed."""
+
+from random import Random
+
+import pytest
+
+from kvorum.bulk.change_set import is_same
+from kvorum.bulk.merging import RESTORE_GAP
+from kvorum.cli.parsers.node import BUMP
+from tests.support.forks import ModelStore, merged, names
+
+KEYS = [f"{folder}{number}" for folder in "ab" for number in range(6)]
+SEEDS = range(300)
+
+
+def write_randomly(store, random):
+    for _ in range(random.randrange(12)):
+        store.write(**{random.choice(KEYS): None if random.random() < 0.3 else random.random()})
+    return store
+
+
+def parted(story, random, *, ends_with_kept_key):
+    """Return the common state, the source and the cluster."""
+    base = write_randomly(ModelStore(), random)
+    if random.random() < 0.3:
+        base.restore()
+    write_randomly(base, random)
+    if ends_with_kept_key:
+        base.write(a_kept=0)
+    source, cluster = base.copy(), base.copy()
+    if story == "undo":
+        write_randomly(cluster, random)
+        source.restore(above=cluster.revision)
+    write_randomly(source, random)
+    if story != "fork":
+        cluster.restore(above=source.revision)
+    return base, source, write_randomly(cluster, random)
+
+
+def missed_keys(source, cluster):
+    return {k for k in source.touched if not is_same(source.items.get(k), cluster.items.get(k))}
+
+
+def traceless_keys(base, store):
+    """Return the keys that a side created and deleted again, before its history starts."""
+    in_history = {(old or new).key for _, old, new in store.events()}
+    return store.touched - base.items.keys() - store.items.keys() - in_history
+
+
+@pytest.mark.parametrize("prefix", ["", "a"])
+@pytest.mark.parametrize("story", ["fork", "restore", "undo"])
+def test_exactly_the_sources_own_changes_are_taken(story, prefix):
+    for seed in SEEDS:
+        base, source, cluster = parted(story, Random(seed), ends_with_kept_key=True)
+        merge = merged(source, cluster, prefix)
+        missed = {key for key in missed_keys(source, cluster) if key.startswith(prefix)}
+        contested = cluster.touched - traceless_keys(base, cluster)
+        assert names(merge.changes) == missed - contested, seed
+        assert names(merge.conflicts + merge.uncertain) == missed & contested, seed
+        assert not merge.possibly_deleted, seed
+        for step in merge.changes:
+            assert step == (cluster.items.get(step.item.key), source.items.get(step.item.key))
+
+
+@pytest.mark.parametrize("story", ["fork", "restore", "undo"])
+def test_with_compacted_histories_no_value_is_lost_or_overwritten_unnoticed(story):
+    for seed in SEEDS:
+        random = Random(seed)
+        base, source, cluster = parted(story, random, ends_with_kept_key=False)
+        for store in (source, cluster):
+            store.compact(random.randint(store.oldest_revision, store.revision))
+        merge, missed = merged(source, cluster), missed_keys(source, cluster)
+        for step in merge.changes:
+            key = step.item.key
+            if key in cluster.touched:  # Only a delete that has left no trace can be overlooked.
+                assert key.encode() not in merge.cluster.versions, seed
+                assert cluster.oldest_revision > merge.earliest, seed
+            if story != "restore" or step.old:
+                assert key in missed, seed
+        listed = names(merge.changes + merge.conflicts + merge.uncertain + merge.possibly_deleted)
+        for key in missed - listed - traceless_keys(base, source):
+            assert key.encode() not in merge.source.versions, seed
+            assert source.oldest_revision > merge.earliest, seed
+
+
+def test_a_repeated_write_at_the_same_revision_does_not_move_the_common_point():
+    merge = merged(ModelStore(a=0, lost=1, again=1), ModelStore(a=0, other=2, again=1))
+    assert (merge.earliest, merge.latest, names(merge.changes)) == (1, 1, {"lost"})
+
+
+def test_after_an_undo_the_backups_values_are_not_even_conflicts():
+    backup = ModelStore(price=0, revoked=0)
+    source = backup.copy().restore().write(order=1)
+    cluster = backup.write(price=2, revoked=None, rescued=2).restore(above=source.revision)
+    merge = merged(source, cluster)
+    assert names(merge.changes) == {"order"}
+    assert merge.conflicts == merge.uncertain == merge.possibly_deleted == []
+
+
+def test_the_keys_of_another_clusters_backup_are_not_taken():
+    source = ModelStore(x=0, y=0, z=0).restore().write(order=1)
+    merge = merged(source, ModelStore(own=0).restore(above=source.revision))
+    assert (merge.earliest, names(merge.changes)) == (0, {"order"})
+
+
+def test_a_compacted_delete_is_taken_only_if_the_key_is_older_than_a_common_write():
+    cluster = ModelStore(old=0, kept=0, new=0)
+    merge = merged(cluster.copy().write(old=None, new=None).compact(), cluster)
+    assert (names(merge.changes), names(merge.possibly_deleted)) == ({"old"}, {"new"})
+
+
+def test_a_restore_before_a_fork_does_not_revive_a_key():
+    source = ModelStore(a=0).restore().write(revoked=0)
+    merge = merged(source, source.copy().write(revoked=None).compact())
+    assert (merge.changes, names(merge.uncertain)) == ([], {"revoked"})
+
+
+def test_a_default_restore_leaves_a_gap():
+    assert BUMP >= RESTORE_GAP
