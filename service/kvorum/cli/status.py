@@ -244,9 +244,9 @@ def _notes(view: ClusterStatus, rows: Sequence[Row]) -> Iterator[str]:
         yield "a membership change is in progress"
     if view.store.get("formatLevel", 0) < view.store.get("formatLevelMax", 0) and view.leader_id:
         yield (
-            f"format level {view.store['formatLevelMax']} takes effect once all members are "
-            "connected and run a release that supports it; until then the upgrade can be rolled "
-            "back"
+            f"the cluster uses format level {view.store['formatLevel']}; the features of level "
+            f"{view.store['formatLevelMax']} become available once all members are connected and "
+            "run a release that supports it, and older releases can then no longer open the data"
         )
     if sum(member.role == "voter" for member in view.members) == 1:
         yield "with a single voter, data is not replicated and is lost if its disk fails"
@@ -311,7 +311,6 @@ def store_line(overview: Overview) -> str:
         f"{of_quota}; revision {store.get('revision', 0)}, {history}; "
         f"{counted(store.get('leases', 0), 'lease')}, "
         f"{counted(store.get('watchers', 0), 'watch', 'watches')} on this node"
-        + (f"; format level {store['formatLevel']}" if "formatLevel" in store else "")
     )
 
 
