@@ -11,6 +11,7 @@ from collections.abc import Iterator, Sequence
 from textwrap import wrap
 
 from msgspec import Struct, to_builtins
+from msgspec.structs import replace
 
 from kvorum.cli.cluster_view import ClusterStatus, Endpoint, take_sample
 from kvorum.cli.console import Console, Exit
@@ -18,6 +19,7 @@ from kvorum.cli.errors import endpoint_failure
 from kvorum.cli.live import BOLD, PLAIN, RED, YELLOW, Line, show_live
 from kvorum.cli.output import columns, counted, json_block, printable
 from kvorum.cli.session import with_client
+from kvorum.cli.verdicts import standing_rejections
 from kvorum.client.retry import Cause
 from kvorum.client.tool_client import ToolClient
 from kvorum.schemas.health_issues import (
@@ -444,9 +446,16 @@ def run_status(client: ToolClient, arguments: Namespace, console: Console) -> in
     timeout_s = arguments.timeout or _TIMEOUT_S
     if console.stdout.isatty() and not arguments.once and arguments.output in (None, "table"):
         return _show_live(client, timeout_s, arguments.interval, console)
-    overview = Overview.of(take_sample(client, timeout_s, {}))
+    overview = _with_rejections(client, Overview.of(take_sample(client, timeout_s, {})))
     console.say(json_block(fields(overview)) if arguments.output == "json" else plain(overview))
     return exit_of(overview)
+
+
+def _with_rejections(client: ToolClient, overview: Overview) -> Overview:
+    """Add a note for each application that rejects its settings."""
+    if overview.view is None:
+        return overview
+    return replace(overview, notes=[*overview.notes, *standing_rejections(client)])
 
 
 def exit_of(overview: Overview) -> Exit:
@@ -459,10 +468,13 @@ def exit_of(overview: Overview) -> Exit:
 def _show_live(client: ToolClient, timeout_s: float, interval_s: float, console: Console) -> int:
     """Refresh the table until the user quits, and return the exit code for the last sample."""
     endpoints = take_sample(client, timeout_s, {})
+    overview = _with_rejections(client, Overview.of(endpoints))
 
     def refresh() -> None:
+        nonlocal overview
         names = {endpoint.url: endpoint.name for endpoint in endpoints}
         endpoints[:] = take_sample(client, timeout_s, names)
+        overview = _with_rejections(client, Overview.of(endpoints))
 
-    show_live(console, lambda size: screen(Overview.of(endpoints), size[0]), refresh, interval_s)
-    return exit_of(Overview.of(endpoints))
+    show_live(console, lambda size: screen(overview, size[0]), refresh, interval_s)
+    return exit_of(overview)
