@@ -147,7 +147,10 @@ def _cancel_a_restore(shop, key):
         name = _create_job("--until-revision 9000", save)
         log = ("kubectl", "--namespace=kvorum", "logs", f"job/{name}")
         wait_for("the Job to start", lambda: "waiting" in attempt(*log).stdout)
-        _run_guide("delete job", {_EXAMPLE_JOB: name, "status --once": "status --once || true"})
+        status = _run_guide(
+            "delete job", {_EXAMPLE_JOB: name, "status --once": "status --once || true"}
+        )
+    assert "was cancelled at" in status, status
     kubectl("create", f"--filename={saved}")
     assert "No data was changed" in _await_job(name, "Failed")
     assert wait_until_healthy()["clusterId"] == cluster_id
@@ -176,7 +179,7 @@ def _undo_a_restore(release, shop):
         return json.loads(kubectl("exec", pod, "--", "kvorum", *status))["revision"]
 
     newest = max(pods(), key=revision_of)
-    _run_guide("--diff", {"kvorum-2": newest, "since.jsonl": f"{STATE}/since.jsonl"})
+    _run_guide("--changes", {"kvorum-2": newest, "since.jsonl": f"{STATE}/since.jsonl"})
     yield f"the undo brought them back, and an import {len(since)} later ones; {shop.verify()}"
 
 
