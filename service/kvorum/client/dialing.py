@@ -4,6 +4,8 @@ While DNS fails, the resolver offers the addresses that it remembers. Another se
 such an address since. That includes a restored copy of the cluster, which has the same UID and
 often the same certificate. The server must therefore report the very cluster that the client knows
 before it gets a request, and a restore is followed only at an address that DNS has just returned.
+
+That probe may take as long as the request, whose timeout starts again once the probe has passed.
 """
 
 from collections.abc import Iterator, Sequence

@@ -23,6 +23,7 @@ class TaggedNode(ThreadingHTTPServer):
             self.socket = context.wrap_socket(self.socket, server_side=True)
         self.url = f"{'https' if pair else 'http'}://127.0.0.1:{self.server_port}"
         self.tag = tag
+        self.delay_s = 0.0
         self.requests: list[tuple[str, bool]] = []
         """The path of each request, and whether it had credentials."""
 
@@ -38,6 +39,7 @@ class _Handler(BaseHTTPRequestHandler):
         self.server.requests.append((self.path.partition("?")[0], "authorization" in self.headers))
         self.rfile.read(int(self.headers.get("content-length", "0")))
         fields = {"key": "k", "value": self.server.server_port, "revision": 1, "version": 1}
+        threading.Event().wait(self.server.delay_s)
         self.send_response(200)
         if self.server.tag:
             self.send_header("kvorum-cluster", self.server.tag)

@@ -191,6 +191,19 @@ async def test_a_restore_is_followed_only_at_an_address_that_dns_has_returned(
     assert f"was restored or recovered as {tag}" in caplog.text
 
 
+@pytest.mark.parametrize("use", [write, watch])
+@pytest.mark.parametrize("delay_s", [2, 5], ids=["above connect_timeout_s", "most of an attempt"])
+async def test_a_slow_node_stays_usable_at_its_last_address(
+    connect: Any, dns: FakeDns, serve: Any, delay_s: float, use: Any
+) -> None:
+    node = serve()
+    client = connect(dns.point("a.test", node.url))
+    await read(client)
+    dns.mode, node.delay_s = "failing", delay_s
+    await use(client)
+    assert len(node.requests) == 3
+
+
 async def test_without_tls_or_a_uid_no_address_is_trusted(
     connect: Any, dns: FakeDns, serve: Any
 ) -> None:

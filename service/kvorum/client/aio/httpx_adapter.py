@@ -88,7 +88,7 @@ class HttpxAdapter:
                 def extend_timeout() -> None:
                     limit.reschedule(min(clock() + step.read_timeout_s, deadline_s))
 
-                response = await self._send(http, request, step)
+                response = await self._send(http, request, step, extend_timeout)
                 has_started = True
                 if step.call.is_stream and response.status_code == 200:
                     set_read_timeout(request, step.call.read_timeout_s)
@@ -110,7 +110,11 @@ class HttpxAdapter:
         return to_response(response, step.endpoint, body)
 
     async def _send(
-        self, http: httpx.AsyncClient, request: httpx.Request, step: Send
+        self,
+        http: httpx.AsyncClient,
+        request: httpx.Request,
+        step: Send,
+        extend_timeout: Callable[[], None],
     ) -> httpx.Response:
         """Send a request to the first of the host's IP addresses that accepts a connection.
 
@@ -120,7 +124,7 @@ class HttpxAdapter:
             return await http.send(request, stream=True)
         origin = parse_origin(step.endpoint)
         failure: httpx.TransportError = httpx.ConnectError("the host has no address")
-        async with aclosing(self._pool.addresses(step)) as addresses:
+        async with aclosing(self._pool.addresses(step, extend_timeout)) as addresses:
             async for address, connect_s in addresses:
                 host, port = host_and_port(address)
                 request.url = request.url.copy_with(host=host, port=port)

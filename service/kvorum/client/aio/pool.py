@@ -100,9 +100,14 @@ class ConnectionPool:
         clock = asyncio.get_running_loop().time
         started_s = clock()
         host_pool = self._host_pools.setdefault(step.endpoint, _HostPool())
+
+        def extend_timeout() -> None:
+            if not limit.expired():
+                limit.reschedule(min(clock() + step.read_timeout_s, started_s + step.total_s))
+
         try:
-            async with asyncio.timeout(step.read_timeout_s):
-                connection = await self._acquire(host_pool, step)
+            async with asyncio.timeout(step.read_timeout_s) as limit:
+                connection = await self._acquire(host_pool, step, extend_timeout)
         except OSError as error:
             return self.connect_failure(step, error)
         self._busy.add(connection)
@@ -110,11 +115,7 @@ class ConnectionPool:
             connection.close()
         reader = ResponseReader()
         try:
-            async with asyncio.timeout_at(started_s + step.read_timeout_s) as limit:
-
-                def extend_timeout() -> None:
-                    limit.reschedule(min(clock() + step.read_timeout_s, started_s + step.total_s))
-
+            async with asyncio.timeout_at(limit.when()) as limit:
                 await connection.roundtrip(request, reader, extend_timeout)
         except TimeoutError:
             self._close_idle()
@@ -135,10 +136,12 @@ class ConnectionPool:
         for connection in tuple(self._busy):
             connection.close()
 
-    async def addresses(self, step: Send) -> AsyncGenerator[tuple[AddrInfo, float], None]:
+    async def addresses(
+        self, step: Send, extend_timeout: Callable[[], None]
+    ) -> AsyncGenerator[tuple[AddrInfo, float], None]:
         """Yield the usable addresses of an endpoint in dial order, each with its connect timeout.
 
-        Raises ``LookupFailed``.
+        It calls ``extend_timeout`` after a successful probe. Raises ``LookupFailed``.
         """
         origin = http.parse_origin(step.endpoint)
         plan = DialPlan(step, self._cluster(), self.families.get(origin.host))
@@ -151,10 +154,11 @@ class ConnectionPool:
         async with aclosing(batches):
             async for batch in batches:
                 for address, connect_s in plan.candidates(batch):
-                    if not plan.needs_probe(batch) or plan.accepts(
-                        await self._cluster_tag_at(address, step, connect_s)
-                    ):
-                        yield address, connect_s
+                    if plan.needs_probe(batch):
+                        if not plan.accepts(await self._cluster_tag_at(address, step, connect_s)):
+                            continue
+                        extend_timeout()
+                    yield address, connect_s
 
     def connect_failure(self, step: Send, error: OSError) -> NoResponse:
         """Describe why an attempt has no connection."""
@@ -170,13 +174,15 @@ class ConnectionPool:
             while host_pool.idle:
                 host_pool.idle.pop().close()
 
-    async def _cluster_tag_at(self, address: AddrInfo, step: Send, within_s: float) -> str:
+    async def _cluster_tag_at(self, address: AddrInfo, step: Send, connect_s: float) -> str:
         """Ask the server at an address for the tag of its cluster. Return "" if it gives none."""
-        probe, request = http.probe_for(step, within_s)
+        probe, request = http.probe_for(step, step.read_timeout_s)
         reader, options = ResponseReader(), self._tls_options(http.parse_origin(step.endpoint))
         try:
-            async with asyncio.timeout(probe.total_s):
-                with closing(await _dial(address, **options)) as connection:
+            async with asyncio.timeout(connect_s):
+                connection = await _dial(address, **options)
+            with closing(connection):
+                async with asyncio.timeout(probe.total_s):
                     await connection.roundtrip(request, reader, lambda: None)
         except (OSError, UnexpectedAnswer):
             return ""
@@ -187,7 +193,9 @@ class ConnectionPool:
             return {}
         return {"ssl": self._tls, "server_hostname": origin.host.removesuffix(".")}
 
-    async def _acquire(self, host_pool: _HostPool, step: Send) -> "_Connection":
+    async def _acquire(
+        self, host_pool: _HostPool, step: Send, extend_timeout: Callable[[], None]
+    ) -> "_Connection":
         idle_s = KEPT_IDLE_S if step.call.keeps_connection else IDLE_S
         while (connection := self._take(host_pool, idle_s)) is None:
             if self._is_closed:
@@ -197,7 +205,7 @@ class ConnectionPool:
                 continue
             host_pool.connecting += 1
             try:
-                connection = await self._connect(step)
+                connection = await self._connect(step, extend_timeout)
             except OSError:
                 host_pool.was_reached = False
                 raise
@@ -222,7 +230,7 @@ class ConnectionPool:
             host_pool.idle.pop().close()
         return None
 
-    async def _connect(self, step: Send) -> "_Connection":
+    async def _connect(self, step: Send, extend_timeout: Callable[[], None]) -> "_Connection":
         """Open a connection to the first of the host's addresses that accepts one."""
         loop, origin = asyncio.get_running_loop(), http.parse_origin(step.endpoint)
         options = self._tls_options(origin)
@@ -233,7 +241,7 @@ class ConnectionPool:
                 _, connection = await loop.create_unix_connection(_Connection, path, **options)
             return connection
         failure = OSError("the host has no address")
-        async with aclosing(self.addresses(step)) as addresses:
+        async with aclosing(self.addresses(step, extend_timeout)) as addresses:
             async for address, connect_s in addresses:
                 try:
                     async with asyncio.timeout(connect_s):

@@ -22,7 +22,7 @@ from kvorum.client.interruptions import raise_interruption
 from kvorum.client.request import Query, Response
 from kvorum.client.retry import NoResponse, Send
 from kvorum.client.state import Config
-from kvorum.client.sync.pool import ConnectionPool, shut_down, time_left_s
+from kvorum.client.sync.pool import ConnectionPool, Deadline, shut_down, time_left_s
 from kvorum.client.sync.runtime import greenlet_timeout
 from kvorum.util.dns import host_and_port
 
@@ -76,13 +76,13 @@ class HttpxAdapter:
         """
         if self._has_transport:
             return self._client.send(request, stream=True)
-        pool, deadline_s = self._pool(), monotonic() + step.read_timeout_s
+        pool, deadline = self._pool(), Deadline(step)
         failure: httpx.TransportError = httpx.ConnectError("the host has no address")
         try:
-            for address, connect_s in pool.addresses(step, deadline_s):
+            for address, connect_s in pool.addresses(step, deadline):
                 host, port = host_and_port(address)
                 request.url = request.url.copy_with(host=host, port=port)
-                left_s = time_left_s(step.read_timeout_s, deadline_s)
+                left_s = time_left_s(step.read_timeout_s, deadline.at_s)
                 request.extensions["timeout"].update(connect=min(connect_s, left_s), read=left_s)
                 try:
                     with greenlet_timeout(left_s):  # gevent queues even an IP address for DNS.

@@ -34,6 +34,21 @@ if TYPE_CHECKING:
 _READ_BYTES = 64 << 10
 
 
+class Deadline:
+    """The time at which an attempt ends unless the node sends something."""
+
+    __slots__ = ("_end_s", "_read_timeout_s", "at_s")
+
+    def __init__(self, step: Send) -> None:
+        now_s = monotonic()
+        self.at_s = now_s + step.read_timeout_s
+        self._read_timeout_s = step.read_timeout_s
+        self._end_s = now_s + step.total_s
+
+    def extend(self) -> None:
+        self.at_s = min(monotonic() + self._read_timeout_s, self._end_s)
+
+
 class _HostPool:
     """The idle connections to one endpoint, and the calls that wait for a connection."""
 
@@ -104,23 +119,22 @@ class ConnectionPool:
         ``headers`` are the client's default headers.
         """
         request = http.build_request(step, headers)
-        started_s = monotonic()
-        deadline_s = started_s + step.read_timeout_s
+        deadline = Deadline(step)
         with self._lock:
             host_pool = self._host_pools.setdefault(step.endpoint, _HostPool(self._lock))
         try:
-            connection = self._acquire(host_pool, step, deadline_s)
+            connection = self._acquire(host_pool, step, deadline)
         except OSError as error:
             raise_interruption(error)
             return self.connect_failure(step, error)
         reader = ResponseReader()
         try:
-            left_s = deadline_s - monotonic()
+            left_s = deadline.at_s - monotonic()
             if left_s <= 0:
                 reader.is_reusable = True  # Nothing was sent, so keep the connection.
                 return http.connection_failure(TimeoutError(), was_sent=False)
             connection.settimeout(left_s)
-            _roundtrip(connection, request, reader, step, started_s)
+            _roundtrip(connection, request, reader, deadline)
         except TimeoutError as error:
             raise_interruption(error)
             self._close_idle()
@@ -145,25 +159,27 @@ class ConnectionPool:
                 shut_down(connection)
         self.resolver.close()
 
-    def addresses(self, step: Send, deadline_s: float) -> Iterator[tuple[AddrInfo, float]]:
+    def addresses(self, step: Send, deadline: Deadline) -> Iterator[tuple[AddrInfo, float]]:
         """Yield the usable addresses of an endpoint in dial order, each with its connect timeout.
 
-        Raises ``LookupFailed``.
+        A successful probe extends the deadline. Raises ``LookupFailed``.
         """
         origin = http.parse_origin(step.endpoint)
         plan = DialPlan(step, self._cluster(), self.families.get(origin.host))
         batches = self.resolver.resolve(
             origin.dns_name,
-            deadline_s - monotonic(),
+            deadline.at_s - monotonic(),
             can_verify=plan.can_verify,
             needs_lookup=plan.needs_lookup,
         )
         for batch in batches:
             for address, connect_s in plan.candidates(batch):
-                if not plan.needs_probe(batch) or plan.accepts(
-                    self._cluster_tag_at(address, step, connect_s, deadline_s)
-                ):
-                    yield address, connect_s
+                if plan.needs_probe(batch):
+                    tag = self._cluster_tag_at(address, step, connect_s, deadline.at_s)
+                    if not plan.accepts(tag):
+                        continue
+                    deadline.extend()
+                yield address, connect_s
 
     def connect_failure(self, step: Send, error: OSError) -> NoResponse:
         """Describe why an attempt has no connection."""
@@ -181,20 +197,20 @@ class ConnectionPool:
                     free[0].close()
 
     def _cluster_tag_at(
-        self, address: AddrInfo, step: Send, within_s: float, deadline_s: float
+        self, address: AddrInfo, step: Send, connect_s: float, deadline_s: float
     ) -> str:
         """Ask the server at an address for the tag of its cluster. Return "" if it gives none."""
-        started_s, reader, origin = monotonic(), ResponseReader(), http.parse_origin(step.endpoint)
+        reader, origin = ResponseReader(), http.parse_origin(step.endpoint)
         try:
-            probe, request = http.probe_for(step, time_left_s(within_s, deadline_s))
-            with self._open(origin, address[0], address[4], within_s, deadline_s) as connection:
-                _roundtrip(connection, request, reader, probe, started_s)
+            with self._open(origin, address[0], address[4], connect_s, deadline_s) as connection:
+                probe, request = http.probe_for(step, time_left_s(step.read_timeout_s, deadline_s))
+                _roundtrip(connection, request, reader, Deadline(probe))
         except (OSError, UnexpectedAnswer) as error:
             raise_interruption(error)
             return ""
         return http.cluster_tag_of(reader.response(step.endpoint))
 
-    def _acquire(self, host_pool: _HostPool, step: Send, deadline_s: float) -> socket.socket:
+    def _acquire(self, host_pool: _HostPool, step: Send, deadline: Deadline) -> socket.socket:
         idle_s = KEPT_IDLE_S if step.call.keeps_connection else IDLE_S
         with self._lock:
             while (
@@ -202,13 +218,13 @@ class ConnectionPool:
             ) is None and host_pool.connecting >= CONNECTING_MAX:
                 if self._is_closed:
                     raise ConnectionError("the client was closed")
-                host_pool.wait(step.connect_s, deadline_s)
+                host_pool.wait(step.connect_s, deadline.at_s)
             if connection is not None:
                 return connection
             host_pool.connecting += 1
         was_reached = False
         try:
-            connection = self._connect(step, deadline_s)
+            connection = self._connect(step, deadline)
             was_reached = True
             return connection
         finally:
@@ -234,12 +250,12 @@ class ConnectionPool:
                 break
         return None
 
-    def _connect(self, step: Send, deadline_s: float) -> socket.socket:
+    def _connect(self, step: Send, deadline: Deadline) -> socket.socket:
         """Open a connection to the first of the host's addresses that accepts one."""
         origin = http.parse_origin(step.endpoint)
 
         def connect_to(family: int, address: Any, connect_s: float) -> socket.socket:
-            connection = self._open(origin, family, address, connect_s, deadline_s)
+            connection = self._open(origin, family, address, connect_s, deadline.at_s)
             with self._lock:
                 self._use(connection)
             return connection
@@ -247,7 +263,7 @@ class ConnectionPool:
         if self._socket_file is not None:
             return connect_to(socket.AF_UNIX, str(self._socket_file), step.connect_s)
         failure = OSError("the host has no address")
-        for (family, *_, address), connect_s in self.addresses(step, deadline_s):
+        for (family, *_, address), connect_s in self.addresses(step, deadline):
             try:
                 connection = connect_to(family, address, connect_s)
             except OSError as error:  # Creating the socket fails too if IPv6 is disabled.
@@ -315,14 +331,13 @@ def time_left_s(limit_s: float, deadline_s: float) -> float:
 
 
 def _roundtrip(
-    connection: socket.socket, request: bytes, reader: ResponseReader, step: Send, started_s: float
+    connection: socket.socket, request: bytes, reader: ResponseReader, deadline: Deadline
 ) -> None:
     """Send a request and read the whole response. Raise ``TimeoutError`` or another ``OSError``.
 
     A node may reject a request without reading all of it, so a response takes precedence over a
     send error.
     """
-    deadline_s = started_s + step.read_timeout_s
     send_error: OSError | None = None
     try:
         connection.sendall(request)
@@ -333,12 +348,12 @@ def _roundtrip(
         send_error = error
     try:
         while not reader.is_complete:
-            if (left_s := deadline_s - monotonic()) <= 0:
+            if (left_s := deadline.at_s - monotonic()) <= 0:
                 raise TimeoutError
             connection.settimeout(left_s)
             if data := connection.recv(_READ_BYTES):
                 reader.take(data)
-                deadline_s = min(monotonic() + step.read_timeout_s, started_s + step.total_s)
+                deadline.extend()
             else:
                 reader.end()
     except ConnectionError as error:
