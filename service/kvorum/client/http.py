@@ -34,7 +34,7 @@ from httptools import (
 from kvorum.client.errors import ClientError, InvalidRequest, UnexpectedAnswer
 from kvorum.client.interruptions import raise_interruption
 from kvorum.client.request import Call, Query, Response
-from kvorum.client.retry import PROBE, Cause, NoResponse, Send
+from kvorum.client.retry import PROBE, UNIX, Cause, NoResponse, Send
 from kvorum.util.dns import LookupFailed, Name
 from kvorum.util.saved_text import with_home
 
@@ -207,7 +207,6 @@ _RECONNECT_STATUSES = (421, 503, 504)
 
 Behind a load balancer, only a new connection reaches another.
 """
-_UNIX = "unix:"
 _NO_LINGER = struct.pack("HH" if sys.platform == "win32" else "ii", 1, 0)
 
 
@@ -230,12 +229,25 @@ class Origin(NamedTuple):
 
 def socket_endpoint(socket_file: str | Path) -> str:
     """Return the endpoint by which routing, results and messages name a Unix socket."""
-    return f"{_UNIX}{socket_file}"
+    if str(socket_file).startswith("/proc/self/"):  # Other processes need the real path.
+        socket_file = Path(socket_file).resolve()
+    return f"{UNIX}{socket_file}"
+
+
+@lru_cache(100)
+def short_socket_path(path: str) -> str:
+    """Return a path by which to connect. It is cached, because it may use a file descriptor."""
+    from kvorum.util.addresses import socket_path  # noqa: PLC0415  # rarely needed
+
+    try:
+        return socket_path(Path(path))
+    except OSError as error:
+        raise InvalidRequest(f"cannot open the directory of {path}: {error.strerror}") from error
 
 
 def base_url(endpoint: str) -> str:
     """Return the URL for requests to an endpoint. A Unix socket has no host of its own."""
-    return "http://localhost" if endpoint.startswith(_UNIX) else endpoint
+    return "http://localhost" if endpoint.startswith(UNIX) else endpoint
 
 
 @lru_cache(1000)

@@ -2,19 +2,48 @@
 
 The sync client treats an ``OSError`` as a network failure, and retries. But a signal handler or a
 gevent timer can raise one too, in the middle of a blocking call, and that one must reach the
-caller. Its class does not show where it came from, so this module reads its traceback.
+caller. Its class does not show where it came from, so this module reads its traceback:
+
+- A signal handler is a function that is installed as one, or that was called as Python calls a
+  handler: with a signal number, followed by the calling frame.
+- gevent raises the timeouts of its sockets and of the application's timers in the same place. Those
+  with exactly the text of a socket's are network failures.
 """
 
 import signal
 from collections.abc import Iterator
+from contextlib import contextmanager
 from functools import partial
+from inspect import getargvalues
 from itertools import pairwise
 from traceback import walk_tb
 from types import CodeType, FrameType
 
+_SOCKET_TIMEOUTS = (
+    "timed out",
+    "The handshake operation timed out",
+    "The read operation timed out",
+    "The write operation timed out",
+)
+
 
 class Aborted(Exception):
     """Stands for its cause, such as a ``SystemExit``, so that background work can handle it."""
+
+
+def is_clean_exit(error: BaseException | None) -> bool:
+    """Return whether ``error`` would end a program with exit code 0."""
+    return isinstance(error, SystemExit) and error.code in (None, 0)
+
+
+@contextmanager
+def clean_exit_returns() -> Iterator[None]:
+    """Suppress an ``Aborted`` that stands for ``sys.exit(0)``."""
+    try:
+        yield
+    except Aborted as error:
+        if not is_clean_exit(error.__cause__):
+            raise
 
 
 def raise_interruption(error: BaseException) -> None:
@@ -37,11 +66,10 @@ def _wrapped_by(error: BaseException) -> BaseException | None:
 def is_from_signal_handler(error: BaseException) -> bool:
     """Return whether a signal handler that is written in Python has raised ``error``.
 
-    A handler may have uninstalled itself, so one is also recognized by its second argument, which
-    is the frame that it interrupted.
+    A handler may have uninstalled itself, so one is also recognized by its arguments.
     """
     frames = _frames(error)
-    if any(_was_passed(caller, frame) for caller, frame in pairwise(frames)):
+    if any(_has_handler_arguments(caller, frame) for caller, frame in pairwise(frames)):
         return True
     return not {frame.f_code for frame in frames}.isdisjoint(_installed_handlers())
 
@@ -54,21 +82,20 @@ def is_thrown_by_gevent(error: BaseException) -> bool:
 
 
 def _is_from_gevent_timer(error: BaseException) -> bool:
-    """Recognize ``gevent.Timeout(seconds, TimeoutError)``. Sockets always say "timed out"."""
+    """Recognize ``gevent.Timeout(seconds, TimeoutError)``."""
     is_timeout = isinstance(error, TimeoutError) and error.errno is None
-    return is_timeout and "timed out" not in str(error) and is_thrown_by_gevent(error)
+    return is_timeout and str(error) not in _SOCKET_TIMEOUTS and is_thrown_by_gevent(error)
 
 
 def _frames(error: BaseException) -> list[FrameType]:
     return [frame for frame, _ in walk_tb(error.__traceback__)]
 
 
-def _was_passed(caller: FrameType, callee: FrameType) -> bool:
-    for value in tuple(callee.f_locals.values()):
-        is_in_args = type(value) is tuple and bool(value) and value[-1] is caller
-        if value is caller or is_in_args:
-            return True
-    return False
+def _has_handler_arguments(caller: FrameType, callee: FrameType) -> bool:
+    names, rest_name, _, values = getargvalues(callee)
+    rest = values.get(rest_name or "")
+    arguments = (*map(values.get, names), *(rest if type(rest) is tuple else ()))
+    return any(frame is caller and isinstance(number, int) for number, frame in pairwise(arguments))
 
 
 def _installed_handlers() -> Iterator[CodeType]:

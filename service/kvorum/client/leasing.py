@@ -21,7 +21,7 @@ from collections.abc import Callable, Generator, Iterable, Iterator
 from contextlib import suppress
 from functools import partial
 from threading import RLock
-from typing import Any, ClassVar, Generic, NamedTuple, Protocol, TypeVar
+from typing import Any, ClassVar, Generic, NamedTuple, Protocol, Self, TypeVar
 from uuid import uuid4
 from weakref import WeakValueDictionary
 
@@ -31,7 +31,6 @@ from msgspec.structs import replace
 from kvorum.client import calls, errors
 from kvorum.client.calls import Kind
 from kvorum.client.errors import ClientError, LeaseNotFound, Refused, Taken, Unavailable
-from kvorum.client.exclusive import Exclusive
 from kvorum.client.feeds import Pager, WatchFeed, WatchOptions
 from kvorum.client.model import Claim, Duration, Json, KeyValue, LeaseInfo
 from kvorum.client.old_names import KeepsOldNames
@@ -185,6 +184,8 @@ class ClaimPlan:
         self.release = calls.release(kind, name, self.lease)
         """The release for a caller's lease. Retries share its ID, as one may arrive late."""
         self.keeper: Keeper | None = None
+        self.is_granting = False
+        """Whether the last grant has had no response, so that its lease may exist."""
         self._is_abandoned = is_abandoned
         self._pid = os.getpid()
         self._clock = clock
@@ -297,7 +298,7 @@ class ClaimPlan:
         sent_s = self._clock()
         if self.keeper is None:
             self.lease = new_lease_id()  # A grant with a lost response may have used the last ID.
-            call = calls.grant_lease(self.ttl_s, self.lease)
+            call, self.is_granting = calls.grant_lease(self.ttl_s, self.lease), True
         elif self.keeper.is_due(sent_s):
             call = calls.keep_alive(self.lease)
         else:
@@ -305,6 +306,9 @@ class ClaimPlan:
         info: LeaseInfo = yield CallStep(call, self._timeout_s())
         self.keeper = Keeper(self.lease, info.ttl_s, sent_s)
         self._write_s = self._clock() - sent_s
+        is_new, self.is_granting = self.is_granting, False
+        if is_new and self._is_abandoned():  # The other revocation may have overtaken the grant.
+            yield CallStep(calls.revoke_lease(self.lease), _WITHDRAW_S)
 
     def _claim(self, value: Json, give_up_s: float | None, *, queue: bool) -> Flow[Claim]:
         wait_s, timeout_s = _WAIT_S, math.inf
@@ -463,8 +467,8 @@ class LeaseValidity:
         self._remaining_s: Callable[[], float] = lambda: math.inf
         self.is_released = False
         """Whether the owner revoked the lease, which does not count as losing it."""
-        self.on_lost: list[Callable[[], object]] = []
-        """The callbacks of the locks that are held with a lease of the caller's."""
+        self.entries: dict[str, HeldEntry] = {}
+        """The locks that are held with this lease, by the key of their queue entry."""
         self.pending_releases: list[Callable[[float], Any]] = []
         """Failed releases of such locks.
 
@@ -510,6 +514,9 @@ class Flag(Protocol):
     """The part of the ``lost`` event that the sync and async clients share."""
 
     validity: LeaseValidity
+    refusal: Refused | None
+
+    def set(self) -> None: ...
 
     def is_set(self) -> bool: ...
 
@@ -541,6 +548,37 @@ class Holder(Generic[F]):
     def is_over(self) -> bool:
         """Whether the lease expired or was revoked while the lock was still held."""
         return self.claim is not None and (self.lost.validity.is_released or self.has_lost_lease)
+
+
+class EntryRemoved(errors.Conflict):
+    """The reason for the loss of a lock whose lease is still alive. It is never raised."""
+
+
+class HeldEntry:
+    """The queue entry of a holder, which has to learn of the entry's removal or its lease's end."""
+
+    def __init__(self, plan: ClaimPlan, lost: Flag, on_lost: Callable[[], object] | None) -> None:
+        self.key = plan.key
+        self.lost = lost
+        self.since_s = lease_clock()
+        self.has_callback = on_lost is not None
+        self._name = str(plan)
+        self._callbacks = [] if on_lost is None else [on_lost]
+
+    def lose(self, reason: Refused | None) -> list[Callable[[], object]]:
+        """Set ``lost``, and return the callbacks to run. Only the first caller gets them."""
+        self.lost.refusal = self.lost.refusal or reason
+        self.lost.set()
+        with suppress(IndexError):
+            return [self._callbacks.pop()]
+        return []
+
+    def removed(self) -> list[Callable[[], object]]:
+        """Report that the entry is gone, and return the callbacks to run."""
+        reason = EntryRemoved("another client has released it or revoked its lease")
+        level = logging.INFO if self.has_callback else logging.WARNING
+        _log.log(level, "lost %s: %s", self._name, reason)
+        return self.lose(reason)
 
 
 def warn_of_wait(entry: QueueEntry, polls: int) -> None:
@@ -593,10 +631,10 @@ class Holding(KeepsOldNames, Generic[F]):
         self._holder = Holder(lost)
         self._lease_id = lease_id
         self._fence: Comparison | None = None
-        self._in_use = Exclusive(
-            f"this object already holds or awaits the {kind.noun} {name!r}: "
-            "release it first, or create an object for each holder"
-        )
+
+    def _for_caller(self) -> Self:
+        """Return the object that has the state of the caller's acquisition."""
+        return self
 
     @property
     def token(self) -> int:
@@ -604,7 +642,7 @@ class Holding(KeepsOldNames, Generic[F]):
 
         Raises ``RuntimeError`` if it is not held.
         """
-        return self._held().token
+        return self._for_caller()._held().token  # noqa: SLF001  # a copy of this object
 
     @property
     def lease_id(self) -> str:
@@ -612,8 +650,7 @@ class Holding(KeepsOldNames, Generic[F]):
 
         Attach keys to this lease to have them deleted when it expires or is revoked.
         """
-        self._held()
-        return self._lease_id
+        return self._for_caller()._held_lease_id()  # noqa: SLF001  # a copy of this object
 
     @property
     def still_held(self) -> Comparison:
@@ -622,15 +659,17 @@ class Holding(KeepsOldNames, Generic[F]):
         The cluster evaluates it when it applies the transaction, so a holder that was paused or
         partitioned cannot write after its successor. Raises ``RuntimeError`` if never acquired.
         """
-        if self._fence is None:
+        fence = self._for_caller()._fence  # noqa: SLF001  # a copy of this object
+        if fence is None:
             raise RuntimeError(f"the {self._kind.noun} {self.name!r} is not held: acquire it first")
-        return self._fence
+        return fence
 
     @property
     def is_held(self) -> bool:
         """Whether the lock or leadership is held with a valid lease. False in a forked child."""
-        lost = self._holder.lost
-        return self._holder.claim is not None and not (lost.is_set() or lost.validity.is_released)
+        holder = self._for_caller()._holder  # noqa: SLF001  # a copy of this object
+        lost = holder.lost
+        return holder.claim is not None and not (lost.is_set() or lost.validity.is_released)
 
     def _warn_of_wait(self, glances: int) -> None:
         """Implement ``Lock.waits``, which is kept for compatibility."""
@@ -640,6 +679,10 @@ class Holding(KeepsOldNames, Generic[F]):
         if self._holder.claim is None:
             raise RuntimeError(f"the {self._kind.noun} {self.name!r} is not held: acquire it first")
         return self._holder.claim
+
+    def _held_lease_id(self) -> str:
+        self._held()
+        return self._lease_id
 
     def _hold(self, plan: ClaimPlan, claim: Claim) -> None:
         """Record that ``plan`` has acquired it."""

@@ -44,6 +44,9 @@ from kvorum.client.request import Call, Query, Response, also_dataclass, from_js
 BACKOFF_S_MIN = 0.05
 BACKOFF_S_MAX = 2.0
 
+UNIX = "unix:"
+"""The start of an endpoint that is the path of an admin socket."""
+
 _NONE: Mapping[str, int] = MappingProxyType({})
 
 
@@ -51,12 +54,22 @@ def parse_endpoints(endpoints: str | Sequence[str]) -> tuple[str, ...]:
     """Parse a comma-separated string or a sequence of URLs, and drop duplicates.
 
     The scheme defaults to http. Raises ``InvalidRequest`` for an invalid URL or an empty list.
+    A single ``unix:PATH`` is accepted too.
     """
-    parts = endpoints.split(",") if isinstance(endpoints, str) else endpoints
+    given = (endpoints,) if isinstance(endpoints, str) else tuple(endpoints)
+    if socket_in(given):
+        return given
+    parts = endpoints.split(",") if isinstance(endpoints, str) else given
     urls = tuple(dict.fromkeys(_url(part.strip()) for part in parts if part.strip()))
     if not urls:
         raise InvalidRequest("specify at least one endpoint, such as http://localhost:8081")
     return urls
+
+
+def socket_in(endpoints: Sequence[str]) -> str | None:
+    """Return PATH if the only endpoint is ``unix:PATH``. ``unix:8081`` is a host and a port."""
+    found = len(endpoints) == 1 and re.fullmatch(rf"{UNIX}(?!\d+/?\s*(?:,|$))(.+)", endpoints[0])
+    return found[1] if found else None
 
 
 def _url(text: str) -> str:

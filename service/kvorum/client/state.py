@@ -108,7 +108,7 @@ class ClientState:
         """Make an open client use other nodes, without credentials. The pytest plugin does this."""
         if not self.is_closed and self._config.endpoints != endpoints:
             self._config = self._config._replace(
-                endpoints=endpoints, identity=Identity(), cluster_uid=""
+                endpoints=endpoints, identity=Identity(), socket_file=None, cluster_uid=""
             )
             self.outage_log = OutageLog(_RECOVERED)
             self._forget_cluster()

@@ -21,7 +21,7 @@ from typing import Any, TypeVar, cast
 
 from kvorum.client.aio.runtime import wait_for
 from kvorum.client.errors import ClientError, Refused
-from kvorum.client.interruptions import Aborted
+from kvorum.client.interruptions import Aborted, clean_exit_returns
 from kvorum.client.leasing import sleep_intervals
 
 T = TypeVar("T")
@@ -96,7 +96,7 @@ async def run_isolated(function: Callable[[], Any]) -> Any:
     """
 
     async def call() -> Any:
-        with contained():
+        with clean_exit_returns(), contained():
             return await resolve(function())
 
     earlier = _cancellations()
@@ -112,7 +112,9 @@ async def run_isolated(function: Callable[[], Any]) -> Any:
             raise asyncio.CancelledError
 
 
-def watch_for_exit(_on_exit: Callable[[], None], _until: asyncio.Event) -> None:
+def watch_for_exit(
+    _on_exit: Callable[[], None], _until: asyncio.Event, _is_awaited: Callable[[], bool]
+) -> None:
     """Do nothing, because an event loop cancels its jobs before the process exits."""
 
 
@@ -123,6 +125,27 @@ def report_stop(name: str) -> None:
     """Warn that background work was cancelled, unless its event loop is shutting down."""
     message = "%s has stopped, because its task was cancelled"
     asyncio.get_running_loop().call_later(_SHUTDOWN_S, _log.warning, message, name)
+
+
+def _create_task(work: Work[T], name: str | None = None) -> asyncio.Task[T]:
+    """Run ``work`` in a task, even if that is cancelled before its first step.
+
+    asyncio would skip the work with all its ``finally`` blocks. Here it is cancelled a step later.
+    """
+
+    async def run() -> T:
+        try:
+            await asyncio.sleep(0)
+        except asyncio.CancelledError:
+            task = asyncio.current_task()
+            assert task is not None, "only a task is cancelled"
+            task.uncancel()
+            task.get_loop().call_soon(task.cancel)
+        return await work()
+
+    coroutine = run()
+    coroutine.send(None)  # The task's first step now resumes within the try block.
+    return asyncio.create_task(coroutine, name=name)
 
 
 class Background:
@@ -136,9 +159,10 @@ class Background:
     def start(self, work: Work[None], name: str) -> None:
         async def run() -> None:
             _current.set(self)
-            await work()
+            if not self.stopped.is_set():
+                await work()
 
-        self._task = asyncio.create_task(run(), name=name)
+        self._task = _create_task(run, name)
         self._task.add_done_callback(self._on_done)
 
     def _on_done(self, task: asyncio.Task[None]) -> None:
@@ -166,6 +190,10 @@ class Background:
         self.stopped.set()
         task = self._task
         if task is None or task.done() or self._is_notifying or _current.get() is self:
+            return
+        if task.get_loop() is not asyncio.get_running_loop():
+            with suppress(RuntimeError):  # Its loop is closed.
+                task.get_loop().call_soon_threadsafe(task.cancel)
             return
         task.cancel()
         await asyncio.wait((task,), timeout=CLEANUP_TIMEOUT_S)
@@ -236,7 +264,7 @@ class Cleanups:
                     await asyncio.wait(set().union(*self._pending.values()))
 
     def _start(self, work: Work[T], about: Hashable) -> asyncio.Task[T]:
-        task = asyncio.create_task(_run_despite_cancel(work))
+        task = _create_task(partial(_run_despite_cancel, work))
         self._add(task, about)
         return task
 

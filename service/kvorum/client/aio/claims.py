@@ -1,20 +1,26 @@
 """Distributed locks, semaphores and leader elections."""
 
+# ruff: noqa: SLF001  # A shared lock works on its own copies.
 import logging
 import os
+import weakref
+from copy import copy
 from functools import partial
 from typing import Any, NamedTuple, Self
 
 from kvorum.client import calls
 from kvorum.client.aio.connections import Lost
 from kvorum.client.aio.executor import Executor, Namespace
-from kvorum.client.aio.lease import LateRevocation, Lease, OnLost, OwnLease
+from kvorum.client.aio.lease import EntryChecks, LateRevocation, Lease, OnLost, OwnLease
+from kvorum.client.aio.runtime import current_runner
 from kvorum.client.aio.streams import Items, Stream
 from kvorum.client.calls import Kind
 from kvorum.client.errors import ClientError, DeadlineExceeded, InvalidRequest, LeaseNotFound, Taken
 from kvorum.client.feeds import LeaderFeed, Pager
 from kvorum.client.leasing import (
     ClaimPlan,
+    EntryRemoved,
+    HeldEntry,
     Holder,
     Holding,
     is_transient,
@@ -23,6 +29,7 @@ from kvorum.client.leasing import (
 )
 from kvorum.client.model import Claim, ClaimQueue, Duration, Json, Observation
 from kvorum.client.retry import WRITE_RETRY_WINDOW_S
+from kvorum.client.sharing import Blocks, Caller, identify_caller, own_holders
 
 _log = logging.getLogger("kvorum.client")
 
@@ -72,14 +79,25 @@ class _Acquisition(NamedTuple):
 
     plan: ClaimPlan
     holder: Holder[Lost]
+    caller: Caller
+    entry: HeldEntry
     own_lease: OwnLease | None
+    checks: EntryChecks | None
+
+    def end(self) -> None:
+        """Stop counting as the holder, so that the release is not reported as a loss."""
+        self.holder.claim = None
+        entries = self.entry.lost.validity.entries
+        if entries.get(self.entry.key) is self.entry:
+            entries.pop(self.entry.key, None)
 
 
 class _Held(Holding[Lost]):
     """The base of locks and leaderships, which use their own lease or one of the caller's.
 
-    An object has one token and one ``lost`` event, so it serves one caller at a time. The next
-    acquisition can begin while the last one is being released, and shares no state with it.
+    An object has one token and one ``lost`` event, so each further caller gets a copy of it
+    (:mod:`kvorum.client.sharing`). The next acquisition can begin while the last one is being
+    released, and shares no state with it.
     """
 
     _queue_kind = Kind.LOCK
@@ -96,49 +114,95 @@ class _Held(Holding[Lost]):
         on_lost: OnLost | None,
     ) -> None:
         lease_id = lease.id if isinstance(lease, Lease) else lease or ""
-        lost = lease.lost if isinstance(lease, Lease) else Lost()
+        self._shared_lease = lease if isinstance(lease, Lease) else None
+        lost = self._new_lost()
         super().__init__(
             self._queue_kind, name, lost, ttl_s=ttl_s, lease_id=lease_id, value=value, wait_s=wait_s
         )
-        self._shared_lease = lease if isinstance(lease, Lease) else None
         self._executor = shell
         self._on_lost = on_lost
+        self._forget_callers()
+
+    def _forget_callers(self) -> None:
+        self._in_use: dict[int, object] = {}  # By process ID, while it is awaited or held.
         self._acquired: dict[int, _Acquisition] = {}  # Keyed by process ID.
+        self._copies: dict[Self, None] = {}  # In the order of their acquisition.
+        self._blocks = Blocks()
+
+    def _new_lost(self) -> Lost:
+        lease = self._shared_lease
+        return Lost() if lease is None or lease.lost.validity.is_inherited else Lost(lease.lost)
+
+    def _holders(self) -> dict[Self, Caller]:
+        """Return this object and its copies, as far as they are acquired in this process."""
+        holders, pid = {}, os.getpid()
+        for held in (self, *self._copies):
+            if (acquisition := held._acquired.get(pid)) is not None:
+                holders[held] = acquisition.caller
+            else:
+                self._copies.pop(held, None)
+        return holders
+
+    def _for_caller(self) -> Self:
+        if not self._copies:
+            return self
+        holders = self._holders()
+        return next(iter(own_holders(holders) or holders), self)
 
     @property
     def lost(self) -> Lost:
-        """An event that is set once the lease has or may have expired."""
-        return self._holder.lost
+        """An event that is set once the lease may have expired, or an operator has released it."""
+        return self._for_caller()._holder.lost
 
     @lost.setter
     def lost(self, lost: Lost) -> None:
-        self._holder.lost = lost
+        self._for_caller()._holder.lost = lost
 
     async def acquire(self) -> Self:
-        """Wait until the lock or leadership is acquired, and return this object.
+        """Wait until the lock or leadership is acquired, and return it.
+
+        Callers that share this object take turns. If another one is using it, the result is a copy
+        with the caller's own token.
 
         Raises:
             Taken: Another holder still has it after ``wait_s``.
             LeaseNotFound: The caller's lease does not exist, or was lost during the wait.
-            RuntimeError: This object already holds it, or is waiting for it.
+            RuntimeError: This task already holds this lock or leadership, so it would wait for
+                itself.
         """
-        self._in_use.enter()
+        caller = identify_caller(current_runner())
+        if self._kind is not Kind.SEMAPHORE and caller in self._holders().values():
+            raise RuntimeError(
+                f"this task already holds the {self._kind.noun} {self.name!r}: release it first"
+            )
+        held = self._reserve()
         try:
-            acquisition = await self._acquire()
+            acquisition = held._acquired[os.getpid()] = await held._acquire(caller)
         except BaseException:
-            self._in_use.leave()
+            held._in_use.pop(os.getpid(), None)
             raise
-        if self._shared_lease is not None and self._on_lost is not None:
-            self._shared_lease.lost.validity.on_lost.append(self._on_lost)
-        self._acquired[os.getpid()] = acquisition
-        if self.lost.is_set():  # Lost before on_lost could be registered.
-            await self.release()
+        if acquisition.holder.lost.is_set():  # Lost before on_lost could be registered.
+            await held._end_acquisition(is_exit=False)
             raise LeaseNotFound(f"the lease {acquisition.plan.lease} was lost during the wait")
-        return self
+        if held is not self:
+            self._holders()  # Drops the copies that were released.
+            self._copies[held] = None
+        return held
 
-    async def _acquire(self) -> _Acquisition:
-        plan, started_s = self._new_plan(), lease_clock()
-        holder = self._holder = Holder(self.lost)
+    def _reserve(self) -> Self:
+        """Mark this object as in use and return it, or a new copy if it already is."""
+        use = object()
+        if self._in_use.setdefault(os.getpid(), use) is use:
+            return self
+        other = copy(self)
+        other._holder, other._fence = Holder(self._new_lost()), None
+        other._forget_callers()
+        return other._reserve()
+
+    async def _acquire(self, caller: Caller) -> _Acquisition:
+        plan, started_s, lost = self._new_plan(), lease_clock(), self._holder.lost
+        was_removed = self._given_lease_id and isinstance(lost.refusal, EntryRemoved)
+        holder = self._holder = Holder(self._new_lost() if was_removed else lost)
         if self._given_lease_id and not await self._executor.take_entry(
             plan.entry, holder, self.wait_s
         ):
@@ -147,9 +211,7 @@ class _Held(Holding[Lost]):
             claim = await self._wait(plan, lease_clock() - started_s)
             self._reset_lost()
             self._hold(plan, claim)
-            own = None
-            if plan.keeper is not None:
-                own = OwnLease(self._executor, plan.keeper, self._on_lost, self.lost)
+            return self._watch(plan, holder, caller)
         except BaseException as error:
             holder.claim = None
             never_reached = isinstance(error, ClientError) and not self._executor.router.was_reached
@@ -159,17 +221,29 @@ class _Held(Holding[Lost]):
                 withdraw = partial(self._withdraw, plan, holder, error)
                 await self._executor.unwind(withdraw, plan.entry)
             raise
-        return _Acquisition(plan, holder, own)
+
+    def _watch(self, plan: ClaimPlan, holder: Holder[Lost], caller: Caller) -> _Acquisition:
+        """Start the keep-alives or checks by which the holder learns that it has lost the lock."""
+        entries, entry = holder.lost.validity.entries, HeldEntry(plan, holder.lost, self._on_lost)
+        own = checks = None
+        if plan.keeper is not None:
+            own = OwnLease(self._executor, plan.keeper, holder.lost)
+        elif self._shared_lease is None:
+            checks = EntryChecks(self._executor, entries)
+            checks.check_every(self._ttl_s / 3, is_wanted=weakref.ref(holder))
+        entries[entry.key] = entry
+        return _Acquisition(plan, holder, caller, entry, own, checks)
 
     def _reset_lost(self) -> None:
         """Prepare ``lost`` for a new acquisition. Replace it if an old lease can set it."""
-        validity = self.lost.validity
-        if self._shared_lease is not None and not validity.is_inherited:
+        holder = self._holder
+        validity = holder.lost.validity
+        if self._shared_lease is not None and not self._shared_lease.lost.validity.is_inherited:
             return
         had_own_lease = self._fence is not None and not self._given_lease_id
-        if self.lost.is_set() or (had_own_lease and not validity.is_released):
-            self.lost = Lost()
-        self.lost.validity.start()
+        if holder.lost.is_set() or (had_own_lease and not validity.is_released):
+            holder.lost = Lost()
+        holder.lost.validity.start()
 
     async def _wait(self, plan: ClaimPlan, waited_s: float) -> Claim:
         wait_s = None if self.wait_s is None else max(0.0, self.wait_s - waited_s)
@@ -198,9 +272,12 @@ class _Held(Holding[Lost]):
         finally:
             self._executor.entry_owners.leave(plan.entry, holder)
 
-    async def _release(self, plan: ClaimPlan, holder: Holder[Lost], is_exit: bool) -> None:
+    async def _release(self, acquisition: _Acquisition, is_exit: bool) -> None:
+        plan, holder = acquisition.plan, acquisition.holder
         is_brief = is_exit and self._shared_lease is not None  # Only that lease retries it later.
         try:
+            if acquisition.checks is not None:
+                await acquisition.checks.close()
             for call in plan.undo_calls():
                 await (self._executor.run_on_exit(call) if is_brief else self._executor.run(call))
         except BaseException as error:
@@ -224,32 +301,40 @@ class _Held(Holding[Lost]):
 
         Does nothing if it is not held, or if it was acquired before a fork by the parent.
         """
-        await self._end_acquisition(is_exit=False)
+        await self._release_one(is_exit=False)
 
-    async def _end_acquisition(self, *, is_exit: bool) -> None:
+    async def _release_one(self, *, is_exit: bool) -> None:
+        """End the caller's acquisition, or else one that was handed over to it."""
+        for held in self._blocks.release_order(self._holders(), is_exit=is_exit):
+            if await held._end_acquisition(is_exit=is_exit):
+                return
+        if self._holder.lost.validity.is_inherited:
+            self._holder.claim = None
+
+    async def _end_acquisition(self, *, is_exit: bool) -> bool:
+        """End this object's own acquisition. Return False if another caller has done so."""
         acquisition = self._acquired.pop(os.getpid(), None)
         if acquisition is None:
-            if self.lost.validity.is_inherited:
-                self._holder.claim = None
-            return
-        plan, holder, own = acquisition
-        holder.claim = None
-        if self._shared_lease is not None and self._on_lost is not None:
-            self._shared_lease.lost.validity.on_lost.remove(self._on_lost)
-        self._in_use.leave()
-        if own is not None:
-            if not own.lost.is_set():
-                await own.release(is_exit=is_exit)
-        elif not self._executor.entry_owners.is_displaced(plan.entry, holder):
+            return False
+        acquisition.end()
+        self._in_use.pop(os.getpid(), None)
+        entry = acquisition.plan.entry
+        if acquisition.own_lease is not None:
+            await acquisition.own_lease.release(is_exit=is_exit)
+        elif not self._executor.entry_owners.is_displaced(entry, acquisition.holder):
             run = self._executor.unwind if is_exit else self._executor.finish
-            await run(partial(self._release, plan, holder, is_exit), plan.entry)
+            await run(partial(self._release, acquisition, is_exit), entry)
+        return True
 
     async def __aenter__(self) -> Self:
-        return await self.acquire()
+        held = await self.acquire()
+        self._blocks.enter()
+        return held
 
     async def __aexit__(self, _kind: object, _error: object, _trace: object) -> None:
+        self._blocks.leave()
         try:
-            await self._end_acquisition(is_exit=True)
+            await self._release_one(is_exit=True)
         except ClientError as error:  # The body of the block has already run.
             lives_on = self._given_lease_id and not isinstance(error, DeadlineExceeded)
             if lives_on and _kind is None:  # The caller's lease may keep it held for long.
@@ -271,7 +356,7 @@ class Lock(_Held):
 
 
 class Semaphore(_Held):
-    """One permit of a semaphore. ``async with`` acquires it on entry and releases it on exit.
+    """A semaphore. ``async with`` acquires a permit on entry and releases it on exit.
 
     ``lost`` and ``still_held`` work as in :class:`Lock`. ``token`` increases in the order of
     arrival, but several holders are valid at a time, so it cannot fence another resource.
@@ -296,8 +381,7 @@ class Leadership(_Held):
 
     async def proclaim(self, value: Json) -> None:
         """Change the value that observers see. Raise ``Conflict`` if leadership was lost."""
-        self._held()
-        await self._executor.run(calls.proclaim(self.name, self._lease_id, value))
+        await self._executor.run(calls.proclaim(self.name, self.lease_id, value))
         self.value = value
 
 

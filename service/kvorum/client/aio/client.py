@@ -24,7 +24,7 @@ from kvorum.client.calls import Range
 from kvorum.client.environment import DEFAULT_ENDPOINT, ClientOptions, Environment
 from kvorum.client.errors import NotFound, TypeMismatch
 from kvorum.client.feeds import HEARTBEAT_S, PAGE_SIZE, Pager, WatchFeed, WatchOptions
-from kvorum.client.http import Identity, RenewToken, authorization
+from kvorum.client.http import Identity, RenewToken, authorization, short_socket_path
 from kvorum.client.mirror_state import MirrorState
 from kvorum.client.model import (
     MISSING,
@@ -40,7 +40,7 @@ from kvorum.client.model import (
 from kvorum.client.old_names import OldClientNames
 from kvorum.client.recipes import AlreadyDecided, Once, Tick, Ticks, Update
 from kvorum.client.request import to_seconds, whole_seconds
-from kvorum.client.retry import Limits, parse_endpoints
+from kvorum.client.retry import Limits, parse_endpoints, socket_in
 from kvorum.client.state import Config, tls_context
 from kvorum.client.txn import Comparison, Operation, Write
 from kvorum.client.values import decode
@@ -73,6 +73,7 @@ class AsyncClient(OldClientNames):
 
     Args:
         endpoints: The REST URLs of some or all nodes, as a sequence or separated by commas.
+            A single ``unix:PATH`` stands for ``socket_file``.
         timeout_s: The time limit of a call, including retries. Methods accept an override.
         connect_timeout_s: The time limit for establishing one connection.
         attempt_timeout_s: How long a node may send nothing before the attempt is abandoned. It does
@@ -123,6 +124,8 @@ class AsyncClient(OldClientNames):
         cluster_uid: str = "",
     ) -> None:
         urls = parse_endpoints(endpoints)
+        if path := socket_in(urls):
+            socket_file = short_socket_path(path)
         limits = Limits(
             to_seconds(timeout_s), to_seconds(connect_timeout_s), to_seconds(attempt_timeout_s)
         )
@@ -612,19 +615,19 @@ class AsyncClient(OldClientNames):
             async with client.lock("jobs/nightly") as lock:
                 await run_job(fencing_token=lock.token)
 
-        Call this once for each holder. An object that is in use raises ``RuntimeError`` for a
-        second caller.
+        Callers that share the object take turns. If an operator releases the lock, its holder
+        notices within one TTL.
 
         Args:
             name: The name of the lock.
             ttl_s: The TTL of the lease that the lock creates and keeps alive.
             lease: Use this lease instead, which the caller keeps alive. If only an ID is given, the
-                lock cannot detect the loss of the lease.
+                lock cannot detect a loss during an outage, and checks every third of ``ttl_s``.
             value: A JSON value that other clients can see in the lock's queue. The default is the
                 string ``HOST:PID``.
             wait_s: How long to wait for the lock. None waits indefinitely, and 0 does not wait.
                 It also limits the wait for an unreachable cluster.
-            on_lost: Called once, without arguments, if the lease is lost while the lock is held.
+            on_lost: Called once, without arguments, if the lock is lost while it is held.
 
         Raises:
             Taken: On acquiring, if the lock is still held by another lease after ``wait_s``.
@@ -673,7 +676,7 @@ class AsyncClient(OldClientNames):
         wait_s: Duration | None = None,
         on_lost: OnLost | None = None,
     ) -> Semaphore:
-        """Return one of ``limit`` permits, which is acquired and released by ``async with``.
+        """Return a semaphore, whose permits are acquired and released by ``async with``.
 
         At most ``limit`` holders have a valid lease at any time, provided that all callers pass the
         same ``limit``. Permits are granted in the order in which the cluster received the requests.
@@ -696,7 +699,7 @@ class AsyncClient(OldClientNames):
         ``leadership.lost`` is set. That happens before the lease can expire and another process can
         take over. A job that is paused or slow to stop can still overlap with its successor, so
         fence its writes with ``leadership.still_held``. The same holds if an operator releases the
-        leadership, which is noticed within a third of ``ttl_s``.
+        leadership, which is noticed within ``ttl_s``.
 
         If the job returns or raises while it leads, this resigns and does the same. But if a client
         call in the job fails because of an outage or a replaced token, this resigns and campaigns
@@ -713,7 +716,8 @@ class AsyncClient(OldClientNames):
         """Return the background form of :meth:`run_as_leader`, with ``start`` and ``stop``.
 
         If the job raises any exception, that is logged, and the process resigns and campaigns
-        again. If it returns while it leads, the process resigns and the recipe stops.
+        again. If it returns or calls ``sys.exit(0)`` while it leads, the process resigns and the
+        recipe stops.
         """
         executor, run = self._executor, leader_job(job)
         return LeaderJob(executor, partial(Campaign, executor, name, run, value=value, ttl_s=ttl_s))
@@ -747,7 +751,7 @@ class AsyncClient(OldClientNames):
         The key is written by ``start`` or on entering ``async with``, and deleted by ``stop`` or
         on exit. If the process dies, is paused or cannot reach a majority, the key expires after
         ``ttl_s``. Every third of ``ttl_s``, the client checks for a lost lease or a deleted key,
-        and then writes the key again.
+        and then writes the key again. An edited key keeps its new value, and gets the lease back.
 
         Give each process its own key, because the last one to register takes the key over. If
         ``key`` is a function, each forked process calls it for a key of its own.

@@ -40,23 +40,28 @@ Job: TypeAlias = Callable[[L], Awaitable[T]] | Callable[[], Awaitable[T]]
 
 
 class Lost(asyncio.Event):
-    """An event that is set once a lease has or may have expired.
+    """An event that is set once a lease or lock is or may be lost.
 
     It also consults the clock, so it is correct even if the keep-alives have not run since.
     """
 
-    def __init__(self) -> None:
+    def __init__(self, lease: "Lost | None" = None) -> None:
+        """With ``lease``, create the event of a lock, which is also set once that one is."""
         super().__init__()
-        self.validity = LeaseValidity()
+        self._lease = lease
+        self.validity: LeaseValidity = LeaseValidity() if lease is None else lease.validity
         self.refusal: Refused | None = None
         """The error with which the cluster rejected the last keep-alive, if any."""
 
     def is_set(self) -> bool:
-        return super().is_set() or self.validity.is_over
+        return self._was_set() or self.validity.is_over
+
+    def _was_set(self) -> bool:
+        return super().is_set() or (self._lease is not None and Lost._was_set(self._lease))
 
     async def wait(self) -> Literal[True]:
         """Wait until the lease is lost. This polls, so it also works after the client is closed."""
-        while not (super().is_set() or self.validity.is_lost):
+        while not (self._was_set() or self.validity.is_lost):
             with suppress(TimeoutError):
                 async with asyncio.timeout(self.validity.poll_s):
                     await super().wait()

@@ -1,4 +1,4 @@
-"""A lease that is kept alive by a background task."""
+"""A lease that is kept alive by a background task, and the checks of the locks that use it."""
 
 import logging
 from collections.abc import Callable
@@ -12,7 +12,15 @@ from kvorum.client.aio.connections import Lost
 from kvorum.client.aio.executor import Executor
 from kvorum.client.errors import ClientError, DeadlineExceeded, LeaseNotFound, Refused
 from kvorum.client.exclusive import Exclusive
-from kvorum.client.leasing import Keeper, is_transient, lease_clock, new_lease_id
+from kvorum.client.leasing import (
+    QUEUE_POLL_S,
+    EntryRemoved,
+    HeldEntry,
+    Keeper,
+    is_transient,
+    lease_clock,
+    new_lease_id,
+)
 from kvorum.client.model import Duration, LeaseInfo
 from kvorum.client.old_names import OldLeaseNames
 from kvorum.client.request import Call, to_seconds
@@ -73,8 +81,73 @@ async def revoke_or_warn(executor: Executor, lease_id: str, revoke: Work[None]) 
         )
 
 
+class EntryChecks:
+    """Detects that another client has released a lock, which leaves the holder's lease alive.
+
+    The reads have their own task, so that they never delay a keep-alive. ``entries`` is the
+    lease's table, which holders leave before they release.
+    """
+
+    def __init__(self, executor: Executor, entries: dict[str, HeldEntry]) -> None:
+        self._executor = executor
+        self._entries = entries
+        self._reading: Background | None = None
+
+    def check_once(self, older_than_s: float) -> None:
+        """Check the entries of this age in the background, unless the last check still runs."""
+        limit_s = lease_clock() - older_than_s
+        due = [entry for entry in tuple(self._entries.values()) if entry.since_s <= limit_s]
+        if due and (self._reading is None or self._reading.stopped.is_set()):
+            reading = self._reading = Background()
+            with suppress(RuntimeError):  # No thread can start now, so the next call tries again.
+                reading.start(partial(self._run_once, due, reading), "kvorum-lock-check")
+
+    def check_every(self, interval_s: float, is_wanted: Callable[[], object]) -> None:
+        """Keep checking in the background, for a lease that this client does not renew."""
+        reading = self._reading = Background()
+
+        async def run() -> None:
+            while await reading.pause(interval_s) and self._entries and is_wanted():
+                if callbacks := await self._check([*self._entries.values()], reading):
+                    await reading.notify(callbacks)
+
+        self._executor.adopt(self)
+        reading.start(run, "kvorum-lock-check")
+
+    async def _run_once(self, entries: list[HeldEntry], reading: Background) -> None:
+        callbacks = await self._check(entries, reading)
+        reading.stopped.set()
+        await reading.notify(callbacks)
+
+    async def _check(self, entries: list[HeldEntry], reading: Background) -> list[OnLost]:
+        """Mark the entries that are gone as lost, and return their callbacks."""
+        callbacks = []
+        for entry in entries:
+            if await self._is_gone(entry, reading) and self._entries.get(entry.key) is entry:
+                self._entries.pop(entry.key, None)
+                callbacks += entry.removed()
+        return callbacks
+
+    async def _is_gone(self, entry: HeldEntry, reading: Background) -> bool:
+        if reading.stopped.is_set():
+            return False
+        try:
+            with contained(), suppress(ClientError):  # In an outage, the lease decides.
+                found = await self._executor.run(calls.find(entry.key), stop=reading.stopped)
+                return found is None and not reading.stopped.is_set()
+        except Exception:  # noqa: BLE001 - the checks must continue
+            _log.exception("cannot check the queue entry %r", entry.key)
+        return False
+
+    async def close(self) -> None:
+        if self._reading is not None:
+            await self._reading.stop()
+
+
 class Lease(OldLeaseNames):
     """A lease that ``async with`` grants, keeps alive in the background, and revokes on exit.
+
+    Blocks can nest or overlap, and the last one to exit revokes the lease.
 
     Attributes:
         id: The lease ID, for attaching keys.
@@ -101,7 +174,9 @@ class Lease(OldLeaseNames):
         self._keeper: Keeper | None = None
         self._renewing = Background()
         self._granting = Exclusive("this lease is already being granted: create a new one")
-        self._block = Exclusive("this lease is already in a with block: create a new one")
+        self._has_failed = False  # Whether the keep-alives ended because of an error.
+        self._checks = EntryChecks(shell, self.lost.validity.entries)
+        self._blocks: list[object] = []  # A token for each open block. The first one grants.
 
     @property
     def ttl_s(self) -> float:
@@ -178,23 +253,32 @@ class Lease(OldLeaseNames):
             with contained():
                 await self._renew_until_lost(keeper)
         except Exception:  # noqa: BLE001 - any error means that the lease is lost
+            self._has_failed = True
             _log.exception("stopped renewing the lease %s after an unexpected error", self.id)
         finally:
             if not self._renewing.stopped.is_set():
                 self.lost.set()
                 self._executor.disown(self)
         if not self._renewing.stopped.is_set():
-            await self._renewing.notify((*self._listeners, *self.lost.validity.on_lost))
+            callbacks = [*self._listeners]
+            for entry in tuple(self.lost.validity.entries.values()):
+                callbacks += entry.lose(self.lost.refusal)
+            await self._renewing.notify(callbacks)
 
     async def _renew_until_lost(self, keeper: Keeper) -> None:
         while await self._renewing.pause(keeper.pause_s(lease_clock())):
             if not await self._renew(keeper):
                 break
+        if isinstance(self.lost.refusal, EntryRemoved):  # The check has logged it.
+            return
         has_failed = self.lost.refusal is not None or keeper.has_ended(lease_clock())
         if has_failed and not self._renewing.stopped.is_set():
+            self._has_failed = True
             reason = self.lost.refusal or "no keep-alive succeeded within its TTL"
-            is_handled = self._listeners or self.lost.validity.on_lost  # They report it themselves.
-            level = logging.INFO if is_handled else logging.WARNING
+            entries = tuple(self.lost.validity.entries.values())
+            has_callback = self._listeners or any(entry.has_callback for entry in entries)
+            # An application with an on_lost callback decides itself whether to warn.
+            level = logging.INFO if has_callback else logging.WARNING
             _log.log(level, "lost the lease %s: %s", self.id, reason)
 
     def _add_listener(self, on_lost: OnLost) -> None:
@@ -218,10 +302,11 @@ class Lease(OldLeaseNames):
         except ClientError as error:
             self.lost.refusal = error if isinstance(error, Refused) else None
             return is_transient(error) and not keeper.has_ended(lease_clock())
-        if keeper.has_ended(lease_clock()):
+        if keeper.has_ended(lease_clock()) or self.lost.is_set():
             return False  # Already reported lost. If revived, it would never be revoked.
         keeper.renewed(sent_s, info.ttl_s)
         self.lost.refusal = None
+        self._checks.check_once(older_than_s=keeper.ttl_s / 4)
         now_s = lease_clock()
         due_s = now_s + keeper.pause_s(now_s)  # the next keep-alive
         pending_releases = self.lost.validity.pending_releases
@@ -236,6 +321,7 @@ class Lease(OldLeaseNames):
             return  # The parent process keeps it alive.
         self._executor.disown(self)
         await self._renewing.stop()
+        await self._checks.close()
 
     async def revoke(self) -> None:
         """Revoke the lease now, which deletes its keys. Does nothing in a forked child."""
@@ -255,12 +341,23 @@ class Lease(OldLeaseNames):
         await revoke_on_exit(self._executor, self.id, retry_s=self.ttl_s if self._has_own_id else 0)
         self.lost.validity.is_released = True
 
+    @property
+    def _has_ended(self) -> bool:
+        """Whether a revocation is pointless. ``lost`` is also set after a cancellation."""
+        return self.lost.validity.is_over or self._has_failed
+
     async def __aenter__(self) -> Self:
-        self._block.enter()
+        self._blocks.append(block := object())
         try:
+            while self._keeper is None and self._blocks[0] is not block:
+                await self._executor.pause(QUEUE_POLL_S)
+                self._executor.check_open()
             return await self._enter()
         except BaseException:
-            self._block.leave()
+            if self._keeper is None:
+                self._blocks.remove(block)
+            else:
+                await self._leave_block(revokes=not self._renewing.stopped.is_set())
             raise
 
     async def _enter(self) -> Self:
@@ -271,22 +368,25 @@ class Lease(OldLeaseNames):
         return self
 
     async def __aexit__(self, _kind: object, _error: object, _trace: object) -> None:
-        self._block.leave()
-        if not self.lost.is_set():
+        await self._leave_block(revokes=True)
+
+    async def _leave_block(self, *, revokes: bool) -> None:
+        del self._blocks[-1:]
+        if revokes and not self._blocks and not self._has_ended:
             await revoke_or_warn(self._executor, self.id, self._revoke_on_exit)
 
 
 class OwnLease(Lease):
     """The lease that a lock granted for itself while it waited. Creating it starts keep-alives."""
 
-    def __init__(
-        self, executor: Executor, keeper: Keeper, on_lost: OnLost | None, lost: Lost
-    ) -> None:
-        super().__init__(executor, keeper.ttl_s, on_lost=on_lost, lost=lost)
+    def __init__(self, executor: Executor, keeper: Keeper, lost: Lost) -> None:
+        super().__init__(executor, keeper.ttl_s, lost=lost)
         self._keep(keeper)
 
     async def release(self, *, is_exit: bool) -> None:
         """Revoke the lease. With ``is_exit``, wait only briefly for the cluster."""
+        if self._has_ended:
+            return
         if is_exit:
             await self._executor.unwind(self._revoke_on_exit, self.id)
         else:

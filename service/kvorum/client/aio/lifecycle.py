@@ -22,13 +22,24 @@ from typing import Generic, Self, TypeVar
 
 from kvorum.client.aio.background import Background, report_stop
 from kvorum.client.aio.executor import Executor
-from kvorum.client.aio.runtime import defer_until_fork, has_ended, owner, started, wait_for
+from kvorum.client.aio.runtime import (
+    defer_until_fork,
+    has_ended,
+    is_suspended,
+    owner,
+    run_in,
+    started,
+    wait_for,
+)
 from kvorum.client.leasing import lease_clock
 from kvorum.client.model import Duration
 from kvorum.client.recipes import current_worker
 from kvorum.client.request import fork_lock, to_seconds
 
 START_WAIT_S = 3.0
+
+_STOP_WAIT_S = 5.0
+"""How long ``stop`` waits for a worker that runs elsewhere, whose thread may be blocked."""
 
 _log = logging.getLogger("kvorum.client")
 
@@ -111,6 +122,7 @@ class Runner(Generic[W]):
         self._new_worker = new_worker
         self._prepare = prepare
         self._worker: W | None = None
+        self._blocks = 0  # The open blocks of a recipe whose blocks can nest.
 
     @property
     def is_started(self) -> bool:
@@ -138,8 +150,8 @@ class Runner(Generic[W]):
         is_elsewhere = worker is not None and not worker.is_stopped and worker.owner != owner()
         return self.executor is executor and not is_elsewhere
 
-    async def start(self, wait_s: Duration = START_WAIT_S, *, is_block: bool = False) -> None:
-        """Implement :meth:`Recipe.start`. With ``is_block``, a ``with`` block will stop it."""
+    async def start(self, wait_s: Duration = START_WAIT_S) -> None:
+        """Implement :meth:`Recipe.start`."""
         self.executor.check_open()
         limit_s = to_seconds(wait_s)
         if defer_until_fork():
@@ -150,12 +162,14 @@ class Runner(Generic[W]):
                 await self.stop(lease_clock())
                 raise
             return
+        if (stalled := self.own_worker()) is not None and is_suspended(stalled.owner):
+            _log.info("moving %s here, because its event loop is not running", stalled.name)
+            await self._stop_worker(stalled, lease_clock())
         with _replacing:
             running = self.own_worker()
-            if running and running.is_in_block and (is_block or not running.is_launched):
+            if running and running.is_in_block and not running.is_launched:
                 raise self._already_running()
             worker = self._mark_started(running)
-            worker.is_in_block |= is_block
             if running is not None and not running.is_awaited:
                 worker.has_start_returned = True
                 return
@@ -170,6 +184,24 @@ class Runner(Generic[W]):
             raise
         worker.has_start_returned = True
         worker.starts_waiting -= 1
+
+    async def enter_block(self) -> None:
+        """Start for a ``with`` block that may nest in or overlap with others."""
+        with _replacing:
+            self._blocks += 1
+        try:
+            await self.start()
+        except BaseException:
+            with _replacing:
+                self._blocks -= 1
+            raise
+
+    async def leave_block(self) -> None:
+        """Stop, unless another block is still open."""
+        with _replacing:
+            self._blocks = max(0, self._blocks - 1)
+            worker = None if self._blocks else self._detach()
+        await self._finish(worker, lease_clock())
 
     def _mark_started(self, running: W | None) -> W:
         """Mark the recipe as started, and return its worker, which is new unless ``running``."""
@@ -250,11 +282,24 @@ class Runner(Generic[W]):
         with _replacing:
             if worker is not self._worker:  # Another caller has stopped it.
                 return
-            self._worker = None
-            started.pop(self, None)
-        if worker is not None and not has_ended(worker.owner):
+            self._detach()
+        await self._finish(worker, since_s)
+
+    def _detach(self) -> W | None:
+        """Mark the recipe as stopped, and return the worker that the caller has to finish."""
+        worker, self._worker = self._worker, None
+        started.pop(self, None)
+        return worker
+
+    async def _finish(self, worker: W | None, since_s: float) -> None:
+        if worker is None or has_ended(worker.owner):
+            return
+
+        async def finish() -> None:
             worker.interrupt()
             await self.executor.finish_here(partial(worker.finish, since_s))
+
+        await run_in(worker.owner, finish, _STOP_WAIT_S)
 
     async def close(self) -> None:
         """End the worker, and leave what it holds to expire."""

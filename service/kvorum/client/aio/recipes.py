@@ -11,7 +11,6 @@ from typing import Any, Generic, Self, TypeVar
 
 from kvorum.client import calls
 from kvorum.client.aio.background import (
-    Background,
     contained,
     is_interruption,
     run_isolated,
@@ -23,7 +22,7 @@ from kvorum.client.aio.executor import Executor
 from kvorum.client.aio.lease import Lease, revoke_on_exit, revoke_or_warn
 from kvorum.client.aio.lifecycle import Recipe, Worker
 from kvorum.client.aio.mirror import Mirror  # noqa: F401  # A released import path.
-from kvorum.client.aio.runtime import wait_for
+from kvorum.client.aio.runtime import delays_exit, wait_for
 from kvorum.client.calls import Kind
 from kvorum.client.errors import (
     ClientClosed,
@@ -32,11 +31,11 @@ from kvorum.client.errors import (
     PreconditionFailed,
     Taken,
 )
-from kvorum.client.interruptions import raise_interruption
-from kvorum.client.leasing import ClaimPlan, lease_clock
-from kvorum.client.model import MISSING, Duration, Json
+from kvorum.client.interruptions import is_clean_exit, raise_interruption
+from kvorum.client.leasing import RESPONSE_S, ClaimPlan, lease_clock
+from kvorum.client.model import MISSING, Duration, Json, Written
 from kvorum.client.recipes import Retries, current_worker, is_outage
-from kvorum.client.request import frozen_value, to_seconds
+from kvorum.client.request import Call, frozen_value, to_seconds
 
 T = TypeVar("T")
 
@@ -52,7 +51,8 @@ _log = logging.getLogger("kvorum.client")
 class _Registrant(Worker):
     """Keeps a key attached to a lease of this process.
 
-    Unless ``takes_over`` is set, it writes the key only when it is missing.
+    Unless ``takes_over`` is set, it writes the key only when it is missing. If another client
+    writes the key without a lease, it keeps that value and attaches its lease again.
     """
 
     def __init__(
@@ -73,7 +73,7 @@ class _Registrant(Worker):
         return self._is_written and not (self._is_missing or self._lease.lost.is_set())
 
     async def register(self) -> None:
-        """Replace the lease if it is lost, and write the key if it is new or was deleted."""
+        """Replace the lease if it is lost, and write the key if it is new or has no lease."""
         if not self._lease.remaining_s:
             self._is_written = self._is_granted = False
             self._lease = await Lease(self._executor, self._ttl_s).grant()
@@ -81,10 +81,7 @@ class _Registrant(Worker):
             if self.is_stopped:  # The exit may have seen the previous lease.
                 await self._lease.revoke()
                 return
-        if_absent = self._is_written or not self._takes_over
-        if not if_absent or await self._executor.run(calls.find(self.key)) is None:
-            self._is_missing = True
-            put = calls.put(self.key, self._value, lease=self._lease, if_absent=if_absent)
+        if (put := await self._needed_write()) is not None:
             try:
                 with suppress(PreconditionFailed):  # Another client has just written it.
                     await self._executor.run(put)
@@ -93,6 +90,23 @@ class _Registrant(Worker):
                 raise
         self._is_written, self._is_missing = True, False
         self.settled.set()
+
+    async def _needed_write(self) -> Call[Written] | None:
+        if_absent = self._is_written or not self._takes_over
+        found = await self._executor.run(calls.find(self.key)) if if_absent else None
+        if found is None:
+            self._is_missing = True
+            return calls.put(self.key, self._value, lease=self._lease, if_absent=if_absent)
+        if found.lease:
+            return None
+        _log.info("%s was written without its lease. Attaching it again", self.name)
+        return calls.put(
+            self.key,
+            found.raw,
+            content_type=found.content_type,
+            lease=self._lease,
+            if_revision=found.mod_revision,
+        )
 
     async def work(self) -> None:
         retries = Retries(f"cannot confirm {self.name}", f"{self.name} is confirmed again")
@@ -118,7 +132,22 @@ class _Registrant(Worker):
     async def finish(self, _since_s: float) -> None:
         await self.close()
         if self._is_granted and not self._executor.is_closed:
-            await _revoke(self._executor, self._lease.id, self._ttl_s)
+            await revoke_or_warn(self._executor, self._lease.id, self._deregister)
+
+    async def _deregister(self) -> None:
+        """Revoke the lease, and delete the key if it has lost the lease since the last check."""
+        await revoke_on_exit(self._executor, self._lease.id, retry_s=self._ttl_s)
+        if not self._is_written:
+            return
+        try:
+            found = await self._executor.run_on_exit(calls.find(self.key))
+            if found is not None and not found.lease:
+                delete = calls.delete(
+                    self.key, found.mod_revision, missing_ok=True, previous=False, request_id=""
+                )
+                await self._executor.run_on_exit(delete)
+        except ClientError as error:
+            _log.warning("cannot confirm that %s is deleted: %s", self.name, error)
 
 
 async def _revoke(executor: Executor, lease_id: str, ttl_s: float) -> None:
@@ -204,9 +233,19 @@ class _Candidacy(Leadership):
         """
         has_left, self._has_left = self._has_left, True
         acquisition, self._holder.claim = self._acquired.pop(os.getpid(), None), None
-        own = None if acquisition is None else acquisition.own_lease
+        own = None
+        if acquisition is not None:
+            acquisition.end()
+            own = acquisition.own_lease
         if own or not (has_left or self.plan.keeper is None):
             await self._executor.unwind(partial(self._revoke_lease, own), self.plan.lease)
+        elif self.plan.is_granting and not has_left:
+            await self._executor.unwind(self._undo_grant, self.plan.lease)
+
+    async def _undo_grant(self) -> None:
+        with suppress(ClientError):  # The lease has no key, so it blocks nothing until it expires.
+            timeout_s = self._executor.outage.timeout_s(RESPONSE_S)
+            await self._executor.run(calls.revoke_lease(self.plan.lease), timeout_s)
 
     async def _revoke_lease(self, own: Lease | None) -> None:
         if own is not None:
@@ -238,6 +277,8 @@ class Campaign(Worker, Generic[T]):
         self._ttl_s = to_seconds(ttl_s)
         self._new_candidacy = partial(_Candidacy, self, executor, name, value=value, ttl_s=ttl_s)
         self.candidacy = self._new_candidacy()
+        self.delays_exit = False
+        """Whether it belongs to a call or block that Python completes before it exits."""
         self._has_queued = False
         self._is_idle = asyncio.Event()  # Set while the job is not running.
         self._is_idle.set()
@@ -252,11 +293,12 @@ class Campaign(Worker, Generic[T]):
         """Return the job's result once it ends as the leader, or None if the client is closed."""
         self._executor.adopt(self)
         self._has_resigned.clear()
+        self.delays_exit = delays_exit()
         outer = _running.set(self)
         try:
             return await self._run(in_background=False)
         except BaseException as error:
-            if not (isinstance(error, Exception) or is_interruption(error)):
+            if not (isinstance(error, Exception) or is_interruption(error) or is_clean_exit(error)):
                 _log.warning("%s has stopped, because it raised %r", self.name, error)
             raise
         finally:
@@ -302,22 +344,19 @@ class Campaign(Worker, Generic[T]):
             return MISSING
         finally:
             self._has_queued |= candidacy.plan.has_queued
-        checks = Background()
+        is_over = asyncio.Event()
         self._is_idle.clear()
         try:
             if self.is_stopped:
                 candidacy.lost.set()  # This ends the keep-alives, if it has already left.
                 return MISSING
-            checks.start(partial(self._check, candidacy, checks), "kvorum-leader-check")
-            watch_for_exit(self.interrupt, checks.stopped)
+            watch_for_exit(self._stop_for_exit, is_over, lambda: self.delays_exit)
             return await self._lead(job, candidacy)
         finally:
-            try:
-                await checks.stop()
-            finally:
-                self._is_idle.set()
-                if not self.is_stopped:  # Otherwise finish() or run() does it.
-                    await candidacy.leave()
+            is_over.set()
+            self._is_idle.set()
+            if not self.is_stopped:  # Otherwise finish() or run() does it.
+                await candidacy.leave()
 
     async def _lead(self, job: Callable[[Leadership], Any], leadership: Leadership) -> Any:
         try:
@@ -335,16 +374,10 @@ class Campaign(Worker, Generic[T]):
             _log.warning("lost the leadership of %r, and stopped its job", leadership.name)
         return MISSING
 
-    async def _check(self, leadership: Leadership, checks: Background) -> None:
-        """Detect that an operator has released the leadership, which leaves its lease alive."""
-        read = calls.find(str(leadership.still_held.fields["key"]))
-        while await checks.pause(self._ttl_s / 3):
-            try:
-                with contained(), suppress(ClientError):  # In an outage, the lease decides.
-                    if await self._executor.run(read, stop=checks.stopped) is None:
-                        leadership.lost.set()
-            except Exception:  # noqa: BLE001 - the checks must continue
-                _log.exception("cannot check the leadership of %r", leadership.name)
+    def _stop_for_exit(self) -> None:
+        level = logging.WARNING if self.delays_exit else logging.INFO
+        _log.log(level, "stopping %s, because the process is exiting", self.name)
+        self.interrupt()
 
     def interrupt(self) -> None:
         super().interrupt()
@@ -392,8 +425,13 @@ class LeaderJob(Recipe[Campaign[Any]]):
         return worker is not None and worker.candidacy.is_held
 
     async def __aenter__(self) -> Self:
-        await self._runner.start(is_block=True)
+        await self._runner.enter_block()
+        if (worker := self._runner.own_worker()) is not None:
+            worker.delays_exit |= delays_exit()
         return self
+
+    async def __aexit__(self, _kind: object, _error: object, _trace: object) -> None:
+        await self._runner.leave_block()
 
     def _new_worker(self, _parent: Campaign[Any] | None) -> Campaign[Any]:
         return self._campaign()

@@ -6,8 +6,12 @@ mirrors ``sync.runtime``, because the generated modules use both.
 
 import asyncio
 import os
+import weakref
+from collections.abc import Callable, Coroutine
 from contextlib import suppress
-from typing import Any
+from typing import Any, TypeVar
+
+T = TypeVar("T")
 
 started: dict[Any, None] = {}
 """The runners of the recipes that run until they are stopped, in the order of their start."""
@@ -25,6 +29,36 @@ def has_ended(other: Any) -> bool:
     """Return whether the work of this :func:`owner` can no longer run in this process."""
     pid, loop = other
     return bool(pid != os.getpid() or loop.is_closed())
+
+
+def is_suspended(other: Any) -> bool:
+    """Return whether the event loop of this :func:`owner` is not running at the moment."""
+    return not other[1].is_running()
+
+
+async def run_in(
+    other: Any, work: Callable[[], Coroutine[Any, Any, T]], within_s: float
+) -> T | None:
+    """Run ``work`` in the event loop of this :func:`owner`, or here if that is suspended.
+
+    Return None if another loop has not completed it after ``within_s``. The work then continues.
+    """
+    if other == owner() or is_suspended(other):
+        return await work()
+    running = asyncio.wrap_future(asyncio.run_coroutine_threadsafe(work(), other[1]))
+    await asyncio.wait((running,), timeout=within_s)
+    return running.result() if running.done() and not running.cancelled() else None
+
+
+def current_runner() -> object:
+    """Return a value that identifies the running task, without keeping it alive."""
+    task = asyncio.current_task()
+    return task and weakref.ref(task)
+
+
+def delays_exit() -> bool:
+    """Return False, because a loop that shuts down cancels the running task."""
+    return False
 
 
 def defer_until_fork() -> bool:

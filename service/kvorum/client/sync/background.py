@@ -26,6 +26,7 @@ from weakref import WeakSet
 from kvorum.client.errors import ClientError, Refused
 from kvorum.client.interruptions import (
     Aborted,
+    clean_exit_returns,
     is_from_signal_handler,
     is_thrown_by_gevent,
     raise_interruption,
@@ -88,11 +89,13 @@ def contained() -> Iterator[None]:
 
 def run_isolated(function: Callable[[], Any]) -> Any:
     """Return the result of a job or callback. Raise only an ``Exception``, unless killed."""
-    with contained():
+    with clean_exit_returns(), contained():
         return resolve(function())
 
 
-def watch_for_exit(on_exit: Callable[[], None], until: threading.Event) -> None:
+def watch_for_exit(
+    on_exit: Callable[[], None], until: threading.Event, is_awaited: Callable[[], bool]
+) -> None:
     """Call ``on_exit`` if the process wants to exit before ``until`` is set.
 
     An ``atexit`` handler would be too late, because Python first waits for all thread pools.
@@ -100,11 +103,12 @@ def watch_for_exit(on_exit: Callable[[], None], until: threading.Event) -> None:
 
     def watch() -> None:
         while not until.wait(_EXIT_POLL_S):
-            if is_exiting():
+            if is_exiting(is_awaited=is_awaited()):
                 on_exit()
                 return
 
-    spawn(watch, "kvorum-exit-watch")
+    if threading.current_thread() is not threading.main_thread():
+        spawn(watch, "kvorum-exit-watch")
 
 
 # --- Background threads ----------------------------------------------------------------------

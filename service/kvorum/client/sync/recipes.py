@@ -19,13 +19,12 @@ from kvorum.client.errors import (
     PreconditionFailed,
     Taken,
 )
-from kvorum.client.interruptions import raise_interruption
-from kvorum.client.leasing import ClaimPlan, lease_clock
-from kvorum.client.model import MISSING, Duration, Json
+from kvorum.client.interruptions import is_clean_exit, raise_interruption
+from kvorum.client.leasing import RESPONSE_S, ClaimPlan, lease_clock
+from kvorum.client.model import MISSING, Duration, Json, Written
 from kvorum.client.recipes import Retries, current_worker, is_outage
-from kvorum.client.request import frozen_value, to_seconds
+from kvorum.client.request import Call, frozen_value, to_seconds
 from kvorum.client.sync.background import (
-    Background,
     contained,
     is_interruption,
     run_isolated,
@@ -37,7 +36,7 @@ from kvorum.client.sync.executor import Executor
 from kvorum.client.sync.lease import Lease, revoke_on_exit, revoke_or_warn
 from kvorum.client.sync.lifecycle import Recipe, Worker
 from kvorum.client.sync.mirror import Mirror  # noqa: F401  # A released import path.
-from kvorum.client.sync.runtime import wait_for
+from kvorum.client.sync.runtime import delays_exit, wait_for
 
 T = TypeVar("T")
 
@@ -53,7 +52,8 @@ _log = logging.getLogger("kvorum.client")
 class _Registrant(Worker):
     """Keeps a key attached to a lease of this process.
 
-    Unless ``takes_over`` is set, it writes the key only when it is missing.
+    Unless ``takes_over`` is set, it writes the key only when it is missing. If another client
+    writes the key without a lease, it keeps that value and attaches its lease again.
     """
 
     def __init__(
@@ -74,7 +74,7 @@ class _Registrant(Worker):
         return self._is_written and not (self._is_missing or self._lease.lost.is_set())
 
     def register(self) -> None:
-        """Replace the lease if it is lost, and write the key if it is new or was deleted."""
+        """Replace the lease if it is lost, and write the key if it is new or has no lease."""
         if not self._lease.remaining_s:
             self._is_written = self._is_granted = False
             self._lease = Lease(self._executor, self._ttl_s).grant()
@@ -82,10 +82,7 @@ class _Registrant(Worker):
             if self.is_stopped:  # The exit may have seen the previous lease.
                 self._lease.revoke()
                 return
-        if_absent = self._is_written or not self._takes_over
-        if not if_absent or self._executor.run(calls.find(self.key)) is None:
-            self._is_missing = True
-            put = calls.put(self.key, self._value, lease=self._lease, if_absent=if_absent)
+        if (put := self._needed_write()) is not None:
             try:
                 with suppress(PreconditionFailed):  # Another client has just written it.
                     self._executor.run(put)
@@ -94,6 +91,23 @@ class _Registrant(Worker):
                 raise
         self._is_written, self._is_missing = True, False
         self.settled.set()
+
+    def _needed_write(self) -> Call[Written] | None:
+        if_absent = self._is_written or not self._takes_over
+        found = self._executor.run(calls.find(self.key)) if if_absent else None
+        if found is None:
+            self._is_missing = True
+            return calls.put(self.key, self._value, lease=self._lease, if_absent=if_absent)
+        if found.lease:
+            return None
+        _log.info("%s was written without its lease. Attaching it again", self.name)
+        return calls.put(
+            self.key,
+            found.raw,
+            content_type=found.content_type,
+            lease=self._lease,
+            if_revision=found.mod_revision,
+        )
 
     def work(self) -> None:
         retries = Retries(f"cannot confirm {self.name}", f"{self.name} is confirmed again")
@@ -119,7 +133,22 @@ class _Registrant(Worker):
     def finish(self, _since_s: float) -> None:
         self.close()
         if self._is_granted and not self._executor.is_closed:
-            _revoke(self._executor, self._lease.id, self._ttl_s)
+            revoke_or_warn(self._executor, self._lease.id, self._deregister)
+
+    def _deregister(self) -> None:
+        """Revoke the lease, and delete the key if it has lost the lease since the last check."""
+        revoke_on_exit(self._executor, self._lease.id, retry_s=self._ttl_s)
+        if not self._is_written:
+            return
+        try:
+            found = self._executor.run_on_exit(calls.find(self.key))
+            if found is not None and not found.lease:
+                delete = calls.delete(
+                    self.key, found.mod_revision, missing_ok=True, previous=False, request_id=""
+                )
+                self._executor.run_on_exit(delete)
+        except ClientError as error:
+            _log.warning("cannot confirm that %s is deleted: %s", self.name, error)
 
 
 def _revoke(executor: Executor, lease_id: str, ttl_s: float) -> None:
@@ -203,9 +232,19 @@ class _Candidacy(Leadership):
         """
         has_left, self._has_left = self._has_left, True
         acquisition, self._holder.claim = self._acquired.pop(os.getpid(), None), None
-        own = None if acquisition is None else acquisition.own_lease
+        own = None
+        if acquisition is not None:
+            acquisition.end()
+            own = acquisition.own_lease
         if own or not (has_left or self.plan.keeper is None):
             self._executor.unwind(partial(self._revoke_lease, own), self.plan.lease)
+        elif self.plan.is_granting and not has_left:
+            self._executor.unwind(self._undo_grant, self.plan.lease)
+
+    def _undo_grant(self) -> None:
+        with suppress(ClientError):  # The lease has no key, so it blocks nothing until it expires.
+            timeout_s = self._executor.outage.timeout_s(RESPONSE_S)
+            self._executor.run(calls.revoke_lease(self.plan.lease), timeout_s)
 
     def _revoke_lease(self, own: Lease | None) -> None:
         if own is not None:
@@ -237,6 +276,8 @@ class Campaign(Worker, Generic[T]):
         self._ttl_s = to_seconds(ttl_s)
         self._new_candidacy = partial(_Candidacy, self, executor, name, value=value, ttl_s=ttl_s)
         self.candidacy = self._new_candidacy()
+        self.delays_exit = False
+        """Whether it belongs to a call or block that Python completes before it exits."""
         self._has_queued = False
         self._is_idle = threading.Event()  # Set while the job is not running.
         self._is_idle.set()
@@ -251,11 +292,12 @@ class Campaign(Worker, Generic[T]):
         """Return the job's result once it ends as the leader, or None if the client is closed."""
         self._executor.adopt(self)
         self._has_resigned.clear()
+        self.delays_exit = delays_exit()
         outer = _running.set(self)
         try:
             return self._run(in_background=False)
         except BaseException as error:
-            if not (isinstance(error, Exception) or is_interruption(error)):
+            if not (isinstance(error, Exception) or is_interruption(error) or is_clean_exit(error)):
                 _log.warning("%s has stopped, because it raised %r", self.name, error)
             raise
         finally:
@@ -301,22 +343,19 @@ class Campaign(Worker, Generic[T]):
             return MISSING
         finally:
             self._has_queued |= candidacy.plan.has_queued
-        checks = Background()
+        is_over = threading.Event()
         self._is_idle.clear()
         try:
             if self.is_stopped:
                 candidacy.lost.set()  # This ends the keep-alives, if it has already left.
                 return MISSING
-            checks.start(partial(self._check, candidacy, checks), "kvorum-leader-check")
-            watch_for_exit(self.interrupt, checks.stopped)
+            watch_for_exit(self._stop_for_exit, is_over, lambda: self.delays_exit)
             return self._lead(job, candidacy)
         finally:
-            try:
-                checks.stop()
-            finally:
-                self._is_idle.set()
-                if not self.is_stopped:  # Otherwise finish() or run() does it.
-                    candidacy.leave()
+            is_over.set()
+            self._is_idle.set()
+            if not self.is_stopped:  # Otherwise finish() or run() does it.
+                candidacy.leave()
 
     def _lead(self, job: Callable[[Leadership], Any], leadership: Leadership) -> Any:
         try:
@@ -334,16 +373,10 @@ class Campaign(Worker, Generic[T]):
             _log.warning("lost the leadership of %r, and stopped its job", leadership.name)
         return MISSING
 
-    def _check(self, leadership: Leadership, checks: Background) -> None:
-        """Detect that an operator has released the leadership, which leaves its lease alive."""
-        read = calls.find(str(leadership.still_held.fields["key"]))
-        while checks.pause(self._ttl_s / 3):
-            try:
-                with contained(), suppress(ClientError):  # In an outage, the lease decides.
-                    if self._executor.run(read, stop=checks.stopped) is None:
-                        leadership.lost.set()
-            except Exception:  # noqa: BLE001 - the checks must continue
-                _log.exception("cannot check the leadership of %r", leadership.name)
+    def _stop_for_exit(self) -> None:
+        level = logging.WARNING if self.delays_exit else logging.INFO
+        _log.log(level, "stopping %s, because the process is exiting", self.name)
+        self.interrupt()
 
     def interrupt(self) -> None:
         super().interrupt()
@@ -391,8 +424,13 @@ class LeaderJob(Recipe[Campaign[Any]]):
         return worker is not None and worker.candidacy.is_held
 
     def __enter__(self) -> Self:
-        self._runner.start(is_block=True)
+        self._runner.enter_block()
+        if (worker := self._runner.own_worker()) is not None:
+            worker.delays_exit |= delays_exit()
         return self
+
+    def __exit__(self, _kind: object, _error: object, _trace: object) -> None:
+        self._runner.leave_block()
 
     def _new_worker(self, _parent: Campaign[Any] | None) -> Campaign[Any]:
         return self._campaign()

@@ -23,11 +23,13 @@ from collections.abc import Callable
 from contextlib import AbstractContextManager, ExitStack, nullcontext, suppress
 from functools import cache
 from importlib import import_module
-from typing import Any
+from typing import Any, TypeVar
 
 from kvorum.client.leasing import lease_clock
 from kvorum.client.recipes import current_worker
 from kvorum.util.threads import start_thread
+
+T = TypeVar("T")
 
 _RESUME_DELAY_S = 0.1
 _PATCH_WAIT_S = 2.0
@@ -50,6 +52,21 @@ def owner() -> object:
 def has_ended(other: object) -> bool:
     """Return whether the work of this :func:`owner` can no longer run in this process."""
     return other != os.getpid()
+
+
+def is_suspended(_other: object) -> bool:
+    """Return False, because threads, unlike an event loop, always run."""
+    return False
+
+
+def run_in(_other: object, work: Callable[[], T], _within_s: float) -> T:
+    """Return the result of ``work``, which any thread of the process can run."""
+    return work()
+
+
+def current_runner() -> object:
+    """Return a value that identifies the running thread."""
+    return threading.get_ident()
 
 
 def wait_for(event: threading.Event, within_s: float) -> bool:
@@ -185,22 +202,38 @@ def _resume_all() -> None:
         try:
             runner.resume()
         except Exception:  # noqa: BLE001 - the other recipes must still resume
-            if not is_exiting():  # No thread can start then.
+            if not _has_main_ended():  # No thread can start then.
                 _log.exception("cannot resume a %s after a fork", type(runner.recipe).__name__)
 
 
-def is_exiting() -> bool:
-    """Return whether the main thread has ended, and only thread pools keep the process alive.
+def delays_exit() -> bool:
+    """Return whether Python waits for the running thread before it exits."""
+    return not threading.current_thread().daemon
 
-    Other non-daemon threads may be the application itself, unless Ctrl-C has ended it.
+
+def _has_main_ended() -> bool:
+    """Return whether the program's main code has ended.
+
+    The main thread counts as alive while it waits for thread pools, which no public name shows.
     """
-    main = threading.main_thread()
-    if main.is_alive() and not getattr(threading, "_SHUTTING_DOWN", False):  # Set before joining.
+    return not threading.main_thread().is_alive() or getattr(threading, "_SHUTTING_DOWN", False)
+
+
+def is_exiting(*, is_awaited: bool) -> bool:
+    """Return whether a job has to stop so that the process can exit.
+
+    After Ctrl-C has ended the main thread, every job does. Otherwise, one that the application
+    waits for runs to its end, and a background job runs until only daemon threads and thread pools
+    are left. Pools do not count, because the job itself may be keeping one busy.
+    """
+    if not _has_main_ended():
         return False
     if isinstance(getattr(sys, "last_value", None), KeyboardInterrupt):
         return True
+    main = threading.main_thread()
     pooled = getattr(sys.modules.get("concurrent.futures.thread"), "_threads_queues", ())
-    return all(one.daemon or one is main or one in pooled for one in threading.enumerate())
+    threads = threading.enumerate()
+    return not is_awaited and all(one.daemon or one is main or one in pooled for one in threads)
 
 
 def _stop_all() -> None:

@@ -20,6 +20,8 @@ from tests.integration.client.interruptions.scenarios import RECIPES
 from tests.support.client.scripted import settled
 
 BLOCK_S = 0.1
+WAIT_S = 0.3
+"""How long a caller waits for a holder, which may never release."""
 
 
 class Subject(ABC):
@@ -28,6 +30,7 @@ class Subject(ABC):
     CALLS: tuple[str, ...]
     BEGIN: str
     END: str
+    BLOCKS_MAX = 1
     shared: Any
 
     def __init__(self, app: Application) -> None:
@@ -56,7 +59,7 @@ class Subject(ABC):
         async with self.app.block(self.shared):
             self.blocks += 1
             try:
-                assert self.blocks == 1, "two blocks use the object"
+                assert self.blocks <= self.BLOCKS_MAX, "too many blocks use the object"
                 await self.app.sleep(BLOCK_S)
             finally:
                 self.blocks -= 1
@@ -66,7 +69,7 @@ class Lock(Subject):
     CALLS, BEGIN, END = ("block", "acquire", "release"), "acquire", "release"
 
     async def create(self) -> None:
-        self.shared = self.app.client.lock("l", ttl_s=TTL_S)
+        self.shared = self.app.client.lock("l", ttl_s=TTL_S, wait_s=WAIT_S)
 
     async def check(self) -> None:
         assert len(self.app.node.leased_keys) == self.shared.is_held
@@ -78,7 +81,7 @@ class Lock(Subject):
 class LockWithALease(Lock):
     async def create(self) -> None:
         self._lease = await settled(self.app.client.lease(TTL_S).grant())
-        self.shared = self.app.client.lock("l", lease=self._lease)
+        self.shared = self.app.client.lock("l", lease=self._lease, wait_s=WAIT_S)
 
     async def end(self) -> None:
         await super().end()
@@ -88,15 +91,22 @@ class LockWithALease(Lock):
 
 
 class Semaphore(Lock):
+    BLOCKS_MAX = 2
+
     async def create(self) -> None:
-        self.shared = self.app.client.semaphore("s", limit=2, ttl_s=TTL_S)
+        self.shared = self.app.client.semaphore("s", limit=2, ttl_s=TTL_S, wait_s=WAIT_S)
+
+    async def check(self) -> None:
+        if len(self.app.node.leased_keys) == 2:
+            await self.end()
+        await super().check()
 
 
 class Leadership(Lock):
     CALLS = (*Lock.CALLS, "proclaim")
 
     async def create(self) -> None:
-        self.shared = self.app.client.campaign("e", ttl_s=TTL_S)
+        self.shared = self.app.client.campaign("e", ttl_s=TTL_S, wait_s=WAIT_S)
 
     async def proclaim(self) -> None:
         await settled(self.shared.proclaim("ready"))
@@ -104,6 +114,7 @@ class Leadership(Lock):
 
 class Lease(Subject):
     CALLS, BEGIN, END = ("block", "grant", "revoke", "close"), "grant", "close"
+    BLOCKS_MAX = 2
 
     async def create(self) -> None:
         self.shared = self.app.client.lease(TTL_S)
@@ -136,7 +147,7 @@ class Registration(Recipe):
 
 
 class LeaderJob(Recipe):
-    NAME = "job"
+    NAME, BLOCKS_MAX = "job", 2
 
 
 class Watch(Subject):

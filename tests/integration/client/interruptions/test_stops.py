@@ -2,9 +2,10 @@
 
 import asyncio
 from collections.abc import Callable
-from contextlib import suppress
+from contextlib import nullcontext, suppress
 from functools import partial
 from typing import Any
+from unittest.mock import patch
 
 import pytest
 
@@ -194,6 +195,47 @@ def test_a_job_survives_a_task_group_that_fails(app: Application) -> None:
     async def main() -> None:
         async with app.client.leader_job("e", job, ttl_s=TTL_S):
             await app.until("it runs three times", lambda: len(runs) > 2, TTL_S)
+        await app.close()
+
+    app.run(main)
+
+
+@pytest.mark.parametrize("code", [0, None])
+def test_a_job_that_exits_successfully_runs_once(
+    kind: str, code: int | None, app: Application, caplog: pytest.LogCaptureFixture
+) -> None:
+    runs = []
+
+    async def job(_: object) -> None:
+        runs.append(True)
+        raise SystemExit(code)
+
+    async def main() -> None:
+        await settled(app.client.leader_job("e", app.callback(job), ttl_s=60).start())
+        await app.sleep(2 * TTL_S)
+        await app.close()
+
+    with pytest.raises(SystemExit) if kind == "async" else nullcontext():  # As from any task.
+        app.run(main)
+    assert (runs, app.node.leases, caplog.messages) == ([True], [], [])
+
+
+def test_a_job_that_is_stopped_during_its_grant_leaves_no_lease(app: Application) -> None:
+    async def main() -> None:
+        executor = app.client._executor
+        exchange = executor._exchange
+
+        async def delay_grants(step: Any, streams: Any) -> Any:
+            response = await settled(exchange(step, streams))
+            if step.call.operation == "lease_grant":
+                await app.sleep(1)
+            return response
+
+        with patch.object(executor, "_exchange", app.callback(delay_grants)):
+            async with app.block(RECIPES["job"][0](app)):
+                await app.until("it is granted", lambda: app.node.leases, 0.5)
+            assert not app.node.leases
+        await app.check_released()
         await app.close()
 
     app.run(main)

@@ -175,7 +175,7 @@ async def test_locks_can_share_a_lease(client: Any, cluster: FakeCluster) -> Non
         async with entered(client.lock("a", lease=lease)) as a:
             async with entered(client.lock("b", lease=lease.id)) as b:
                 assert (a.lease_id, b.lease_id) == (lease.id, lease.id)
-                assert a.lost is lease.lost
+                assert a.lost.validity is lease.lost.validity
             assert cluster.queues["locks/b"] == []
             assert len(cluster.queues["locks/a"]) == 1
         assert lease.id in cluster.leases
@@ -441,10 +441,11 @@ async def test_a_new_lease_of_the_same_id_does_not_wait_for_a_release(
 
 
 async def test_a_lock_cannot_be_acquired_twice(client: Any) -> None:
-    async with entered(client.lock("l")) as lock:
-        with pytest.raises(RuntimeError, match="release"):
-            await settled(lock.acquire())
-        assert lock.is_held
+    lock = await settled(client.lock("l").acquire())
+    with pytest.raises(RuntimeError, match="release"):
+        await settled(lock.acquire())
+    assert lock.is_held
+    await settled(lock.release())
 
 
 def test_impossible_locks_are_rejected_at_once(kind: str, cluster: FakeCluster) -> None:
