@@ -23,7 +23,14 @@ from kvorum.cli.values import from_word
 from kvorum.cli.waiting import InterruptibleEvent
 from kvorum.client.calls import Kind, queue_key
 from kvorum.client.errors import ClientError, DeadlineExceeded, LeaseNotFound, PermissionDenied
-from kvorum.client.leasing import Keeper, is_transient, lease_clock, process_name, semaphore_queue
+from kvorum.client.leasing import (
+    EntryRemoved,
+    Keeper,
+    is_transient,
+    lease_clock,
+    process_name,
+    semaphore_queue,
+)
 from kvorum.client.model import Claim, LeaseInfo
 from kvorum.client.sync.connections import Lost
 from kvorum.client.tool_client import ToolClient
@@ -33,6 +40,8 @@ from kvorum.util.reporting import InvalidOption, ToolError
 def reason_of(lost: Lost) -> str:
     if lost.refusal is None:
         return "its lease expired, was revoked, or could not be renewed in time"
+    if isinstance(lost.refusal, EntryRemoved):
+        return str(lost.refusal)
     return f"its lease was not renewed: {lost.refusal}"
 
 
@@ -258,6 +267,11 @@ def _seconds(seconds: float) -> str:
 def run_lock(client: ToolClient, arguments: Namespace, console: Console) -> int:
     if arguments.show:
         return _show_holder(client, arguments, console)
+    if arguments.has_separator and not arguments.command_line:
+        console.warn(
+            "kvorum: no command follows --, so this runs nothing and holds the lock until it is "
+            "stopped. Add the command, or omit --"
+        )
     lock_run = LockRun(client, arguments, console)
     with signals.graceful_termination():
         if not arguments.no_wait:
@@ -381,7 +395,8 @@ class LockRun:
         }
         signals.adopt()
         try:
-            return subprocess.Popen(command, env=os.environ | env)  # noqa: S603  # the user's own command
+            # Python marks its own descriptors close-on-exec, so only inherited ones are passed on.
+            return subprocess.Popen(command, env=os.environ | env, close_fds=False)  # noqa: S603  # the user's own command
         except OSError as error:
             code = 127 if isinstance(error, FileNotFoundError) else 126  # the codes that shells use
             raise CommandFailed(code, f"{command[0]}: {error.strerror}") from error
@@ -393,7 +408,7 @@ class LockRun:
             _send_signal(self._child, number)
 
     def lose(self) -> None:
-        """Handle the loss of the lock, whose lease has expired or may have."""
+        """Handle the loss of the lock, which was released or whose lease may have expired."""
         self._lost.set()
         if self._arguments.lost == "warn" and self._arguments.command_line:
             self._console.warn(f"kvorum: {self._loss()}")

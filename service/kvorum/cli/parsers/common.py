@@ -85,8 +85,8 @@ def add_connection_options(parser: Arguments, *, default: str | None, timeout: s
     add = partial(parser.section("connection options").add, default=default)
     add(
         "--endpoint URL,…",
-        "comma-separated REST addresses of nodes, tried in order (default: KVORUM_ENDPOINT, "
-        f"or {DEFAULT_ENDPOINT})",
+        "comma-separated REST addresses of nodes, tried in order, or unix:PATH of an admin socket "
+        f"(default: KVORUM_ENDPOINT, or {DEFAULT_ENDPOINT})",
         type=endpoints,
     )
     add(
@@ -179,7 +179,7 @@ class CommandParser(ArgumentParser):
         if not self.takes_command_line:
             return self._parse_all([*ours, *args[at:]], namespace), []
         found = self._parse_all(ours, namespace, advice="; put the COMMAND after --")
-        found.command_line = list(args[at + 1 :])
+        found.command_line, found.has_separator = list(args[at + 1 :]), at < len(args)
         return found, []
 
     def _parse_all(self, args: Sequence[str] | None, namespace: Any, advice: str = "") -> Namespace:
