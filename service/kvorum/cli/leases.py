@@ -2,9 +2,7 @@
 
 import math
 import os
-import signal
 import subprocess
-import threading
 from argparse import Namespace
 from collections.abc import Iterator
 from contextlib import suppress
@@ -405,7 +403,7 @@ class LockRun:
         assert self._child is not None, "signals are forwarded only after the child has started"
         self._is_stopping |= number in (*signals.ENDING, *signals.FROM_TERMINAL)
         if not any(signals.reaches_children(number, stream) for stream in self._console):
-            _send_signal(self._child, number)
+            signals.send(self._child, number)
 
     def lose(self) -> None:
         """Handle the loss of the lock, which was released or whose lease may have expired."""
@@ -417,15 +415,7 @@ class LockRun:
 
     def _stop(self, child: "subprocess.Popen[bytes]") -> None:
         self._is_stopping = True
-        _send_signal(child, signal.SIGTERM)
-        kill = threading.Timer(signals.GRACE_S, _send_signal, (child, signal.SIGKILL))
-        kill.daemon = True
-        kill.start()
+        signals.stop(child)
 
     def _loss(self) -> ToolError:
         return ToolError(f"lost the lock {printable(self.lock.name)}: {reason_of(self.lock.lost)}")
-
-
-def _send_signal(child: "subprocess.Popen[bytes]", number: int) -> None:
-    with suppress(PermissionError):  # it now runs as another user (sudo), so wait for it to exit
-        child.send_signal(number)
