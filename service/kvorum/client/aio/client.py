@@ -768,6 +768,7 @@ class AsyncClient(OldClientNames):
         on_error: Callable[[TypeMismatch], object] | None = ...,
         heartbeat_s: int | timedelta = ...,
         cache_file: str | Path | None = ...,
+        application: tuple[str, str] | None = ...,
     ) -> Mirror[T]: ...
     @overload
     def mirror(
@@ -788,6 +789,7 @@ class AsyncClient(OldClientNames):
         on_error: Callable[[TypeMismatch], object] | None = None,
         heartbeat_s: int | timedelta = 5,
         cache_file: str | Path | None = None,
+        application: tuple[str, str] | None = None,
     ) -> Mirror[Any]:
         """Return a local copy of the keys below ``prefix``, which is kept current once started.
 
@@ -808,11 +810,17 @@ class AsyncClient(OldClientNames):
             heartbeat_s: As in :meth:`watch`.
             cache_file: A file in which to keep the last valid keys, for the next ``start``. It
                 is ignored by a client of another cluster.
+            application: The application's name and release, such as ``("shop", "v42")``. The
+                mirror then stores its verdict on each change, and the last valid keys, in the
+                cluster. New workers start from that copy while the keys are invalid.
 
         Raises:
-            TypeMismatch: If the keys are invalid on entry, or on a start without cached keys.
+            TypeMismatch: If the keys are invalid on entry, or on a start without cached keys,
+                and the cluster has no copy for ``application``.
         """
-        state = MirrorState[Any](prefix, type, heartbeat_s, cache_file, self._executor)
+        state = MirrorState[Any](
+            prefix, type, heartbeat_s, cache_file, self._executor, application=application
+        )
         mirror = Mirror(self._executor, state)
         if on_change is not None:
             mirror.on_change(on_change)
