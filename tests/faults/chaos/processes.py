@@ -36,7 +36,7 @@ SETTINGS = {
     "STATE_CHECK_INTERVAL_S": "1",
     "LOG_FORMAT": "json",
 }
-_DISK_FAILURE = re.compile(r'"level":"critical".*"stopping after a fatal error.*\[Errno (5|28)\]')
+DISK_FAILURE = re.compile(r'"level":"critical".*"stopping after a fatal error.*\[Errno (5|28)\]')
 
 
 class Processes:
@@ -182,7 +182,7 @@ class Processes:
             found += [
                 f"node {node} logged a traceback: {each}"
                 for each in tracebacks(new.decode(errors="replace"))
-                if not _DISK_FAILURE.search(each)
+                if not DISK_FAILURE.search(each)
             ]
         return found
 

@@ -17,7 +17,7 @@ from tests.faults.chaos import (
 )
 from tests.faults.chaos.arena import Row, Scenario, play
 from tests.faults.chaos.catalogue import SCENARIOS, possible
-from tests.faults.chaos.processes import Processes
+from tests.faults.chaos.processes import DISK_FAILURE, Processes
 
 SHORT = {
     "kill -9": (process_faults.kill_leader, process_faults.kill_all),
@@ -61,6 +61,7 @@ def playable(scenario: Scenario, not_run: dict[str, str]) -> Scenario:
     return replace(scenario, steps=SHORT.get(scenario.name, scenario.steps))
 
 
+@pytest.mark.provokes(DISK_FAILURE)
 @pytest.mark.timeout(300)  # "membership" starts several nodes in turn. Each wait has a deadline.
 @pytest.mark.parametrize(
     "scenario",

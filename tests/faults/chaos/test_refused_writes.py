@@ -18,6 +18,7 @@ import pytest
 from kvorum.storage.fs import OsFileSystem
 from kvorum.storage.inspection import FoundRecord, read_log
 from tests.faults.chaos.commands import DIRECTORY_PREFIX
+from tests.faults.chaos.processes import DISK_FAILURE
 from tests.faults.chaos.volume import BLOCK_BYTES, Volume, why_no_volume
 from tests.support.nodes import LocalCluster
 from tests.support.wait import eventually
@@ -120,6 +121,7 @@ class VolumeCluster(LocalCluster):
             assert "No space left on device" in node.full_log
 
 
+@pytest.mark.provokes(DISK_FAILURE)
 @pytest.mark.parametrize(("size", "on_volume"), [(1, (1,)), (3, (1, 2))])
 def test_acknowledged_writes_survive(
     size: int, on_volume: tuple[int, ...], volume: Volume, tmp_path: Path
