@@ -216,6 +216,8 @@ class HttpProtocol(DetailedErrorProtocol):
         self.unread.caught_up(self.transport)
         self.app_state = {EXTRA: self._origin.certificate}
         super().handle_websocket_upgrade()
+        self._forget_requests()
+        self.parser = cast("Any", None)  # Its callbacks refer to this protocol.
 
     def _cancel_timers(self) -> None:
         self._cancel_deadline()

@@ -13,6 +13,7 @@ INTERVAL_S: Final = 5.0
 SLACK_BYTES: Final = 32 << 20
 REPEAT_AFTER: Final = 6
 """The intervals until a trim is repeated, because a snapshot may have kept deleted values alive."""
+_LIBC: Final = ctypes.CDLL(None)
 
 
 def resident_bytes() -> int | None:
@@ -24,7 +25,7 @@ def resident_bytes() -> int | None:
 
 def trim_memory() -> None:
     """Return free heap pages to the operating system. Does nothing without glibc."""
-    trim = getattr(ctypes.CDLL(None), "malloc_trim", None)
+    trim = getattr(_LIBC, "malloc_trim", None)
     if trim is not None:
         trim(0)
 

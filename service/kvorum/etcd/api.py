@@ -40,6 +40,7 @@ from kvorum.net.http2.calls import (
 from kvorum.net.shared_limits import PEER
 from kvorum.net.tls.peer_certificate import PeerCertificate
 from kvorum.node.api import Authenticator, Caller, KvService, MemberView
+from kvorum.util.tracebacks import drop_traceback
 
 # --- Handlers -------------------------------------------------------------------------------------
 
@@ -231,8 +232,10 @@ def _parsed(request_type: type[_Request], data: bytes) -> _Request:
 def failure(error: Exception) -> CallFailed:
     """Convert any exception to a gRPC error. An unexpected one is logged and becomes INTERNAL."""
     if isinstance(error, CallFailed):
+        drop_traceback(error)
         return error
     if isinstance(error, KvorumError):
+        drop_traceback(error)
         return failure_of(error)
     _log.error("a call failed unexpectedly", exc_info=error)
     return CallFailed(Status.INTERNAL, "unexpected error; see the node's log")

@@ -56,6 +56,7 @@ from kvorum.net.http2.server import format_peer
 from kvorum.net.http2.server_calls import read_timeout
 from kvorum.net.tls.peer_certificate import certificate_in
 from kvorum.node.api import Authenticator
+from kvorum.util.tracebacks import drop_traceback
 
 # --- HTTP requests and responses ------------------------------------------------------------------
 
@@ -519,6 +520,7 @@ class Gateway:
                 encoded = await self._call(call, request, receive)
             response = EncodedResponse(200, await to_json(method.response, encoded))
         except CallFailed as failure:
+            drop_traceback(failure)
             response = error_response(failure)
         finally:
             call.release()
@@ -537,6 +539,7 @@ class Gateway:
             async with _deadline(call):
                 await self._run_until_disconnect(call, receive)
         except CallFailed as failure:
+            drop_traceback(failure)
             if lines.has_started:
                 await lines.put(stream_error(failure) + b"\n", more=False)
             else:

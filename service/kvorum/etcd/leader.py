@@ -92,7 +92,7 @@ class LeaderGate:
         self._waiting: dict[Future[None], None] = {}  # in order of arrival
         self._counts: Counter[bool] = Counter()  # of waiting calls, by whether they only read
         self._waiting_bytes = 0
-        self._required: set[Timeout] = set()  # of the streams that require a leader
+        self._required: dict[Call, Timeout] = {}  # of the streams that require a leader
         self._tasks: set[Task[None]] = set()
         self._timer: Handle | None = None
         self._logged_term = -1
@@ -220,20 +220,20 @@ class LeaderGate:
         """
         if self._node.is_leaderless():
             raise EtcdError.NO_LEADER.error()
-        stream = asyncio.timeout(None)
+        # In a local variable, the timeout would form a reference cycle with its cancelled task.
+        self._required[call] = asyncio.timeout(None)
         try:
-            async with stream:
-                self._required.add(stream)
+            async with self._required[call]:
                 self._poll_soon()
                 if not self._node.has_leader:
                     await self._wait(call, 0)
                 await serve()
         except TimeoutError as error:
-            if not stream.expired():
+            if call in self._required:  # The poll removes the streams that it ends.
                 raise
             raise EtcdError.NO_LEADER.error() from error
         finally:
-            self._required.discard(stream)
+            self._required.pop(call, None)
 
     # --- Waiting -------------------------------------------------------------------------
 
@@ -272,7 +272,7 @@ class LeaderGate:
     def _poll(self) -> None:
         self._timer = None
         if self._node.is_leaderless():
-            for stream in self._required:
+            for stream in self._required.values():
                 stream.reschedule(asyncio.get_running_loop().time())
             self._required.clear()
         if self._waiting and (self._node.has_leader or self._node.readiness.is_stopping):

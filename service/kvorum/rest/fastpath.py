@@ -102,6 +102,7 @@ from kvorum.rest.types import (
 from kvorum.rest.urls import KEY_ROUTE, Query, check_length, percent_decode, select
 from kvorum.telemetry.spans import RequestSpans, Span
 from kvorum.util.compiling import mypyc_attr
+from kvorum.util.tracebacks import drop_traceback
 
 HEADS_MAX: Final = 1024
 """The number of cached header blocks. Each Content-Length makes a different block."""
@@ -492,7 +493,9 @@ class FastRequest(ABC):
     def problem(self, error: Exception) -> EncodedResponse:
         path = b"/key/" + self.raw_key if self.raw_key else self.route.encode("ascii")
         context = ErrorContext(self.method, self.route, path, self.kv.leadership(), self.request_id)
-        return problem_response(error, context)
+        response = problem_response(error, context)
+        drop_traceback(error)
+        return response
 
 
 class _Read(FastRequest):

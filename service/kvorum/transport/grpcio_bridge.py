@@ -137,6 +137,7 @@ class _End(asyncio.Protocol):
     def connection_lost(self, exc: Exception | None) -> None:  # noqa: ARG002 - asyncio's
         if self.other is not None:
             self.other.transport.close()
+            self.other = None  # The two ends would be a reference cycle.
 
 
 class Relay(_End):

@@ -50,6 +50,7 @@ from kvorum.transport.hello import (
 )
 from kvorum.transport.options import DropReason, keepalive_config, stream_limits
 from kvorum.util.logs import RecurrenceTracker, Throttle
+from kvorum.util.tracebacks import drop_traceback
 
 
 class Backoff:
@@ -490,6 +491,7 @@ def _ending() -> Iterator[None]:
     try:
         yield
     except CallFailed as failed:
+        drop_traceback(failed)
         raise _Ended(shown(str(failed), REASON_CHARACTERS_MAX)) from failed
 
 

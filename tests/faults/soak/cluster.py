@@ -79,14 +79,18 @@ class SoakCluster(LocalCluster):
         """Return the node's object counts, resident memory, descriptors and metric series."""
         async with Http(self.endpoint(node, "REST_ADDRESS")) as rest:
             metrics = (await rest.send("GET", "/metrics")).body.splitlines()
-        file = _census_file(node)
-        file.unlink(missing_ok=True)
-        node.check_alive()
-        node.process.send_signal(signal.SIGUSR1)
-        await soon(file.exists)
+        file = await _request_census(node, signal.SIGUSR1)
         counts = await asyncio.to_thread(_read_counts, file, node.process.pid)
         counts[SERIES] = sum(not line.startswith(b"#") for line in metrics)
         return counts
+
+    async def collect_garbage(self) -> Counter[str]:
+        """Count the reference cycles that the nodes have left as garbage since the last call."""
+        found = Counter[str]()
+        for node in self.nodes:
+            file = await _request_census(node, signal.SIGUSR2)
+            found.update(json.loads(file.read_text()))
+        return found
 
     def cpu_s(self) -> float:
         """Return the CPU time that this process and the running nodes have used."""
@@ -97,6 +101,15 @@ class SoakCluster(LocalCluster):
 
 def _census_file(node: NodeProcess) -> Path:
     return node.directory / "census.json"
+
+
+async def _request_census(node: NodeProcess, number: signal.Signals) -> Path:
+    file = _census_file(node)
+    file.unlink(missing_ok=True)
+    node.check_alive()
+    node.process.send_signal(number)
+    await soon(file.exists)
+    return file
 
 
 def _read_counts(census: Path, pid: int) -> Counter[str]:

@@ -33,6 +33,15 @@ PATHS = {name: path for path, name in reversed(list(ROUTES.items()))}
 ALL = {"key": b"e/", "range_end": b"e0"}
 _PASSING = (Status.UNAVAILABLE, Status.DEADLINE_EXCEEDED, Status.RESOURCE_EXHAUSTED)
 
+Metadata = tuple[tuple[str, str], ...]
+GO_METADATA: Metadata = (
+    ("user-agent", "grpc-go/1.59.0"),
+    ("client-api-version", "3.5"),
+    ("grpc-accept-encoding", "gzip"),
+    ("hasleader", "true"),
+)
+"""What etcd's Go client sends with ``WithRequireLeader``."""
+
 Transport = Callable[[str, Message], Awaitable[Any]]
 """Calls a method and returns its first response, or raises ``CallFailed``."""
 
@@ -41,9 +50,12 @@ def to_json(request: Message) -> bytes:
     return json_format.MessageToJson(request, indent=None).encode()
 
 
-async def first_response(client: Client, token: str, path: str, request: bytes) -> bytes:
+async def first_response(
+    client: Client, token: str, path: str, request: bytes, extra: Metadata = ()
+) -> bytes:
     """Call a gRPC method. A stream is cancelled after its first response."""
-    call = client.stream(path, metadata=(("token", token), ("authorization", f"Bearer {token}")))
+    metadata = (("token", token), ("authorization", f"Bearer {token}"), *extra)
+    call = client.stream(path, metadata=metadata)
     try:
         await call.send(
             request, last=not path.endswith(("Watch/Watch", "KeepAlive")) or "kvorum" in path
@@ -56,10 +68,12 @@ async def first_response(client: Client, token: str, path: str, request: bytes) 
         call.cancel()
 
 
-def over_grpc(client: Client, token: str) -> Transport:
+def over_grpc(client: Client, token: str, extra: Metadata = ()) -> Transport:
     async def call(name: str, request: Message) -> Any:
         method = METHODS[name]
-        response = await first_response(client, token, method.path, request.SerializeToString())
+        response = await first_response(
+            client, token, method.path, request.SerializeToString(), extra
+        )
         return method.response.FromString(response)
 
     return call
@@ -128,11 +142,13 @@ class Etcd:
         return response
 
 
-async def repeat_grpc(endpoint: Endpoint, unique: str, sent: set[str]) -> None:
+async def repeat_grpc(
+    endpoint: Endpoint, unique: str, sent: set[str], extra: Metadata = ()
+) -> None:
     """Call every method, and then cancel, time out and abandon the same calls."""
-    metadata = (("token", endpoint.token),)
+    metadata = (("token", endpoint.token), *extra)
     async with grpc_connection(endpoint) as client:
-        etcd = Etcd(over_grpc(client, endpoint.token), sent)
+        etcd = Etcd(over_grpc(client, endpoint.token, extra), sent)
         for requests in (_keys, _leases, _cluster, _users, _passwords):
             await requests(etcd, unique)
         await etcd("RangeStream", **ALL)
@@ -140,7 +156,7 @@ async def repeat_grpc(endpoint: Endpoint, unique: str, sent: set[str]) -> None:
         for path in (*(method.path for method in METHODS.values()), f"/{unique}/Method"):
             for token in (endpoint.token, unique):
                 with suppress(CallFailed):
-                    await first_response(client, token, path, b"\xff")
+                    await first_response(client, token, path, b"\xff", extra)
         async with grpc_connection(endpoint) as lost:
             for name, request in etcd.replayable:
                 path, data = METHODS[name].path, request.SerializeToString()

@@ -1,5 +1,6 @@
 """Run ``kvorum serve`` in a process that writes a census of its memory on SIGUSR1.
 
+On SIGUSR2, it writes a census of its cyclic garbage instead, and stops collecting that on its own.
 The argument is the file for the census. If a test has planted a mutant, it is planted here too.
 """
 
@@ -9,9 +10,11 @@ import os
 import signal
 import sys
 from collections import Counter
+from collections.abc import Iterator
 from contextlib import AbstractContextManager, nullcontext
 from functools import cache
 from pathlib import Path
+from types import FrameType, FunctionType, MethodType
 from typing import Any
 
 from kvorum.cli.main import main
@@ -69,6 +72,53 @@ def write_census(file: Path) -> None:
     counts = Counter({BLOCKS: blocks, SNAPSHOT_ROWS: rows})
     for kind, count in types.items():
         counts[f"objects of {kind.__module__}.{kind.__qualname__}"] += count
+    _write(file, counts)
+
+
+def write_garbage(file: Path) -> None:
+    """Count the unreachable reference cycles by the objects in them, and then free them."""
+    gc.disable()
+    gc.set_debug(gc.DEBUG_SAVEALL)
+    gc.collect()
+    gc.set_debug(0)
+    counts = Counter(" -> ".join(map(_describe, cycle)) for cycle in _cycles(gc.garbage))
+    gc.garbage.clear()
+    gc.collect()
+    _write(file, counts)
+
+
+def _cycles(garbage: list[object]) -> Iterator[list[object]]:
+    """Yield reference cycles, at least one from each connected group of ``garbage``."""
+    unvisited = {id(each) for each in garbage}
+    path: list[object] = []
+    positions: dict[int, int] = {}  # in the path, by id
+    branches = [iter(garbage)]
+    while branches:
+        for each in branches[-1]:
+            if id(each) in positions:
+                yield path[positions[id(each)] :]
+            elif id(each) in unvisited:
+                unvisited.remove(id(each))
+                positions[id(each)] = len(path)
+                path.append(each)
+                branches.append(iter(gc.get_referents(each)))
+                break
+        else:
+            branches.pop()
+            if path:
+                del positions[id(path.pop())]
+
+
+def _describe(value: object) -> str:
+    """Name an object's type. Frames and functions also get the name that leads to their code."""
+    if isinstance(value, FrameType):
+        return f"frame of {value.f_code.co_qualname}"
+    if isinstance(value, FunctionType | MethodType):
+        return f"function {value.__qualname__}"
+    return type(value).__qualname__
+
+
+def _write(file: Path, counts: Counter[str]) -> None:
     partial = file.with_suffix(".partial")
     partial.write_text(json.dumps(counts))
     partial.rename(file)
@@ -87,6 +137,7 @@ def _mutant() -> AbstractContextManager[None]:
 if __name__ == "__main__":
     census = Path(sys.argv[1])
     signal.signal(signal.SIGUSR1, lambda _number, _frame: write_census(census))
+    signal.signal(signal.SIGUSR2, lambda _number, _frame: write_garbage(census))
     sys.argv[1:] = ["serve"]
     with _mutant():
         main()

@@ -30,6 +30,7 @@ from kvorum.net.http2.frames import END_HEADERS, END_STREAM, FRAME_BYTES, NUMBER
 from kvorum.net.http2.hpack import NO_TABLE, Field
 from kvorum.net.http2.stream import PREFIX_BYTES, DrainWaiters, Host, MessageQueue, Stream
 from kvorum.net.tls.peer_certificate import EXTRA, PeerCertificate
+from kvorum.util.tracebacks import drop_traceback
 
 # --- Statuses and trailers ------------------------------------------------------------------------
 
@@ -255,6 +256,7 @@ class ServerCall(Stream[ServerHost]):
             self.finish(error_trailers(status, text, metadata, opened=self._is_open))
 
     def call_failed(self, failed: CallFailed) -> None:
+        drop_traceback(failed)
         self.fail(failed.status, failed.text, failed.metadata)
 
     def remote_ended(self) -> None:
@@ -448,6 +450,7 @@ class StreamServerCall(ServerCall):
     def _forget_task(self, task: "asyncio.Task[None]") -> None:
         """Break a reference cycle: a cancelled task keeps the frames of its handler."""
         self._task = None
+        self._consume = None  # It may refer to this call, too.
         self.connection.tasks.discard(task)
 
     async def _run(self, handler: StreamHandler) -> None:

@@ -280,11 +280,15 @@ class WriteService(ReadService):
     ) -> None:
         super().__init__(context, driver, shared, permissions, auditor)
         self._proposals = driver.proposals
-        self.formats = FormatWait(context, self.catch_up)
+        self._context = context
         self._prefix = permissions.prefix
         self._checks = WriteChecks(context.options)
         self._txn_reads = TxnReads(context.machine)
         self.txn_result = self._txn_reads.light
+
+    @property
+    def formats(self) -> FormatWait:
+        return FormatWait(self._context, self.catch_up)  # Stored, it would be a reference cycle.
 
     def submit(
         self, request: WriteRequest, waiter: Waiter[Outcome], *, may_repeat: bool = False
