@@ -135,3 +135,17 @@ def test_an_export_without_keys_warns(node: NodeProcess) -> None:
 )
 def test_options_that_do_not_fit_together(options: str, error: str) -> None:
     assert error in offline("export", *options.split(), code=2).err
+
+
+def test_permission_to_read_the_prefix_is_enough(node: NodeProcess) -> None:
+    export, kvorum = ("export", "--from", str(fork(node)), "--changes"), CommandLine(node.url)
+    password = node.directory / "password"
+    password.write_text("a password for both users")
+    kvorum("role", "add", "reader")
+    kvorum("role", "grant", "reader", "read", "--prefix=up")
+    for name in ("root", "reader"):
+        kvorum("user", "add", name, "--role", name, stdin=password.read_bytes())
+    kvorum("auth", "enable", "--open-peers", stdin=password.read_bytes())
+    kvorum.environ |= {"KVORUM_USER": "reader", "KVORUM_PASSWORD_FILE": str(password)}
+    assert kvorum(*export, "--prefix=up").json_lines == [{"key": "updated", "value": 1}]
+    assert kvorum(*export, code=1).out == ""
