@@ -4,22 +4,29 @@ import os
 import re
 import sys
 from base64 import b64decode, b64encode
+from contextlib import closing
+from dataclasses import dataclass
 from pathlib import Path
 
 import httpx
 import pytest
 
+from kvorum.client import Client
 from tests.support.examples import commands, fits, run_in_shell
 from tests.support.nodes import NodeProcess
 from tests.support.ports import free_port
+from tests.support.wait import eventually
 
 README = Path(__file__).resolve().parents[3] / "README.md"
 
 
+def code_blocks(language: str) -> list[str]:
+    pattern = rf"^```{language}\n(.*?)^```$"
+    return re.findall(pattern, README.read_text("utf-8"), re.MULTILINE | re.DOTALL)
+
+
 def test_the_python_example_runs(tmp_path: Path, capsys: pytest.CaptureFixture[str]) -> None:
-    (code,) = re.findall(
-        r"^```python\n(.*?)^```$", README.read_text("utf-8"), re.MULTILINE | re.DOTALL
-    )
+    (code,) = code_blocks("python")
     (expected,) = re.findall(r"# → (.*)", code)
     node = NodeProcess(tmp_path)
     try:
@@ -28,6 +35,32 @@ def test_the_python_example_runs(tmp_path: Path, capsys: pytest.CaptureFixture[s
     finally:
         node.close()
     assert capsys.readouterr().out == f"{expected}\n"
+
+
+@dataclass
+class Settings:
+    retries: int = 3
+
+
+def test_a_setting_is_rejected_and_rolled_back(tmp_path: Path) -> None:
+    (block,) = (block for block in code_blocks("console") if "rollback" in block)
+    with closing(NodeProcess(tmp_path)) as node, Client(node.url) as client:
+        node.start()
+        environ = {
+            "PATH": f"{Path(sys.executable).parent}:{os.environ['PATH']}",
+            "KVORUM_ENDPOINT": node.url,
+        }
+        with client.mirror("reports/", type=Settings, application=("reports", "v1")):
+            eventually(
+                "the mirror has a record",
+                lambda: node.request("GET", "/verdicts").json()["verdicts"],
+            )
+            while client.put("other", 0).revision < 40:
+                pass
+            for command, expected in commands(block):
+                printed, code = run_in_shell(command, environ)
+                assert code == 0, printed
+                assert fits(expected, printed), f"$ {command}\n{printed}"
 
 
 def etcdctl_get(address: str, key: str) -> str:
@@ -41,10 +74,8 @@ def etcdctl_get(address: str, key: str) -> str:
 @pytest.mark.deploy  # The examples run curl.
 def test_the_console_examples_print_what_they_show(tmp_path: Path) -> None:
     """One node stands for those of `make cluster`. Their etcd API decides the first revision."""
-    blocks = re.findall(
-        r"^```console\n(.*?)^```$", README.read_text("utf-8"), re.MULTILINE | re.DOTALL
-    )
-    assert len(blocks) == 3
+    blocks = [block for block in code_blocks("console") if "rollback" not in block]
+    assert len(blocks) == 4
     environ = {"PATH": f"{Path(sys.executable).parent}:{os.environ['PATH']}"}
     node, etcd_address = NodeProcess(tmp_path), f"localhost:{free_port()}"
     examples = re.sub(r"localhost:808\d", node.environ["REST_ADDRESS"], "".join(blocks))
