@@ -106,6 +106,7 @@ def _rest_keys() -> Iterator[Operation]:
     yield _get("listKeys (search)", "/keys?prefix=keys/&contains=absent", SOME)
     yield Operation("keyHistory", lambda n: Rest("GET", f"/history?key={key(n)}"))
     yield _get("listChanges", "/history/changes?prefix=keys/&limit=1000", SOME)
+    yield _get("listVerdicts", "/verdicts?prefix=keys/")
     yield _get("keyUsage", "/usage?prefix=keys/", 1)
     yield Operation(
         "txn", lambda n: Rest("POST", "/txn", {"compare": compare, "then": puts(n)}), SOME

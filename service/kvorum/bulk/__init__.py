@@ -7,6 +7,7 @@
 - ``change_set``: the keys that a bulk change adds, changes and deletes.
 - ``history``, ``rollback``: the past changes of a key or prefix, and reverting them.
 - ``comparing``: the keys that differ between a backup and the cluster.
+- ``merging``, ``lost_writes``: the three-way comparison that finds the writes a cluster missed.
 
 This package is part of kvorum-client, so it must not import the server's dependencies.
 """

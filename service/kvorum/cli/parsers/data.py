@@ -306,8 +306,8 @@ Export keys and values at one revision, as json, jsonl or env (see `kvorum impor
 replaced only when the export is complete.
 
 Keys with a lease are skipped unless you pass --leased, because they would never expire after an
-import. Lock and election keys are always skipped. Internal keys (`_backups/`, `_moves/`) are
-skipped unless --prefix selects them.
+import. Lock and election keys and mirrors' records (`_mirrors/`) are always skipped. Internal keys
+(`_backups/`, `_moves/`) are skipped unless --prefix selects them.
 
 Each page of 500 keys may take up to 60 s (--timeout), so an export survives a node restart. It
 fails if no node responds for that long, or if its revision is compacted. If that keeps happening,

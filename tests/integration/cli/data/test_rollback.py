@@ -12,7 +12,6 @@ from kvorum.cli.console import Console
 from kvorum.client import Client
 from kvorum.client.tool_client import ToolClient
 from kvorum.client.txn import delete, put
-from tests.integration.cli.data.test_terminal import terminal
 from tests.support.cli.command_line import CommandLine
 from tests.support.nodes import NodeProcess
 
@@ -109,11 +108,7 @@ def test_only_a_confirmed_rollback_writes(kvorum: CommandLine, client: Client, o
     assert kvorum(*words, "--dry-run").lines[0] == f"~ {own}a"
     assert f"~ {own}a\nRoll back 1 key?" in kvorum(*words, typed="\n", code=1).err
     assert client.value(f"{own}a") == "new"
-    with terminal(kvorum, *words) as shown:
-        shown.read_until("[y/N]")
-        assert f'~ {own}a: "new" -> "old"' in shown.shown
-        shown.press(b"y\n")
-        shown.read_until("To undo it")
+    kvorum(*words, "--yes", typed="")
     assert client.value(f"{own}a") == "old"
     assert "nothing to change" in kvorum(*words).out
 

@@ -157,3 +157,14 @@ def test_ctrl_c_ends_quietly(kvorum: CommandLine, own: str, command: str) -> Non
         shown = screen.read_all()
         assert screen.process.wait(30) == 130
     assert shown.splitlines()[1:] in ([], ["^C"])
+
+
+def test_a_rollback_shows_values_and_asks(kvorum: CommandLine, own: str) -> None:
+    good = kvorum("put", own, "old", "-o", "raw").out.strip()
+    kvorum("put", own, "new")
+    with terminal(kvorum, "rollback", own, "--to", good) as shown:
+        shown.read_until("[y/N]")
+        assert f'~ {own}: "new" -> "old"' in shown.shown
+        shown.press(b"y\n")
+        shown.read_until("To undo it")
+    assert kvorum("get", own).out == "old\n"

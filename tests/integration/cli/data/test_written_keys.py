@@ -1,0 +1,42 @@
+"""Every writing command asks for the verdicts on exactly the keys that it wrote."""
+
+from collections.abc import Collection
+
+import pytest
+
+from kvorum.cli import history, importing, keys, txn
+from tests.support.cli.command_line import CommandLine
+
+
+@pytest.mark.parametrize(
+    ("line", "stdin", "written"),
+    [
+        ("put @a 3", "", "@a"),
+        ("cas @a 2 3", "", "@a"),
+        ("increment @a", "", "@a"),
+        ("del @a @missing", "", "@a"),
+        ("del --prefix @", "", "@"),
+        ("txn", "if @a = 0\nput @b 1\nelse\nput @c 1\nget @a\ndelete --prefix @d/", "@c @d/"),
+        ("import - --format env --prefix @", "b=1", "@b"),
+        ("import - --format env --prefix @ --replace", "b=1", "@a @b"),
+        ("import - --format env --prefix @ --replace --dry-run", "b=1", ""),
+        ("rollback --prefix @ --to FIRST", "", "@a"),
+        ("rollback --prefix @ --to FIRST --dry-run", "", ""),
+    ],
+)
+def test_verdicts_are_shown_for_the_written_keys(
+    kvorum: CommandLine, own: str, line: str, stdin: str, written: str
+) -> None:
+    first = kvorum("put", f"{own}a", "1", "-o", "raw").out.strip()
+    kvorum("put", f"{own}a", "2")
+    asked: list[str] = []
+
+    def show(*_: object, keys: Collection[str] = (), prefix: str | None = None, **__: int) -> None:
+        asked.extend(keys if prefix is None else [*keys, prefix])
+
+    with pytest.MonkeyPatch.context() as patch:
+        for module in (history, importing, keys, txn):
+            patch.setattr(module, "show_verdicts", show)
+        words = line.replace("@", own).replace("FIRST", first).split()
+        kvorum(*words, stdin=stdin.replace("@", own).encode(), code=None)
+    assert asked == written.replace("@", own).split()
