@@ -25,16 +25,16 @@ from pathlib import Path
 from msgspec import Struct
 from msgspec.structs import replace
 
-from bench.checking import DisturbedError, WrongDataError
-from bench.cpu_limit import CannotLimitError, cgroups
-from bench.machine import describe_machine, read_commit, versions
-from bench.plan import FULL, QUICK, TABLE, chosen, full_plan, quick_plan, table_plan
-from bench.plots import draw
+from bench.clusters.cpu_limit import CannotLimitError, cgroups
+from bench.comparison.plan import FULL, QUICK, TABLE, chosen, full_plan, quick_plan, table_plan
+from bench.comparison.progress import Progress, minutes
+from bench.comparison.stage import Effort, Stage, Step, open_stage
+from bench.load.checking import DisturbedError, WrongDataError
 from bench.programs import ensure_programs
-from bench.progress import Progress, minutes
-from bench.results import Results, Row, from_json, to_json, updated
-from bench.stage import Effort, Stage, Step, open_stage
-from bench.tables import for_report, for_terminal, replace_figures
+from bench.report.machine import describe_machine, read_commit, versions
+from bench.report.plots import draw
+from bench.report.results import Results, Row, from_json, to_json, updated
+from bench.report.tables import for_report, for_terminal, replace_figures
 from tools.ensure_programs import ROOT, MissingError
 
 RESULTS = ROOT / "bench" / "results"

@@ -17,7 +17,7 @@ from typing import Any, NamedTuple, TextIO
 
 import grpc
 
-from bench.processes import processor_s
+from bench.clusters.processes import processor_s
 from bench.stalls.operations import Fields, Operation, Rest, operations
 from bench.stalls.state import ROOT_TOKEN_ID, Sizes, key, token, write_backup
 from kvorum.etcd.api import METHODS

@@ -1,6 +1,6 @@
 """Sample benchmark results."""
 
-from bench.results import (
+from bench.report.results import (
     Machine,
     Results,
     Row,

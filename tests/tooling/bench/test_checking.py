@@ -4,16 +4,16 @@ from collections.abc import Mapping
 
 import pytest
 
-from bench.checking import (
+from bench.clusters.systems import Record
+from bench.load.checking import (
     WrongDataError,
     check_run,
     check_values,
     check_writes,
     writes_between,
 )
-from bench.dialects import LOADS, Keys
-from bench.generators import Run
-from bench.systems import Record
+from bench.load.dialects import LOADS, Keys
+from bench.load.generators import Run
 
 KEYS = Keys("k/", count=3, value_bytes=32)
 STORED = {KEYS.name(n): Record(KEYS.value(n), version=1) for n in range(3)}

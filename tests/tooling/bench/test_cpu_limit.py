@@ -4,10 +4,10 @@ from pathlib import Path
 
 import pytest
 
-from bench import cpu_limit
 from bench.__main__ import possible
-from bench.cpu_limit import CannotLimitError, parent_cgroup, set_quota
-from bench.plan import chosen, table_plan
+from bench.clusters import cpu_limit
+from bench.clusters.cpu_limit import CannotLimitError, parent_cgroup, set_quota
+from bench.comparison.plan import chosen, table_plan
 
 
 def create(root: Path, files: dict[str, str]) -> None:

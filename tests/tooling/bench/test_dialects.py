@@ -6,7 +6,7 @@ from typing import Any
 
 import pytest
 
-from bench.dialects import (
+from bench.load.dialects import (
     LOADS,
     EtcdDialect,
     Keys,

@@ -1,7 +1,15 @@
 """The rows of the measurements with a full store."""
 
-from bench.full_store import COMPACT, DELETE_ALL, DELETES, SCANS, Pause, Round, round_rows
-from bench.targets import ANY_SCAN, PEAK_MEMORY
+from bench.comparison.full_store import (
+    COMPACT,
+    DELETE_ALL,
+    DELETES,
+    SCANS,
+    Pause,
+    Round,
+    round_rows,
+)
+from bench.report.targets import ANY_SCAN, PEAK_MEMORY
 
 USUAL = {operation: Pause(1.0, 5.0, elections=0) for operation in (*SCANS, *DELETES)}
 ROUNDS = [

@@ -2,7 +2,14 @@
 
 import pytest
 
-from bench.generators import Run, grpc_frame, parse_h2load, parse_wrk, put_request, range_request
+from bench.load.generators import (
+    Run,
+    grpc_frame,
+    parse_h2load,
+    parse_wrk,
+    put_request,
+    range_request,
+)
 from kvorum.etcd.pb import etcd_pb2 as pb
 
 WRK = """Running 1s test @ http://127.0.0.1:18081

@@ -8,11 +8,11 @@ import pytest
 from msgspec.structs import replace
 
 from bench.__main__ import attempt, resumed
-from bench.checking import DisturbedError, WrongDataError
-from bench.progress import Progress
-from bench.results import Row
-from bench.stage import Effort, Scene, Stage
-from bench.systems import Etcd, Kvorum
+from bench.clusters.systems import Etcd, Kvorum
+from bench.comparison.progress import Progress
+from bench.comparison.stage import Effort, Scene, Stage
+from bench.load.checking import DisturbedError, WrongDataError
+from bench.report.results import Row
 from tests.tooling.bench.samples import RESULTS
 
 ROW = Row("put", "anywhere", "per second", {"kvorum": [1.0]})

@@ -5,8 +5,8 @@ from itertools import count
 
 import pytest
 
-from bench.generators import Run
-from bench.million import together, until_done
+from bench.comparison.million import together, until_done
+from bench.load.generators import Run
 
 
 def run(requests: int, p99_ms: float = 1.0, longest_ms: float = 2.0) -> Run:

@@ -1,7 +1,7 @@
 """A request takes no more function calls than recorded here, summed over three nodes.
 
 The nodes run in one event loop with real sockets, in virtual time, so the counts do not depend on
-the machine. `python -m bench.request_cost --top 50` lists the calls of real nodes.
+the machine. `python -m bench.cost.request_cost --top 50` lists the calls of real nodes.
 """
 
 import asyncio
@@ -20,7 +20,7 @@ import pytest
 from prometheus_client import CollectorRegistry
 
 import kvorum
-from bench.request_cost import LOADS
+from bench.cost.request_cost import LOADS
 from kvorum.app.connected_node import Node
 from kvorum.app.etcd import EtcdServer
 from kvorum.app.options import node_options, transport_options

@@ -2,7 +2,7 @@
 
 import pytest
 
-from bench.results import Ratio, longest_gap, ratio, share
+from bench.report.results import Ratio, longest_gap, ratio, share
 
 
 def test_a_ratio_is_taken_round_by_round() -> None:

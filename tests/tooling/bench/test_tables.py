@@ -4,11 +4,11 @@ import pytest
 from msgspec.structs import replace
 
 from bench.__main__ import DOCUMENT, REPORT
-from bench.go_client import GoClient
-from bench.plan import TABLE, table_plan
-from bench.results import SAMPLES_MIN, Results, Row, from_json, to_json, updated
-from bench.tables import SUMMARY_ROWS, for_document, for_report, name_of, replace_figures
-from bench.targets import FULL_STORE, FULL_STORE_RATIOS
+from bench.comparison.go_client import GoClient
+from bench.comparison.plan import TABLE, table_plan
+from bench.report.results import SAMPLES_MIN, Results, Row, from_json, to_json, updated
+from bench.report.tables import SUMMARY_ROWS, for_document, for_report, name_of, replace_figures
+from bench.report.targets import FULL_STORE, FULL_STORE_RATIOS
 from tests.tooling.bench.samples import RESULTS
 
 RIVALS = {

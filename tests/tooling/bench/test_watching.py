@@ -5,8 +5,8 @@ from base64 import b64encode
 
 import pytest
 
-from bench.dialects import Dialect, EtcdDialect, KvorumDialect, number_value
-from bench.watching import Events
+from bench.comparison.watching import Events
+from bench.load.dialects import Dialect, EtcdDialect, KvorumDialect, number_value
 
 NUMBERS = [0, 7, 12345678901]
 

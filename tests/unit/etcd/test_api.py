@@ -5,7 +5,7 @@ import os
 
 import pytest
 
-from bench.processes import resident_mib
+from bench.clusters.processes import resident_mib
 from kvorum.errors import NoLeader
 from kvorum.etcd.api import Reply, unary
 from kvorum.etcd.convert import lease_id

@@ -1,0 +1,1 @@
+"""The steps of ``make bench``, which measures kvorum beside etcd. ``plan`` lists them."""

@@ -1,0 +1,1 @@
+"""Scripts that measure the CPU time and memory of a request, or of an idle node."""

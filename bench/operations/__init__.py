@@ -1,0 +1,1 @@
+"""Scripts that measure backups, imports, scrubs and the start of pods."""

@@ -1,0 +1,1 @@
+"""The results of ``make bench``: their model, targets, tables and plots."""
