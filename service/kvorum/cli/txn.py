@@ -280,11 +280,16 @@ def run_txn(client: ToolClient, arguments: Namespace, console: Console) -> int:
     branch = then if done.succeeded else otherwise
     _show(done, branch, arguments, console)
     writes = [operation.fields for operation in branch if isinstance(operation, Write)]
-    keys = [str(write["key"]) for write in writes if "key" in write]
-    ranges = {str(write.get("prefix", "")) for write in writes if "key" not in write}
+    keys = [_decoded(write["key"]) for write in writes if "key" in write]
+    ranges = {_decoded(write.get("prefix", "")) for write in writes if "key" not in write}
     prefix = "" if len(ranges) > 1 else next(iter(ranges), None)
     show_verdicts(client, arguments, console, keys=keys, prefix=prefix, revision=done.revision)
     return Exit.DONE if done.succeeded else Exit.CONFLICT
+
+
+def _decoded(name: object) -> str:
+    """Return an operation's key or prefix, which the JSON syntax leaves encoded."""
+    return msgspec.json.decode(name, type=str) if isinstance(name, msgspec.Raw) else str(name)
 
 
 def _text(arguments: Namespace, console: Console) -> str:

@@ -17,6 +17,7 @@ from tests.support.cli.command_line import CommandLine
         ("del @a @missing", "", "@a"),
         ("del --prefix @", "", "@"),
         ("txn", "if @a = 0\nput @b 1\nelse\nput @c 1\nget @a\ndelete --prefix @d/", "@c @d/"),
+        ("txn", '{"then": [{"delete": {"key": "@a"}}, {"delete": {"prefix": "@d/"}}]}', "@a @d/"),
         ("import - --format env --prefix @", "b=1", "@b"),
         ("import - --format env --prefix @ --replace", "b=1", "@a @b"),
         ("import - --format env --prefix @ --replace --dry-run", "b=1", ""),
