@@ -77,12 +77,8 @@ class KvService(WriteService):
         self._name_of = context.name_of
         self._is_leader = Leadership(True, context.options.node_id)
         self._no_leader = Leadership(False, "")
-        self.users = AuthAdmin(users.admin, permissions, self)
-        self.locks = LockService(b"_locks/", self, kv.lock_queues)
-        self.elections = LockService(b"_elections/", self, kv.lock_queues)
-        self.overviews = Overviews(
-            status.reports, self.members, permissions.may_read, self._may_list_tokens
-        )
+        self._admin = users.admin
+        self._lock_queues = kv.lock_queues
         self.expires_in_s = 0
         """The seconds until the caller's credential expires if it should be warned, or else 0."""
         self.first_revision = bootstrap.first_revision
@@ -91,6 +87,25 @@ class KvService(WriteService):
         self.drain = status.drain
         self.readiness = status.readiness
         self.accounts = status.accounts
+
+    # These four refer to the service. Stored, they would keep it in memory after its last use.
+
+    @property
+    def users(self) -> AuthAdmin:
+        return AuthAdmin(self._admin, self._permissions, self)
+
+    @property
+    def locks(self) -> LockService:
+        return LockService(b"_locks/", self, self._lock_queues)
+
+    @property
+    def elections(self) -> LockService:
+        return LockService(b"_elections/", self, self._lock_queues)
+
+    @property
+    def overviews(self) -> Overviews:
+        may_read = self._permissions.may_read
+        return Overviews(self._status.reports, self.members, may_read, self._may_list_tokens)
 
     def _may_list_tokens(self, user: str) -> bool:
         caller = self._permissions

@@ -204,7 +204,6 @@ class FakeService(KvService):
         self.held: list[Future[None]] | None = None  # if a list, results wait for these gates
         self.ready = (True, "")
         self.told = FakeOverviews(self)
-        self.overviews = cast("Overviews", self.told)
         self.hidden: set[str] = set()  # ids whose outcomes are unknown until the node catches up
         self.caught_up = 0
         self.ids = 0
@@ -222,6 +221,10 @@ class FakeService(KvService):
             self._step()
         self.skip_time(0.001)
         self._intercept()
+
+    @property
+    def overviews(self) -> "Overviews":
+        return cast("Overviews", self.told)
 
     def _step(self) -> None:
         if self._is_stepping:  # a waiter has made another request; the driver is not re-entrant
