@@ -13,7 +13,7 @@ from pydantic import AfterValidator, BaseModel, BeforeValidator, Field, SecretSt
 
 from kvorum.client.fields import Checked, Fields
 from kvorum.client.model import KeyValue
-from tests.unit.client.test_fields import (
+from tests.support.client.settings_types import (
     FORMS,
     AsAttrs,
     AsDataclass,

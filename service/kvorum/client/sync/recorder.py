@@ -44,14 +44,16 @@ FLUSH_S = 1.0
 _VERDICT_RENEWAL_S = 120
 _COPY_RENEWAL_S = 86_400
 _PART_BYTES_MIN = 1024
+_STEP_S = 0.2
+_STEP_S_MAX = 5.0
 
 _log = logging.getLogger("kvorum.client")
 _random = SystemRandom()
 
 
-def takeover_delay_s() -> float:
-    """Return a delay of 0.15 to 0.75 s. Each 0.2 s earlier has a tenth of the workers."""
-    return 0.15 + 0.2 * math.log10(_random.uniform(1, 1000))
+def _takeover_delay_s(step_s: float) -> float:
+    """Return a delay of up to four steps. Each earlier step gets a tenth as many workers."""
+    return step_s * math.log10(_random.uniform(5, 5000))
 
 
 class _Found(NamedTuple):
@@ -144,15 +146,36 @@ class Recorder:
                 self._update(found, review)
                 return
             self._own_revision = None
-        if not self._background.pause(takeover_delay_s()):
-            return
-        found = self._read()
-        if not covers(found.verdict, review.keys):
-            self._update(found, self._latest or review)
-        elif covers(found.copy, review.valid):
+        if self._is_left_to_this_worker(review):
+            copy = self._newest_copy(self._timeout_s(), keys_only=True)
+            item = self._run(calls.find(self._record.verdict_key))  # Last, to lose few races.
+            if not self._is_recorded(review, verdict := decode_verdict(item)):
+                self._update(_Found(item, verdict, copy), self._latest or review)
+
+    def _is_left_to_this_worker(self, review: Review) -> bool:
+        """Wait for the others. If the cluster or this process turns out to be slow, wait longer."""
+        step_s = _STEP_S
+        while True:
+            delay_s, start_s = _takeover_delay_s(step_s), lease_clock()
+            if not self._background.pause(delay_s):
+                return False
+            item = self._run(calls.find(self._record.verdict_key))
+            if self._is_recorded(review, decode_verdict(item)):
+                return False
+            needed_s = min(2 * (lease_clock() - start_s - delay_s), _STEP_S_MAX)
+            if needed_s <= step_s:
+                return True
+            step_s = needed_s
+
+    def _is_recorded(self, review: Review, stored: StoredVerdict | None) -> bool:
+        """Return whether another worker has recorded a review, and note what it left to do."""
+        if stored is None or not covers(stored, review.keys):
+            return False
+        if stored.problems and stored.valid_revision < review.verdict.valid_revision:
+            self._check_within(RETRY_S)  # It may have missed the last valid keys.
+        else:
             self._recorded = review
-        else:  # Its writer is probably still at work.
-            self._check_within(RETRY_S)
+        return True
 
     def _check(self, review: Review, *, is_first: bool = False) -> None:
         """Renew the record, and write what it lacks."""

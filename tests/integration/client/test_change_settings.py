@@ -1,0 +1,141 @@
+"""The guide "Change settings safely" works on a secured node, with two releases of a shop."""
+
+import re
+import shlex
+import sys
+from collections.abc import Iterator
+from contextlib import ExitStack
+from dataclasses import make_dataclass
+from pathlib import Path
+from typing import Any
+
+import pytest
+from prometheus_client import REGISTRY
+
+from kvorum.client import Client, PermissionDenied, TypeMismatch
+from tests.support.cli.command_line import CommandLine
+from tests.support.examples import commands, fits, run_in_shell
+from tests.support.nodes import NodeProcess
+from tests.support.wait import eventually
+
+GUIDE = Path(__file__).resolve().parents[3] / "docs/how-to/change-settings.md"
+PREFIX = "shop/settings/"
+
+
+class Reader:
+    """Runs the guide's blocks in order, in the current directory."""
+
+    def __init__(self, node: NodeProcess) -> None:
+        self.node = node
+        self.blocks = re.findall(
+            r"^```\w+\n(.*?)^```$", GUIDE.read_text("utf-8"), re.MULTILINE | re.DOTALL
+        )
+        self.root = CommandLine(node.url)
+        self.root.environ |= {"KVORUM_USER": "root", "KVORUM_PASSWORD_FILE": "users/root"}
+
+    def log_in(self, user: str) -> CommandLine:
+        Path(f"{user}.token").write_bytes(self.root("token", "create", user, "--for", user).raw)
+        cli = CommandLine(self.node.url)
+        cli.environ["KVORUM_TOKEN_FILE"] = f"{user}.token"
+        return cli
+
+    def client(self, user: str) -> Client:
+        return Client(self.node.url, token=Path(f"{user}.token").read_text("utf-8").strip())
+
+    def follow(self, cli: CommandLine, example: str = "", actual: object = "") -> str:
+        """Run the next block with an example revision replaced, and return its last output."""
+        for command, expected in commands(self.blocks.pop(0).replace(example, str(actual))):
+            program, *words = shlex.split(command)
+            if program == "cat":
+                Path(words[0]).write_text(expected, "utf-8")
+                continue
+            if program == "kvorum":
+                printed, code = cli.shown(*words)
+            else:
+                printed, code = run_in_shell(command.replace("/var/log/kvorum/", ""), {})
+            assert fits(expected, printed + (f"[{code}]" if code else "")), printed
+            assert not code or expected.endswith(f"[{code}]\n"), printed
+        return printed
+
+
+@pytest.fixture
+def reader(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Iterator[Reader]:
+    monkeypatch.chdir(tmp_path)
+    monkeypatch.syspath_prepend(tmp_path)
+    monkeypatch.delitem(sys.modules, "shop", raising=False)
+    monkeypatch.setattr("kvorum.cli.verdicts.WAIT_S", 60)
+    monkeypatch.setattr("kvorum.cli.verdicts._STATUS_TIMEOUT_S", 60)
+    monkeypatch.setattr("kvorum.client.sync.recorder.FLUSH_S", 60)
+    for folder in ("users", "shop"):
+        Path(folder).mkdir()
+    Path("shop/__init__.py").touch()
+    Path("users/root").write_text("correct horse battery", "utf-8")
+    node = NodeProcess(tmp_path)
+    try:
+        node.start(AUTH_SETUP_DIR=str(tmp_path / "users"), AUDIT_LOG=str(tmp_path / "audit.jsonl"))
+        yield Reader(node)
+    finally:
+        node.close()
+        for module in ("shop", "shop.config"):
+            sys.modules.pop(module, None)
+
+
+def test_the_guide(
+    reader: Reader, monkeypatch: pytest.MonkeyPatch, caplog: pytest.LogCaptureFixture
+) -> None:
+    reader.follow(reader.root)
+    ops = reader.log_in("ops")
+    for name, value in reader.log_in("shop").environ.items():
+        monkeypatch.setenv(name, value)
+    Path("shop/config.py").write_text(reader.blocks.pop(0), "utf-8")
+    shop: dict[str, Any] = {}
+    exec(reader.blocks.pop(0), shop)
+    with shop["client"] as client, ExitStack() as stack:
+        old = shop["Settings"]
+        shop["settings"].catch_up()
+        valid = int(reader.follow(ops).split()[-1])
+        with client.mirror(PREFIX, type=old, application=("shop", "v42")) as worker:
+            assert (worker.current, worker.is_stale) == (old(50), True)
+        assert "shop v42 rejects" in ops("status", "--once").out
+        check_other_users(reader, old, caplog)
+
+        exec(reader.blocks.pop(0), shop)
+        stack.callback(REGISTRY.unregister, shop["invalid"])
+        assert REGISTRY.get_sample_value("shop_settings_invalid") == 1
+        line = f'"revision":{valid + 1},'
+        eventually("the write is audited", lambda: line in Path("audit.jsonl").read_text("utf-8"))
+        reader.follow(ops, "41", valid + 1)
+        reader.follow(ops, "40", valid)
+        assert REGISTRY.get_sample_value("shop_settings_invalid") == 0
+        assert "rejects" not in ops("status", "--once").out
+
+        reader.follow(ops)
+        assert [item.value for item in client.range(prefix=PREFIX)] == [50]
+
+        new = make_dataclass("Settings", [("currency", str)], bases=(old,), kw_only=True)
+        v43 = client.mirror(PREFIX, type=new, application=("shop", "v43"))
+        with pytest.raises(TypeMismatch, match="currency is missing"):
+            v43.start(wait_s=60)
+        reader.follow(ops)
+        v43.start(wait_s=60)
+        undo = reader.follow(ops).partition("To undo it: kvorum ")[2]
+        assert v43.current.currency == "EUR"
+        assert "shop v43 accepts this change" in ops(*shlex.split(undo)).err
+    assert not reader.blocks
+
+
+def check_other_users(reader: Reader, kind: type, caplog: pytest.LogCaptureFixture) -> None:
+    """While rate_limit is invalid, users see only what concerns their keys, and no record."""
+    reader.root("role", "add", "pager")
+    reader.root("role", "grant", "pager", "both", "--prefix", f"{PREFIX}maintenance")
+    reader.root("user", "add", "pager", "--role", "pager", "--no-password")
+    pager = reader.log_in("pager")
+    warning = pager("put", f"{PREFIX}maintenance", "true").err
+    assert "rejects the settings below shop/settings/: the reason concerns keys that" in warning
+    assert "rejects" not in pager("status", "--once").out
+    with reader.client("ops") as ops:
+        with pytest.raises(PermissionDenied):
+            list(ops.range(prefix=f"_mirrors/{PREFIX}@shop/"))
+        with pytest.raises(TypeMismatch):
+            ops.mirror(PREFIX, type=kind, application=("shop", "v42")).start(wait_s=60)
+    assert f"needs readWrite on the prefix _mirrors/{PREFIX}@shop/" in caplog.text
