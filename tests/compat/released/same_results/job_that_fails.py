@@ -1,0 +1,19 @@
+"""A background job ends with ``sys.exit(3)``, and runs again."""
+
+import sys
+import threading
+
+from kvorum.client import Client
+
+name = sys.argv[1]
+
+runs = threading.Semaphore(0)
+
+
+def job(_):
+    runs.release()
+    sys.exit(3)
+
+
+with Client.from_env() as client, client.leader_job(name, job):
+    print(runs.acquire(), runs.acquire())

@@ -1,0 +1,67 @@
+"""Small programs print the same and exit with the same code with released packages and today's.
+
+The surface tests compare names, and miss a change of behaviour. Each program in ``same_results/``
+gets a key prefix as its argument. A newly recorded release is compared without a change here.
+"""
+
+import os
+import subprocess
+import sys
+from collections.abc import Iterator
+from contextlib import closing
+from pathlib import Path
+from uuid import uuid4
+
+import pytest
+
+from tests.compat.released.kept import COMMITS, HERE, V_0_8, V_0_9, unpack_program
+from tests.support.nodes import NodeProcess
+
+RELEASES = COMMITS[-2:]
+
+KNOWN_FAULTS = {
+    V_0_8: {"job_that_fails", "job_with_a_thread_pool"},
+    V_0_9: {"job_that_exits", "leader_in_a_thread_pool", "nested_blocks", "shared_lock"},
+}
+"""The programs that a release gets wrong. The other release is their reference."""
+
+
+@pytest.fixture(scope="module")
+def node(tmp_path_factory: pytest.TempPathFactory) -> Iterator[NodeProcess]:
+    with closing(NodeProcess(tmp_path_factory.mktemp("node"))) as one:
+        one.start()
+        yield one
+
+
+@pytest.fixture(scope="module")
+def packages(tmp_path_factory: pytest.TempPathFactory) -> dict[Path, Path]:
+    directory = tmp_path_factory.mktemp("packages")
+    return {release: unpack_program(release.name, directory).path for release in RELEASES}
+
+
+def result_of(program: Path, node: NodeProcess, **environ: str) -> tuple[int, str]:
+    done = subprocess.run(
+        [sys.executable, program, uuid4().hex],
+        env=os.environ | {"KVORUM_ENDPOINT": node.url, **environ},
+        stdout=subprocess.PIPE,
+        text=True,
+        timeout=60,
+        check=False,
+    )
+    assert done.stdout, "it has a result"
+    assert done.returncode != 1, "it does not end with an exception"
+    return done.returncode, done.stdout
+
+
+@pytest.mark.parametrize(
+    "program", sorted(HERE.glob("same_results/*.py")), ids=lambda file: file.stem
+)
+def test_a_program_gives_the_same_result(
+    program: Path, node: NodeProcess, packages: dict[Path, Path]
+) -> None:
+    released = {
+        result_of(program, node, PYTHONPATH=str(path))
+        for release, path in packages.items()
+        if program.stem not in KNOWN_FAULTS.get(release, ())
+    }
+    assert released == {result_of(program, node)}
