@@ -2,10 +2,11 @@
 
 import logging
 import time
-from collections.abc import Sequence
+from collections.abc import Callable, Sequence
 from contextlib import suppress
 from random import SystemRandom
 from typing import TYPE_CHECKING, Any, NamedTuple, TypeVar
+from weakref import WeakKeyDictionary
 
 from kvorum.client.cluster_tag import KnownCluster
 from kvorum.client.errors import ClientClosed, InvalidRequest
@@ -96,6 +97,8 @@ class ClientState:
         self.is_closed = False
         self._close_deadline_s: float | None = None
         self.outage_log = OutageLog(_RECOVERED)
+        self.checkpoints: WeakKeyDictionary[Any, Callable[[], None]] = WeakKeyDictionary()
+        """For the pytest plugin: each mirror, with the function that resets it between tests."""
         if predecessor is None:
             self._forget_cluster()
             client_hooks.created(self, is_from_env=False)

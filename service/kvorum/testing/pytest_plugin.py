@@ -3,10 +3,11 @@
 Pytest loads this module in every run, so it imports neither the client nor the server until they
 are needed. Each pytest process, including each xdist worker, starts its own nodes and reuses them.
 
-If the project uses a fixture anywhere, no test may reach the *real* cluster, which the environment
-names. The plugin then takes over before the first test: it starts a node, and points the
-``KVORUM_…`` variables and all clients of the real cluster at it for the rest of the run. A client
-that is created earlier, on import, is redirected as it is created.
+If any test of the project requests a fixture, no test may reach the *real* cluster, which the
+environment names. The plugin then takes over before the first test: it starts a node, and points
+the ``KVORUM_…`` variables and all clients of the real cluster at it for the rest of the run. A
+client that is created earlier, on import, is redirected as it is created. ``--kvorum-redirect``
+overrides this rule, and the run's summary reports what was replaced.
 """
 
 # ruff: noqa: PLC0415
@@ -26,12 +27,30 @@ if TYPE_CHECKING:
     from kvorum.client import AsyncClient, Client
     from kvorum.testing.cluster import LocalCluster
 
+_MODES = ("auto", "on", "off")
+_REDIRECT_HELP = (
+    "whether test nodes replace the cluster in KVORUM_ENDPOINT for all tests: auto (if any test of "
+    "the project requests a kvorum fixture), on, or off (only for tests that request one)"
+)
+_IN_PROJECT = "a test of this project requests a kvorum fixture"
+_UNDECIDED = (
+    "kvorum: KVORUM_ENDPOINT was not replaced, although a test that cannot be collected may "
+    "request a kvorum fixture. Fix the errors of `pytest --collect-only`, or pass "
+    "--kvorum-redirect=on or off."
+)
+
 
 class _Nodes:
     """The clusters of one pytest run, and the application's clients that must use them."""
 
     def __init__(self, config: pytest.Config) -> None:
         self._config = config
+        self.requester = ""
+        """The first collected test that requests a fixture."""
+        self.is_collecting = True
+        self.report = ""
+        """The text for the run's summary."""
+        self._is_first_test = True
         self._shell_environ = dict(os.environ)
         self._clusters: dict[int, LocalCluster] = {}
         self._active: list[LocalCluster] = []  # Of the fixtures in use; the last one counts.
@@ -53,7 +72,7 @@ class _Nodes:
         from kvorum.client.environment import DEFAULT_ENDPOINT
         from kvorum.testing.redirect import redirect
 
-        if not self._has_taken_over:
+        if not (self._has_taken_over or self._active):
             self._note_real_endpoints()
         endpoints = client.router.endpoints
         # from_env() finds the default if a test has cleared the environment.
@@ -62,39 +81,94 @@ class _Nodes:
         if is_real or is_from_env:
             self._clients.add(client)
             client.is_for_tests = True
-        if is_real and (self._has_taken_over or self.are_fixtures_named):
+        if is_real and (self._has_taken_over or self._active or self._is_wanted_on_import()):
             redirect(client, self._current().endpoints)
 
-    def take_over(self) -> None:
+    def _is_wanted_on_import(self) -> bool:
+        if reason := self.is_collecting and self.reason():
+            self._report_replacement(reason)
+        return bool(reason)
+
+    @property
+    def _mode(self) -> str:
+        config = self._config  # Its options are not yet complete while a conftest is imported.
+        early = getattr(config.known_args_namespace, "kvorum_redirect", None)
+        mode: str = (
+            early or config.getoption("kvorum_redirect", None) or config.getini("kvorum_redirect")
+        )
+        if mode not in _MODES:
+            raise pytest.UsageError(f"kvorum_redirect must be auto, on or off, not {mode!r}")
+        return mode
+
+    def reason(self) -> str:
+        """Return why all tests must use the test nodes, or "" if they need not."""
+        if self._mode != "auto":
+            return "kvorum_redirect is on" if self._mode == "on" else ""
+        if self.requester:
+            return f"{self.requester} requests a kvorum fixture"
+        return _IN_PROJECT if self._is_requested_in_project else ""
+
+    @cached_property
+    def _is_requested_in_project(self) -> bool:
+        if not fixture_search.is_name_used(self._config):
+            return False
+        with _environment_for(self._single_node()):
+            is_requested = fixture_search.is_requested_in_project(self._config)
+        if is_requested is None:
+            self.report = _UNDECIDED
+        if 1 in self._clusters:
+            self._clusters[1].reset()  # The child's imports may have written to it.
+        return bool(is_requested)
+
+    def _single_node(self) -> tuple[str, ...]:
+        """Return the endpoint of the single node, or an unused port if that cannot start."""
+        from kvorum.testing.cluster import reserve_address
+
+        try:
+            return tuple(self._cluster(1).endpoints)
+        except (OSError, RuntimeError) as error:
+            self._start_error = self._start_error or error
+            self._unused_endpoints = (f"http://{reserve_address(self._stack)}",)
+            return self._unused_endpoints
+
+    def _report_replacement(self, reason: str) -> None:
+        real = ", ".join(sorted(self._real_endpoints))
+        self.report = (
+            f"kvorum: test nodes replaced {real} (KVORUM_ENDPOINT), because {reason}.\n"
+            "kvorum: to turn that off, run the tests that need this cluster on their own, with "
+            "--kvorum-redirect=off or -p no:kvorum."
+        )
+
+    def take_over(self, reason: str) -> None:
         """Point the environment and the clients at the single node for the rest of the run.
 
         If it cannot start, they get an unused port, and only the tests that need a node fail.
         """
-        from kvorum.testing.cluster import reserve_address
         from kvorum.testing.redirect import paused
 
         if self._has_taken_over:
             return
         self._note_real_endpoints()
-        self._has_taken_over = True
-        try:
-            endpoints = tuple(self._cluster(1).endpoints)
-        except (OSError, RuntimeError) as error:
-            self._start_error = error
-            endpoints = self._unused_endpoints = (f"http://{reserve_address(self._stack)}",)
+        self._report_replacement(reason)
+        if self._mode == "off":
+            return
+        self._has_taken_over, endpoints = True, self._single_node()
         self._stack.enter_context(_environment_for(endpoints))
         with paused(self._clients):
             self._redirect_all(endpoints)
 
     @contextmanager
-    def use(self, size: int) -> Iterator["LocalCluster"]:
+    def use(self, size: int, *, is_for_session: bool = False) -> Iterator["LocalCluster"]:
         """Provide an empty cluster, and point the environment and the clients at it."""
-        from kvorum.testing.redirect import paused
+        from kvorum.testing.redirect import paused, reset_mirrors
 
-        self.take_over()
+        self.take_over(_IN_PROJECT)
         if not self._active:
             self._note_real_endpoints()
         with paused(self._clients):
+            if not is_for_session:
+                reset_mirrors(self._clients, is_first_test=self._is_first_test)
+                self._is_first_test = False
             is_used = size in self._clusters
             cluster = self._cluster(size)
             if is_used:
@@ -117,14 +191,6 @@ class _Nodes:
                 from kvorum.testing.redirect import stop_recipes
 
                 stop_recipes(self._clients)
-
-    @cached_property
-    def are_fixtures_named(self) -> bool:
-        """Whether the configuration or any test file names a fixture, selected or not."""
-        config = self._config
-        return fixture_search.includes_fixture(
-            config.getini("usefixtures"), config.rootpath / "conftest.py"
-        ) or fixture_search.is_named_below(config.rootpath, config.getini("python_files"))
 
     def _note_real_endpoints(self) -> None:
         """Record the endpoints of the shell, and those that the project has configured since."""
@@ -166,6 +232,11 @@ def _environment_for(endpoints: Sequence[str]) -> Iterator[None]:
 _NODES = pytest.StashKey[_Nodes]()
 
 
+def pytest_addoption(parser: pytest.Parser) -> None:
+    parser.getgroup("kvorum").addoption("--kvorum-redirect", choices=_MODES, help=_REDIRECT_HELP)
+    parser.addini("kvorum_redirect", "the default of --kvorum-redirect", default="auto")
+
+
 @pytest.hookimpl(tryfirst=True)
 def pytest_load_initial_conftests(early_config: pytest.Config) -> None:
     """Start listening before a conftest or another plugin imports the application."""
@@ -176,17 +247,37 @@ def pytest_configure(config: pytest.Config) -> None:
     _nodes(config)  # The earlier hook is not called if a conftest loads this plugin.
 
 
+def pytest_itemcollected(item: pytest.Item) -> None:
+    nodes = _nodes(item.config)
+    if not nodes.requester and fixture_search.requests_fixture(item):
+        nodes.requester = item.nodeid
+
+
 @pytest.hookimpl(tryfirst=True)
 def pytest_collection_finish(session: pytest.Session) -> None:
     """Take over if tests will run. Under xdist, only the workers get here."""
     if not session.items or session.config.getoption("collectonly"):
         return
     nodes = _nodes(session.config)
-    if nodes.are_fixtures_named or any(
-        fixture_search.includes_fixture(getattr(item, "fixturenames", ()), item.path)
-        for item in session.items
-    ):
-        nodes.take_over()
+    nodes.is_collecting = False
+    if reason := nodes.reason():
+        nodes.take_over(reason)
+
+
+def pytest_sessionfinish(session: pytest.Session) -> None:
+    """Send an xdist worker's report to the process that prints the summary."""
+    getattr(session.config, "workeroutput", {})["kvorum"] = _nodes(session.config).report
+
+
+@pytest.hookimpl(optionalhook=True)
+def pytest_testnodedown(node: Any) -> None:
+    if report := getattr(node, "workeroutput", {}).get("kvorum"):
+        _nodes(node.config).report = report
+
+
+def pytest_terminal_summary(terminalreporter: Any, config: pytest.Config) -> None:
+    for line in _nodes(config).report.splitlines():
+        terminalreporter.write_line(line)
 
 
 def _nodes(config: pytest.Config) -> _Nodes:
@@ -234,7 +325,7 @@ def kvorum_cluster(pytestconfig: pytest.Config) -> Iterator["LocalCluster"]:
 @pytest.fixture(scope="session")
 def kvorum_session_url(pytestconfig: pytest.Config) -> Iterator[str]:
     """Provide the node of ``kvorum_url`` for the whole session. It is emptied only once."""
-    with _nodes(pytestconfig).use(1) as cluster:
+    with _nodes(pytestconfig).use(1, is_for_session=True) as cluster:
         yield cluster.endpoints[0]
 
 
@@ -250,5 +341,5 @@ def kvorum_session_client(kvorum_session_url: str) -> Iterator["Client"]:
 @pytest.fixture(scope="session")
 def kvorum_session_cluster(pytestconfig: pytest.Config) -> Iterator["LocalCluster"]:
     """Provide the nodes of ``kvorum_cluster`` for the whole session."""
-    with _nodes(pytestconfig).use(3) as cluster:
+    with _nodes(pytestconfig).use(3, is_for_session=True) as cluster:
         yield cluster

@@ -5,6 +5,7 @@ fixture runs. The pytest plugin therefore hears of every client, and reconfigure
 cluster in the ``KVORUM_…`` variables. They are never moved back, since their recipes keep running.
 """
 
+# ruff: noqa: SLF001  # The recipes have no public interface for the plugin.
 import os
 from collections.abc import Collection, Iterator, Mapping, Sequence
 from contextlib import contextmanager
@@ -36,7 +37,7 @@ def paused(clients: Collection[Any]) -> Iterator[None]:
     recipes = stop_recipes(clients)
     yield
     for recipe in recipes:
-        recipe.start()
+        recipe._runner.restart()
 
 
 def stop_recipes(clients: Collection[Any]) -> list[Any]:
@@ -45,3 +46,16 @@ def stop_recipes(clients: Collection[Any]) -> list[Any]:
     for runner in runners:
         runner.stop(lease_clock())
     return [runner.recipe for runner in runners]
+
+
+def reset_mirrors(clients: Collection[ClientState], *, is_first_test: bool) -> None:
+    """Give stopped mirrors the values that they had before the first test.
+
+    A mirror keeps its last valid value if required keys are missing, as in an emptied store.
+    """
+    for client in tuple(clients):
+        for mirror, roll_back in tuple(client.checkpoints.items()):
+            if is_first_test:
+                client.checkpoints[mirror] = mirror._state.checkpoint()
+            elif mirror._runner.own_worker() is None:
+                roll_back()

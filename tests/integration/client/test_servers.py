@@ -258,7 +258,7 @@ def test_the_django_project_runs_under_gunicorn_and_in_a_shell(url: str, tmp_pat
 
 
 def test_the_tests_of_the_guide_pass(tmp_path: Path) -> None:
-    for file in ("shop.py", "test_shop.py"):
+    for file in ("shop.py", "test_shop.py", "asgi.py", "test_asgi.py"):
         (tmp_path / file).write_text(FILES[file])
     command = [sys.executable, "-m", "pytest", "-p", "kvorum.testing.pytest_plugin"]
     environ = os.environ | {"PYTEST_DISABLE_PLUGIN_AUTOLOAD": "1"}

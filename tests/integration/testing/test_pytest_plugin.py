@@ -185,16 +185,56 @@ WITH_A_FIXTURE = """
     [("test_a.py", 6), ("test_b.py test_a.py", 7), ("-pxdist -n2", 7)],
 )
 def test_no_test_reaches_the_real_cluster(
-    run_pytest: RunPytest, tmp_path: Path, options: str, passed: int
+    run_pytest: RunPytest, real: LocalCluster, tmp_path: Path, options: str, passed: int
 ) -> None:
     write_files(tmp_path, views=VIEWS, test_a=WITHOUT_A_FIXTURE, test_b=WITH_A_FIXTURE)
-    assert f"{passed} passed" in run_pytest(*options.split())
+    printed = run_pytest(*options.split())
+    assert f"{passed} passed" in printed
+    assert f"replaced {real.endpoints[0]} (KVORUM_ENDPOINT), because " in printed
+    assert "--kvorum-redirect=off" in printed
+
+
+def test_options_turn_the_redirection_on_and_off(run_pytest: RunPytest, tmp_path: Path) -> None:
+    write_files(
+        tmp_path,
+        views=VIEWS,
+        conftest="import views; views.kv.put('k', 1); views.kv.close()",
+        test_a="def test(): pass",
+    )
+    (tmp_path / "pytest.ini").write_text("[pytest]\nkvorum_redirect = on\n")
+    assert "because kvorum_redirect is on" in run_pytest()
+    write_files(tmp_path, test_b=WITH_A_FIXTURE)
+    assert "replaced" not in run_pytest("test_a.py", "--kvorum-redirect=off", real_writes=1)
+
+
+def test_a_mirror_does_not_keep_the_settings_of_the_previous_test(
+    run_pytest: RunPytest, tmp_path: Path
+) -> None:
+    tests = """
+        import asyncio, dataclasses, pytest
+        from kvorum.client import AsyncClient, Client, TypeMismatch
+
+        Settings = dataclasses.make_dataclass("Settings", [("host", str)])
+        in_loop = AsyncClient.from_env().mirror("app/", type=Settings, cache_file="cache.json")
+        in_thread = Client.from_env().mirror("app/", type=Settings)
+
+        @pytest.mark.parametrize("host", ["first", "second"])
+        def test_settings(kvorum_client, host):
+            with pytest.raises(TypeMismatch):
+                asyncio.run(in_loop.start(wait_s=60))
+            with pytest.raises(TypeMismatch):
+                in_thread.start(wait_s=60).current
+            kvorum_client.put("app/host", host)
+            in_thread.start().catch_up()
+            assert in_thread.current == asyncio.run(in_loop.start(wait_s=60)).current
+    """
+    write_files(tmp_path, test_app=tests)
+    assert "2 passed" in run_pytest("--kvorum-redirect=on")
 
 
 def test_an_earlier_plugin_can_have_the_client_and_the_fixture(
     run_pytest: RunPytest, tmp_path: Path
 ) -> None:
-    """The search of the test files finds no fixture."""
     plugin = """
         import pytest, views
 
@@ -218,16 +258,29 @@ def test_an_earlier_plugin_can_have_the_client_and_the_fixture(
 def test_a_project_with_its_own_fixtures_keeps_its_cluster(
     run_pytest: RunPytest, tmp_path: Path
 ) -> None:
-    conftest = """
+    fixtures = """
         import pytest, views
+
+        views.kv.put("written on import", 1)
 
         @pytest.fixture
         def kvorum_client():
             with views.kv:
                 yield views.kv
     """
-    write_files(tmp_path, views=VIEWS, conftest=conftest, test_app=WITH_A_FIXTURE)
-    assert "1 passed" in run_pytest(real_writes=1)
+    tests = """
+        import pytest
+
+        @pytest.mark.parametrize("kvorum_url", ["a parameter"])
+        def test_names(kvorum_client, kvorum_url):
+            kvorum_cluster = "a variable"
+            kvorum_client.put(kvorum_url, kvorum_cluster)
+    """
+    conftest = "pytest_plugins = ['shop']"
+    write_files(tmp_path, views=VIEWS, shop=fixtures, conftest=conftest, test_app=tests)
+    printed = run_pytest(real_writes=2)
+    assert "1 passed" in printed
+    assert "kvorum:" not in printed
 
 
 def test_if_the_node_cannot_start_only_the_tests_that_need_it_fail(

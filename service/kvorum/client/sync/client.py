@@ -819,6 +819,8 @@ class Client(OldClientNames):
             prefix, type, heartbeat_s, cache_file, self._executor, application=application
         )
         mirror = Mirror(self._executor, state)
+        if self._executor.is_for_tests:
+            self._executor.checkpoints[mirror] = state.checkpoint()
         if on_change is not None:
             mirror.on_change(on_change)
         if on_error is not None:

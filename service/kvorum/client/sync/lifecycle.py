@@ -186,6 +186,15 @@ class Runner(Generic[W]):
         worker.has_start_returned = True
         worker.starts_waiting -= 1
 
+    def restart(self) -> None:
+        """Continue a started recipe after a ``stop``. Like a running one, it only logs errors."""
+        with _replacing:
+            worker = self._mark_started(running := self.own_worker())
+            worker.has_start_returned = True
+        if running is None:
+            self.launch(worker)
+            self._wait_until_settled(worker, START_WAIT_S)
+
     def enter_block(self) -> None:
         """Start for a ``with`` block that may nest in or overlap with others."""
         with _replacing:
