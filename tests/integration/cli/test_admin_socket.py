@@ -1,5 +1,6 @@
 """Output and errors name the admin socket, not the default endpoint that it stands in for."""
 
+import json
 import signal
 from collections.abc import Iterator
 from pathlib import Path
@@ -26,7 +27,7 @@ def node(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Iterator[NodeProces
 
 
 def test_commands_name_the_socket(node: NodeProcess, monkeypatch: pytest.MonkeyPatch) -> None:
-    monkeypatch.chdir(node.environ["DATA_DIR"])  # A long path would be shown through /proc.
+    monkeypatch.chdir(node.environ["DATA_DIR"])
     run = CommandLine(node.url)
     run.environ["DATA_DIR"] = "."
     run("put", "a", "1")
@@ -40,6 +41,20 @@ def test_commands_name_the_socket(node: NodeProcess, monkeypatch: pytest.MonkeyP
     for printed in shown:
         assert "unix:kvorum.sock" in printed
         assert "localhost:8081" not in printed
+
+
+def test_the_endpoint_of_a_status_can_be_used_again(node: NodeProcess, tmp_path: Path) -> None:
+    too_long = tmp_path / ("d" * 120)
+    too_long.symlink_to(node.environ["DATA_DIR"])
+    local = CommandLine(node.url)
+    local.environ["DATA_DIR"] = str(too_long)
+    status = local.shown("status", "-o", "json")[0]
+    endpoint = f"unix:{Path(node.environ['DATA_DIR']).resolve()}/kvorum.sock"
+    assert f'"endpoint": {json.dumps(endpoint)}' in status
+    for given in (endpoint, f"unix:{too_long}/kvorum.sock"):
+        CommandLine(node.url)("put", "a", "1", "--endpoint", given)
+        assert "root" in CommandLine(given)("whoami").out
+        assert endpoint in CommandLine(given).shown("status", "-o", "json")[0]
 
 
 async def test_the_client_names_the_socket(tmp_path: Path) -> None:

@@ -3,6 +3,7 @@
 import asyncio
 import logging
 from collections.abc import Callable, Iterable
+from functools import partial
 from typing import Any, Generic, Self, TypeVar
 
 from kvorum.client import calls
@@ -13,7 +14,7 @@ from kvorum.client.aio.background import (
 from kvorum.client.aio.executor import Executor
 from kvorum.client.aio.lifecycle import START_WAIT_S, Recipe, Worker
 from kvorum.client.aio.recorder import Recorder
-from kvorum.client.aio.runtime import owner, wait_for, wait_in_property
+from kvorum.client.aio.runtime import is_suspended, run_in, wait_for, wait_in_property
 from kvorum.client.aio.streams import RangeItems, Watch
 from kvorum.client.errors import (
     ClientError,
@@ -214,12 +215,12 @@ class Mirror(Recipe[_MirrorWorker], Generic[T]):
         """
         self._resume_if_forked()
         worker = self._runner.own_worker()
-        if worker is None or worker.owner != owner():
+        if worker is None or is_suspended(worker.owner):
             raise RuntimeError("the mirror is not running in this event loop: call start() first")
         if current_worker.get() is worker:
             raise RuntimeError("a callback cannot wait for its own mirror")
         limit_s = self._executor.limits.timeout_s if timeout_s is None else to_seconds(timeout_s)
-        if not await worker.catch_up(limit_s):
+        if not await run_in(worker.owner, partial(worker.catch_up, limit_s), limit_s):
             raise DeadlineExceeded(f"{worker.name} has not caught up after {limit_s:g} s")
 
     def on_change(self, callback: Callable[[T], object]) -> Callable[[T], object]:

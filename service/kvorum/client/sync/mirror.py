@@ -4,6 +4,7 @@
 import logging
 import threading
 from collections.abc import Callable, Iterable
+from functools import partial
 from typing import Any, Generic, Self, TypeVar
 
 from kvorum.client import calls
@@ -27,7 +28,7 @@ from kvorum.client.sync.background import (
 from kvorum.client.sync.executor import Executor
 from kvorum.client.sync.lifecycle import START_WAIT_S, Recipe, Worker
 from kvorum.client.sync.recorder import Recorder
-from kvorum.client.sync.runtime import owner, wait_for, wait_in_property
+from kvorum.client.sync.runtime import is_suspended, run_in, wait_for, wait_in_property
 from kvorum.client.sync.streams import RangeItems, Watch
 
 T = TypeVar("T")
@@ -215,12 +216,12 @@ class Mirror(Recipe[_MirrorWorker], Generic[T]):
         """
         self._resume_if_forked()
         worker = self._runner.own_worker()
-        if worker is None or worker.owner != owner():
+        if worker is None or is_suspended(worker.owner):
             raise RuntimeError("the mirror is not running in this process: call start() first")
         if current_worker.get() is worker:
             raise RuntimeError("a callback cannot wait for its own mirror")
         limit_s = self._executor.limits.timeout_s if timeout_s is None else to_seconds(timeout_s)
-        if not worker.catch_up(limit_s):
+        if not run_in(worker.owner, partial(worker.catch_up, limit_s), limit_s):
             raise DeadlineExceeded(f"{worker.name} has not caught up after {limit_s:g} s")
 
     def on_change(self, callback: Callable[[T], object]) -> Callable[[T], object]:

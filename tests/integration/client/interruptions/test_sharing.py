@@ -129,7 +129,7 @@ def test_start_moves_a_recipe_from_a_loop_that_is_not_running(name: str, app: Ap
 
 
 @pytest.mark.parametrize("kind", ["async"])
-@pytest.mark.parametrize("name", ["registration", "job"])
+@pytest.mark.parametrize("name", RECIPES)
 def test_another_loop_can_use_and_stop_a_running_recipe(
     name: str, app: Application, caplog: pytest.LogCaptureFixture
 ) -> None:
