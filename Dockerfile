@@ -80,6 +80,11 @@ RUN find bin -mindepth 1 ! -name 'python*' ! -name kvorum -delete \
     && find . -exec touch --no-dereference --date="@${SOURCE_DATE_EPOCH}" {} +
 
 FROM python
+# The labels' arguments must precede a RUN. Otherwise, buildah 1.28 ignores their values, and reuses
+# a cached image with the labels of an earlier commit.
+ARG VERSION=unknown
+ARG REVISION=unknown
+ARG SOURCE=
 RUN echo 'kvorum:x:10001:' >>/etc/group \
     && echo 'kvorum:x:10001:10001:kvorum:/tmp:/usr/sbin/nologin' >>/etc/passwd \
     && install --directory --owner=10001 --group=10001 --mode=0750 /var/lib/kvorum
@@ -105,9 +110,6 @@ HEALTHCHECK --interval=10s --timeout=3s --start-period=120s --retries=3 \
 ENTRYPOINT ["/usr/bin/tini", "--", "kvorum"]
 CMD ["serve"]
 
-ARG VERSION=unknown
-ARG REVISION=unknown
-ARG SOURCE=
 LABEL org.opencontainers.image.title="kvorum" \
       org.opencontainers.image.description="A Raft-replicated key-value store that keeps what it acknowledged." \
       org.opencontainers.image.licenses="Apache-2.0" \

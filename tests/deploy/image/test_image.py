@@ -227,3 +227,9 @@ def test_labels_say_what_it_is_and_of_which_source() -> None:
     assert found[f"{prefix}licenses"] == project["license"]
     for argument in ("VERSION", "REVISION", "SOURCE"):
         assert found[prefix + argument.lower()] == f"${{{argument}}}"
+
+
+def test_the_arguments_of_labels_are_part_of_the_cache_key() -> None:
+    """Buildah 1.28 compares the values of arguments only at a RUN that follows them."""
+    keywords = [one.keyword for one in last_stage(INSTRUCTIONS) if one.keyword in ("ARG", "RUN")]
+    assert keywords[-1] == "RUN"
