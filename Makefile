@@ -24,7 +24,7 @@ UNCOMPILED_BY_DEFAULT = $(if $(COMPILED),,--build-arg COMPILED=0)
 .DEFAULT_GOAL := help
 .PHONY: compiled-package programs runtime run-tiers types rules
 .PHONY: image image-test kind kind-down kind-test compose-test systemd-test dist installs wheels test-compiled soak object-stores
-.PHONY: gate ci check-workflows release release-image site publish pypi github-release audit
+.PHONY: gate ci check-workflows release release-image release-image-test site publish pypi github-release audit
 .PHONY: console console-scale help setup cluster test test-system test-deploy test-long etcd sim sim-coverage chaos upgrade coverage check fix generate lock clean accidents explore mutants pods bench
 
 ##@ Everyday targets
@@ -184,6 +184,9 @@ release: setup ## build a release in dist/: packages, chart, image, SBOM, notes 
 
 release-image: ## build only the image's OCI archive in dist/, for this machine's architecture
 	@$(RELEASE) image
+
+release-image-test: ## start a node from the image's archive in dist/ (needs podman or docker)
+	@$(RELEASE) smoke
 
 site: ## build the manual as a static site in build/site; fails on broken links
 	@$(RELEASE) site

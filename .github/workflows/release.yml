@@ -1,18 +1,20 @@
 name: Release
+run-name: ${{ github.event_name == 'push' && 'Release' || 'Dry run on' }} ${{ github.ref_name }}
 
 on:
   push:
     tags: ["v[0-9]+.[0-9]+.[0-9]+"]
+  workflow_dispatch: # A manual start is a dry run, which publishes nothing, even on a tag.
 
 permissions:
   contents: read
 
 concurrency:
-  group: ${{ github.workflow }}-${{ github.ref }}
+  group: ${{ github.workflow }}-${{ github.event_name }}-${{ github.ref }}
 
 # make reads these variables from the environment.
 env:
-  RELEASE_TAG: ${{ github.ref_name }}
+  RELEASE_TAG: ${{ github.event_name == 'push' && github.ref_name || '' }}
   SOURCE: ${{ github.server_url }}/${{ github.repository }}
   REGISTRY: ${{ vars.REGISTRY_HOST }}/${{ github.repository }}
   PYPI: ${{ vars.PYPI }}
@@ -30,6 +32,7 @@ jobs:
         with:
           persist-credentials: false
       - run: make release-image
+      - run: make release-image-test
       - uses: actions/upload-artifact@043fb46d1a93c77aae656e7c1c64a875d1fc6a0a # v7.0.1
         with:
           name: image-${{ matrix.runner }}
@@ -63,6 +66,7 @@ jobs:
           username: ${{ github.actor }}
           password: ${{ github.token }}
       - run: make publish SIGN=1
+        if: github.event_name == 'push'
       - uses: actions/upload-artifact@043fb46d1a93c77aae656e7c1c64a875d1fc6a0a # v7.0.1
         with:
           name: release
@@ -72,7 +76,7 @@ jobs:
   pypi:
     name: Upload ${{ matrix.package }} to PyPI
     needs: publish
-    if: vars.PYPI == '1'
+    if: github.event_name == 'push' && vars.PYPI == '1'
     strategy:
       fail-fast: false
       matrix:
@@ -101,7 +105,7 @@ jobs:
     name: Create the release
     needs: [publish, pypi]
     if: >-
-      !cancelled() && needs.publish.result == 'success'
+      !cancelled() && github.event_name == 'push' && needs.publish.result == 'success'
       && (needs.pypi.result == 'success' || needs.pypi.result == 'skipped')
     runs-on: ubuntu-24.04
     timeout-minutes: 15

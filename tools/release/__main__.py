@@ -20,10 +20,11 @@ from tools.release.build import (
 )
 from tools.release.chart import parse_registry
 from tools.release.common import ROOT, ReleaseError, build_version, git, program, run, say, tool
-from tools.release.image import build_image, find_engine, image_archives
+from tools.release.image import build_image, find_engine, image_archives, image_name, native_archive
 from tools.release.packages import upload
 from tools.release.publish import publish
 from tools.release.site import build_site
+from tools.release.smoke import smoke_test
 from tools.release.tag import gate_report
 
 DIST = ROOT / "dist"
@@ -76,6 +77,17 @@ def run_image(arguments: argparse.Namespace, version: str) -> None:
     build_image(DIST, version, engine, shlex.split(arguments.build))
 
 
+def run_smoke(arguments: argparse.Namespace, version: str) -> None:
+    archive = native_archive(DIST, version)
+    if not archive.exists():
+        raise ReleaseError(f"dist/ has no {archive.name}; run: make release-image")
+    engines = ("podman", "docker")
+    engine = arguments.engine or find_engine(engines)
+    if engine is None or Path(engine).name not in engines:
+        raise ReleaseError("starting the image needs podman or docker; name one with ENGINE")
+    smoke_test(engine, archive, image_name(version), git("rev-parse", "HEAD"))
+
+
 def run_site(_arguments: argparse.Namespace, version: str) -> None:
     build_site(ROOT / "build/site", version, source_url())
     say("to read the manual: python3 -m http.server --bind 127.0.0.1 --directory build/site")
@@ -114,6 +126,7 @@ def run_audit(_arguments: argparse.Namespace, _version: str) -> None:
 STEPS = {
     "build": run_build,
     "image": run_image,
+    "smoke": run_smoke,
     "site": run_site,
     "publish": run_publish,
     "pypi": run_pypi,

@@ -25,12 +25,22 @@ def image_archives(directory: Path, version: str) -> list[Path]:
     return sorted(directory.glob(f"kvorum-{version}-linux-*.oci.tar"))
 
 
+def native_archive(directory: Path, version: str) -> Path:
+    """Return the path of the archive for this machine's architecture."""
+    architecture = ARCHITECTURES.get(platform.machine(), platform.machine())
+    return directory / f"kvorum-{version}-linux-{architecture}.oci.tar"
+
+
+def image_name(version: str) -> str:
+    """Return the name of the image inside its archive."""
+    return f"localhost/kvorum:{version}"
+
+
 def build_image(destination: Path, version: str, engine: str, options: Sequence[str]) -> None:
     """Build the image for this machine's architecture, passing ``options`` to the engine."""
-    image = f"localhost/kvorum:{version}"
+    image = image_name(version)
     run(ROOT / "deploy/image/build.sh", *options, env={"ENGINE": engine, "IMAGE": image})
-    architecture = ARCHITECTURES.get(platform.machine(), platform.machine())
-    archive = destination / f"kvorum-{version}-linux-{architecture}.oci.tar"
+    archive = native_archive(destination, version)
     destination.mkdir(parents=True, exist_ok=True)
     if Path(engine).name == "docker":
         run(engine, "save", "--output", archive, image)
