@@ -164,8 +164,8 @@ class _MirrorWorker(Worker):
 
     async def finish(self, _since_s: float) -> None:
         await self.close()
-        if self._recorder is not None and not self._executor.is_closed:
-            await self._recorder.flush()
+        if self._recorder and self._state.review and not self._executor.is_closed:
+            await self._recorder.flush(self._state.review)
 
 
 class Mirror(Recipe[_MirrorWorker], Generic[T]):

@@ -165,8 +165,8 @@ class _MirrorWorker(Worker):
 
     def finish(self, _since_s: float) -> None:
         self.close()
-        if self._recorder is not None and not self._executor.is_closed:
-            self._recorder.flush()
+        if self._recorder and self._state.review and not self._executor.is_closed:
+            self._recorder.flush(self._state.review)
 
 
 class Mirror(Recipe[_MirrorWorker], Generic[T]):

@@ -83,7 +83,7 @@ class Recorder:
         self._check_s = math.inf
         self._deadline_s = math.inf
         self._part_bytes = PART_BYTES
-        self._logged: set[bool] = set()  # Whether each logged failure was an outage.
+        self._logged: set[str] = set()  # The kinds of failure since the last success.
 
     def read_copy(self, timeout_s: float | None) -> Saved | None:
         """Return the last keys that the release accepted. Raises ``ClientError`` in an outage."""
@@ -108,10 +108,10 @@ class Recorder:
         self._changed.set()
         self._background.stop()
 
-    def flush(self) -> None:
+    def flush(self, review: Review) -> None:
         """Record the last review if that is pending, because this may be the last worker."""
-        if self._latest is not None and self._latest is not self._recorded and not self._logged:
-            self._briefly(partial(self._check, self._latest))
+        if self._latest is not None and review is not self._recorded and not self._logged:
+            self._briefly(partial(self._check, review))
 
     def _briefly(self, step: Callable[[], None]) -> None:
         self._deadline_s = lease_clock() + FLUSH_S
@@ -189,6 +189,7 @@ class Recorder:
         if is_first and review.contradicts(found.verdict):
             found = found._replace(verdict=None)
         self._update(found, review)
+        self._logged.discard("outage")
 
     def _renew(self, items: list[KeyValue], after_s: float) -> None:
         with suppress(LeaseNotFound):  # The keys have just been replaced.
@@ -249,11 +250,11 @@ class Recorder:
         self._check_s = min(self._check_s, lease_clock() + _random.uniform(limit_s / 2, limit_s))
 
     def _failed(self, error: Exception) -> None:
-        is_passing = is_outage(error)
-        if is_passing:
+        kind = "outage" if is_outage(error) else "rejection"
+        if kind == "outage":
             self._check_within(RETRY_S)
-        if is_passing not in self._logged:
-            self._logged.add(is_passing)
+        if kind not in self._logged:
+            self._logged.add(kind)
             advice = f"its user needs readWrite on the prefix {self._record.folder}"
             _log.warning(
                 "cannot keep the record of %s, so invalid settings could stop new workers: %s",

@@ -7,6 +7,7 @@ takes more than ten writes, or its verdict more than a second.
 
 import argparse
 import asyncio
+import logging
 import sys
 import time
 from contextlib import AsyncExitStack
@@ -14,7 +15,7 @@ from dataclasses import dataclass
 from statistics import median
 from typing import Any
 
-from bench.local_cluster import local_cluster
+from bench.clusters.local_cluster import local_cluster
 from kvorum.client import AsyncClient, AsyncMirror
 from kvorum.client.mirror_record import Record
 from kvorum.client.request import Call
@@ -89,6 +90,7 @@ def main() -> int:
     parser.add_argument("--mirrors", type=int, default=200)
     parser.add_argument("--changes", type=int, default=10)
     arguments = parser.parse_args()
+    logging.getLogger("kvorum.client").addFilter(lambda line: "not match" not in line.getMessage())
     with local_cluster(3) as cluster:
         urls = [cluster.url(node) for node in cluster.nodes]
         return 0 if asyncio.run(measure(urls, arguments.mirrors, arguments.changes)) else 1

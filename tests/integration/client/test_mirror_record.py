@@ -1,0 +1,311 @@
+"""A mirror with ``application`` keeps a record, from which new workers start."""
+
+import json
+from collections.abc import AsyncIterator, Callable, Iterator
+from contextlib import AsyncExitStack
+from dataclasses import dataclass
+from pathlib import Path
+from typing import Any
+from unittest.mock import Mock
+from uuid import uuid4
+
+import httpx
+import pytest
+
+from kvorum.cli import verdicts
+from kvorum.client import AsyncClient, Client, InvalidRequest, TypeMismatch, calls, mirror_record
+from kvorum.client.aio import recorder as async_recorder
+from kvorum.client.mirror_cache import Saved
+from kvorum.client.mirror_record import Record, Review
+from kvorum.client.sync import recorder as sync_recorder
+from kvorum.schemas.verdicts import StoredVerdict
+from tests.support.cli.command_line import CommandLine
+from tests.support.client.scripted import call, client_of, entered, problem_response
+from tests.support.nodes import NodeProcess
+from tests.support.wait import eventually, soon
+
+V1 = ("shop", "v1")
+Tune = Callable[[str, object], None]
+
+
+@dataclass
+class Settings:
+    rate: int
+    note: str = ""
+
+
+@pytest.fixture(autouse=True)
+def tune(monkeypatch: pytest.MonkeyPatch) -> Tune:
+    """Allow for a busy machine, and return a function that changes a name in both recorders."""
+
+    def change(name: str, value: object) -> None:
+        for module in (sync_recorder, async_recorder):
+            monkeypatch.setattr(module, name, value)
+
+    change("FLUSH_S", 60)
+    monkeypatch.setattr(verdicts, "WAIT_S", 60)
+    return change
+
+
+@pytest.fixture
+async def client(kind: str, url: str) -> AsyncIterator[Any]:
+    async with entered(client_of(kind, url)) as opened:
+        yield opened
+
+
+@pytest.fixture
+def other(url: str) -> Iterator[Client]:
+    with Client(url) as opened:
+        yield opened
+
+
+@pytest.fixture
+def prefix(other: Client) -> Iterator[str]:
+    name = f"{uuid4().hex}@50%/"
+    other.put(f"{name}rate", 1)
+    yield name
+    other.delete_range(prefix="_mirrors/")
+
+
+def worker(client: Any, prefix: str, **options: Any) -> Any:
+    return client.mirror(prefix, **{"type": Settings, "application": V1, **options})
+
+
+def verdict_on(url: str, prefix: str) -> Any:
+    with Client(url) as client:
+        read = calls.read_call("test", "/verdicts", calls.reader(dict), (("prefix", prefix),))
+        [verdict] = client._executor.run(read)["verdicts"]
+    return verdict
+
+
+# --- Starting from the copy ------------------------------------------------------------------
+
+
+@pytest.mark.parametrize("fault", ["put", "delete all", "key below a value"])
+async def test_new_workers_start_from_the_last_valid_settings(
+    client: Any, other: Client, prefix: str, fault: str
+) -> None:
+    async with entered(worker(client, prefix)) as first:
+        other.put(f"{prefix}rate", 2)
+        await call(first.catch_up)
+    if fault == "delete all":
+        revision = other.delete_range(prefix=prefix).revision
+    else:
+        revision = other.put(prefix + ("rate" if fault == "put" else "rate/x"), "5O").revision
+    other.cluster.compact(revision)
+
+    errors, changes = [], []
+    callbacks = {"on_error": errors.append, "on_change": changes.append}
+    started = await call(worker(client, prefix, **callbacks).start, wait_s=60)
+    async with entered(worker(client, prefix, **callbacks)) as in_block:
+        for mirror in (started, in_block):
+            assert (mirror.current, mirror.is_stale) == (Settings(2), True)
+            assert isinstance(mirror.error, TypeMismatch)
+        await soon(lambda: len(errors) == 2)
+        with pytest.raises(TypeMismatch):
+            await call(worker(client, prefix, application=("shop", "v2")).start, wait_s=60)
+        other.put(f"{prefix}rate", 3)
+        other.delete(f"{prefix}rate/x", missing_ok=True)
+        await soon(lambda: len(changes) == 2)
+    assert changes == [Settings(3)] * 2
+
+
+def test_a_copy_larger_than_a_request_survives_a_restore(tmp_path: Path) -> None:
+    node, backup = NodeProcess(tmp_path), str(tmp_path / "backup")
+    settings = {str(number): "x" * 50_000 for number in range(30)}
+    try:
+        node.start(VALUE_BYTES_MAX="65536")
+        with Client(node.url) as client:
+            for name, value in settings.items():
+                client.put(f"app/{name}", value)
+            worker(client, "app/", type=dict[str, str]).start(wait_s=60).stop()
+            client.put("app/0", [])
+        CommandLine(node.url)("snapshot", "save", backup)
+        node.stop()
+        environ = {**node.environ, "DATA_DIR": str(tmp_path / "restored")}
+        env_file = tmp_path / "restored.env"
+        env_file.write_text("".join(f"{name}={value}\n" for name, value in environ.items()))
+        CommandLine(node.url)("snapshot", "restore", backup, "--env-file", str(env_file))
+        node.start(DATA_DIR=environ["DATA_DIR"])
+        with Client(node.url) as client, worker(client, "app/", type=dict[str, str]) as mirror:
+            assert (mirror.current, mirror.error.key) == (settings, "app/0")
+    finally:
+        node.close()
+
+
+def test_the_copy_replaces_an_older_cache_file(other: Client, prefix: str, tmp_path: Path) -> None:
+    worker(other, prefix, cache_file=tmp_path / "cache").start(wait_s=60).stop()
+    other.put(f"{prefix}rate", 2)
+    worker(other, prefix).start(wait_s=60).stop()
+    other.put(f"{prefix}rate", "x")
+    assert worker(other, prefix, cache_file=tmp_path / "cache").start(wait_s=60).current.rate == 2
+
+
+def test_late_and_interrupted_writers_do_no_harm(other: Client, prefix: str, url: str) -> None:
+    record = Record(prefix, V1)
+
+    def saved(rate: int) -> Saved:
+        revision = other.put(f"{prefix}rate", rate).revision
+        return Saved(prefix, revision, list(other.range(prefix=prefix)))
+
+    older, newer = saved(1), saved(2)
+    worker(other, prefix).start(wait_s=60).stop()
+    late = sync_recorder.Recorder(other._executor, record, lambda: True)
+    late.report(Review(older, StoredVerdict(older.revision, 1, older.revision, [], []), older))
+    late.stop()
+    assert verdict_on(url, prefix)["revision"] >= newer.revision
+
+    for batch in (*record.put_copy(older, 64), next(record.put_copy(saved(3), 64))):
+        other.batch(batch)
+    other.put(f"{prefix}rate", "x")
+    assert worker(other, prefix).start(wait_s=60).current.rate == 2
+
+
+# --- Keeping the record ----------------------------------------------------------------------
+
+
+async def test_many_workers_record_a_change_once(other: Client, url: str, prefix: str) -> None:
+    async with AsyncClient(url) as client, AsyncExitStack() as stack:
+        workers = [await stack.enter_async_context(worker(client, prefix)) for _ in range(10)]
+        for rate in (2, "x", 3):
+            other.put(f"{prefix}rate", rate)
+            await soon(lambda: verdict_on(url, prefix)["isCurrent"])
+            await workers.pop(0).stop()  # The first of them was the writer.
+    record = Record(prefix, V1)
+    assert other.get(record.verdict_key).version == 4
+    assert other.count(prefix=record.copies) == 1
+
+
+async def test_a_running_worker_renews_and_repairs_the_record(
+    client: Any, other: Client, prefix: str, tune: Tune
+) -> None:
+    for name in ("CHECK_S", "_VERDICT_RENEWAL_S", "_COPY_RENEWAL_S"):
+        tune(name, 0.2)
+    record = Record(prefix, V1)
+    await call(worker(client, prefix).start, wait_s=60)
+    for item in other.range(prefix=record.folder):
+        left = [other.leases.show(item.lease).remaining_s]
+
+        def is_renewed(lease: str = item.lease, left: list[float] = left) -> bool:
+            left.append(other.leases.show(lease).remaining_s)
+            return left[-1] > left[-2] + 0.05
+
+        await soon(is_renewed)
+    other.delete_range(prefix=record.copies)
+    other.put(record.verdict_key, "edited")
+    await soon(
+        lambda: other.count(prefix=record.copies) and other.value(record.verdict_key) != "edited"
+    )
+
+
+def test_the_record_of_a_retired_release_expires(
+    other: Client, prefix: str, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    monkeypatch.setattr(mirror_record, "VERDICT_TTL_S", 1)
+    monkeypatch.setattr(mirror_record, "COPY_TTL_S", 1)
+    folder = Record(prefix, V1).folder
+    with other.watch(prefix=folder) as changes:
+        worker(other, prefix).start(wait_s=60).stop()
+        assert len(next(changes).events) == 2
+    eventually("the record expires", lambda: other.count(prefix=folder) == 0)
+
+
+@pytest.mark.parametrize(("status", "problem"), [(403, "permission-denied"), (507, "full")])
+def test_a_record_that_cannot_be_written_is_logged_once(
+    url: str, prefix: str, status: int, problem: str, caplog: pytest.LogCaptureFixture
+) -> None:
+    rejected = []
+
+    class WithoutTransactions(httpx.HTTPTransport):
+        def handle_request(self, request: httpx.Request) -> httpx.Response:
+            if request.url.path != "/txn":
+                return super().handle_request(request)
+            rejected.append(request)
+            return problem_response(status, problem)
+
+    with Client(url, transport=WithoutTransactions(verify=False)) as client:
+        mirror = worker(client, prefix).start(wait_s=60)
+        for rate in (2, 3):
+            client.put(f"{prefix}rate", rate)
+            eventually("it tries again", lambda rate=rate: len(rejected) >= rate)
+        assert (mirror.current.rate, mirror.is_stale) == (3, False)
+    assert caplog.text.count("cannot keep the record of shop v1") == 1
+
+
+def test_a_write_that_times_out_is_repeated(url: str, prefix: str, tune: Tune) -> None:
+    tune("FLUSH_S", 0)
+    tune("RETRY_S", 0.1)
+    tune("CHECK_S", 3600)
+    with Client(url) as client:
+        assert not worker(client, prefix).start(wait_s=60).is_stale
+        eventually("there is a copy", lambda: client.count(prefix=Record(prefix, V1).copies))
+
+
+def test_a_changed_type_replaces_its_releases_verdict(other: Client, url: str, prefix: str) -> None:
+    other.put(f"{prefix}later", 1)
+    for kind, warnings in ((Settings, 1), (dict[str, int], 0)):
+        worker(other, prefix, type=kind).start(wait_s=60).stop()
+        assert len(verdict_on(url, prefix)["warnings"]) == warnings
+
+
+def test_an_unknown_key_is_logged_once(
+    other: Client, prefix: str, caplog: pytest.LogCaptureFixture
+) -> None:
+    with other.mirror(prefix, type=Settings) as mirror:
+        for value in (1, 2):
+            other.put(f"{prefix}rat", value)
+            mirror.catch_up()
+    assert caplog.messages == [f"below {prefix!r}, rat matches no field (did you mean rate?)"]
+
+
+@pytest.mark.parametrize("application", ["v1", ("shop", ""), ("a/b", "v1"), ("shop", 1), ("shop",)])
+def test_an_invalid_application_is_rejected(other: Client, application: Any) -> None:
+    with pytest.raises(InvalidRequest, match="a name and a release"):
+        worker(other, "app/", application=application)
+
+
+# --- The command line ------------------------------------------------------------------------
+
+
+def test_each_writing_command_shows_the_verdict(other: Client, url: str, prefix: str) -> None:
+    cli, key = CommandLine(url), f"{prefix}rate"
+    worker(other, prefix).start(wait_s=60)
+    accepted = "shop v1 accepts this change\n"
+    assert cli("increment", key).err == accepted
+    assert "rejects this change: rate is not a valid integer" in cli("cas", key, "2", "x").err
+    later = cli("put", f"{prefix}note", "a", "-o", "json").err
+    assert f"rejects the settings below {prefix}: rate" in later
+    assert "kvorum rollback --prefix" in later
+    body = json.dumps({"then": [{"put": {"key": key, "value": 1}}]}).encode()
+    assert cli("txn", "-", stdin=body).err == accepted
+    assert "rate is missing" in cli("del", "--prefix", prefix[:-2]).err
+    words = ("import", "-", "--format", "env", "--prefix", prefix, "--type", f"{__name__}:Settings")
+    assert "rate is missing" in cli(*words, stdin=b"note=a", code=1).err
+    assert cli(*words, stdin=b"rate=1").err == accepted
+    assert cli(*words, stdin=b"note=a").err == accepted
+    assert not cli("put", f"{prefix[:-1]}-other", "1").err
+    assert "_mirrors" not in cli("export", "-").out
+
+
+def test_silence_is_not_acceptance(
+    other: Client, url: str, prefix: str, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    monkeypatch.setattr(verdicts, "WAIT_S", 2)
+    worker(other, prefix).start(wait_s=60).stop()
+    warning = CommandLine(url)("del", f"{prefix}rate").err
+    assert warning == "warning: no verdict from shop v1 within 2 s. It may have stopped.\n"
+
+
+def test_a_put_without_a_record_asks_once(
+    url: str, prefix: str, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    read = Mock(wraps=verdicts._read)
+    monkeypatch.setattr(verdicts, "_read", read)
+    assert not CommandLine(url)("put", f"{prefix}rate", "2").err
+    assert read.call_count == 1
+
+
+@pytest.mark.parametrize("name", ["shop", "absent:Settings", "json:Absent", "json:loads"])
+def test_a_type_that_cannot_be_loaded_is_a_usage_error(url: str, name: str) -> None:
+    words = ("import", "-", "--format", "env", "--prefix", "a/", "--type", name)
+    assert "--type" in CommandLine(url)(*words, stdin=b"a=1", code=2).err
