@@ -22,6 +22,7 @@ from kvorum.client.environment import (
     reread_token,
 )
 from kvorum.client.errors import InvalidRequest
+from kvorum.client.retry import socket_in
 from kvorum.util.addresses import ADMIN_SOCKET, socket_path
 from kvorum.util.reporting import InvalidOption
 from kvorum.util.saved_text import with_home
@@ -61,7 +62,7 @@ def add_credentials(arguments: Namespace, environment: Environment) -> None:
             setattr(arguments, option, getattr(environment, name))
     arguments.password_file = environment.password_file
     arguments.password_owner = environment.password_owner
-    arguments.password = arguments.socket_file = None
+    arguments.password, arguments.socket_file = None, socket_in(arguments.endpoint)
     if not (arguments.as_user or arguments.token_file):
         arguments.token_file, arguments.as_user = environment.token_file, environment.user
 
