@@ -24,6 +24,12 @@ def test_a_key_written_by_rest_is_read_at_the_printed_etcd_endpoint(tmp_path: Pa
             "the banner is printed", lambda: re.search(r"ETCDCTL_ENDPOINTS=(.+)\n", log.read_text())
         )
         node.await_ready()
+        assert f"; etcd {printed[1].rpartition(':')[2]}; peer " in log.read_text()
+        assert node.request("GET", "/cluster/load").json()["clients"] == [], "polls are not load"
+        node_log = Path(f"{node.environ['DATA_DIR']}.log").read_text()
+        for path in ("/swagger/index.html", "/console/", "/metrics"):
+            assert node_log.count(node.url + path) == 1
+            assert node.request("GET", path).is_success
         assert node.put("greeting", "hi").is_success
         request = {"key": base64.b64encode(b"greeting").decode()}
         url = f"http://{printed[1]}/v3/kv/range"
