@@ -12,20 +12,23 @@ reboot. Only data read from the disk can be trusted.
 for them, as the file system does after a remount.
 
 The client-only package ships this module, so it must use only the standard library and be
-importable on macOS.
+importable on macOS and Windows. On Windows, it supports only what ``new_file`` needs.
 """
 
 import errno
-import fcntl
 import mmap
 import os
 import stat
+import sys
 from collections.abc import Callable, Iterator, Sequence
 from contextlib import closing, contextmanager, suppress
 from itertools import count
 from pathlib import Path
 from struct import Struct as Layout
 from typing import Final, NamedTuple, Protocol
+
+if sys.platform != "win32":
+    import fcntl
 
 # --- Linux: file system type and failed writes --------------------------------------------
 
@@ -405,7 +408,7 @@ class OsFile:
         self._write = _write_and_sync if can_combine else _write_then_sync
 
     def write(self, buffers: Sequence[bytes], offset: int) -> None:
-        self._write_all(os.pwritev, buffers, offset)
+        self._write_all(getattr(os, "pwritev", _seek_and_write), buffers, offset)
 
     def allocate(self, size_bytes: int) -> None:
         with _naming(self._path):
@@ -530,7 +533,10 @@ class OsFileSystem:
         return _mount_of(first) == _mount_of(second)
 
     def rename(self, old: Path, new: Path) -> None:
-        os.rename(old, new)
+        if sys.platform == "win32":  # There, ``os.rename`` does not replace a file.
+            os.replace(old, new)
+        else:
+            os.rename(old, new)
 
     def rename_durably(self, old: Path, new: Path) -> None:
         with _open_directory(new.parent) as directory, _naming(new):
@@ -547,6 +553,8 @@ class OsFileSystem:
         os.rmdir(path)
 
     def sync_directory(self, path: Path) -> None:
+        if sys.platform == "win32":  # It cannot open a directory.
+            return
         with _open_directory(path) as descriptor, _naming(path):
             os.fsync(descriptor)
 
@@ -667,7 +675,8 @@ def _read_unless_bad(reader: Reader, offset: int) -> bytes | None:
 
 
 def _open(path: Path, flags: int) -> int:
-    return os.open(path, flags | os.O_CLOEXEC, 0o600)
+    # Python adds O_CLOEXEC (PEP 446). Without O_BINARY, Windows would translate line ends.
+    return os.open(path, flags | getattr(os, "O_BINARY", 0), 0o600)
 
 
 def _close(descriptor: int) -> None:
@@ -729,6 +738,12 @@ def _write_and_sync(descriptor: int, buffers: _Buffers, offset: int) -> int:
     A thread beside a busy event loop then waits for the interpreter lock once, not twice.
     """
     return os.pwritev(descriptor, buffers, offset, os.RWF_DSYNC)
+
+
+def _seek_and_write(descriptor: int, buffers: _Buffers, offset: int) -> int:
+    """Write at an offset on Windows, which has no ``os.pwritev``."""
+    os.lseek(descriptor, offset, os.SEEK_SET)
+    return os.write(descriptor, b"".join(buffers))
 
 
 def _write_then_sync(descriptor: int, buffers: _Buffers, offset: int) -> int:

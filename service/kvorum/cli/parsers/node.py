@@ -43,9 +43,12 @@ examples:
 DEV = """\
 Start a local development cluster. With N, create N nodes and keep their env files and data in
 kvorum-dev for the next run. Without N, start one node per env file, using the script runN.sh if
-there is one next to N.env. Nodes that do not set ETCD_ADDRESS serve the etcd API on localhost, from
-port 23791. The command waits for a leader, prints example commands, reports nodes that exit, and
-stops all nodes on Ctrl-C.
+there is one next to N.env. The command prints the nodes' ports, waits for a leader, prints example
+commands, reports nodes that exit, and stops all nodes on Ctrl-C.
+
+With N, the REST ports start at 8081, the etcd ports at 2379 and the peer ports at 8001. If one is
+in use when the nodes are created, the ports of its kind move up in steps of 100. Without N, nodes
+that do not set ETCD_ADDRESS serve the etcd API on localhost, at the free ports from 23791.
 
 examples:
   kvorum dev 3
