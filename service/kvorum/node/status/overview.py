@@ -11,7 +11,7 @@ import asyncio
 import logging
 from asyncio import Future
 from collections import deque
-from collections.abc import Callable, Iterator, Sequence
+from collections.abc import Callable, Iterable, Iterator, Sequence
 
 import msgspec
 from msgspec import Struct
@@ -378,51 +378,58 @@ class Overviews:
         """Return the cluster status, after waiting up to ``RESPONSE_TIMEOUT_S`` for reports."""
         await self._reports.refresh()
         membership, own = self._membership(), self._reports.own.make()
-        latest, integrity = self._reports.latest(), self._reports.own.integrity
+        integrity = self._reports.own.integrity
         condition, heard = integrity.quarantine.condition(), integrity.suspects.conditions()
-        leader = own  # The newest leader knows the replication status of the followers.
-        for report, age_ms in latest.values():
-            is_newer = report.term > leader.term or leader.state != Role.LEADER
-            if age_ms < FRESH_MS and report.state == Role.LEADER and is_newer:
-                leader = report
+        rows, margin = self._rows(membership, own, heard)
+        members = tuple(status for status, _ in rows)
+        reports = [(status, report) for status, report in rows if report is not None]
+        issues = [
+            *self._integrity_issues(members, reports, own.lost_writes, condition, heard),
+            *self._issues(membership, members, reports, margin),
+            *_check_old_peers(condition, heard),
+        ]
+        unknown = _kinds_unknown_to(condition, heard)
+        findings = worst_first([issue for issue in issues if issue.kind not in unknown])
+        return Overview(membership, members, tuple(findings), tuple(self._notices(reports)), margin)
+
+    def _rows(
+        self, membership: MembersView, own: MemberReport, heard: dict[str, Condition]
+    ) -> tuple[list[tuple[MemberStatusItem, MemberReport | None]], int]:
+        """Return each member's status with its recent report, and the failure margin."""
+        latest = self._reports.latest()
+        leader = _newest_leader(own, latest.values())
         followers = {follower.member: follower for follower in leader.followers}
         found = [
             self._status(view, own, followers.get(view.member), latest.get(view.member), heard)
             for view in membership.members
         ]
+        connectivity = self._connectivity([member for member, _ in found], leader)
+        rows = [(_with_links(member, report, connectivity), report) for member, report in found]
+        return rows, connectivity.margin()
+
+    def _connectivity(
+        self, members: Sequence[MemberStatusItem], leader: MemberReport
+    ) -> Connectivity:
         silent = {follower.member for follower in leader.followers if not follower.answers}
-        connectivity = self._reports.links.connectivity(
+        return self._reports.links.connectivity(
             {
                 NodeId(member.id): not (member.refusal or member.is_disk_stalled)
-                for member, _ in found
+                for member in members
                 if member.answers and member.id not in silent
             }
         )
-        found = [(_with_links(member, report, connectivity), report) for member, report in found]
-        members, margin = tuple(status for status, _ in found), connectivity.margin()
-        reports = [(status, report) for status, report in found if report is not None]
-        issues = [
-            *self._integrity_issues(members, reports, own.lost_writes, condition, heard),
-            *self._issues(membership, members, reports, margin),
-        ]
-        if too_old := sorted(peer.name for peer in heard.values() if peer.is_too_old):
-            text = explain_old_peers(too_old, condition.name)
-            issues.append(HealthIssue(Kind.VERSIONS, text, condition.name))
-        if condition.quarantine:  # It ignores its peers, so their silence means nothing.
-            issues = [issue for issue in issues if issue.kind is not Kind.SILENT]
-            if any(peer.has_quorum for peer in heard.values()):
-                issues = [issue for issue in issues if issue.kind is not Kind.NO_LEADER]
-        notices = [
-            notice
-            for member, report in reports
-            if report.repair is not None
-            for notice in check_repair(member.name or member.id, *report.repair)
-        ]
+
+    def _notices(
+        self, reports: Sequence[tuple[MemberStatusItem, MemberReport]]
+    ) -> Iterator[HealthIssue]:
+        """Yield what an operator should know, although the cluster may be healthy."""
+        for member, report in reports:
+            if report.repair is not None:
+                yield from check_repair(member.name or member.id, *report.repair)
         restores = dict.fromkeys(report.restore_notice for _, report in reports)
-        notices += [HealthIssue(Kind.RESTORED, text) for text in restores if text]
+        yield from (HealthIssue(Kind.RESTORED, text) for text in restores if text)
         expiring = [found for _, report in reports for found in report.expiring]
-        notices += check_credentials(expiring, self._may_list_tokens)
-        return Overview(membership, members, tuple(worst_first(issues)), tuple(notices), margin)
+        yield from check_credentials(expiring, self._may_list_tokens)
 
     def _integrity_issues(
         self,
@@ -517,6 +524,29 @@ class Overviews:
         """Remove an issue's key or prefix unless the caller may read it."""
         keys = prefix_range(issue.prefix or b"") if issue.key is None else single_key(issue.key)
         return issue if self._may_read_keys(keys) else LimitIssue(issue.kind, issue.text)
+
+
+def _newest_leader(own: MemberReport, latest: Iterable[tuple[MemberReport, int]]) -> MemberReport:
+    """Return the newest leader's report, which has its followers' status, or else ``own``."""
+    leader = own
+    for report, age_ms in latest:
+        is_newer = report.term > leader.term or leader.state != Role.LEADER
+        if age_ms < FRESH_MS and report.state == Role.LEADER and is_newer:
+            leader = report
+    return leader
+
+
+def _check_old_peers(own: Condition, heard: dict[str, Condition]) -> Iterator[HealthIssue]:
+    if too_old := sorted(peer.name for peer in heard.values() if peer.is_too_old):
+        yield HealthIssue(Kind.VERSIONS, explain_old_peers(too_old, own.name), own.name)
+
+
+def _kinds_unknown_to(own: Condition, heard: dict[str, Condition]) -> set[Kind]:
+    """Return the issues that a quarantined node sees only because it ignores its peers."""
+    if not own.quarantine:
+        return set()
+    has_majority = any(peer.has_quorum for peer in heard.values())
+    return {Kind.SILENT, Kind.NO_LEADER} if has_majority else {Kind.SILENT}
 
 
 def _condition(status: MemberStatusItem, report: MemberReport) -> Condition:
