@@ -203,8 +203,8 @@ class CorruptLog(DataDirectoryError):
     def __init__(self, file: str, offset: int, reason: str) -> None:
         super().__init__(
             f"{file}: damaged at byte {offset}: {reason}. "
-            "Nothing was changed. If a majority of the members is healthy, move the data directory "
-            "away and start with an empty one to replace this node. For other options, see "
+            "Nothing was changed. If a majority of the members is healthy, set this node's data "
+            "aside and start with an empty directory to replace it. For the steps, see "
             "docs/runbooks/quarantined.md."
         )
         self.file = file

@@ -11,7 +11,7 @@ from kvorum.errors import DataDirectoryError
 from kvorum.storage.snapshot_file import snapshot_name
 from tests.support.storage.logs import flipped
 from tests.support.storage.opening import opened, with_entries
-from tests.support.storage.snaps import SNAPSHOTS
+from tests.support.storage.snaps import SNAPSHOTS, snaps
 
 
 def damaged(good: bytes) -> Iterator[bytes]:
@@ -45,7 +45,7 @@ async def test_the_newest_damaged_at_every_byte_gives_way_to_the_older() -> None
 
 async def test_the_only_one_damaged_at_every_byte_is_rejected_if_the_log_needs_it() -> None:
     fs = await with_entries(until=34, snapshots=(10, 30))
-    older, newer = sorted(fs.names(SNAPSHOTS))
+    older, newer = snaps(fs)
     fs.remove(SNAPSHOTS / older)
     for content in damaged(fs.read(SNAPSHOTS / newer)):
         copy = fs.after_exit()

@@ -3,6 +3,7 @@
 A node whose log is damaged starts all the same, quarantined and on empty scratch storage. It can
 then report the damage through its probes and metrics, and ask its peers for a repair
 (:mod:`kvorum.node.integrity.quarantine_rules`). Its files are not touched until they confirm it.
+A node whose log is missing, or is not its own, starts in the same way, but waits for an operator.
 
 The simulator calls the same functions, with its own file system and clock.
 """
@@ -21,6 +22,7 @@ from kvorum.node.restrictions import RUNBOOK
 from kvorum.node.transport_view import Assignment
 from kvorum.storage.datadir import DataDirectory, Storage, open_scratch_directory
 from kvorum.storage.fs import FileSystem, describe_error, remove_tree, used_bytes
+from kvorum.storage.ownership import ForeignPart
 from kvorum.storage.recovery import MissingLog
 from kvorum.storage.repair import RepairFiles
 from kvorum.storage.worker import Worker
@@ -52,9 +54,14 @@ async def open_or_stand_in(
         if not auto_repair:
             raise
         extra = {"file": damage.file, "offset": damage.offset, "why": damage.reason}
-        is_missing = isinstance(damage, MissingLog)
-        _log.error("the log is missing" if is_missing else "the log is damaged", extra=extra)
+        _log.error(_headline(damage), extra=extra)
         return await open_in(stack.enter_context(stand_in(directory, damage))), damage
+
+
+def _headline(damage: CorruptLog) -> str:
+    if isinstance(damage, ForeignPart):
+        return str(damage)
+    return "the log is missing" if isinstance(damage, MissingLog) else "the log is damaged"
 
 
 @contextmanager

@@ -146,6 +146,9 @@ class DataFiles(Protocol):
     def is_replaced(self) -> "Future[bool]":
         """Check whether another data directory is at the path. Raises ``OSError``."""
 
+    def end_of_copy(self) -> "Future[EntryId | None]":
+        """Read the last entry at the path, if it has a copy of this data. Raises ``OSError``."""
+
     def is_snapshot_missing(self) -> "Future[bool]":
         """Check whether the newest snapshot has been deleted, or cannot be reached."""
 
@@ -192,6 +195,7 @@ class RepairStore(Protocol):
     """
 
     damage: str  # why the log could not be recovered, or ""
+    lacks_own_files: bool  # the log is missing, or a part belongs to another directory
     outdated: OutdatedMark | None
     wrong_at: Index | None  # the log index at which the state differed from the majority's
 

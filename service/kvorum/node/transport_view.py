@@ -140,7 +140,7 @@ class LocalNodeState:
         An assignment that implies this node's removal is ignored while it still has a leader.
         """
         restrictions = self.member.restrictions
-        if restrictions.has(Cause.DIRECTORY_LOST):  # Its path may lead to other data.
+        if not self.member.integrity.quarantine.may_change_directory:
             return
         if assignment.discards_data and not self.member.leadership.is_leaderless():
             return

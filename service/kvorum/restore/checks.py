@@ -20,6 +20,7 @@ from kvorum.storage.layout import (
     read_diverged_index,
     read_identity,
 )
+from kvorum.storage.ownership import check_parts
 from kvorum.storage.repair import read_outdated
 from kvorum.util.reporting import ToolError
 
@@ -54,13 +55,14 @@ def check_pin(restore_id: RestoreId, fingerprint: str, point: tuple[int, int] | 
 
 
 def check_stopped(fs: FileSystem, data_dir: Path) -> Identity | FormerIdentity:
-    """Return the identity of a data directory. Raises StartError if it has none, or is in use."""
+    """Return the identity of a data directory. Raises StartError if it is unusable or in use."""
     try:
         identity = read_identity(fs, data_dir)
     except OSError as error:
         raise StartError(
             f"{data_dir} is not a kvorum data directory: {IDENTITY}: {error.strerror}"
         ) from error
+    check_parts(fs, data_dir, identity)
     lock_directory(fs, data_dir).close()
     return identity
 
@@ -96,8 +98,8 @@ def was_quarantined(fs: FileSystem, data_dir: Path) -> bool:
 
 
 def rescue_command(data_dir: Path) -> str:
-    """Return the command that saves the keys that differ between a directory and the cluster."""
-    return f"kvorum export lost.jsonl --from {shlex.quote(str(data_dir))} --diff --endpoint URL"
+    """Return the command that saves the writes that a directory has, and the cluster lacks."""
+    return f"kvorum export lost.jsonl --from {shlex.quote(str(data_dir))} --changes --endpoint URL"
 
 
 def log_warnings(backup: Backup, data_dir: Path) -> Iterator[str]:

@@ -13,8 +13,11 @@ Data directory
     mismatch.json             {"member_id": …, "index": …}: where that member's state
                                diverged from the majority's; with "damage": what it found
                                to be damaged; absent otherwise
+    restored.json             what ``kvorum snapshot restore --replace`` has replaced, and when
     wal/0000000000000001.wal  segments of the log
     snapshots/*.snap          snapshots; *.part is being received and only partly valid
+    */owner.json              in wal and snapshots: a copy of the identity of the directory
+                              that they belong to (``kvorum.storage.ownership``)
     *.tmp                     unfinished file; ignored and removed at startup
     *.unreadable              a file with bad sectors that a repair could not move; ignored
 

@@ -1,7 +1,8 @@
 """Opening, reinitializing and restoring a node's data directory.
 
 ``DataDirectory.open`` locks the directory and checks its identity. ``open_storage`` then loads the
-newest valid snapshot and recovers the WAL, and removes leftovers only after both succeeded.
+newest valid snapshot and recovers the WAL, unless they belong to another directory. Only after
+both succeeded does it remove leftovers, and mark them as this directory's.
 
 Operations that change several files use ``identity.json`` as their commit point. They first record
 in it that they are in progress, and clear that mark last. After a crash, the next ``open`` finishes
@@ -24,9 +25,10 @@ from kvorum.raft.types import ORIGIN, NodeId
 from kvorum.storage.fs import (
     LOST_AND_FOUND,
     TEMPORARY_SUFFIX,
+    DryRun,
     File,
     FileSystem,
-    file_names,
+    describe_error,
     is_damage,
     make_directory_synced,
     make_empty,
@@ -49,6 +51,8 @@ from kvorum.storage.layout import (
     remove_leftover,
     write_identity,
 )
+from kvorum.storage.own_copy import OwnCopy
+from kvorum.storage.ownership import check_parts, data_files, mark_parts, remove_unused_marks
 from kvorum.storage.recover_cluster import finish_cluster_recovery
 from kvorum.storage.recovery import Recovered, is_empty, recover, with_damage
 from kvorum.storage.repair import OUTDATED, record_repair
@@ -97,6 +101,7 @@ def finish_reinitialize(
         fs.sync_directory(archive)
         identity = replace(identity, putting_aside=replace(pending, is_done=True))
         write_identity(fs, path, identity)  # From here on, the WAL is the new member's.
+    check_parts(fs, path, identity)  # Another disk may have been mounted since a crash.
     make_empty(fs, path / WAL)
     create_log(fs, path / WAL, segment_bytes=segment_bytes)
     if not pending.is_repair:
@@ -217,7 +222,9 @@ class DataDirectory:
         # A member id recurs after a restore, or if an old image returns.
         names = (f"{former}.{number}" if number > 1 else former for number in count(1))
         archives = (PendingArchive(name, is_repair=is_repair) for name in names)
-        new = replace(self.identity, member_id=member_id, uid=uid, members=())
+        new = replace(
+            self.identity, member_id=member_id, uid=uid, members=(), has_marked_parts=False
+        )
         with _explain_errors(path):
             putting_aside = next(a for a in archives if not fs.exists(archive_path(path, a) / WAL))
             archive = archive_path(path, putting_aside)
@@ -243,6 +250,18 @@ class DataDirectory:
             identity = replace(self.identity, format_version=version)
             write_identity(self.fs, self.path, identity)
             self.identity = identity
+
+    def mark_parts(self) -> list[str]:
+        """Tie the log and the snapshots to this directory. Return a warning if that fails.
+
+        A full disk must not keep a node from starting, and the next start tries again.
+        """
+        try:
+            self.identity = mark_parts(self.fs, self.path, self.identity)
+        except OSError as error:
+            risk = "another directory's log or snapshots may be mistaken for this one's"
+            return [f"{describe_error(error, self.path)}. Until a restart can write it, {risk}."]
+        return []
 
     def is_in_place(self) -> bool:
         """Return whether the path still leads to this directory. Raises ``OSError``."""
@@ -329,14 +348,14 @@ def _prepare_log(fs: FileSystem, path: Path, segment_bytes: int) -> None:
     It is created before the identity file, so an identity without a WAL proves data loss.
     """
     wal = path / WAL
-    make_directory_synced(fs, wal)
-    if not [name for name in file_names(fs, wal) if not name.endswith(TEMPORARY_SUFFIX)]:
-        create_log(fs, wal, segment_bytes=segment_bytes)
-    elif not is_empty(fs, wal):
+    if data_files(fs, wal) and not is_empty(DryRun(fs), wal):
         raise DataDirectoryError(
             f"{path} holds a log, but {IDENTITY} is missing, so its owner is unknown. "
             "Restore that file, or choose another DATA_DIR."
         )
+    remove_unused_marks(fs, path)
+    make_directory_synced(fs, wal)
+    create_log(fs, wal, segment_bytes=segment_bytes)
 
 
 def _check_address(path: Path, possible: Sequence[str], given: Identity) -> None:
@@ -403,7 +422,7 @@ def restore_directory(
             recovered = recover(fs, path / WAL, snapshot.last)
             assert recovered.void, "an empty log does not continue a snapshot"
             continue_log(fs, recovered, segment_bytes=segment_bytes).close()
-            write_identity(fs, path, identity)
+            mark_parts(fs, path, replace(identity, has_marked_parts=False))  # Ends ``restoring``.
             return snapshot
     except OSError as cause:
         raise DataDirectoryError(
@@ -416,14 +435,14 @@ def check_empty(fs: FileSystem, path: Path) -> None:
     if not fs.exists(path):
         return
     names = set(fs.names(path))
-    mount_points = {part for part in names & {WAL, SNAPSHOTS} if not file_names(fs, path / part)}
+    mount_points = {part for part in names & {WAL, SNAPSHOTS} if not data_files(fs, path / part)}
     occupants = sorted(names - _IGNORED_NAMES - mount_points)
     identity = read_identity(fs, path) if IDENTITY in occupants else None
     if not occupants or (isinstance(identity, Identity) and identity.restoring):
         return
     raise DataDirectoryError(
-        f"{path} is not empty: it contains {occupants[0]}. Stop any node that uses it and move it "
-        "aside, or restore into another directory with --data-dir."
+        f"{path} is not empty: it contains {occupants[0]}. To replace a stopped node's data and "
+        "keep the old data, add --replace. Or restore into another directory with --data-dir."
     )
 
 
@@ -480,6 +499,7 @@ async def open_storage(
     Raises DataDirectoryError or its subclass CorruptLog.
     """
     try:
+        check_parts(fs, directory.path, directory.identity)
         snapshots = open_snapshots(
             fs,
             directory.snapshots_path,
@@ -518,9 +538,15 @@ async def open_storage(
             "members is healthy, keep the directory and start with an empty one to replace this "
             "member."
         ) from error
-    warnings = [*damage, *recovered.warnings]
+    warnings = [*damage, *recovered.warnings, *directory.mark_parts()]
     files = StoredFiles(
-        fs, directory.path, log, snapshots, snapshot_worker, is_replaced=directory.is_replaced
+        fs,
+        directory.path,
+        log,
+        snapshots,
+        snapshot_worker,
+        is_replaced=directory.is_replaced,
+        end_of_copy=OwnCopy(fs, directory.path, directory.identity).end,
     )
     return Storage(log, snapshots, files, snapshot, state, recovered, warnings)
 

@@ -19,6 +19,7 @@ from kvorum.errors import CorruptLog, SnapshotDamaged
 from kvorum.raft.types import ORIGIN, EntryId, Index
 from kvorum.storage.fs import DryRun, FileSystem, Reader
 from kvorum.storage.layout import SNAPSHOTS, WAL, FormerIdentity, Identity, read_diverged_index
+from kvorum.storage.ownership import ForeignPart, check_parts
 from kvorum.storage.recovery import Recovered, end_of_nonzero, recover
 from kvorum.storage.repair import read_outdated
 from kvorum.storage.segment import (
@@ -267,6 +268,7 @@ def _predict_once(
     former = () if rescue is None else (rescue.former_cluster_id,)
     base = ORIGIN
     try:
+        check_parts(fs, path, identity)
         if fs.exists(directory):
             files = SnapshotFiles(fs, directory, identity.cluster_id, former)
             for kept in files.kept:
@@ -279,7 +281,7 @@ def _predict_once(
         return Verdict(recover(FrozenLog(fs), log, base, is_last_copy=is_last_copy), base)
     except FileNotFoundError as gone:
         return Verdict(None, base, f"{gone.filename} is missing")
-    except ForeignFile as foreign:
+    except (ForeignFile, ForeignPart) as foreign:
         return Verdict(None, base, str(foreign))
     except CorruptLog as error:
         reason = f"{error.file}: damaged at byte {error.offset}: {error.reason}"

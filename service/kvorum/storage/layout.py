@@ -17,9 +17,12 @@ from kvorum.storage.fs import TEMPORARY_SUFFIX, File, FileSystem, write_file
 IDENTITY = "identity.json"
 MISMATCH = "mismatch.json"
 OIDC_KEYS = "oidc-keys.json"
+RESTORED = "restored.json"
 
 WAL = "wal"
 SNAPSHOTS = "snapshots"
+PARTS = (WAL, SNAPSHOTS)
+"""The subdirectories with the data. Each may be a mount point, or a link to another disk."""
 
 
 # --- LOCK ---------------------------------------------------------------------------------
@@ -27,15 +30,15 @@ SNAPSHOTS = "snapshots"
 LOCK = "LOCK"
 
 
-def lock_directory(fs: FileSystem, path: Path) -> File:
+def lock_directory(
+    fs: FileSystem, path: Path, *, advice: str = "each node needs its own DATA_DIR"
+) -> File:
     """Lock the directory until the file is closed. Raises DataDirectoryError if it is in use."""
     lock_path = path / LOCK
     lock = fs.lock(lock_path)
     if lock is None:
         owner = fs.read(lock_path).decode(errors="replace").strip() or "unknown"
-        raise DataDirectoryError(
-            f"{path} is in use by process {owner}; each node needs its own DATA_DIR"
-        )
+        raise DataDirectoryError(f"{path} is in use by process {owner}; {advice}")
     try:
         lock.write_durably([f"{os.getpid():<20}\n".encode()], 0)
     except BaseException:
@@ -88,6 +91,7 @@ class Identity(
     re-created one can be detected. ``members`` is the initial membership, and is empty if the node
     joined an existing cluster. ``inherited_uid`` is the cluster UID that a restore or ``kvorum
     recover`` carried over, for the new cluster to propose if its state has none.
+    ``has_marked_parts`` is explained in :mod:`kvorum.storage.ownership`.
 
     Three fields mark an operation in progress: ``rescue`` a ``kvorum recover``,
     ``restoring`` a restore from a backup (nothing in the directory is valid yet), and
@@ -104,6 +108,7 @@ class Identity(
     restoring: bool = False
     putting_aside: PendingArchive | None = None
     inherited_uid: str = ""
+    has_marked_parts: bool = False
 
 
 class FormerIdentity(Struct, frozen=True, gc=False):

@@ -34,6 +34,7 @@ from kvorum.storage.layout import (
     remove_leftover,
     write_identity,
 )
+from kvorum.storage.ownership import check_parts, mark_parts
 from kvorum.storage.recovery import Recovered, Salvaged, recover, salvage, with_damage
 from kvorum.storage.segment import SEGMENT_BYTES
 from kvorum.storage.snapshot_file import ForeignFile, verify
@@ -118,9 +119,7 @@ def finish_cluster_recovery(
     survey = _SurvivingData(fs, path, identity)
     survey.append_membership(segment_bytes)
     survey.rename_snapshots()
-    finished = replace(identity, rescue=None)
-    write_identity(fs, path, finished)
-    return finished
+    return mark_parts(fs, path, replace(identity, rescue=None))
 
 
 def _recover_locked(fs: FileSystem, path: Path, cluster_id: str, uid: str) -> RecoveryReport:
@@ -162,6 +161,7 @@ class _SurvivingSnapshots:
         self.last: EntryId | None = None
         self.path: Path | None = None
         self.warnings: list[str] = []
+        check_parts(fs, path, identity)
         directory = path / SNAPSHOTS
         if not fs.exists(directory):
             return
@@ -231,6 +231,7 @@ class _SurvivingData:
             members=(),
             inherited_uid=identity.inherited_uid or ("" if has_uid else identity.cluster_id),
             rescue=PendingRecovery(identity.cluster_id, term, index),
+            has_marked_parts=False,
         )
 
     def report(self, identity: Identity) -> RecoveryReport:

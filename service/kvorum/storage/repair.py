@@ -23,6 +23,7 @@ from kvorum.storage.layout import (
     write_diverged_index,
     write_record,
 )
+from kvorum.storage.ownership import ForeignPart
 from kvorum.storage.recovery import MissingLog
 from kvorum.storage.worker import Worker
 from kvorum.util.sizes import duration_text
@@ -63,6 +64,8 @@ def record_repair(fs: FileSystem, path: Path, member_id: str, reason: str, now_s
 
 def _describe(damage: CorruptLog) -> str:
     """Say what is wrong with the log. Unauthenticated clients see this, so it names no path."""
+    if isinstance(damage, ForeignPart):
+        return f"its {Path(damage.file).name}/ belongs to another data directory"
     is_missing = isinstance(damage, MissingLog)
     return "its wal/ is empty or missing" if is_missing else "its log is damaged"
 
@@ -93,6 +96,7 @@ class RepairFiles:
         self._is_enabled = is_enabled
         self._now_s = now_s
         self._check_disk = check_disk
+        self.lacks_own_files = isinstance(damage, MissingLog | ForeignPart)
         self._last = read_repairs(fs, path, now_s())
         self.outdated = read_outdated(fs, path, member_id)
         self.wrong_at = read_diverged_index(fs, path, member_id)
@@ -110,6 +114,8 @@ class RepairFiles:
         return self._worker.submit(write)
 
     def why_blocked(self) -> str:
+        if self.lacks_own_files:  # A repair would write the new data to the wrong disk.
+            return "its own files may be on a disk that is not mounted, or hidden below a mount"
         if not self._is_enabled:
             return "AUTO_REPAIR is off"
         # A repair in the future counts as recent, so a clock that steps back only delays the next.

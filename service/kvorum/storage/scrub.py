@@ -13,7 +13,7 @@ from typing import Final
 
 from kvorum.errors import CorruptLog, SnapshotDamaged
 from kvorum.raft.messages import Snapshot
-from kvorum.raft.types import Entry, Index
+from kvorum.raft.types import Entry, EntryId, Index
 from kvorum.storage.fs import FileSystem, is_damage
 from kvorum.storage.layout import IDENTITY, SNAPSHOTS
 from kvorum.storage.recovery import FileContent, SegmentScan
@@ -43,6 +43,7 @@ class StoredFiles:
         snapshot_worker: Worker,
         *,
         is_replaced: Callable[[], bool],
+        end_of_copy: Callable[[], EntryId | None],
     ) -> None:
         self._fs = fs
         self._path = path
@@ -50,12 +51,16 @@ class StoredFiles:
         self._snapshots = snapshots
         self._worker = snapshot_worker
         self._is_replaced = is_replaced
+        self._end_of_copy = end_of_copy
 
     def is_in_place(self) -> "Future[bool]":
         return self._log.is_in_place(self._path / IDENTITY)
 
     def is_replaced(self) -> "Future[bool]":
         return self._worker.submit(self._is_replaced)
+
+    def end_of_copy(self) -> "Future[EntryId | None]":
+        return self._worker.submit(self._end_of_copy)
 
     def is_snapshot_missing(self) -> "Future[bool]":
         return self._worker.submit(self._is_snapshot_missing)

@@ -12,7 +12,7 @@ from functools import partial
 
 from tests.faults.accidents.search import Search
 from tests.faults.accidents.site import SETUPS
-from tests.faults.accidents.steps import parse_sequence
+from tests.faults.accidents.steps import KINDS, parse_sequence
 from tests.faults.accidents.trial import play
 
 
@@ -23,6 +23,8 @@ def _parser():
     add("--setup", action="append", choices=SETUPS, help="search only this set-up")
     add("--seconds", type=float, default=3600, help="CPU time for triples, or for --random")
     add("--singles", action="store_true", help="run only the single steps")
+    summary = "run the single steps, and the pairs with a step of one of these kinds"
+    add("--involving", nargs="+", choices=KINDS, metavar="KIND", help=summary)
     add("--sample", type=int, metavar="N", help="run the single steps, N pairs and N triples")
     add("--random", type=int, metavar="LENGTH", help="run only random sequences of this length")
     add("--seed", type=int, default=0, help="the seed of --random and --sample")
@@ -49,6 +51,8 @@ def main():
         search.run_random(arguments.random, arguments.seconds, arguments.seed)
     elif arguments.sample:
         search.run_sample(arguments.sample, arguments.seed)
+    elif arguments.involving:
+        search.run_all(2, arguments.involving)
     elif arguments.singles:
         search.run_all(1)
     else:

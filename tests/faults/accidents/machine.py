@@ -24,6 +24,7 @@ from kvorum.raft.membership import address_of
 from kvorum.restore.load import load_directory
 from kvorum.storage.datadir import DAMAGED
 from kvorum.storage.layout import IDENTITY
+from kvorum.storage.ownership import data_files
 from kvorum.testing.memory_fs import no_fault
 from kvorum.testing.sim_boot import DATA, SNAPSHOTS, WAL
 from kvorum.testing.sim_clock import LoopClock, SkewedClock
@@ -65,6 +66,19 @@ def move(fs, source, target):
     fs.fault = fault
 
 
+def copy_from(other, fs, directory):
+    """Copy a directory from another disk to the same path, which must be free."""
+    fault, fs.fault = fs.fault, no_fault
+    fs.make_directory(directory)
+    fs.sync_directory(directory.parent)
+    for path in (directory / name for name in other.names(directory)):
+        if other.status(path).is_directory:
+            copy_from(other, fs, path)
+        else:
+            fs.replace(path, other.read(path))
+    fs.fault = fault
+
+
 def move_aside(fs, directory):
     """Move a directory to where neither the node nor a later accident finds it."""
     if fs.exists(directory):
@@ -102,7 +116,7 @@ def keys_in_directory(fs, path=DATA):
 
 
 def keys_behind_unreadable_logs(machine):
-    """Return the keys that repairs have set aside because a log was damaged or not mounted."""
+    """Return the keys that repairs have set aside because a log was damaged."""
     keys, names = set(), machine.fs.names(DATA) if machine.fs.exists(DATA) else []
     for archive in (DATA / name for name in names if name.startswith(DAMAGED)):
         fs = machine.fs.after_exit()
@@ -110,10 +124,6 @@ def keys_behind_unreadable_logs(machine):
         if backup is not None and not backup.damage:
             continue
         keys |= keys_in_directory(fs, archive)
-        if fs.exists(LOG_AWAY):
-            move_aside(fs, archive / WAL.name)
-            move(fs, LOG_AWAY, archive / WAL.name)
-            keys |= keys_in_directory(fs, archive)
     return keys
 
 
@@ -173,6 +183,7 @@ class Machine(SimulatedMachine):
         self.copied_at_s = 0.0  # when it was last given an old disk or memory
         self.rehearsed_as = None  # the member whose rehearsal's disk it has been given
         self.image = self.rehearsal = self.first_image = self.transport = None
+        self.foreign_disk = None  # has the log of another data directory
         self.memory_snapshots = []
         self._waits_for_all_nodes = waits_for_all_nodes
         self._on_suspect = on_suspect
@@ -313,7 +324,7 @@ class Machine(SimulatedMachine):
         return keys_in_directory(fs) if process and process is self.process else set()
 
     def has_snapshot(self):
-        return self.fs.exists(SNAPSHOTS) and bool(self.fs.names(SNAPSHOTS))
+        return bool(data_files(self.fs, SNAPSHOTS))
 
     def is_in_place(self):
         """Return whether the directory at the node's path is the one that the node has open."""

@@ -75,7 +75,7 @@ SAMPLE = {
     "restored empty_disk:b@2 late_mount:ab damage_log:ac": Outcome.OPERATOR,
     "grown upgrade:ab start_unmounted:bc image_before_scale_up:a": Outcome.OPERATOR,
     "empty_disk:b old_image:c@3 revert:bc": Outcome.OPERATOR,
-    "no_wait empty_disk:abc log_unmounted:a damage_log:abc": Outcome.OPERATOR,
+    "no_wait empty_disk:abc log_unmounted:a damage_log:bc": Outcome.OPERATOR,
     "restored delete_snapshots:bc crash:bc revert:ab": Outcome.OPERATOR,
     "grown empty_disk:abc image_before_scale_up:a": Outcome.OPERATOR,
     "grown add_member:abc crash:b empty_disk:ac": Outcome.OPERATOR,
@@ -83,6 +83,11 @@ SAMPLE = {
     "restored damage_log:abc unreadable:ab old_image:ac": Outcome.OPERATOR,
     "restored start_unmounted:b upgrade:ac damage_log:abc": Outcome.OPERATOR,
     "old_image:a@2 old_image:ab": Outcome.OPERATOR,
+    "log_unmounted:b": Outcome.OPERATOR,
+    "foreign_log:b": Outcome.OPERATOR,
+    "restored foreign_log:abc": Outcome.OPERATOR,
+    "old_copy:abc": Outcome.OPERATOR,
+    "damage_log:b old_copy:abc": Outcome.OPERATOR,
 }
 NO_SUSPECT_LEADS = {"no_wait delete:abc restart:ab": 0.3, "grown image_before_scale_up:a": 0.75}
 """Sequences in which peers must keep empty or outdated nodes from leading, and how late they call.

@@ -53,27 +53,32 @@ def _finish(trial):
         return _failure(trial, error)
 
 
-def _continue(trial, step, depth):
+def _continue(trial, step, depth, involving=()):
     """Take a step, and return the results of that sequence and of ``depth`` further steps."""
     try:
         trial.take(step)
     except Exception as error:  # noqa: BLE001 - reported with its sequence
         return [_failure(trial, error)]
-    longer = _extend(trial, depth - 1) if depth else []
+    longer = _extend(trial, depth - 1, involving) if depth else []
     return [_finish(trial), *longer]
 
 
 def _is_searched(trial, last):
     """Return whether the sequence that ends with this step can end differently in this set-up."""
-    kinds = trial.site.setup.differs_in
+    return _involves(trial, last, trial.site.setup.differs_in)
+
+
+def _involves(trial, last, kinds):
     return not kinds or any(step.kind in kinds for step in (*trial.sequence, last))
 
 
-def _extend(trial, depth):
+def _extend(trial, depth, involving=()):
     steps = next_steps(trial.site, trial.sequence)
     if not depth:
         steps = [step for step in steps if _is_searched(trial, step)]
-    return [each for step in steps for each in forked(partial(_continue, trial, step, depth))]
+        steps = [step for step in steps if _involves(trial, step, involving)]
+    works = (partial(_continue, trial, step, depth, involving) for step in steps)
+    return [each for work in works for each in forked(work)]
 
 
 def run_sequence(trial, sequence):
@@ -145,10 +150,13 @@ class Search:
     def _report_progress(self, what):
         self._report(f"{what}: {len(self.results)} sequences in {_cpu_s():.0f} s of CPU time")
 
-    def run_all(self, length):
-        """Run all sequences of up to ``length`` steps."""
+    def run_all(self, length, involving=()):
+        """Run all sequences of up to ``length`` steps.
+
+        If ``involving`` lists kinds of steps, the longest sequences must have one of them.
+        """
         works = [
-            partial(_continue, trial, step, length - 1)
+            partial(_continue, trial, step, length - 1, involving)
             for trial in self._trials.values()
             for step in next_steps(trial.site, ())
         ]

@@ -15,6 +15,7 @@ from msgspec import Struct
 from msgspec.structs import replace
 
 from kvorum.errors import KvorumError, Stopped
+from kvorum.mvcc.commands import AddUser
 from kvorum.mvcc.format_level import PROGRESS_LEVEL
 from kvorum.raft.membership import AddLearner, majority
 from kvorum.restore.load import load_backup, new_restore_id, restore_backup
@@ -40,6 +41,7 @@ OPTIONS = replace(
 )
 
 
+_LEASE_TTL_MS = 24 * 3600 * 1000
 _RESTORED_AT_US = 1_780_000_000_000_000
 
 
@@ -125,6 +127,11 @@ async def _download(node, stale):
     return raw
 
 
+async def _add_user_and_lease(node):
+    granting = node.service.grant_lease("grant", "session", _LEASE_TTL_MS)
+    await asyncio.gather(granting, node.service.users.change(AddUser("app")))
+
+
 class Site:
     """The cluster, and the writes that it has acknowledged.
 
@@ -141,6 +148,7 @@ class Site:
         self.clones = []
         self.backup = b""
         self.acknowledged = set()
+        self.revisions = {}  # of the acknowledged writes, by key
         self.rehearsed = set()  # the writes of the rehearsal, which nobody wants back
         self.rehearsal_index = 0  # where its history begins to differ
         self._numbers = count()
@@ -247,7 +255,8 @@ class Site:
 
     async def _write(self, node, key):
         with suppress(KvorumError):  # It was rejected, or its outcome is unknown.
-            await node.service.put(key.decode(), key, b"1")
+            outcome = await node.service.put(key.decode(), key, b"1")
+            self.revisions[key] = outcome.revision
             self.acknowledged.add(key)
 
     async def _write_some(self, times=3):
@@ -270,6 +279,8 @@ class Site:
         await self.cluster.leader.node.service.put("unread", UNREAD_KEY, UNREAD_VALUE)
         self.backup = await self.save(self.cluster.leader)
         if self.setup.is_restored:
+            for machine in self.founders:
+                machine.foreign_disk = machine.fs.after_exit()
             self.restore(lambda: load_file(self.backup))
             await self._start_all()
         for _ in range(2):
@@ -288,9 +299,14 @@ class Site:
             for machine in self.founders:
                 machine.snapshot_memory()
                 machine.image = machine.fs.after_exit()
+        for place, machine in enumerate(self.founders):
+            machine.foreign_disk = machine.foreign_disk or self.founders[place - 1].image
         await self._start_all()
+        self.inside(self.cluster.leader, _add_user_and_lease(self.cluster.leader.node))
         await self._write_some()
         await self.sleep(1.5)
+        state = self.cluster.leader.node.machine
+        assert (len(state.users.users), state.lease_count) == (1, 1), "no copy has these"
         if not self.setup.is_grown:
             leader = self.cluster.leader
             self.victims = sorted(self.founders, key=lambda machine: machine is not leader)[:3]

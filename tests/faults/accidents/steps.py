@@ -10,9 +10,10 @@ from msgspec import Struct
 
 from kvorum.raft.membership import address_of
 from kvorum.storage.layout import read_identity
+from kvorum.storage.ownership import data_files, has_log
 from kvorum.testing.memory_faults import flip_value
 from kvorum.testing.sim_boot import DATA, SNAPSHOTS, WAL
-from tests.faults.accidents.machine import AWAY, LOG_AWAY, UNREAD_KEY, Machine
+from tests.faults.accidents.machine import AWAY, LOG_AWAY, UNREAD_KEY, Machine, copy_from
 from tests.faults.accidents.site import DEFAULT_SETUP, SETUPS, Site
 
 LATE_MOUNT_S = 4.0
@@ -57,7 +58,7 @@ def _has_keys_in_memory(machine):
 
 
 def _has_log(machine):
-    return machine.fs.exists(WAL) and bool(machine.fs.names(WAL))
+    return has_log(machine.fs, DATA)
 
 
 def _is_mounted(machine):
@@ -144,6 +145,25 @@ async def log_unmounted(site, machines):
     site.start(machines)
 
 
+@kind(lambda machine: _is_mounted(machine) and _has_log(machine))
+async def foreign_log(site, machines):
+    """Restart the nodes with the logs of other data directories in place of their own."""
+    for machine in machines:
+        machine.crash(power=True)
+        machine.move(WAL, LOG_AWAY)
+        copy_from(machine.foreign_disk, machine.fs, WAL)
+    site.start(machines)
+
+
+@kind(lambda machine: _is_mounted(machine) and _runs(machine))
+async def old_copy(_site, machines):
+    """Replace the data directories of running nodes with older copies."""
+    for machine in machines:
+        machine.move(DATA, None)
+        copy_from(machine.image, machine.fs, DATA)
+        machine.is_suspect, machine.new_volumes = True, set()
+
+
 @kind(lambda machine: _has_directory(machine) and not machine.disk.is_denied)
 async def unreadable(_site, machines):
     """Give the data directories to another user, whether or not the nodes run."""
@@ -175,7 +195,7 @@ async def damage_log(site, machines):
     """Restart the nodes with logs that they cannot read."""
     for machine in machines:
         machine.crash(power=False)
-        _damage(machine.fs, WAL / max(machine.fs.names(WAL)), 20)
+        _damage(machine.fs, WAL / data_files(machine.fs, WAL)[-1], 20)
         machine.note_other_data()
     site.start(machines)
 
@@ -184,7 +204,7 @@ async def damage_log(site, machines):
 async def damage_snapshot(site, machines):
     """Damage the newest snapshots, shortly before a scrub."""
     for machine in machines:
-        _damage(machine.fs, SNAPSHOTS / max(machine.fs.names(SNAPSHOTS)), 200)
+        _damage(machine.fs, SNAPSHOTS / data_files(machine.fs, SNAPSHOTS)[-1], 200)
         machine.note_other_data()
         scrubber = machine.node.member.integrity.scrubber
         site.inside(machine, scrubber._disk._pass(scrubber._files))

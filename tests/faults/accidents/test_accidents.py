@@ -6,6 +6,7 @@ from pathlib import Path
 
 import pytest
 
+from tests.faults.accidents.continuity import KEEPS_THE_STATE
 from tests.faults.accidents.forking import forked, forked_side_by_side
 from tests.faults.accidents.operator import HARMLESS_FIRST
 from tests.faults.accidents.sample import NO_SUSPECT_LEADS, SAMPLE, check_that_no_suspect_leads
@@ -50,6 +51,18 @@ def test_sequence(trials, text, outcome):
     ],
 )
 def test_the_advice_of_release_0_8_0_fails(trials, mutant, text, rule):
+    with planted(MUTANTS[mutant]):
+        assert rule in run(trials, text).error
+
+
+@pytest.mark.parametrize(
+    ("mutant", "text", "rule"),
+    [
+        ("restart-on-an-older-copy", "old_copy:abc", KEEPS_THE_STATE),
+        ("foreign-log-replayed", "restored foreign_log:abc", "InvariantBroken"),
+    ],
+)
+def test_the_rules_of_release_0_9_0_fail(trials, mutant, text, rule):
     with planted(MUTANTS[mutant]):
         assert rule in run(trials, text).error
 

@@ -5,6 +5,7 @@
 2. If a majority is running with intact data, the cluster serves.
 3. If ``kvorum status`` exits with 0, the cluster has every write that any node has.
 4. Otherwise, following its advice brings the cluster back with every such write.
+5. Unless the histories have forked, it also keeps the revision, the users and the leases.
 
 A node has a write if it is in its memory, in its data directory, or on one of its volumes that is
 not mounted. A directory that a mount hides counts while its node runs. A write is back only if
@@ -24,6 +25,7 @@ from kvorum.testing.sim_boot import WAL
 from kvorum.testing.sim_clock import LoopClock
 from kvorum.testing.trace import Trace
 from kvorum.testing.virtual_time import VirtualTimeLoop
+from tests.faults.accidents.continuity import newest_state, require_continued
 from tests.faults.accidents.machine import (
     Machine,
     keys_behind_unreadable_logs,
@@ -67,7 +69,8 @@ class Trial:
 
     def __init__(self, setup=DEFAULT_SETUP, *, write=None):
         self._loop = VirtualTimeLoop()
-        self._loop.set_exception_handler(_raise_errors_of_callbacks)
+        self._unretrieved = []  # the exceptions of tasks that nothing has awaited
+        self._loop.set_exception_handler(self._on_loop_error)
         self._trace = Trace(LoopClock(self._loop), write)
         self.setup = setup
         self.sequence = ()
@@ -80,7 +83,16 @@ class Trial:
 
     def _run(self, work):
         with self._trace.with_logs():
-            return self._loop.run_until_complete(_within_deadline(work))
+            result = self._loop.run_until_complete(_within_deadline(work))
+        if self._unretrieved:
+            raise self._unretrieved[0]
+        return result
+
+    def _on_loop_error(self, _loop, context):
+        if isinstance(error := context.get("exception"), BaseException):
+            if "handle" in context:
+                raise error
+            self._unretrieved.append(error)  # A destructor reports it, so raising has no effect.
 
     async def _set_up(self):
         self.site = Site(self._trace, SETUPS[self.setup])
@@ -226,10 +238,13 @@ class Trial:
         operator = Operator(self.site)
         if self.sequence[-1].stage:
             await self._settle(WRITES_PER_STEP)
+        newest = newest_state(self.site)
         await self._follow_advice(operator)
         if self._mount_unnoticed_volumes(operator):
             await self._settle()
             await self._follow_advice(operator)
+        if newest is not None:
+            require_continued(newest, self.site, operator.actions)
         await operator.import_lost_writes()
         await self.site.wait_for(lambda: operator.rescued <= self._served(), QUIET_S)
         return self._outcome(operator)
@@ -337,11 +352,6 @@ def _describe(machine):
         member.integrity.quarantine.wants_repair,
         len(member.raft.membership.learners),
     )
-
-
-def _raise_errors_of_callbacks(_loop, context):
-    if "handle" in context and isinstance(context.get("exception"), BaseException):
-        raise context["exception"]
 
 
 def play(setup, sequence, *, write=None):

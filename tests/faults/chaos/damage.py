@@ -18,7 +18,7 @@ Damage = Callable[[Path, Random], None]
 
 
 def log_files(data: Path) -> list[Path]:
-    return sorted(path for path in (data / "wal").iterdir() if path.is_file())
+    return sorted((data / "wal").glob("*.wal"))
 
 
 def snapshot_files(data: Path) -> list[Path]:
@@ -114,14 +114,16 @@ async def restart_damaged(
 async def _refuses_to_serve(arena: Arena, node: int) -> bool:
     """Wait until the node is ready or refuses to serve. In the latter case, it ends up stopped.
 
-    A node repairs itself only once a day. After further damage, it stays in quarantine.
+    A node repairs itself only once a day. After further damage, or without any log, it stays in
+    quarantine.
     """
     processes = arena.processes
 
     async def decided() -> str | None:
         if not processes.is_alive(node):
             return "ended"  # Checked first, because is_ready() fails on an exit.
-        if "because it was repaired less than a day ago" in processes.said(node):
+        reasons = "because it was repaired less than a day ago|because its own files may be"
+        if re.search(reasons, processes.said(node)):
             return "quarantined"
         return "ready" if await processes.is_ready(node) else None
 

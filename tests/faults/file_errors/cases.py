@@ -19,6 +19,7 @@ from kvorum.storage import staging
 from kvorum.storage.datadir import restore_directory
 from kvorum.storage.fs import UNREADABLE_SUFFIX
 from kvorum.storage.layout import read_identity
+from kvorum.storage.ownership import data_files
 from kvorum.storage.recover_cluster import force_new_cluster
 from kvorum.storage.repair import read_outdated
 from kvorum.storage.snapshot_file import SnapshotScan
@@ -91,7 +92,7 @@ async def with_restored_data(path: Path) -> None:
 
 def damage(directory: Path) -> None:
     """Flip a bit in the header of the newest file."""
-    with max(directory.iterdir()).open("r+b") as file:
+    with (directory / data_files(FS, directory)[-1]).open("r+b") as file:
         content = file.read(21)
         file.seek(20)
         file.write(bytes([content[20] ^ 1]))
@@ -111,7 +112,8 @@ async def start(trial: Trial, keys: set[bytes]) -> None:
     async def step() -> None:
         async with started(trial.data) as node:
             for warning in (*node.storage.warnings, *filter(None, [node.damage])):
-                assert trial.injector.fault.number == errno.EIO, warning
+                is_unmarked = "may be mistaken for this one's" in str(warning)
+                assert is_unmarked or trial.injector.fault.number == errno.EIO, warning
                 trial.note_failure(warning)
 
     await trial.attempt(step)
@@ -166,7 +168,7 @@ def _stage(trial: Trial) -> None:
     source = trial.root / "source"
     identity, backup = read_identity(FS, source), source / "snapshots"
     with (
-        closing(SnapshotScan(FS, backup / FS.names(backup)[0], None)) as scan,
+        closing(SnapshotScan(FS, backup / data_files(FS, backup)[0], None)) as scan,
         staging.staging(FS, trial.data) as staged,
     ):
         blocks = iter(scan.next_block, None)

@@ -11,6 +11,8 @@ from kvorum.node.integrity.scrub import DiskScrub
 from kvorum.node.integrity.state_check import StateComparison
 from kvorum.node.status import repairs
 from kvorum.node.transport_view import LocalNodeState
+from kvorum.storage import ownership
+from kvorum.storage.own_copy import OwnCopy
 from kvorum.storage.scrub import StoredFiles
 from kvorum.transport import processes
 from tests.faults.mutants.mutant import Edit, Mutant
@@ -76,6 +78,16 @@ COPIES = (
         "late-mount-restored-from-memory",
         "`kvorum status` recommends a restore from memory although a restart brings the data back",
         Edit(repairs, "_plan_for_voters", "if node.has_other_directory", "if False"),
+    ),
+    _accident(
+        "restart-on-an-older-copy",
+        "`kvorum status` recommends a restart on a copy that is older than the node's memory",
+        Edit(OwnCopy, "_is_copy", "other.uid == own.uid", "False"),
+    ),
+    _accident(
+        "foreign-log-replayed",
+        "a node starts from the log of another data directory",
+        Edit(ownership, "_is_owner", "identity.uid == owner.uid", "True"),
     ),
     _accident(
         "recovery-before-mount",

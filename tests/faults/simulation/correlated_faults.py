@@ -21,6 +21,7 @@ from msgspec.structs import replace
 
 from kvorum.errors import KvorumError
 from kvorum.raft.membership import majority
+from kvorum.storage.ownership import data_files
 from kvorum.testing.checks import InvariantBroken, require
 from kvorum.testing.memory_fs import no_fault
 from kvorum.testing.sim_boot import DATA, SNAPSHOTS, WAL
@@ -413,7 +414,7 @@ def play(seed):
     options = ClusterOptions(nodes=random.choice((3, 3, 5)), node=node)
 
     async def scenario(accident):
-        while not all(len(each.disk.fs.names(SNAPSHOTS)) >= 2 for each in accident.machines):
+        while not all(len(data_files(each.disk.fs, SNAPSHOTS)) >= 2 for each in accident.machines):
             await accident.try_to_write(10)
         await accident.rest(1)
         await fault(accident)

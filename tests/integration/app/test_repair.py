@@ -219,9 +219,8 @@ def test_the_last_copy_in_memory_holds_formation_and_is_saved_as_the_status_says
     assert [metric(node, "last_index") for node in others] == [0, 0]
 
 
-def test_a_log_disk_that_is_not_mounted_is_not_called_damaged(cluster, tmp_path):
-    _, member, third = start(cluster)
-    third.stop()
+def test_a_log_disk_that_is_not_mounted_is_neither_called_damaged_nor_repaired(cluster, tmp_path):
+    _, member, _ = start(cluster)
     member.stop()
     wal = member.wal.parent
     wal.rename(tmp_path / "log-disk")
@@ -231,6 +230,7 @@ def test_a_log_disk_that_is_not_mounted_is_not_called_damaged(cluster, tmp_path)
     eventually("it is quarantined", lambda: metric(member, "is_quarantined") == 1)
     assert "its wal/ is empty or missing" in member.request("GET", "/readyz").text
     assert "log is damaged" not in member.log
+    assert "It is not repaired, because its own files may be on a disk" in member.log
 
     member.stop()
     (tmp_path / "log-disk").replace(wal)

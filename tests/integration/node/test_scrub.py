@@ -14,6 +14,7 @@ from kvorum.errors import Stopped
 from kvorum.mvcc.commands import DeleteOp, PutOp
 from kvorum.node.restrictions import Cause
 from kvorum.storage.inspection import Damage, read_log
+from kvorum.storage.ownership import OWNER
 from kvorum.testing.memory_faults import flip_entry, flip_value, flipped
 from kvorum.testing.sim_boot import SNAPSHOTS, WAL
 from kvorum.testing.sim_clock import LoopClock
@@ -54,7 +55,8 @@ class SoleVoter:
         await asyncio.sleep(20)
 
     def files(self, directory: Path) -> list[Path]:
-        return [directory / name for name in sorted(self.machine.disk.fs.names(directory))]
+        names = sorted(self.machine.disk.fs.names(directory))
+        return [directory / name for name in names if name != OWNER]
 
     def damage(self, path: Path, text: bytes = b"value") -> None:
         """Flip a bit in the last occurrence of ``text``."""
@@ -168,7 +170,7 @@ async def test_a_snapshot_directory_that_is_removed_is_created_again(snapshot_en
         await asyncio.sleep(0.1)
         stops, paths = [], voter.files(SNAPSHOTS)
         voter.node.member.restrictions.when_changed(lambda: stops.append(True))
-        for path in paths:
+        for path in (*paths, SNAPSHOTS / OWNER):
             voter.machine.disk.fs.remove(path)
         voter.machine.disk.fs.remove_directory(SNAPSHOTS)
         await asyncio.sleep(10)

@@ -153,4 +153,4 @@ def test_a_backup_holds_the_keys_and_leaves_nothing_on_the_node(
     file.write_bytes(response.content)
     machine = load_backup(OsFileSystem(), file, lambda _done, _total: None).machine
     assert (machine.key_count, machine.revision, machine.history_revisions) == (20, 20, 0)
-    assert not [left for left in node.directory.rglob("snapshots/*") if left != file]
+    assert not [left for left in node.directory.rglob("snapshots/0*") if left != file]

@@ -6,6 +6,7 @@ from pathlib import Path
 from kvorum.raft.messages import Snapshot
 from kvorum.storage.datadir import DataDirectory, Storage, open_storage
 from kvorum.storage.fs import FileSystem
+from kvorum.storage.ownership import OWNER
 from kvorum.testing.memory_fs import MemoryFileSystem
 from tests.support.storage.inline_worker import InlineWorker
 from tests.support.storage.logs import entry, state
@@ -57,4 +58,4 @@ async def with_entries(*, until: int, snapshots: tuple[int, ...] = ()) -> Memory
 
 
 def segments(fs: MemoryFileSystem) -> list[str]:
-    return sorted(fs.names(WAL_PATH))
+    return sorted(set(fs.names(WAL_PATH)) - {OWNER})

@@ -11,6 +11,7 @@ from kvorum.raft.membership import Membership
 from kvorum.raft.messages import Snapshot
 from kvorum.raft.types import EntryId, Index, NodeId, Term
 from kvorum.storage.fs import FileSystem
+from kvorum.storage.ownership import OWNER
 from kvorum.storage.snapshot_store import Snapshots, open_snapshots
 from kvorum.testing.memory_fs import Fault, MemoryFileSystem
 from tests.support.storage.inline_worker import InlineWorker
@@ -85,8 +86,8 @@ async def adopted(store: Snapshots, snapshot: Snapshot, content: bytes) -> None:
 
 
 def snaps(fs: FileSystem) -> list[str]:
-    """Return the sorted file names in the snapshot directory."""
-    return sorted(fs.names(SNAPSHOTS))
+    """Return the sorted file names in the snapshot directory, without its mark."""
+    return sorted(set(fs.names(SNAPSHOTS)) - {OWNER})
 
 
 FOREIGN = a_snapshot(7, cluster_id="c2")

@@ -5,6 +5,7 @@ from collections.abc import Sequence
 from pathlib import Path
 
 import pytest
+from msgspec.structs import replace
 
 from kvorum.errors import CorruptLog, DataDirectoryError
 from kvorum.raft.membership import Membership
@@ -37,7 +38,7 @@ async def check_restored(fs: MemoryFileSystem, blocks: Sequence[bytes] = BLOCKS)
     assert storage.recovered.entries == []
     assert storage.recovered.hard_state == state(5, None, 70)
     data = directory(fs)
-    assert data.identity == IDENTITY
+    assert data.identity == replace(IDENTITY, has_marked_parts=True)
     data.close()
     return storage
 

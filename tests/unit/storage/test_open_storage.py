@@ -17,7 +17,7 @@ from kvorum.testing.memory_fs import MemoryFileSystem
 from tests.support.storage.inline_worker import InlineWorker
 from tests.support.storage.logs import entry, flipped, state
 from tests.support.storage.opening import Opened, directory, load, opened, segments, with_entries
-from tests.support.storage.snaps import SNAPSHOTS, a_snapshot, adopted, at, fails_with, taken
+from tests.support.storage.snaps import SNAPSHOTS, a_snapshot, adopted, at, fails_with, snaps, taken
 
 
 def path_of(snapshot: Snapshot) -> Path:
@@ -88,7 +88,7 @@ async def test_a_damaged_newest_snapshot_is_skipped() -> None:
 
 async def test_a_damaged_only_snapshot_is_skipped_if_the_log_is_whole() -> None:
     fs = await with_entries(until=20, snapshots=(10,))
-    [name] = fs.names(SNAPSHOTS)
+    [name] = snaps(fs)
     fs.replace(SNAPSHOTS / name, b"")
     storage = await opened(fs)
     assert (storage.state, indexes(storage)) == (None, list(range(1, 21)))
@@ -98,7 +98,7 @@ async def test_a_damaged_only_snapshot_is_skipped_if_the_log_is_whole() -> None:
 
 async def test_without_a_valid_snapshot_a_released_log_is_rejected() -> None:
     fs = await with_entries(until=40, snapshots=(10, 30))
-    names = fs.names(SNAPSHOTS)
+    names = snaps(fs)
     for name in names:
         fs.replace(SNAPSHOTS / name, flipped(fs.read(SNAPSHOTS / name), -1))
     with pytest.raises(CorruptLog, match="first segment of the log is missing") as caught:

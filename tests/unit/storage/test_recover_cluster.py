@@ -253,7 +253,7 @@ async def test_damage_that_the_snapshot_covers_does_not_prevent_the_recovery(
 
 
 async def test_a_damaged_log_is_not_touched(fs: MemoryFileSystem) -> None:
-    path = DATA / "wal" / max(fs.names(DATA / "wal"))
+    path = DATA / "wal" / segments(fs)[-1]
     fs.replace(path, flipped(fs.read(path), 1100))
     before = fs.read(DATA / "identity.json")
     with pytest.raises(CorruptLog):

@@ -122,7 +122,10 @@ def test_a_log_without_its_snapshots_is_not_used(fs: MemoryFileSystem) -> None:
 
 def test_the_first_format_is_read(fs: MemoryFileSystem) -> None:
     identity = b'{"format": 1, "node_id": "Node-1", "cluster_id": "c1", "members": ["a:1"]}'
-    data = read(changed(fs, DATA / "identity.json", identity))
+    former = changed(fs, DATA / "identity.json", identity)
+    for part in ("wal", "snapshots"):
+        former.remove(DATA / part / "owner.json")
+    data = read(former)
     assert (data.identity, data.last.index) == (FormerIdentity("Node-1", "c1", ("a:1",)), LAST)
 
 

@@ -33,8 +33,9 @@ class Condition(Struct, frozen=True, kw_only=True):
     ``causes`` are the values of :class:`~kvorum.node.restrictions.Cause` that stop it from serving.
     ``quarantine`` says why it is quarantined and what happens next, or is "". ``last_entry`` is the
     end of its log, and None if that is unreadable or unknown.
-    ``has_other_directory`` means that a restart would open another data directory. A node that has
-    lost its directory also states ``backup_end``, the last entry that it knows to be committed.
+    ``has_other_directory`` means that a restart would open another data directory, which is not
+    known to be an older copy. A node that has lost its directory also states ``backup_end``, the
+    last entry that it knows to be committed.
 
     The receiver of the report adds the rest. ``is_unknown`` means that this cluster cannot tell
     whether that data is its own, and ``is_other_cluster`` that it is not. ``has_lost_disk`` means

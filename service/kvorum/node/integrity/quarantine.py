@@ -189,6 +189,12 @@ class Quarantine:
     def wants_repair(self) -> bool:
         return self._plan is not None and self._plan.wants_repair
 
+    @property
+    def may_change_directory(self) -> bool:
+        """Whether the files at the data directory's path are known to be this node's."""
+        lacks_own_files = self._store is not None and self._store.lacks_own_files
+        return not (lacks_own_files or self._restrictions.has(Cause.DIRECTORY_LOST))
+
     def has_quorum(self) -> bool:
         """Return whether this node is up to date with a working majority."""
         context = self._context

@@ -169,7 +169,8 @@ def _reported_lost_progress(facts: HistoryFacts) -> list[Report]:
 def _is_history_accepted(facts: HistoryFacts) -> bool:
     """Return whether a majority, this node included, has provably not forked from it.
 
-    A peer that has since objected from within a majority has changed its disk.
+    A peer does not count if it now belongs to a working majority and disputes this history. Its
+    earlier agreement must have come from another disk.
     """
     objecting = {
         address_of(report.peer)
@@ -297,9 +298,9 @@ def _advice_without_directory(
             "for lost writes in that file"
         )
     return (
-        "It resumes if you put the directory back. If that is gone and the other voters serve, "
-        "restart it. Otherwise its memory may hold the last copy of the data: do not stop it, but "
-        f"{_SAVE}"
+        "It resumes if you put the directory back, but not on a copy. If the original is gone and "
+        "the other voters serve, restart it. Otherwise its memory may hold the last copy of the "
+        f"data: do not stop it, but {_SAVE}"
     )
 
 

@@ -26,10 +26,11 @@ from typing import Final
 from kvorum.errors import CorruptLog, KvorumError, SnapshotDamaged, StateDamaged
 from kvorum.node.consensus.context import NodeContext
 from kvorum.node.consensus.snapshots import SnapshotTaker, StateLock, between_entries
-from kvorum.node.integrity.quarantine_rules import WRONG_MEMORY
+from kvorum.node.integrity.history import committed_entry
+from kvorum.node.integrity.quarantine_rules import NO_BACKUP, WRONG_MEMORY
 from kvorum.node.ports import DataFiles
 from kvorum.node.restrictions import Cause
-from kvorum.raft.types import Entry
+from kvorum.raft.types import Entry, EntryId
 
 _log = logging.getLogger("kvorum.node")
 
@@ -45,6 +46,7 @@ DIRECTORY_INTERVAL_S: Final = 1.0
 HEAL_RETRY_S: Final = 10.0
 _LOST: Final = "its data directory was deleted, replaced or unmounted"
 _REPLACED: Final = "another data directory is at the path of the one that it started on"
+_OLDER_COPY: Final = "its data directory was replaced with a copy that is older than its memory"
 _LOG_FAILED: Final = (
     "its log cannot be written any more. Save a backup from it before you restart it: see "
     "docs/runbooks/damaged-data.md"
@@ -260,7 +262,8 @@ class DiskScrub(_Scrub):
 class Scrubber:
     """Runs the scrubs, and checks that the data directory is in place.
 
-    ``has_other_directory`` means that another one has taken its place, as after a late mount.
+    ``has_other_directory`` means that another one has taken its place, as after a late mount. An
+    older copy of its own does not count, because a restart on that would only lose data.
     """
 
     def __init__(
@@ -309,8 +312,18 @@ class Scrubber:
                 self._disk.start_soon()
             return
         self._quarantine(_LOST)  # At once, because the next check may have to wait for the disk.
-        self.has_other_directory = await files.is_replaced()
-        restrictions.explain(Cause.DIRECTORY_LOST, _REPLACED if self.has_other_directory else _LOST)
+        observed = _LOST
+        if await files.is_replaced():
+            observed = _OLDER_COPY if await self._is_older_copy(files) else _REPLACED
+        self.has_other_directory = observed == _REPLACED
+        restrictions.explain(Cause.DIRECTORY_LOST, observed)
+
+    async def _is_older_copy(self, files: DataFiles) -> bool:
+        """Return whether the directory at the path lacks entries that a backup would include."""
+        if self._context.restrictions.has(*NO_BACKUP):
+            return False
+        end, last = await files.end_of_copy(), committed_entry(self._context.raft.log)
+        return end is not None and last is not None and end < EntryId(last.term, last.index)
 
     def _report_unreadable(self, error: OSError) -> None:
         """Log the path. The node's status omits it, because unauthenticated clients see that."""

@@ -31,6 +31,10 @@ _MOUNT: Final = "mount any volume that a node has started without, and check the
 _FIRST: Final = f"First start the other voters, and restart any that asks for that; {_MOUNT}"
 """The harmless steps, for a node that may not know the state of the others."""
 _AFTERWARDS: Final = "Afterwards, look for lost writes in the copies"
+_UNLESS_OLDER: Final = (
+    "If you have put an older copy at the path, such as one from before a restore, restore that "
+    "file instead"
+)
 _RESTORE_NEWEST: Final = (
     "see what is still readable with `kvorum snapshot status DIR`, and restore the newest "
     f"directory or backup ({_ON_KUBERNETES}). {_AFTERWARDS}"
@@ -257,18 +261,25 @@ def _names(nodes: Sequence[KnownNode]) -> str:
 
 def _situation(nodes: Sequence[KnownNode]) -> str:
     voters = [node for node in nodes if node.is_voter]
-    others = [node for node in voters if not node.has_other_directory]
-    stopped = [node for node in others if not (node.can_vote or node.is_empty)]
-    groups = {
-        "another data directory at the path": [node for node in voters if node.has_other_directory],
-        "empty data directory": [node for node in others if node.is_empty],
-        "quarantined": [node for node in stopped if node.is_quarantined and not node.is_successor],
-        "old copy": [node for node in stopped if not (node.is_quarantined or node.is_successor)],
-        "being replaced": [node for node in stopped if node.is_successor],
-        "another history": [node for node in voters if node.can_vote and node.is_forked],
-    }
-    found = "; ".join(f"{label}: {_names(group)}" for label, group in groups.items() if group)
+    groups: dict[str, list[KnownNode]] = {}
+    for node in voters:
+        if why := _why_no_vote(node):
+            groups.setdefault(why, []).append(node)
+    found = "; ".join(f"{why}: {_names(group)}" for why, group in groups.items())
     return f"no majority of the {len(voters)} voters is left, so no repair can start ({found})"
+
+
+def _why_no_vote(node: KnownNode) -> str:
+    """Say in a few words why a voter does not count towards this node's majority, or return ""."""
+    if node.has_other_directory:
+        return "another data directory at the path"
+    if node.can_vote:
+        return "another history" if node.is_forked else ""
+    if node.is_empty:
+        return "empty data directory"
+    if node.is_successor:
+        return "being replaced"
+    return "quarantined" if node.is_quarantined else "old copy"
 
 
 def _advice(recovery: Recovery, nodes: Sequence[KnownNode]) -> str:
@@ -302,7 +313,7 @@ def _advice_to_reopen(nodes: Sequence[KnownNode]) -> str:
     if holders := [node for node in nodes if node.last_entry is not None]:
         return (
             f"{first}Run `kvorum snapshot save FILE` against {_names(holders)}, to keep what is in "
-            f"memory. Then {restart}. {_AFTERWARDS}"
+            f"memory. {_UNLESS_OLDER}. Otherwise, {restart}. {_AFTERWARDS}"
         )
     return f"{first}Nothing in memory needs to be kept, so {restart}"
 
@@ -311,7 +322,7 @@ def _harmless_steps(nodes: Sequence[KnownNode]) -> Iterator[str]:
     if unknown := [node for node in nodes if node.is_unknown]:
         yield f"start {_names(unknown)}, which may have newer data"
     if away := [node for node in nodes if node.has(Cause.DIRECTORY_LOST)]:
-        yield f"put back the data directory of {_names(away)}"
+        yield f"put back the data directory of {_names(away)} (the original, not a copy)"
     yield _MOUNT
 
 
@@ -335,6 +346,6 @@ def _keep(nodes: Sequence[KnownNode]) -> str:
     if not holders:
         return ""
     return (
-        f"Keep the data of {_names(holders)}: copy each data directory or, if it is gone, run "
-        "`kvorum snapshot save FILE` against the node. "
+        f"Keep the data of {_names(holders)}: copy each data directory or, if the original is "
+        "gone, run `kvorum snapshot save FILE` against the node. "
     )

@@ -21,6 +21,7 @@ from kvorum.storage.fs import OsFileSystem
 from kvorum.storage.layout import read_identity
 from kvorum.storage.repair import write_outdated
 from tests.integration.cli.backup.conftest import PATIENT
+from tests.support.backup.directories import data_of, fork, restore, served, write
 from tests.support.backup.following import exported, offline
 from tests.support.cli.command_line import CommandLine
 from tests.support.nodes import NodeProcess
@@ -30,24 +31,6 @@ from tests.support.wait import eventually
 FS = OsFileSystem()
 SMALL_FILES = {**PATIENT, "WAL_SEGMENT_BYTES": "65536"}
 KEYS = {f"k/{number:02}": f"value {number:02}" for number in range(30)}
-
-
-def data_of(node: NodeProcess) -> Path:
-    return Path(node.environ["DATA_DIR"])
-
-
-def write(node: NodeProcess, **values: object) -> None:
-    """Write keys in order. None deletes a key."""
-    with Client(node.url) as client:
-        for key, value in values.items():
-            if value is None:
-                client.delete(key)
-            else:
-                client.put(key, value)
-
-
-def served(node: NodeProcess) -> dict[str, object]:
-    return {line["key"]: line["value"] for line in CommandLine(node.url)("export").json_lines}
 
 
 def files_in(directory: Path) -> dict[Path, tuple[int, bytes]]:
@@ -89,12 +72,6 @@ def original(tmp_path_factory: pytest.TempPathFactory) -> Path:
 @pytest.fixture
 def data(original: Path, tmp_path: Path) -> Path:
     return shutil.copytree(original, tmp_path / "old data")
-
-
-def restore(source: Path, node: NodeProcess, *options: str, code: int = 0) -> str:
-    own = f"--self-id={node.environ['SELF_ID']}", f"--self-address={node.environ['SELF_ADDRESS']}"
-    options = *own, "--other-nodes=", f"--data-dir={data_of(node)}", *options
-    return offline("snapshot", "restore", str(source), *options, code=code).err
 
 
 # --- Reading ---------------------------------------------------------------------------------
@@ -245,23 +222,6 @@ def test_a_directory_has_no_point_in_time(data: Path) -> None:
 # --- Lost writes -----------------------------------------------------------------------------
 
 
-def fork(node: NodeProcess) -> Path:
-    """Make the node lose writes and reuse their revisions. Return the directory that has them."""
-    data, image, lost = data_of(node), node.directory / "image", node.directory / "lost"
-    node.start()
-    write(node, same=0, updated=0, deleted=0, both=0, newer=0, deleted_and_newer=0)
-    node.stop()
-    shutil.copytree(data, image)
-    node.start()
-    write(node, created=1, updated=1, deleted=None, both=1, deleted_and_newer=None, again=1)
-    node.stop()
-    data.rename(lost)
-    image.rename(data)
-    node.start()
-    write(node, later=2, both=2, newer=2, deleted_and_newer=2, again=1)
-    return lost
-
-
 def test_the_keys_that_differ_are_exported_and_doubtful_ones_are_named(node: NodeProcess) -> None:
     lost, kvorum = fork(node), CommandLine(node.url)
     with Client(node.url) as client:
@@ -324,5 +284,5 @@ def test_recover_does_not_advise_replacing_the_nodes_that_serve(data: Path) -> N
     assert "LOST WRITES" in offline("snapshot", "status", str(data)).err
     advice = CommandLine("").shown("recover", "--data-dir", str(data), "--yes")[0]
     assert "member add" not in advice
-    assert f"\n  kvorum export lost.jsonl --from '{data}' --diff --endpoint URL\n" in advice
+    assert f"\n  kvorum export lost.jsonl --from '{data}' --changes --endpoint URL\n" in advice
     assert exported(data) == KEYS

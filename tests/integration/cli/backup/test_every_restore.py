@@ -107,7 +107,7 @@ def test_every_backup_restores_from_a_file_and_from_s3(
         monkeypatch.setenv("DATA_DIR", f"{tmp_path}/{number}")
         kvorum("snapshot", "status", f"{place}/file")
         kvorum("snapshot", "restore", f"{place}/file")
-        (written,) = (tmp_path / str(number) / SNAPSHOTS).iterdir()
+        (written,) = (tmp_path / str(number) / SNAPSHOTS).glob("*.snap")
         record = load_backup(OsFileSystem(), written, lambda *_: None).machine.get(b"precious")
         assert record is not None
         assert record.value == b'"%b"' % (b"x" * 100_000)
