@@ -9,14 +9,15 @@ from collections.abc import Iterable
 from pathlib import Path
 
 from msgspec import to_builtins
+from msgspec.structs import replace
 
 from kvorum.backup.archive import Users
 from kvorum.cli.console import Console, Exit
 from kvorum.cli.node_setup import node_settings
-from kvorum.cli.output import counted, json_block
+from kvorum.cli.output import counted, json_block, printable
 from kvorum.cli.parsers.node import BUMP
 from kvorum.cli.point_in_time import Loaded, load
-from kvorum.cli.progress import progress
+from kvorum.cli.progress import ConsoleReporter, progress
 from kvorum.cli.session import reports_errors
 from kvorum.errors import KvorumError
 from kvorum.mvcc.commands import Mode
@@ -28,8 +29,10 @@ from kvorum.restore.load import (
     new_restore_id,
     restore_backup,
 )
+from kvorum.restore.stopped_node import OldData, RestoreRecord, StoppedNode, stopped_node
 from kvorum.settings import Settings
 from kvorum.storage.fs import ChownFileSystem, FileSystem
+from kvorum.storage.layout import IDENTITY
 from kvorum.storage.recover_cluster import RecoveryReport, force_new_cluster
 from kvorum.util.reporting import InvalidOption
 
@@ -39,58 +42,170 @@ _OPTIONS = ("SELF_ID", "SELF_ADDRESS", "OTHER_NODES")
 _USERS = """\
 Restored {}. Passwords and tokens that were revoked since the backup are valid again.
 Once the cluster is running, you can revoke all tokens with `kvorum token revoke --all`."""
+_SAME_DIRECTORY = """\
+The other nodes need this very data, from which their own directories may differ. To give them one
+file instead, run `kvorum snapshot save FILE --from DIR`, and restore FILE here and on them."""
+_UNDO = """\
+{kept} has {old}.
+To undo the restore, save that data and restore the file in the same way:
+  {save}"""
+_UNDO_WHERE = """\
+Save it on the machine whose old data has the highest term and, among those, the highest entry."""
 
 
 @reports_errors
 def run_restore(arguments: Namespace, console: Console) -> None:
-    now_us = time.time_ns() // 1000
     settings = node_settings(arguments.env_file, _environ(arguments))
+    path = settings.data_dir
+    if not arguments.replace:
+        restore = _Restore(arguments, settings, console, scratch=checks.check_data_dir(path))
+        restore.report(restore.write(ChownFileSystem(), path))
+        return
+    fs, reporter = ChownFileSystem(like=path / IDENTITY), ConsoleReporter(console)
+    with stopped_node(fs, path, reporter, allow_missing_log=arguments.allow_incomplete) as node:
+        if settings.read_replica:
+            _empty_read_replica(node, arguments, settings, console)
+        else:
+            _replace_voter(fs, node, arguments, settings, console)
+
+
+def _replace_voter(
+    fs: FileSystem, node: StoppedNode, arguments: Namespace, settings: Settings, console: Console
+) -> None:
+    path = settings.data_dir
+    restore = _Restore(arguments, settings, console, scratch=path, replaced_revision=node.revision)
+    _announce(node.current, path, console)
+    with node.replacing() as staged:
+        restored = restore.write(fs, staged)
+        node.check(restore.id, restored.revision)
+        record = RestoreRecord(
+            restore_id=restored.restore_id,
+            cluster_id=restored.cluster_id,
+            revision=restored.revision,
+            index=restore.backup.head.last.index,
+            time_s=int(time.time()),
+            source=printable(str(arguments.source)),
+        )
+        node.record(staged, record)
+    restore.report(replace(restored, data_dir=str(path)), node.last_served)
+
+
+def _empty_read_replica(
+    node: StoppedNode, arguments: Namespace, settings: Settings, console: Console
+) -> None:
+    path, old = settings.data_dir, node.current
+    _announce(old, path, console)
+    with node.replacing():
+        pass  # It is no member of the new cluster yet.
+    if arguments.output == "json":
+        console.say(json_block({"node": settings.self_id, "dataDir": str(path), "replaced": old}))
+        return
+    console.say(
+        f"{settings.self_id} is a read replica, and is now empty. Start it after the voters."
+    )
+    if old is not None:
+        console.say(f"{path / old.directory} has {old}.")
+
+
+def _announce(old: OldData | None, path: Path, console: Console) -> None:
+    if old is None:
+        console.warn(f"kvorum: {path} has no data to replace")
+        return
+    console.warn(f"kvorum: replacing the data in {path}: {old}")
+    if old.damage:
+        console.warn(
+            f"kvorum: its last revision is unknown: {old.damage.removesuffix('.')}. If clients "
+            "have seen revisions above the new one, restore again with a larger --bump-revision"
+        )
+
+
+class _Restore:
+    """The backup that the options select, loaded and verified, and the ID of its restore."""
+
+    def __init__(
+        self,
+        arguments: Namespace,
+        settings: Settings,
+        console: Console,
+        *,
+        scratch: Path,
+        replaced_revision: int = 0,
+    ) -> None:
+        self._arguments, self._settings, self._console = arguments, settings, console
+        restore_id = _restore_id(arguments, console)
+        users = Users.LATEST if arguments.latest_users else Users.AT_POINT
+        users = Users.NONE if arguments.without_users else users
+        self._loaded = loaded = load(
+            arguments,
+            console,
+            users,
+            scratch=scratch,
+            default_revision=restore_id.revision,
+            allow_incomplete=arguments.allow_incomplete,
+        )
+        self.backup = loaded.backup
+        self._was_secured = self.backup.machine.users.mode is Mode.ON
+        fingerprint = fingerprint_of(
+            self.backup, bump_revision=arguments.bump_revision, with_users=users is not Users.NONE
+        )
+        if arguments.restore_id is None:
+            self.id = restore_id.pinned(fingerprint, loaded.revisions, replaced_revision)
+        else:
+            self.id = checks.check_pin(restore_id, fingerprint, loaded.revisions)
+
+    def write(self, fs: FileSystem, directory: Path) -> Restored:
+        settings = self._settings
+        with progress(self._console, "bytes written", None) as on_written:
+            return restore_backup(
+                fs,
+                self.backup,
+                directory,
+                node_id=settings.self_id,
+                address=settings.self_address,
+                members=settings.members,
+                uid=secrets.token_hex(8),
+                bump_revision=self._arguments.bump_revision,
+                restore_id=self.id,
+                with_users=not self._arguments.without_users,
+                segment_bytes=settings.wal_segment_bytes,
+                on_written=on_written,
+            )
+
+    def report(self, restored: Restored, replaced: OldData | None = None) -> None:
+        arguments, settings, console = self._arguments, self._settings, self._console
+        _warn(console, checks.limit_warnings(self.backup, settings))
+        _warn(console, checks.access_warnings(self.backup, was_secured=self._was_secured))
+        if not arguments.replace:  # Otherwise, the next restore starts above this one anyway.
+            _warn(console, checks.revision_warnings(restored, self.id, arguments.bump_revision))
+        if arguments.output == "json":
+            old = {"replaced": replaced} if arguments.replace else {}
+            console.say(json_block(to_builtins(restored) | self._loaded.fields | old))
+            return
+        console.say(_summary(restored, settings, _command(self._loaded, arguments, self.id)))
+        if self.backup.log_end is not None and len(restored.members) > 1:
+            console.say(_SAME_DIRECTORY)
+        if replaced is not None:
+            console.say(_undo_advice(replaced, settings))
+
+
+def _restore_id(arguments: Namespace, console: Console) -> RestoreId:
+    now_us = time.time_ns() // 1000
     try:
         restore_id: RestoreId = arguments.restore_id or new_restore_id(now_us, secrets.randbits(32))
     except ValueError as error:
         raise InvalidOption(str(error)) from error
     _warn(console, checks.age_warnings(restore_id, now_us))
-    scratch = checks.check_data_dir(settings.data_dir)
-    users = Users.LATEST if arguments.latest_users else Users.AT_POINT
-    users = Users.NONE if arguments.without_users else users
-    loaded = load(
-        arguments,
-        console,
-        users,
-        scratch=scratch,
-        default_revision=restore_id.revision,
-        allow_incomplete=arguments.allow_incomplete,
-    )
-    backup, bump = loaded.backup, arguments.bump_revision
-    fingerprint = fingerprint_of(backup, bump_revision=bump, with_users=users is not Users.NONE)
-    if arguments.restore_id is None:
-        restore_id = restore_id.pinned(fingerprint, loaded.revisions)
-    else:
-        restore_id = checks.check_pin(restore_id, fingerprint, loaded.revisions)
-    was_secured = backup.machine.users.mode is Mode.ON
-    with progress(console, "bytes written", None) as on_written:
-        restored = restore_backup(
-            ChownFileSystem(),
-            backup,
-            settings.data_dir,
-            node_id=settings.self_id,
-            address=settings.self_address,
-            members=settings.members,
-            uid=secrets.token_hex(8),
-            bump_revision=bump,
-            restore_id=restore_id,
-            with_users=not arguments.without_users,
-            segment_bytes=settings.wal_segment_bytes,
-            on_written=on_written,
-        )
-    _warn(console, checks.limit_warnings(backup, settings))
-    _warn(console, checks.access_warnings(backup, was_secured=was_secured))
-    _warn(console, checks.revision_warnings(restored, restore_id, bump))
-    if arguments.output == "json":
-        console.say(json_block(to_builtins(restored) | loaded.fields))
-    else:
-        command = _command(loaded, arguments, restore_id)
-        console.say(_summary(restored, settings, command))
+    return restore_id
+
+
+def _undo_advice(old: OldData, settings: Settings) -> str:
+    kept = settings.data_dir / old.directory
+    if not old.index:
+        return f"The old files are in {kept}."
+    # The name differs for each restore, so that an undo cannot take the file of an earlier one.
+    save = ["kvorum", "snapshot", "save", f"undo-{old.cluster_id}.snapshot", "--from", str(kept)]
+    advice = _UNDO.format(kept=kept, old=old, save=shlex.join(save))
+    return f"{advice}\n{_UNDO_WHERE}" if len(settings.members) > 1 else advice
 
 
 def _warn(console: Console, warnings: Iterable[str]) -> None:
@@ -111,6 +226,7 @@ def _command(loaded: Loaded, arguments: Namespace, restore_id: RestoreId) -> str
     """Return the `kvorum snapshot restore` command line to run on each of the other nodes."""
     bump = arguments.bump_revision
     options = [] if bump == BUMP else ["--bump-revision", str(bump)]
+    options += ["--replace"] if arguments.replace else []
     options += ["--without-users"] if arguments.without_users else []
     options += ["--skip-hash-check"] if arguments.skip_hash_check else []
     options += [word for file in arguments.identity for word in ("--identity", str(file))]
@@ -165,7 +281,7 @@ _AFTERWARDS = """\
 Start this node as usual: it will lead a single-node cluster. Keep the others stopped for now,
 because with empty data directories they could form a separate cluster. Then add each of them:
   kvorum member add HOST:PORT       (its SELF_ADDRESS)
-  move its data directory away, and only then start it
+  set its data aside (see docs/how-to/manage-members.md), and only then start it
   kvorum member promote HOST:PORT
 If clients rely on revisions (ETags, fencing tokens, watches), keep them disconnected for now. Start
 this node, run `kvorum snapshot save`, stop it, and run `kvorum snapshot restore` for all nodes.

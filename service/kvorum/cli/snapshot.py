@@ -17,7 +17,7 @@ from kvorum.cli.console import Console, Exit
 from kvorum.cli.errors import CommandFailed, is_unreachable
 from kvorum.cli.output import columns, json_block
 from kvorum.cli.progress import ConsoleReporter, progress
-from kvorum.cli.session import with_client
+from kvorum.cli.session import reports_errors, with_client
 from kvorum.cli.signals import graceful_termination
 from kvorum.client import calls
 from kvorum.client.errors import ClientError, DeadlineExceeded
@@ -27,11 +27,11 @@ from kvorum.client.sync.backup import Backup as SavedBackup
 from kvorum.client.tool_client import ToolClient
 from kvorum.errors import SnapshotDamaged
 from kvorum.mvcc.snapshot import decode_head
-from kvorum.restore.load import Backup, reporting
+from kvorum.restore.load import Backup, reporting, write_snapshot
 from kvorum.storage.fs import FileSystem, OsFileSystem
 from kvorum.storage.new_file import resolve_links, write_advice, written
 from kvorum.storage.snapshot_file import SnapshotScan
-from kvorum.util.reporting import Progress, ToolError
+from kvorum.util.reporting import InvalidOption, Progress, ToolError
 from kvorum.util.sizes import size_text
 
 # --- snapshot save ---------------------------------------------------------------------------
@@ -52,20 +52,55 @@ class Saved(Struct, frozen=True, rename="camel"):
     leases: int
 
 
-@with_client
-def run_save(client: ToolClient, arguments: Namespace, console: Console) -> None:
+@reports_errors
+def run_save(arguments: Namespace, console: Console) -> int | None:
     given = Path(arguments.file)
     if arguments.file.endswith("/") and not given.is_dir():
         raise ToolError(f"{given} is not a directory: create it, or mount a volume there")
-    recipients = recipients_of(arguments.encrypt_to)
     _check_destination(given, force=arguments.force)
+    if arguments.source is not None:
+        _save_directory(arguments, console)
+        return Exit.DONE
+    if arguments.allow_incomplete:
+        raise InvalidOption("--allow-incomplete requires --from")
+    return _save_cluster(arguments, console)
+
+
+def _save_directory(arguments: Namespace, console: Console) -> None:
+    path, source = Path(arguments.file), arguments.source
+    if arguments.encrypt_to:
+        raise InvalidOption("--from cannot be used with --encrypt-to; encrypt the file with `age`")
+    if not is_data_directory(source):
+        raise ToolError(f"{source} is not a data directory")
+    backup = load_data_directory(source, ConsoleReporter(console))
+    revision = backup.machine.revision
+    if backup.damage and not arguments.allow_incomplete:
+        raise ToolError(
+            f"{source} is damaged, and may lack acknowledged writes. Nothing was saved",
+            hint=f"Use another node's directory if one is newer than revision {revision}. "
+            "Otherwise, add --allow-incomplete.",
+        )
+    if path.is_dir():
+        path /= f"kvorum-{backup.head.cluster_id}-r{revision}.snapshot"
+        _check_destination(path, force=arguments.force)
+    with graceful_termination(), _explaining_errors(path, source):
+        fs, file = OsFileSystem(), resolve_links(path)
+        with progress(console, "writing", None), written(fs, file, ()) as unfinished:
+            write_snapshot(fs, unfinished, backup.head, backup.machine, with_past=True)
+            saved = _verify(fs, unfinished, file)
+    _report_saved(path, saved, arguments, console)
+
+
+@with_client
+def _save_cluster(client: ToolClient, arguments: Namespace, console: Console) -> None:
+    given, recipients = Path(arguments.file), recipients_of(arguments.encrypt_to)
     with graceful_termination(), _download(client, arguments.timeout, console) as backup:
         proposed = (backup.head.name or "kvorum.snapshot") + (SUFFIX if recipients else "")
         path = given
         if given.is_dir():
             path = given / (Path(proposed).name or "kvorum.snapshot")
             _check_destination(path, force=arguments.force)
-        try:
+        with _explaining_errors(path, backup.head.endpoint):
             file = resolve_links(path)
             if recipients:  # It cannot be verified afterwards, so it is loaded on its way.
                 directory = Directory(OsFileSystem(), file.parent)
@@ -77,13 +112,21 @@ def run_save(client: ToolClient, arguments: Namespace, console: Console) -> None
             else:
                 with progress(console, "downloading", backup.head.size_bytes) as on_progress:
                     saved = save(OsFileSystem(), file, backup, on_progress)
-        except OSError as error:
-            text = f"{path} cannot be written: {error.strerror or error}"
-            raise ToolError(text, hint=write_advice(path, error)) from error
-        except SnapshotDamaged as damage:
-            raise ToolError(
-                f"the backup from {backup.head.endpoint} is damaged: {damage}"
-            ) from damage
+    _report_saved(path, saved, arguments, console)
+
+
+@contextmanager
+def _explaining_errors(path: Path, source: Path | str) -> Iterator[None]:
+    try:
+        yield
+    except OSError as error:
+        text = f"{path} cannot be written: {error.strerror or error}"
+        raise ToolError(text, hint=write_advice(path, error)) from error
+    except SnapshotDamaged as damage:
+        raise ToolError(f"the backup from {source} is damaged: {damage}") from damage
+
+
+def _report_saved(path: Path, saved: Saved, arguments: Namespace, console: Console) -> None:
     console.say(
         json_block(saved)
         if arguments.output == "json"
@@ -166,10 +209,13 @@ def _check_destination(path: Path, *, force: bool) -> None:
 
 def save(fs: FileSystem, path: Path, parts: Iterable[bytes], on_progress: Progress) -> Saved:
     """Write, sync and verify a backup, then rename it. Raises OSError or SnapshotDamaged."""
-    with (
-        written(fs, path, reporting(parts, on_progress)) as unfinished,
-        closing(SnapshotScan(fs, unfinished, None)) as scan,
-    ):
+    with written(fs, path, reporting(parts, on_progress)) as unfinished:
+        return _verify(fs, unfinished, path)
+
+
+def _verify(fs: FileSystem, unfinished: Path, path: Path) -> Saved:
+    """Read a new backup back from the disk, and summarize it under its final name."""
+    with closing(SnapshotScan(fs, unfinished, None)) as scan:
         first = scan.next_block()
         if first is None:
             raise SnapshotDamaged(f"{scan.path}: it contains no state")

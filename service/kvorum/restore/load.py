@@ -54,7 +54,7 @@ _TICKS_SINCE_US = 1_767_225_600_000_000  # 2026
 _TICK_US = 10
 """No cluster creates revisions faster than one per tick. Ticks fit in 14 digits until 2057."""
 _FORM = re.compile(r"(\d{8}T\d{6}\.\d{6})-[0-9a-f]{8}", re.ASCII)
-_PIN = re.compile(r"-([0-9a-f]{8})(?:-r(\d{1,16})-h(\d{1,16}))?", re.ASCII)
+_PIN = re.compile(r"-([0-9a-f]{8})(?:(?:-r(\d{1,16}))?-h(\d{1,16}))?", re.ASCII)
 _TIME = "%Y%m%dT%H%M%S.%f"
 _YEARS = range(1970, 2200)
 """The years in which a time in microseconds is below 2^53."""
@@ -73,11 +73,16 @@ class RestoreId(Struct, frozen=True):
     time_us: int  # since 1970
     fingerprint: str = ""
     revision: int | None = None  # the point in a continuous backup
-    highest_revision: int = 0  # the highest one in that backup's target
+    highest_revision: int = 0  # the highest one in that backup's target, or in the replaced data
 
-    def pinned(self, fingerprint: str, point: tuple[int, int] | None) -> "RestoreId":
+    def pinned(
+        self, fingerprint: str, point: tuple[int, int] | None, replaced_revision: int = 0
+    ) -> "RestoreId":
         """Add a pin. ``point`` is the revision and the highest revision of a continuous backup."""
-        revisions = "" if point is None else f"-r{point[0]}-h{point[1]}"
+        if point is None:
+            revisions = f"-h{replaced_revision}" if replaced_revision else ""
+        else:
+            revisions = f"-r{point[0]}-h{max(point[1], replaced_revision)}"
         return parse_restore_id(f"{self.text}-{fingerprint}{revisions}")
 
 
@@ -106,7 +111,7 @@ def parse_restore_id(text: str) -> RestoreId:
             f"{text!r} is dated {time.year}; correct the clock of the machine that created it"
         )
     fingerprint, revision, highest = pin.groups("") if pin else ("", "", "")
-    point = (int(revision), int(highest)) if revision else (None, 0)
+    point = int(revision) if revision else None, int(highest or 0)
     return RestoreId(text, (time - _EPOCH) // _MICROSECOND, fingerprint, *point)
 
 

@@ -790,34 +790,37 @@ class SequentialFile:
 class ChownFileSystem(OsFileSystem):
     """A file system for commands that root runs on the data directory of another user.
 
-    New files and directories get the owner of their parent directory.
+    New files and directories get the owner of the file ``like``, if that exists when this object is
+    created. Otherwise, they get the owner of their parent directory.
     """
 
+    def __init__(self, like: Path | None = None) -> None:
+        self._owner = os.stat(like) if like is not None and os.path.exists(like) else None
+
     def create(self, path: Path) -> OsFile:
-        _make_for_owner(path)
+        self._make_for_owner(path)
         return super().create(path)
 
     def lock(self, path: Path) -> OsFile | None:
-        _make_for_owner(path)
+        self._make_for_owner(path)
         return super().lock(path)
 
     def make_directory(self, path: Path) -> None:
         super().make_directory(path)
-        _chown_to_owner(path, os.O_DIRECTORY)
+        _chown_to_owner(path, os.O_DIRECTORY, self._owner)
+
+    def _make_for_owner(self, path: Path) -> None:
+        """Create a file for the owner. An existing file keeps its own."""
+        with suppress(FileExistsError):
+            _chown_to_owner(path, os.O_CREAT | os.O_EXCL, self._owner)
 
 
-def _make_for_owner(path: Path) -> None:
-    """Create a file owned by its directory's owner. An existing file keeps its owner."""
-    with suppress(FileExistsError):
-        _chown_to_owner(path, os.O_CREAT | os.O_EXCL)
-
-
-def _chown_to_owner(path: Path, flags: int) -> None:
-    """If running as root, open ``path`` and give it the owner of its parent directory.
+def _chown_to_owner(path: Path, flags: int, like: os.stat_result | None) -> None:
+    """If running as root, open ``path`` and give it the owner of ``like``, or of its directory.
 
     Symbolic links are not followed, because the directory's owner could have planted one.
     """
-    if os.geteuid() != 0 or (owner := os.stat(path.parent)).st_uid == 0:
+    if os.geteuid() != 0 or (owner := like or os.stat(path.parent)).st_uid == 0:
         return
     descriptor = _open(path, os.O_RDONLY | os.O_NOFOLLOW | flags)
     try:

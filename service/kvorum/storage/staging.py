@@ -1,6 +1,6 @@
 """Replacing the contents of a data directory with staged ones, and keeping the old data.
 
-The new data is written to a subdirectory while the node still runs. That subdirectory's name
+The new data is written to a subdirectory while the node may still run. That subdirectory's name
 records the progress, so :func:`finish_switch` can continue after a crash at any point:
 
 ======================  ======================================================================
@@ -12,7 +12,7 @@ records the progress, so :func:`finish_switch` can continue after a crash at any
 
 ``wal`` and ``snapshots`` may be mount points or links to other disks. They stay in place, and their
 files are copied. Data is staged only if those copies can be expected to succeed. Other
-subdirectories are archives, or do not belong to kvorum, and are not touched.
+subdirectories and unknown files are archives, or do not belong to kvorum, and are not touched.
 
 ``clusters`` has the node's history (:mod:`kvorum.restore.history`), and survives a switch.
 Functions raise OSError or DataDirectoryError.
@@ -34,7 +34,17 @@ from kvorum.storage.fs import (
     used_bytes,
     write_file,
 )
-from kvorum.storage.layout import LOCK, SNAPSHOTS, WAL, lock_directory, read_identity
+from kvorum.storage.layout import (
+    IDENTITY,
+    MISMATCH,
+    OIDC_KEYS,
+    PARTS,
+    RESTORED,
+    lock_directory,
+    read_identity,
+)
+from kvorum.storage.repair import OUTDATED, REPAIRS
+from kvorum.util.addresses import ADMIN_SOCKET
 from kvorum.util.sizes import size_text
 
 BEFORE_RESTORE = "before-restore-"
@@ -42,9 +52,8 @@ BEFORE_RESTORE = "before-restore-"
 _PARTIAL, _STAGED = "restore.partial", "restore.staged"
 _COMMITTED, _INSTALLING = "restore.committed", "restore.installing"
 _HISTORY = "clusters"
-_PARTS = (WAL, SNAPSHOTS)
-_NOT_MOVED = (LOCK, _HISTORY, "restore.")
-"""The name prefixes of the files that stay in the data directory."""
+_MOVED = (IDENTITY, MISMATCH, OUTDATED, REPAIRS, RESTORED, OIDC_KEYS, ADMIN_SOCKET)
+"""The name prefixes of the files that belong to the data, and move with it."""
 
 
 def cluster_of(fs: FileSystem, path: Path) -> str:
@@ -97,7 +106,7 @@ def staging(fs: FileSystem, path: Path) -> Iterator[Path]:
 def _why_switch_would_fail(fs: FileSystem, path: Path, staged: Path) -> str:
     """Return what keeps the old files from moving out of ``path`` or the new ones in, or ""."""
     names, copied_bytes = fs.names(path), 0
-    for part in (path / name for name in _PARTS if name in names):
+    for part in (path / name for name in PARTS if name in names):
         if not fs.exists(part):
             return f"{part} is a link to a missing directory"
         if not fs.is_writable(part):
@@ -159,23 +168,39 @@ def commit_staged(fs: FileSystem, path: Path) -> None:
 
 def finish_switch(fs: FileSystem, path: Path) -> Path | None:
     """Carry out a committed switch, if there is one, and return where the old data is."""
-    committed, installing = path / _COMMITTED, path / _INSTALLING
-    if not (fs.exists(committed) or fs.exists(installing)):
+    if not _is_committed(fs, path):
         return None
     with closing(lock_directory(fs, path)):
-        fs.sync_directory(path)  # An earlier attempt may have failed between a rename and its sync.
-        moving = path / f"{BEFORE_RESTORE}unfinished"
-        if fs.exists(committed):
-            make_directory_synced(fs, moving)
-            _move_contents(fs, path, moving)
-            _rename(fs, committed, installing)
-        _move_contents(fs, installing, path)
-        if fs.exists(moving):
-            _rename(fs, moving, path / f"{BEFORE_RESTORE}{_last_number(fs, path) + 1}")
-        aside = path / f"{BEFORE_RESTORE}{_last_number(fs, path)}"
-        _remove(fs, installing)
-        fs.sync_directory(path)
+        return finish_switch_locked(fs, path)
+
+
+def finish_switch_locked(fs: FileSystem, path: Path) -> Path | None:
+    """Do the same as :func:`finish_switch`, for a caller that holds the directory's lock."""
+    if not _is_committed(fs, path):
+        return None
+    fs.sync_directory(path)  # An earlier attempt may have failed between a rename and its sync.
+    committed, installing = path / _COMMITTED, path / _INSTALLING
+    moving = path / f"{BEFORE_RESTORE}unfinished"
+    if fs.exists(committed):
+        make_directory_synced(fs, moving)
+        _move_contents(fs, path, moving)
+        _rename(fs, committed, installing)
+    _move_contents(fs, installing, path)
+    if fs.exists(moving):
+        _rename(fs, moving, path / next_kept(fs, path))
+    aside = path / f"{BEFORE_RESTORE}{_last_number(fs, path)}"
+    _remove(fs, installing)
+    fs.sync_directory(path)
     return aside
+
+
+def _is_committed(fs: FileSystem, path: Path) -> bool:
+    return fs.exists(path / _COMMITTED) or fs.exists(path / _INSTALLING)
+
+
+def next_kept(fs: FileSystem, path: Path) -> str:
+    """Return the name of the ``before-restore-N`` to which the next switch moves the data."""
+    return f"{BEFORE_RESTORE}{_last_number(fs, path) + 1}"
 
 
 def kept_clusters(fs: FileSystem, path: Path) -> dict[str, str]:
@@ -197,9 +222,9 @@ def _numbers(fs: FileSystem, path: Path) -> list[int]:
 
 def _move_contents(fs: FileSystem, source: Path, target: Path) -> None:
     for name in sorted(fs.names(source)):
-        if name in _PARTS:
+        if name in PARTS:
             move_files(fs, source / name, target / name)
-        elif not name.startswith(_NOT_MOVED) and not fs.status(source / name).is_directory:
+        elif name.startswith(_MOVED):
             fs.rename(source / name, target / name)
     fs.sync_directory(target)
     fs.sync_directory(source)

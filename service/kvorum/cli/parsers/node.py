@@ -131,10 +131,13 @@ Download a backup of all keys and leases at one revision. FILE appears only afte
 been synced to disk and verified. If FILE is a directory, the node chooses the file name. --timeout
 limits the wait for the first byte, during which the node takes a snapshot.
 
+With --from, read a data directory instead of the cluster, for example to undo a restore.
+
 examples:
   kvorum snapshot save kvorum.snapshot
   kvorum snapshot save backups/
   kvorum snapshot save /var/backups/kvorum.snapshot --force
+  kvorum snapshot save undo.snapshot --from /var/lib/kvorum/before-restore-1
 """
 
 STATUS = """\
@@ -161,15 +164,18 @@ Create the data directory for one node of a NEW cluster from a backup. Run this 
 with the same FILE and the same members, before you start any node. The first run prints a restore
 ID; pass it to the other runs with --restore-id.
 
-Settings are read as for `kvorum serve`, and the options below override them. The data directory
-must be empty. Revisions continue far above those in the backup, so that clients never see a
-revision number twice. History and membership are not restored, and nodes of the old cluster cannot
-join the new one.
+Settings are read as for `kvorum serve`, and the options below override them. Revisions continue
+far above those in the backup, so that clients never see a revision number twice. History and
+membership are not restored, and nodes of the old cluster cannot join the new one.
+
+The data directory must be empty, unless you stop its node and pass --replace. The old data then
+moves to DATA_DIR/before-restore-N, and revisions continue above that data's too. A read replica is
+left empty, and copies the data when it starts.
 
 examples:
   kvorum snapshot restore kvorum.snapshot --env-file 1.env
   kvorum snapshot restore kvorum.snapshot --env-file 2.env --restore-id ID
-  kvorum snapshot restore /var/lib/kvorum.before-restore-1 --env-file 1.env
+  kvorum snapshot restore kvorum.snapshot --env-file 1.env --replace
   kvorum snapshot restore etcd.db.gz                 (a snapshot of etcd, with its users)
   kvorum snapshot restore s3://backups/kvorum --until '15m ago' --identity key.txt --env-file 1.env
   kvorum snapshot restore kvorum.snapshot            (a single node, for `kvorum serve`)
@@ -194,6 +200,8 @@ def _add_snapshot_commands(commands: Commands) -> None:
     save.add("FILE", "destination file or directory", type=_target)
     save.flag("--force", "replace FILE if it exists")
     _add_recipients(save)
+    save.add("--from DIR", "save the data in this data directory", dest="source", type=named_path)
+    save.flag("--allow-incomplete", "with --from, save the data up to the damage in its log")
     status = ones.local(
         "status", "verify a backup and show a summary", STATUS, ".point_in_time:run_status"
     )
@@ -225,6 +233,7 @@ def _add_restore(ones: Commands) -> None:
     restore.add("FILE", _FILE, dest="source", type=backup_source)
     restore.add("--env-file FILE", "file with the node's settings", type=named_path)
     restore.add("--data-dir DIR", "DATA_DIR of the node", type=named_path)
+    restore.flag("--replace", "replace the stopped node's data, and keep it in before-restore-N")
     restore.add("--self-id NAME", "SELF_ID of the node")
     restore.add("--self-address HOST:PORT", "SELF_ADDRESS of the node")
     restore.add("--other-nodes HOST:PORT,…", "OTHER_NODES: the other nodes of the new cluster")
@@ -233,7 +242,8 @@ def _add_restore(ones: Commands) -> None:
     summary = "ID printed by the first node's restore; without it, a separate cluster is created"
     restore.add("--restore-id ID", summary, type=_restore_id)
     add_point_options(restore)
-    restore.flag("--allow-incomplete", "restore a data directory up to the damage in its log")
+    summary = "restore a data directory up to the damage in its log, or replace one without a log"
+    restore.flag("--allow-incomplete", summary)
     users = restore.one_of()
     users.flag(
         "--latest-users",
