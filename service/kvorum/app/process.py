@@ -73,6 +73,7 @@ from kvorum.rest.app import create_app
 from kvorum.rest.fastpath import FastPath
 from kvorum.restore.agent import RestoreAgent
 from kvorum.restore.request import NodeState
+from kvorum.restore.stopped_node import RestoreNotice
 from kvorum.settings import Settings, split_address
 from kvorum.settings.credentials import read_users
 from kvorum.storage.datadir import DataDirectory, Storage, open_storage
@@ -121,7 +122,11 @@ def _space(directory: DataDirectory) -> tuple[int, int] | tuple[None, None]:
 
 
 def host_sample(
-    settings: Settings, directory: DataDirectory, metrics: DiskMetrics, agent: RestoreAgent
+    settings: Settings,
+    directory: DataDirectory,
+    metrics: DiskMetrics,
+    agent: RestoreAgent,
+    restored: RestoreNotice,
 ) -> HostSample:
     """Sample this machine for the node's status. Unavailable values are None."""
     sync_s = metrics.sync_s
@@ -133,7 +138,7 @@ def host_sample(
         sync_ms=None if sync_s is None else round(sync_s * 1000, 3),
         memory_bytes=resident_bytes(),
         disk_free_bytes=_space(directory)[0],
-        restore_notice=agent.notice(),
+        restore_notice=agent.notice() or restored.text(time.time()),
     )
 
 
@@ -376,8 +381,9 @@ class _Process:
             members, storage.snapshot, storage.state, found.hard_state, found.entries
         )
         self._metrics.disk.sample_from(partial(disk_sample, self._directory, storage))
+        restored = RestoreNotice(self._directory.fs, self._directory.path, self._identity)
         host = partial(
-            host_sample, self._settings, self._directory, self._metrics.disk, self._agent
+            host_sample, self._settings, self._directory, self._metrics.disk, self._agent, restored
         )
         authenticator = self._tls.authenticator()
         audit = None
