@@ -123,15 +123,13 @@ def _load_point(
         options += ["--until-revision", str(revision)]
     else:
         options += ["--until", time_text(request.time_ms)]
+    takes_only_keys = arguments.command in ("export", "rollback")  # These omit leased keys.
     if arguments.output != "json":
         is_exact = point.time_ms - point.earliest_ms <= 5 * TOLERANCE_MS
         when = f"at {time}" if is_exact else f"between {time_text(point.earliest_ms)} and {time}"
-        say = console.warn if arguments.command in ("export", "rollback") else console.say
+        say = console.warn if takes_only_keys else console.say
         say(f"Chose revision {revision}, written {when}.")
-    if point.guessed_leases and arguments.command not in (
-        "export",
-        "rollback",
-    ):  # An export omits their keys.
+    if point.guessed_leases and not takes_only_keys:
         console.warn(
             f"kvorum: the backup lacks the TTL of {counted(len(point.guessed_leases), 'lease')}, "
             f"such as {point.guessed_leases[0]}, which ended before it could be recorded. Their "
