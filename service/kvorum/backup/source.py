@@ -130,7 +130,8 @@ def load_data_directory(path: Path, reporter: Reporter) -> Backup:
         if not fs.exists(path / IDENTITY):
             raise ToolError(
                 f"{path} has no {IDENTITY}",
-                hint="Copy that file into it from any node of the same cluster.",
+                hint=f"Copy its {WAL}/owner.json to that name. If it has none, copy {IDENTITY} "
+                "from any node of the same cluster.",
             )
         with reporter.progress("loading", 100) as on_progress:
             backup = load_directory(fs, path, lambda done, total: on_progress(done * 100 // total))
