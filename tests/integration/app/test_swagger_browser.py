@@ -113,6 +113,7 @@ def test_try_it_out_behind_an_ingress(browser: Chrome, node: NodeProcess, tmp_pa
         node.start(ALLOWED_HOSTS=OUTSIDE, ALLOWED_ORIGINS=origin)
         page = Page(browser, origin)
         assert page.put("colour", '{"value": "green"}').startswith("200")
+        assert page.find(".servers select").text.startswith(f"{origin} - ")
     assert node.request("GET", "/key/colour").json()["value"] == "green"
     assert hosts(requested(browser)) == {OUTSIDE}
 

@@ -245,7 +245,15 @@ _SWAGGER_OWN_FILES = {
   dom_id: "#swagger-ui",
   deepLinking: true,
   displayRequestDuration: true,
-  validatorUrl: null
+  validatorUrl: null,
+  // The document names its server "..", because a proxy may add a path prefix. Show the address.
+  responseInterceptor(response) {
+    if (response.ok && response.url === new URL("openapi.json", location.href).href) {
+      response.body.servers[0].url = new URL("..", location.href).href.slice(0, -1);
+      response.text = JSON.stringify(response.body);
+    }
+    return response;
+  }
 });
 """,
 }
