@@ -49,6 +49,33 @@ export function clock(at: number): string {
     .join(":");
 }
 
+/** The bounds of an age may differ by this much before its time counts as uncertain. */
+const AGE_TOLERANCE_MS = 2000;
+
+function dateAndTime(at: number): string {
+  const date = new Date(at);
+  const parts = [date.getFullYear(), date.getMonth() + 1, date.getDate()];
+  return `${parts.map((part) => String(part).padStart(2, "0")).join("-")} ${clock(at)}`;
+}
+
+/** Format the local time of an event whose age is between two bounds. Null means no upper bound. */
+export function timeOfAge(now: number, minMs: number, maxMs: number | null): string {
+  const latest = dateAndTime(now - minMs);
+  if (maxMs === null) return `${latest} or earlier`;
+  return maxMs - minMs <= AGE_TOLERANCE_MS ? latest : `between ${dateAndTime(now - maxMs)} and ${latest}`;
+}
+
+/** Return the longest prefix of all keys that does not split a character. */
+export function commonPrefix(keys: string[]): string {
+  let prefix = keys[0] ?? "";
+  for (const key of keys) {
+    while (!key.startsWith(prefix)) prefix = prefix.slice(0, -1);
+  }
+  return prefix.replace(/[\ud800-\udbff]$/, "");
+}
+
+export const folderName = (prefix: string): string => visible(prefix) || "all keys";
+
 export function plural(n: number, one: string, many: string): string {
   return `${count(n)} ${n === 1 ? one : many}`;
 }

@@ -20,7 +20,7 @@ export function Places({ address }: { address: (place: Place) => string }) {
   const places = readable.value.map(placeOf);
   return (
     <>
-      <p class="found">{places.length ? "You have read permission only for:" : "You do not have permission to read any keys."}</p>
+      <p class="found">{places.length ? "You have access to these keys and folders:" : "You do not have permission to read any keys."}</p>
       <ul class="hits">
         {places.map((place) => (
           <li key={place.name}>

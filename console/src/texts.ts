@@ -107,6 +107,8 @@ export function failure(error: unknown): string {
   switch (error.status) {
     case 410:
       return "This revision has been compacted.";
+    case 413:
+      return `This is too large for one request, and was not applied: ${error.message}`;
     case 429:
     case 503:
       return `Request rejected: ${error.message}`;

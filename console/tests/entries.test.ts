@@ -2,7 +2,7 @@ import { deepEqual, equal, throws } from "node:assert/strict";
 import { test } from "node:test";
 
 import { parse } from "../src/json_text.ts";
-import { batches, decoded, exported, imported } from "../src/keys/entries.ts";
+import { decoded, exported, imported, importFile } from "../src/keys/entries.ts";
 
 const LINES = '{"key":"a","value":12345678901234567890}\n{"key":"b","valueBase64":"AA==","contentType":"image/png"}\n';
 
@@ -91,9 +91,17 @@ test("a key that is not UTF-8 is not confused with its escaped name", () => {
   deepEqual(imported(shown), { puts: [], leftOut: 1 });
 });
 
-test("batches have at most 500 keys and a megabyte", () => {
-  const sizes = (puts: string[]): number[] => batches(puts).map((batch) => batch.keys);
-  deepEqual(sizes(Array.from({ length: 1001 }, () => "{}")), [500, 500, 1]);
-  deepEqual(sizes(["x".repeat(900_000), "x".repeat(900_000)]), [1, 1]);
-  deepEqual(sizes([]), []);
+test("the records of mirrors are skipped, however their keys are spelled", () => {
+  deepEqual(imported('{"_mirrors/a": 1, "_mirrors\\/b": 2}'), { puts: [], leftOut: 2 });
+});
+
+test("one invalid entry rejects the whole file", () => {
+  const read = (line: string) => () => importFile("f", new TextEncoder().encode(LINES + line));
+  equal(read("")().entries.length, 2);
+  throws(read('{"key":5,"value":1}'), /non-empty string/);
+  throws(read('{"key":"","value":1}'), /non-empty string/);
+  throws(read('{"key":"c","valueBase64":"*"}'), /c is not valid Base64/);
+  for (const fields of ['"contentType":"a/b"', '"valueBase64":null', '"value":1,"valueBase64":""', '"value":1,"contentType":"a/b"']) {
+    throws(read(`{"key":"c",${fields}}`), /c needs either/);
+  }
 });

@@ -1,7 +1,7 @@
 import { deepEqual, equal } from "node:assert/strict";
 import { test } from "node:test";
 
-import { bytes, count, duration, visible, visibleLines, visibleValue, oneLine, secondsOf } from "../src/format.ts";
+import { bytes, commonPrefix, count, duration, oneLine, secondsOf, timeOfAge, visible, visibleLines, visibleValue } from "../src/format.ts";
 
 test("numbers are grouped and have units", () => {
   equal(count(100037), "100\u202f037");
@@ -37,4 +37,16 @@ test("durations are parsed with their units", () => {
 
 test("a preview marks the line breaks of a string", () => {
   deepEqual([oneLine('"a\\nb\\\\n"', true), oneLine("a\nb", false)], ['"a ↵ b\\n"', "a ↵ b"]);
+});
+
+test("an uncertain time is shown with its bounds", () => {
+  const now = new Date(2030, 0, 2, 12, 0, 0).getTime();
+  equal(timeOfAge(now, 60_000, 60_100), "2030-01-02 11:59:00");
+  equal(timeOfAge(now, 60_000, null), "2030-01-02 11:59:00 or earlier");
+  equal(timeOfAge(now, 0, 86_400_000), "between 2030-01-01 12:00:00 and 2030-01-02 12:00:00");
+});
+
+test("a common prefix ends at a whole character", () => {
+  equal(commonPrefix(["a/😀", "a/😁"]), "a/");
+  equal(commonPrefix(["a", "b"]), "");
 });

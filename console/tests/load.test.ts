@@ -25,7 +25,10 @@ test("a client keeps its history when its heaviest prefix changes", () => {
   assert.equal(identity("keys", item), null);
 });
 
-test("a client that holds all of a few watches has the whole share", () => {
-  const only = { watches: 120, share: 0.12, shareOf: "watches" } as Rates;
-  assert.deepEqual(shareOf(only, only), { part: 1, of: "watches" });
+test("a share refers to the chosen resource, whatever the row uses most", () => {
+  const row = { watches: 120, requestsPerSecond: 1, leases: 0, shareOf: "watches" } as Rates;
+  const total = { ...row, requestsPerSecond: 4 };
+  assert.equal(shareOf(row, total, "watches"), 1);
+  assert.equal(shareOf(row, total, "requestsPerSecond"), 0.25);
+  assert.equal(shareOf(row, total, "leases"), 0);
 });

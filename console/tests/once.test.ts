@@ -1,7 +1,7 @@
-import { deepEqual, equal } from "node:assert/strict";
+import { deepEqual, equal, ok } from "node:assert/strict";
 import { test } from "node:test";
 
-import { NetworkError } from "../src/api.ts";
+import { HttpError, NetworkError } from "../src/api.ts";
 import { Once } from "../src/keys/once.ts";
 
 test("a write is retried until its outcome is known", async () => {
@@ -33,4 +33,12 @@ test("a response after cancellation is ignored", async () => {
     return Promise.resolve("done");
   };
   equal(await once.until(late), null);
+});
+
+test("a rejected retry leaves the outcome unknown", async () => {
+  const once = new Once();
+  const errors = [new NetworkError(), new HttpError(401, {})];
+  Object.assign(globalThis, { setTimeout: (next: () => void) => next() });
+  equal(await once.until(() => Promise.reject(errors.shift())), null);
+  ok(once.note.value.endsWith("An earlier attempt may have been applied."));
 });

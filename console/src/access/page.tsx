@@ -50,6 +50,9 @@ interface Row {
 
 type Action = (label: string, form: () => Form, style?: string) => ComponentChildren;
 
+/** Nodes reject the deletion of root unless authentication is off. */
+const mayDelete = (user: User): boolean => isAdmin.value && (user.name !== "root" || me.value?.mode === "off");
+
 const userRows = ({ users, roles }: Listing, action: Action): Row[] =>
   users.map((user) => ({
     id: user.name,
@@ -65,7 +68,7 @@ const userRows = ({ users, roles }: Listing, action: Action): Row[] =>
       <>
         {isAdmin.value && action("Roles…", () => forms.changeRoles(user, roles))}
         {(isAdmin.value || user.hasPassword) && action("Password…", () => forms.setPassword(user))}
-        {isAdmin.value && action("Delete…", () => forms.deleteUser(user), "danger")}
+        {mayDelete(user) && action("Delete…", () => forms.deleteUser(user), "danger")}
       </>
     ),
   }));

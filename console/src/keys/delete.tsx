@@ -11,6 +11,8 @@ import { isLive } from "../status.ts";
 import { failure } from "../texts.ts";
 import { countBelow, type Item, prepare } from "./item.ts";
 import { useOnce } from "./once.ts";
+import { VerdictNotes } from "./verdict_notes.tsx";
+import { lastWrite } from "./verdicts.ts";
 
 const BATCH_SIZE = 10_000;
 
@@ -74,11 +76,12 @@ export function DeleteBelow({ prefix, onClose }: { prefix: string; onClose: () =
     try {
       for (let more = true; more && shouldContinue.value; ) {
         // No idempotency key is needed: each request only finds keys that still exist.
-        const response = await json<{ deleted: number; more: boolean }>("DELETE", "keys", {
+        const response = await json<{ deleted: number; more: boolean; revision: number }>("DELETE", "keys", {
           query: { prefix, limit: BATCH_SIZE },
         });
         deleted.value += response.deleted;
         more = response.more;
+        if (response.deleted) lastWrite.value = { prefix, revision: response.revision };
       }
     } catch (error) {
       problem.value = `${failure(error)} Check the folder for remaining keys.`;
@@ -103,6 +106,7 @@ export function DeleteBelow({ prefix, onClose }: { prefix: string; onClose: () =
           </p>
         </>
       )}
+      {deleted.value > 0 && <VerdictNotes />}
       <Problem text={problem.value} />
       <div class="buttons">
         {stage.value === "asking" && total.value > 0 && (

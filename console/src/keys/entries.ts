@@ -1,6 +1,8 @@
 /** Reads and writes the file format of `kvorum export` and `kvorum import`. */
 
+import { visible } from "../format.ts";
 import { child, type Dictionary, joined, type Node, parse, parseOrNull, stringOf } from "../json_text.ts";
+import { type Entry, entryOf } from "./item.ts";
 
 const VALUES = ["value", "valueBase64", "contentType"];
 
@@ -28,14 +30,16 @@ function lineOf(put: string): string {
   return `${joined(node).slice(0, -1)},"valueText":${JSON.stringify(textOf(node, "value", put))}}\n`;
 }
 
-/** Matches internal keys: locks, elections, and the records of backups and migrations. */
-const INTERNAL_KEY = /^\{"key":\s*"(_locks|_elections|_backups|_moves)\//;
+/** Check for an internal key: a lock, an election, or the record of a backup, migration or mirror. */
+export const isInternal = (key: string): boolean => /^_(locks|elections|backups|moves|mirrors)\//.test(key);
+
+const keyOf = (put: string): string => (JSON.parse(put) as { key: string }).key;
 
 /**
  * Check that an entry may be exported or imported. Null stands for an entry that was already
  * skipped.
  */
-const isPortable = (put: string | null): put is string => put !== null && !INTERNAL_KEY.test(put);
+const isPortable = (put: string | null): put is string => put !== null && !isInternal(keyOf(put));
 
 /**
  * Check for a key that is not UTF-8. Its `key` field is an escaped form that could name a different
@@ -136,12 +140,12 @@ export function imported(text: string): Imported {
 }
 
 /**
- * Drop skipped entries and duplicates. The last value of a key wins, because a batch cannot write a
- * key twice.
+ * Drop skipped entries and duplicates. The last value of a key wins, because a transaction cannot
+ * write a key twice.
  */
 function sorted(found: (string | null)[]): Imported {
   const free = found.filter(isPortable);
-  const puts = new Map(free.map((put) => [(JSON.parse(put) as { key: unknown }).key, put]));
+  const puts = new Map(free.map((put) => [keyOf(put), put]));
   return { puts: [...puts.values()], leftOut: found.length - free.length };
 }
 
@@ -165,24 +169,28 @@ function entry(node: Node, source: string, place: string): string | null {
   return child(node, "lease") || hasBinaryKey(node) ? null : fieldsOf(node, source);
 }
 
-const BATCH_SIZE = 500;
-const BATCH_CHARACTERS = 1_000_000;
+export interface ImportFile {
+  name: string;
+  entries: Entry[];
+  leftOut: number;
+}
 
-/** Split operations into `POST /batch` bodies of at most 500 keys and about 1 MB each. */
-export function batches(puts: string[]): { body: string; keys: number }[] {
-  const found: string[][] = [[]];
-  let size = 0;
-  for (const put of puts) {
-    const last = found.at(-1)!;
-    if (last.length && (last.length === BATCH_SIZE || size + put.length > BATCH_CHARACTERS)) {
-      found.push([put]);
-      size = put.length;
-    } else {
-      last.push(put);
-      size += put.length;
-    }
+/** Decode a `put`. Throws `Error` if its fields do not describe one key and one value. */
+function checkedEntry(put: string): Entry {
+  const { key, value, valueBase64, contentType } = JSON.parse(put) as Record<string, unknown>;
+  if (typeof key !== "string" || !key) throw new Error(`A key must be a non-empty string, but the file has ${JSON.stringify(key)}.`);
+  const isJson = value !== undefined && valueBase64 === undefined && contentType === undefined;
+  const isBytes = value === undefined && typeof valueBase64 === "string" && typeof (contentType ?? "") === "string";
+  if (!isJson && !isBytes) throw new Error(`${visible(key)} needs either "value", or "valueBase64" with an optional "contentType".`);
+  try {
+    return entryOf(parse(put), put);
+  } catch {
+    throw new Error(`The value of ${visible(key)} is not valid Base64.`);
   }
-  return found
-    .filter((some) => some.length)
-    .map((some) => ({ body: `{"operations":[${some.map((put) => `{"put":${put}}`).join()}]}`, keys: some.length }));
+}
+
+/** Decode and check a whole file. Throws `Error` if any part of it is invalid. */
+export function importFile(name: string, raw: Uint8Array): ImportFile {
+  const { puts, leftOut } = imported(decoded(raw));
+  return { name, entries: puts.map(checkedEntry), leftOut };
 }

@@ -2,16 +2,16 @@
 
 import { useSignal } from "@preact/signals";
 
-import { newId, text as ask } from "../api.ts";
+import { text as ask } from "../api.ts";
 import { Dialog } from "../dialog.tsx";
-import { count, plural, visible } from "../format.ts";
+import { plural, visible } from "../format.ts";
 import { child, joined, parse } from "../json_text.ts";
 import { Problem } from "../problem.tsx";
 import { below, may, mayWriteBelow } from "../session.ts";
 import { consistency, isLive } from "../status.ts";
 import { failure } from "../texts.ts";
-import { batches, decoded, exported, imported } from "./entries.ts";
-import { useOnce } from "./once.ts";
+import { exported, type ImportFile, importFile } from "./entries.ts";
+import { Import } from "./import.tsx";
 import { save } from "./value.tsx";
 
 const PAGE = 1000;
@@ -59,25 +59,12 @@ function Export({ prefix }: { prefix: string }) {
   );
 }
 
-function Import() {
-  const once = useOnce();
-  const written = useSignal<number | null>(null);
-  const total = useSignal(0);
-  const leftOut = useSignal(0);
+function ChooseFile({ onChosen }: { onChosen: (file: ImportFile) => void }) {
   const problem = useSignal("");
   const run = async (file: File): Promise<void> => {
-    written.value = null;
     problem.value = "";
     try {
-      const { puts, leftOut: others } = imported(decoded(new Uint8Array(await file.arrayBuffer())));
-      total.value = puts.length;
-      leftOut.value = others;
-      written.value = 0;
-      for (const { body, keys } of batches(puts)) {
-        const headers = { "Idempotency-Key": newId() };
-        if (!(await once.until(() => ask("POST", "batch", { body, headers })))) return;
-        written.value += keys;
-      }
+      onChosen(importFile(file.name, new Uint8Array(await file.arrayBuffer())));
     } catch (error) {
       problem.value = (error as Error).message;
     }
@@ -89,7 +76,7 @@ function Import() {
         <input
           type="file"
           accept=".json,.jsonl,.ndjson"
-          disabled={!isLive.value || once.isBusy.value}
+          disabled={!isLive.value}
           onChange={(event) => {
             const [file] = event.currentTarget.files ?? [];
             if (file) void run(file);
@@ -97,14 +84,8 @@ function Import() {
           }}
         />
       </label>
-      <p>Existing keys are overwritten.</p>
-      {written.value !== null && (
-        <p role="status">
-          {count(written.value)} of {plural(total.value, "key", "keys")} imported.
-          {leftOut.value > 0 && ` ${plural(leftOut.value, "key", "keys")} skipped (leased, internal or not UTF-8).`}
-        </p>
-      )}
-      <Problem text={problem.value || once.note.value} />
+      <p>The next step shows what would change and asks for confirmation.</p>
+      <Problem text={problem.value} />
     </section>
   );
 }
@@ -116,10 +97,12 @@ interface Properties {
 }
 
 export function FolderDialog({ prefix, onDelete, onClose }: Properties) {
+  const file = useSignal<ImportFile | null>(null);
+  if (file.value) return <Import prefix={prefix} file={file.value} onClose={onClose} />;
   return (
     <Dialog title={<bdi>{visible(prefix) || "All keys"}</bdi>} onClose={onClose}>
       <Export prefix={prefix} />
-      {mayWriteBelow("") && <Import />}
+      {mayWriteBelow("") && <ChooseFile onChosen={(chosen) => (file.value = chosen)} />}
       {prefix && may("write", below(prefix)) && (
         <section class="action">
           <p>Delete all keys under this folder. The next step shows how many there are and asks for confirmation.</p>

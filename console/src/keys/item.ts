@@ -3,15 +3,22 @@
 import { json, newId, HttpError, text as ask, NetworkError } from "../api.ts";
 import { child, joined, type Node, parse, stringOf } from "../json_text.ts";
 import { consistency } from "../status.ts";
+import { recordWrite } from "./verdicts.ts";
 
-export interface Item {
+/** A key with its value, from the store or from a file. */
+export interface Entry {
   key: string;
+  /** Set if the key is not UTF-8. `key` is then an escaped form that could name a different key. */
+  keyBase64?: string | undefined;
   /** The exact text of a JSON or text value. Undefined for binary data. */
   text: string | undefined;
   /** The raw bytes. Undefined for JSON values. */
   bytes: Uint8Array<ArrayBuffer> | undefined;
   contentType: string | undefined;
   lease: string | undefined;
+}
+
+export interface Item extends Entry {
   modRevision: number;
   createRevision: number;
   version: number;
@@ -57,24 +64,39 @@ export function editableString({ bytes, text }: Item): string | undefined {
   return found === undefined || CONTROLS.test(found) || /\p{Cs}/u.test(found) || !lineEnd(found) ? undefined : found;
 }
 
-/** Build an item from the response text, without converting the numbers in its value. */
-function itemOf(node: Node, source: string): Item {
+/** Decode a field of an object. Do not use this for stored values: it rounds large numbers. */
+export function fieldOf<T>(node: Node, name: string): T | undefined {
+  const found = child(node, name);
+  return found && (JSON.parse(joined(found)) as T);
+}
+
+/** Return the elements of an array field, or none if the field is missing. */
+export function elementsOf(node: Node | undefined, name: string): Node[] {
+  const found = child(node, name);
+  return found?.kind === "array" ? found.items : [];
+}
+
+/** Build an entry from its JSON text, without converting the numbers in its value. */
+export function entryOf(node: Node, source: string): Entry {
   const value = child(node, "value");
-  const field = <T>(name: string): T | undefined => {
-    const found = child(node, name);
-    return found && (JSON.parse(joined(found)) as T);
-  };
-  const base64 = field<string>("valueBase64");
+  const base64 = fieldOf<string>(node, "valueBase64");
   const bytes = base64 === undefined ? undefined : fromBase64(base64);
   return {
-    key: field<string>("key")!,
+    key: fieldOf(node, "key")!,
+    keyBase64: fieldOf(node, "keyBase64"),
     text: bytes ? asText(bytes) : source.slice(value!.start, value!.end),
     bytes,
-    contentType: field("contentType"),
-    lease: field("lease"),
-    modRevision: field("modRevision")!,
-    createRevision: field("createRevision")!,
-    version: field("version")!,
+    contentType: fieldOf(node, "contentType"),
+    lease: fieldOf(node, "lease"),
+  };
+}
+
+export function itemOf(node: Node, source: string): Item {
+  return {
+    ...entryOf(node, source),
+    modRevision: fieldOf(node, "modRevision")!,
+    createRevision: fieldOf(node, "createRevision")!,
+    version: fieldOf(node, "version")!,
   };
 }
 
@@ -107,21 +129,25 @@ export interface Write {
   body: string;
 }
 
+/** Return a transaction's put, or its delete if `value` is null, as JSON text. */
+export function operationOf(key: string, value: NewValue | null): string {
+  const fields = [`"key":${JSON.stringify(key)}`];
+  if (value?.json !== undefined) fields.push(`"value":${value.json}`);
+  if (value?.bytes) fields.push(`"valueBase64":"${toBase64(value.bytes)}"`);
+  if (value?.contentType) fields.push(`"contentType":${JSON.stringify(value.contentType)}`);
+  if (value?.lease) fields.push(`"lease":${JSON.stringify(value.lease)}`);
+  if (value?.ttlSeconds) fields.push(`"ttlSeconds":${value.ttlSeconds}`);
+  return `{"${value ? "put" : "delete"}":{${fields.join()}}}`;
+}
+
 /**
  * Build a conditional write. `seen` is the expected `modRevision`, or 0 for a new key. A null
  * `value` deletes the key.
  */
 export function prepare(key: string, value: NewValue | null, seen: number): Write {
   const name = JSON.stringify(key);
-  const fields = [`"key":${name}`];
-  if (value?.json !== undefined) fields.push(`"value":${value.json}`);
-  if (value?.bytes) fields.push(`"valueBase64":"${toBase64(value.bytes)}"`);
-  if (value?.contentType) fields.push(`"contentType":${JSON.stringify(value.contentType)}`);
-  if (value?.lease) fields.push(`"lease":${JSON.stringify(value.lease)}`);
-  if (value?.ttlSeconds) fields.push(`"ttlSeconds":${value.ttlSeconds}`);
-  const change = `{"${value ? "put" : "delete"}":{${fields.join()}}}`;
   const compare = `[{"key":${name},"target":"modRevision","value":${seen}}]`;
-  const body = `{"compare":${compare},"then":[${change}],"else":[{"get":{"key":${name}}}]}`;
+  const body = `{"compare":${compare},"then":[${operationOf(key, value)}],"else":[{"get":{"key":${name}}}]}`;
   return { id: newId(), key, body };
 }
 
@@ -134,7 +160,9 @@ export async function write(change: Write): Promise<Outcome> {
   const response = parse(source);
   const succeeded = child(response, "succeeded");
   if (succeeded?.kind === "scalar" && succeeded.raw === "true") {
-    return { isDone: true, revision: Number(joined(child(response, "revision")!)) };
+    const revision = fieldOf<number>(response, "revision")!;
+    recordWrite([change.key], revision);
+    return { isDone: true, revision };
   }
   const results = child(response, "results");
   if (results?.kind !== "array") return { isDone: false, theirs: await read(change.key) };

@@ -18,7 +18,7 @@ export class Once {
     this.isCancelled = true;
   }
 
-  /** Send a write. Return null if it failed (`note` summary why) or was cancelled. */
+  /** Send a write. Return null if it failed (`note` says why) or was cancelled. */
   do(change: Write): Promise<Outcome | null> {
     return this.until(() => write(change));
   }
@@ -36,7 +36,7 @@ export class Once {
         } catch (error) {
           wasUnknown ||= isUnknown(error);
           if (!wasUnknown || !isRetryable(error)) {
-            this.note.value = failure(error);
+            this.note.value = failure(error) + (wasUnknown ? " An earlier attempt may have been applied." : "");
             return null;
           }
           this.note.value = "The outcome is unknown. Retrying…";

@@ -1,7 +1,7 @@
 /** The Keys page: one folder, with the selected key beside it. */
 
 import { useComputed, useSignal } from "@preact/signals";
-import { useEffect, useMemo } from "preact/hooks";
+import { useEffect, useLayoutEffect, useMemo } from "preact/hooks";
 
 import { count, plural, visible } from "../format.ts";
 import { Icon } from "../icons.tsx";
@@ -16,10 +16,14 @@ import { DeleteBelow } from "./delete.tsx";
 import { Detail } from "./detail.tsx";
 import { Folder } from "./folder.ts";
 import { FolderDialog } from "./folder_dialog.tsx";
+import { FolderHistory } from "./folder_history.tsx";
 import { Opened } from "./opened.ts";
+import { Rollback } from "./review.tsx";
 import { Rows } from "./rows.tsx";
 import { Search, SearchField } from "./search.tsx";
 import { AUTOMATIC_KEYS_MAX, Sizes, usageText } from "./sizes.ts";
+import { VerdictNotes } from "./verdict_notes.tsx";
+import { followVerdicts, lastWrite, overlap, type Verdict } from "./verdicts.ts";
 
 const PREVIEW = 160;
 /** Delay before retrying a failed read. */
@@ -55,10 +59,11 @@ function Contents({ folder, sizes, chosen }: { folder: Folder; sizes: Sizes; cho
 }
 
 function Toolbar({ prefix }: { prefix: string }) {
-  const asked = useSignal<"" | "new" | "more" | "delete">("");
+  const asked = useSignal<"" | "new" | "history" | "more" | "delete">("");
   const close = (): void => {
     asked.value = "";
   };
+  useLayoutEffect(close, [prefix]); // the browser's Back button must not point an open dialog at another folder
   return (
     <div class="toolbar">
       <SearchField prefix={prefix} />
@@ -67,6 +72,9 @@ function Toolbar({ prefix }: { prefix: string }) {
           <Icon name="plus" size={16} /> New
         </button>
       )}
+      <button type="button" title="See and roll back changes to this folder" onClick={() => (asked.value = "history")}>
+        History…
+      </button>
       <button
         type="button"
         class="plain"
@@ -77,6 +85,7 @@ function Toolbar({ prefix }: { prefix: string }) {
         <Icon name="more" />
       </button>
       {asked.value === "new" && <CreateKey prefix={prefix} onClose={close} />}
+      {asked.value === "history" && <FolderHistory prefix={prefix} onClose={close} />}
       {asked.value === "more" && (
         <FolderDialog prefix={prefix} onDelete={() => (asked.value = "delete")} onClose={close} />
       )}
@@ -107,8 +116,23 @@ function Foot({ folder, sizes }: { folder: Folder; sizes: Sizes }) {
   );
 }
 
-export function KeysPage() {
-  const prefix = useComputed(() => route.value.path).value;
+function Verdicts({ prefix }: { prefix: string }) {
+  const rejection = useSignal<Verdict | null>(null);
+  useEffect(() => {
+    if (lastWrite.value && !overlap(lastWrite.value.prefix, prefix)) lastWrite.value = null;
+  }, [prefix]);
+  useEffect(() => followVerdicts(prefix, lastWrite.value), [prefix, lastWrite.value, isLive.value]);
+  return (
+    <>
+      <VerdictNotes onRollback={(verdict) => (rejection.value = verdict)} />
+      {rejection.value && (
+        <Rollback prefix={rejection.value.prefix} revision={rejection.value.validRevision} onClose={() => (rejection.value = null)} />
+      )}
+    </>
+  );
+}
+
+function Browser({ prefix }: { prefix: string }) {
   const { key, search } = route.value.query;
   const isOpen = may("read", below(prefix));
   const folder = useMemo(() => (isOpen ? new Folder(prefix) : null), [prefix, isOpen]);
@@ -163,3 +187,12 @@ export function KeysPage() {
   );
 }
 
+export function KeysPage() {
+  const prefix = useComputed(() => route.value.path).value;
+  return (
+    <>
+      <Verdicts prefix={prefix} />
+      <Browser prefix={prefix} />
+    </>
+  );
+}

@@ -14,9 +14,8 @@ export interface Rates {
   errorsPerSecond: number;
   watches: number;
   leases: number;
-  share: number;
-  /** The figure that `share` refers to. Nodes of 0.6.0 do not send it. */
-  shareOf?: keyof typeof RESOURCES;
+  /** The row's heaviest kind of load. Nodes of 0.6.0 do not send it. */
+  shareOf?: Resource;
   isEstimate: boolean;
 }
 
@@ -28,7 +27,7 @@ export interface Item extends Rates {
   key: string | null;
 }
 
-const RESOURCES = {
+export const RESOURCES = {
   requestsPerSecond: "requests",
   writesPerSecond: "writes",
   receivedBytesPerSecond: "bytes in",
@@ -38,11 +37,11 @@ const RESOURCES = {
   leases: "leases",
 };
 
-/** Return a row's part of the total of its heaviest kind of load, and the name of that kind. */
-export function shareOf(row: Rates, total: Rates): { part: number; of: string } {
-  const figure = row.shareOf;
-  if (!figure || !total[figure]) return { part: row.share, of: "load" };
-  return { part: Math.min(1, row[figure] / total[figure]), of: RESOURCES[figure] };
+export type Resource = keyof typeof RESOURCES;
+
+/** Return a row's part of the total use of a resource, from 0 to 1. */
+export function shareOf(row: Rates, total: Rates, resource: Resource): number {
+  return total[resource] && Math.min(1, row[resource] / total[resource]);
 }
 
 export type List = "clients" | "prefixes" | "keys";

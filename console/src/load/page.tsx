@@ -9,7 +9,7 @@ import { Problem } from "../problem.tsx";
 import { route } from "../route.ts";
 import { Tabs } from "../tabs.tsx";
 import { failure } from "../texts.ts";
-import { identity, type Item, type List, type Load, path, POLL_MS, type Rates, type Sample, shareOf, withSample } from "./history.ts";
+import { identity, type Item, type List, type Load, path, POLL_MS, type Rates, type Resource, RESOURCES, type Sample, shareOf, withSample } from "./history.ts";
 
 const TABS = [
   ["", "Clients"],
@@ -65,13 +65,20 @@ function Name({ text }: { text: string | null }) {
   return text ? <bdi>{visible(text)}</bdi> : <i>{text === null ? "(hidden)" : "(none)"}</i>;
 }
 
-function Row({ list, item, samples }: { list: List; item: Item; samples: Sample[] }) {
+interface TableProperties {
+  list: List;
+  samples: Sample[];
+  /** The resource that all shares refer to. */
+  resource: Resource;
+}
+
+function Row({ list, item, samples, resource }: TableProperties & { item: Item }) {
   const id = identity(list, item);
   const shares = samples.map(({ load }) => {
     const row = load[list].find((one) => id !== null && identity(list, one) === id);
-    return row && shareOf(row, load.total).part;
+    return row && shareOf(row, load.total, resource);
   });
-  const { part, of } = shareOf(item, samples.at(-1)!.load.total);
+  const part = shareOf(item, samples.at(-1)!.load.total, resource);
   const client = <Name text={(item.user && `${item.user}@`) + (item.address || "(local)")} />;
   const keys = <Name text={list === "keys" ? item.key : item.prefix} />;
   return (
@@ -86,7 +93,6 @@ function Row({ list, item, samples }: { list: List; item: Item; samples: Sample[
           {item.isEstimate && "~"}
           {Math.round(part * 100)}%
         </b>
-        <small class="muted">of {of}</small>
       </td>
       {FIGURES.map(({ title, field, format }) => (
         <td key={field} data-label={title} class={item[field] ? undefined : "muted"}>
@@ -97,14 +103,14 @@ function Row({ list, item, samples }: { list: List; item: Item; samples: Sample[
   );
 }
 
-function Table({ list, samples }: { list: List; samples: Sample[] }) {
-  const items = samples.at(-1)!.load[list];
+function Table({ list, samples, resource }: TableProperties) {
+  const items = [...samples.at(-1)!.load[list]].sort((a, b) => b[resource] - a[resource]);
   if (!items.length) return <p class="empty">No load in the last few seconds.</p>;
   return (
     <table>
       <thead>
         <tr>
-          {[{ clients: "Client", prefixes: "Prefix", keys: "Key" }[list], "Share", ...FIGURES.map(({ title }) => title)].map((title) => (
+          {[{ clients: "Client", prefixes: "Prefix", keys: "Key" }[list], `Share of ${RESOURCES[resource]}`, ...FIGURES.map(({ title }) => title)].map((title) => (
             <th key={title} scope="col">
               {title}
             </th>
@@ -113,10 +119,29 @@ function Table({ list, samples }: { list: List; samples: Sample[] }) {
       </thead>
       <tbody>
         {items.map((item, index) => (
-          <Row key={index} list={list} item={item} samples={samples} />
+          <Row key={index} list={list} item={item} samples={samples} resource={resource} />
         ))}
       </tbody>
     </table>
+  );
+}
+
+function Causes({ list, samples }: { list: List; samples: Sample[] }) {
+  const resource = useSignal(samples.at(-1)!.load[list][0]?.shareOf ?? "requestsPerSecond");
+  return (
+    <>
+      <label class="tick">
+        Sort by share of
+        <select value={resource.value} onChange={(event) => (resource.value = event.currentTarget.value as Resource)}>
+          {Object.entries(RESOURCES).map(([field, name]) => (
+            <option key={field} value={field}>
+              {name}
+            </option>
+          ))}
+        </select>
+      </label>
+      <Table list={list} samples={samples} resource={resource.value} />
+    </>
   );
 }
 
@@ -156,12 +181,12 @@ export function LoadPage() {
       </ul>
       <section class="card" aria-label="Causes of load">
         <Tabs label="Group by" tabs={TABS} panel="causes">
-          <Table list={tab === "prefixes" || tab === "keys" ? tab : "clients"} samples={samples.value} />
+          <Causes list={tab === "prefixes" || tab === "keys" ? tab : "clients"} samples={samples.value} />
         </Tabs>
       </section>
       <p class="muted small">
         Rates cover the last 5 to 10 seconds, and lines up to three minutes since this page was opened. Time is server time.
-        The heaviest rows come first, and ~ marks a row of estimates.
+        A ~ marks a row of estimates.
       </p>
     </>
   );

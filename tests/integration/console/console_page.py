@@ -96,6 +96,10 @@ class ConsolePage:
             lambda: next(iter(self.browser.find_elements(By.XPATH, path)), None),
         )
 
+    def choose(self, label: str) -> None:
+        """Select a radio button by its label."""
+        self.wait(label, lambda: [one for one in self.all("label") if one.text == label])[0].click()
+
     def write(self, css: str, text: str) -> None:
         """Replace the contents of a field."""
         self.find(css).send_keys(Keys.CONTROL, "a")

@@ -1,5 +1,9 @@
 """Stores keys and edits them in the console."""
 
+import json
+from collections.abc import Mapping
+from pathlib import Path
+
 import httpx
 
 from tests.integration.console.console_page import ConsolePage
@@ -9,12 +13,14 @@ EXACT = (
 )
 
 
-def put(store: httpx.Client, key: str, text: str) -> None:
+def put(store: httpx.Client, key: str, text: str) -> int:
+    """Store JSON text, and return the revision."""
     content = f'{{"value": {text}}}'
     response = store.put(
         f"/key/{key}", content=content, headers={"Content-Type": "application/json"}
     )
     assert response.status_code == 200, response.text
+    return response.json()["revision"]
 
 
 def raw(store: httpx.Client, key: str) -> str:
@@ -25,3 +31,19 @@ def replace(page: ConsolePage, old: str, new: str) -> None:
     text = page.value("textarea")
     assert old in text
     page.write("textarea", text.replace(old, new))
+
+
+def choose_file(page: ConsolePage, directory: Path, values: Mapping[str, object]) -> None:
+    """Start an import of these values in the open folder."""
+    file = directory / "settings.json"
+    file.write_text(json.dumps(values))
+    page.click("Export, import, delete…")
+    page.find("dialog input[type=file]:enabled").send_keys(str(file))
+
+
+def roll_back_before(page: ConsolePage, revision: int) -> None:
+    """Preview a rollback from the open history of a folder."""
+    heading = f"Revision {revision:,}".replace(",", "\u202f")
+    button = page.button_after(heading, "Roll back to before this…")
+    page.browser.execute_script("arguments[0].scrollIntoView({block: 'center'})", button)
+    button.click()

@@ -60,7 +60,9 @@ def test_the_load_page_shows_a_hot_key_as_text(page: ConsolePage, store: httpx.C
         return "hot/<img src=x>\\x1b" in page.text
 
     page.open("load", tab="keys")
+    page.find(".causes select").send_keys("writes")
     page.wait("the key", is_listed)
+    page.sees("Share of writes")
     assert page.all("main img") == []
 
 

@@ -44,7 +44,7 @@ def test_a_user_sees_only_permitted_actions(page: ConsolePage, root: httpx.Clien
     page.sees("Incorrect user name or password")
     assert page.violations() == []
     sign_in(page, "ann", PASSWORDS["ann"])
-    page.sees("You have read permission only for", "jobs/")
+    page.sees("You have access to these keys and folders", "jobs/")
     assert "secret" not in page.text
     assert "Locks" not in page.text
     page.click("jobs/")
@@ -97,6 +97,10 @@ def set_up_application(page: ConsolePage) -> str:
     page.sees("read and write shop/*", "_elections/shop%2F*")
     assert "Authentication is" not in page.text
     page.click("Users")
+    page.sees("Password…")
+    deletable = {row.text.split()[0] for row in page.all(".accounts li:has(.danger)")}
+    assert "ann" in deletable
+    assert "root" not in deletable
     page.click("Add a user")
     page.write("dialog [name=name]", "shop")
     page.find("dialog [value='my Shop']").click()

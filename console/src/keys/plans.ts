@@ -1,0 +1,108 @@
+/** Reads the keys that a plan depends on, and sends its transactions. */
+
+import { HttpError, json, newId, text as ask } from "../api.ts";
+import { count, visible } from "../format.ts";
+import { child, parse } from "../json_text.ts";
+import { may, single } from "../session.ts";
+import {
+  bodyOf,
+  type FolderState,
+  type KeyChange,
+  type Plan,
+  PlanError,
+  rollbackPlan,
+  tooLarge,
+  TXN_OPERATIONS_MAX,
+  type Wanted,
+  writesPlan,
+} from "./change_set.ts";
+import { countBelow, elementsOf, fieldOf, type Item, itemOf } from "./item.ts";
+import type { Once } from "./once.ts";
+import { recordWrite } from "./verdicts.ts";
+
+const PAGE = 1000;
+/** The most keys that a transaction can compare by prefix. */
+const FOLDER_KEYS_MAX = 10_000;
+
+/** A function that makes a plan, and reports how many keys it has read. */
+export type Planner = (signal: AbortSignal, onRead: (keys: number) => void) => Promise<Plan>;
+
+/** Read those of `keys` that exist. */
+async function readKeys(keys: string[], signal: AbortSignal): Promise<Item[]> {
+  const body = JSON.stringify({ then: keys.map((key) => ({ get: { key } })) });
+  const source = await ask("POST", "txn", { body, signal });
+  const results = elementsOf(parse(source), "results");
+  if (!results.length && keys.length > 1) { // the values are too large for one response
+    const half = Math.ceil(keys.length / 2);
+    return [...(await readKeys(keys.slice(0, half), signal)), ...(await readKeys(keys.slice(half), signal))];
+  }
+  return results.flatMap((result) => elementsOf(child(result, "get"), "items")).map((node) => itemOf(node, source));
+}
+
+export function writesPlanner(wanted: Wanted): Planner {
+  return async (signal, onRead) => {
+    const keys = [...wanted.keys()];
+    const denied = keys.find((key) => !may("both", single(key)));
+    if (denied !== undefined) throw new PlanError(`You need permission to read and write ${visible(denied)}. Nothing was changed.`);
+    const stored: Item[] = [];
+    for (let at = 0; at < keys.length; at += TXN_OPERATIONS_MAX) {
+      const some = keys.slice(at, at + TXN_OPERATIONS_MAX);
+      stored.push(...(await readKeys(some, signal)));
+      onRead(some.length);
+    }
+    return writesPlan(wanted, stored);
+  };
+}
+
+export function rollbackPlanner(prefix: string, revision: number): Planner {
+  return async (signal, onRead) => {
+    const readFolder = async (at?: number): Promise<FolderState> => {
+      const items: Item[] = [];
+      for (let range: object = { prefix, revision: at }; ; ) {
+        const source = await ask("GET", "keys", { query: { ...range, limit: PAGE }, signal });
+        const response = parse(source);
+        const page = elementsOf(response, "items");
+        items.push(...page.map((node) => itemOf(node, source)));
+        onRead(page.length);
+        if (items.length > FOLDER_KEYS_MAX) throw tooLarge(`it covers more than ${count(FOLDER_KEYS_MAX)} keys`);
+        const cursor = fieldOf<string>(response, "cursor");
+        if (!cursor) return { items, revision: fieldOf(response, "revision")! };
+        range = { cursor };
+      }
+    };
+    try {
+      const then = revision ? (await readFolder(revision)).items : []; // to the API, 0 means "now"
+      return rollbackPlan(prefix, await readFolder(), then);
+    } catch (error) {
+      if (!(error instanceof HttpError && error.isRevisionUnavailable)) throw error;
+      throw new PlanError(`Revision ${count(revision)} is no longer in the history. To take it from a backup, use "kvorum rollback --from".`);
+    }
+  };
+}
+
+/** After "failed", the `note` of the {@link Once} has the reason. */
+export type Result = "done" | "conflict" | "failed";
+
+/** Send a plan's transactions in order, and stop at the first that does not succeed. */
+export async function apply(plan: Plan, once: Once, onApplied: (changes: KeyChange[], revision: number) => void): Promise<Result> {
+  const { expected } = plan;
+  if (expected) {
+    const keys = await once.until(() => countBelow(expected.prefix));
+    if (keys !== expected.keys) return keys === null ? "failed" : "conflict";
+  }
+  const keys: string[] = [];
+  let revision = 0;
+  try {
+    for (const transaction of plan.transactions) {
+      const request = { body: bodyOf(transaction), headers: { "Idempotency-Key": newId() } };
+      const response = await once.until(() => json<{ succeeded: boolean; revision: number }>("POST", "txn", request));
+      if (!response?.succeeded) return response ? "conflict" : "failed";
+      keys.push(...transaction.changes.map(({ key }) => key));
+      revision = response.revision;
+      onApplied(transaction.changes, revision);
+    }
+    return "done";
+  } finally {
+    if (keys.length) recordWrite(keys, revision);
+  }
+}

@@ -1,0 +1,155 @@
+"""Imports and rollbacks are previewed, guarded against other writers, and can be undone."""
+
+from pathlib import Path
+
+import httpx
+import pytest
+
+from tests.integration.console.console_page import ConsolePage
+from tests.integration.console.editing import EXACT, choose_file, put, raw, roll_back_before
+
+_LOSE_ONE_RESPONSE = """
+const original = fetch;
+window.fetch = async (url, options) => {
+  const response = await original(url, options);
+  if (options.method !== "POST") return response;
+  window.fetch = original;
+  throw new TypeError("the response was lost");
+};
+"""
+
+
+def values(store: httpx.Client, prefix: str) -> dict[str, object]:
+    items = store.get("/keys", params={"prefix": prefix, "limit": 10_000}).json()["items"]
+    return {item["key"].removeprefix(prefix): item.get("value") for item in items}
+
+
+def preview_rollback(page: ConsolePage, before_revision: int) -> None:
+    page.click("History…")
+    roll_back_before(page, before_revision)
+
+
+def test_an_import_leaves_its_folder_only_on_request(
+    page: ConsolePage, store: httpx.Client, tmp_path: Path
+) -> None:
+    put(store, "env/prod/rate", "5")
+    put(store, "env/staging/rate", "1")
+    file = {"env/prod/rate": 999, "env/prod/<img src=x>": True}
+    page.open("keys", "env/staging/")
+    choose_file(page, tmp_path, file)
+    page.sees("2 keys outside env/staging/", "There is nothing to change")
+    page.choose("Change their prefix from env/prod/ to env/staging/")
+    page.sees("Preview: 1 key added, 1 key changed", "env/staging/<img src=x>", "1 999")
+    assert page.violations() == []
+    assert values(store, "env/") == {"prod/rate": 5, "staging/rate": 1}
+    page.click("Import")
+    page.sees("Done at revision")
+    assert values(store, "env/staging/") == {"rate": 999, "<img src=x>": True}
+    assert values(store, "env/prod/") == {"rate": 5}
+    page.click("Close")
+
+    choose_file(page, tmp_path, file)
+    page.choose("Write them outside this folder")
+    page.sees("5 999")
+    page.click("Import")
+    page.click("Undo…")
+    page.sees("Preview: 1 key changed, 1 key deleted", "999 5")
+    put(store, "env/prod/later", "1")
+    page.click("Undo")
+    page.sees("Done at revision")
+    assert values(store, "env/prod/") == {"rate": 5, "later": 1}
+
+
+def test_a_large_import_stops_at_a_conflict_and_can_continue(
+    page: ConsolePage, store: httpx.Client, tmp_path: Path
+) -> None:
+    first = put(store, "large/first", "1")
+    page.open("keys", "large/")
+    choose_file(page, tmp_path, {f"large/{number}": number for number in range(600)})
+    page.sees("Preview: 600 keys added", "This takes 2 transactions")
+    assert len(page.all(".change-set > li")) == 20
+    put(store, "large/599", '"theirs"')
+    page.click("Import")
+    page.sees("Stopped early", "512 keys added", "Nothing else was changed")
+    assert raw(store, "large/599") == '"theirs"'
+    page.click("Preview again")
+    page.sees("Preview: 87 keys added, 1 key changed")
+    page.click("Import")
+    page.sees("599 keys added, 1 key changed")
+    page.click("Close")
+
+    preview_rollback(page, put(store, "large/0", "-1"))
+    page.sees("Preview: 1 key changed")
+    store.delete("/key/large/first").raise_for_status()  # Too many keys precede it to guard it.
+    page.click("Roll back")
+    page.sees("since the preview. Nothing was changed")
+    page.click("Close")
+    page.click("History…")
+    page.click("Show older changes")
+    roll_back_before(page, first)
+    page.sees("does not fit one transaction: it changes 600 keys")
+    assert store.delete("/keys?prefix=large/").json()["deleted"] == 600
+
+
+def test_a_rollback_restores_a_deleted_folder_exactly(
+    page: ConsolePage, store: httpx.Client
+) -> None:
+    put(store, "back/exact", EXACT)
+    store.put("/key/back/sub/logo", content=b"\x00\xff", headers={"Content-Type": "image/png"})
+    deleted = store.delete("/keys?prefix=back/").json()["revision"]
+    put(store, "back/extra", "1")
+    put(store, "backup", "1")
+    store.put("/key/back/worker", json={"value": 1, "ttlSeconds": 600}).raise_for_status()
+    page.emulate(360, is_dark=True)
+    page.open("keys", "back/")
+    page.click("History…")
+    page.sees("The history reaches back", "deleted\nback/sub/logo", "image/png, 2 bytes")
+    assert "backup" not in page.text
+    assert page.violations() == []
+    assert not page.is_too_wide()
+    roll_back_before(page, deleted)
+    page.sees("Preview: 2 keys added, 1 key deleted", "1 key with a lease is left alone")
+    page.browser.execute_script(_LOSE_ONE_RESPONSE)
+    page.click("Roll back")
+    page.sees("Done at revision")
+
+    exact, logo, worker = store.get("/keys?prefix=back/").json()["items"]
+    assert raw(store, "back/exact") == EXACT
+    assert (logo["valueBase64"], logo["contentType"]) == ("AP8=", "image/png")
+    assert exact["modRevision"] == logo["modRevision"]
+    page.click("Undo…")
+    page.click("Undo")
+    page.sees("Done at revision")
+    assert values(store, "back") == {"/extra": 1, "/worker": 1, "up": 1}
+    store.delete(f"/leases/{worker['lease']}")
+
+
+@pytest.mark.parametrize("method", ["PUT", "DELETE"])
+def test_a_rollback_fails_if_any_key_changed_since_the_preview(
+    page: ConsolePage, store: httpx.Client, method: str
+) -> None:
+    folder = f"race/{method}/"
+    put(store, f"{folder}other", "1")
+    put(store, f"{folder}rate", "1")
+    page.open("keys", folder)
+    preview_rollback(page, put(store, f"{folder}rate", "2"))
+    page.sees("Preview: 1 key changed")
+    body = {"value": 2} if method == "PUT" else None
+    store.request(method, f"/key/{folder}other", json=body).raise_for_status()
+    page.click("Roll back")
+    page.sees("since the preview. Nothing was changed")
+    assert raw(store, f"{folder}rate") == "2"
+    page.click("Preview again")
+    page.click("Roll back")
+    page.sees("Done at revision")
+    assert values(store, folder) == {"other": 1, "rate": 1}
+
+
+def test_going_back_to_another_folder_closes_a_preview(page: ConsolePage, tmp_path: Path) -> None:
+    page.open("keys", "nav/inner/")
+    page.click("nav")
+    page.sees("No keys start with nav/.")
+    choose_file(page, tmp_path, {"nav/rate": 1})
+    page.sees("Preview: 1 key added")
+    page.browser.back()
+    page.wait("the dialog closes", lambda: not page.all("dialog"))

@@ -1,0 +1,161 @@
+"""On a secured cluster, a user with access to one folder sees the verdicts of a real mirror."""
+
+from collections.abc import Iterator
+from contextlib import ExitStack
+from dataclasses import dataclass
+from pathlib import Path
+
+import httpx
+import pytest
+from selenium.webdriver import Chrome
+
+from kvorum.client import Client
+from tests.integration.console.console_page import ConsolePage
+from tests.integration.console.editing import choose_file, put, raw, roll_back_before
+from tests.integration.console.signing_in import PASSWORDS, sign_in
+from tests.support.browser import errors, requested
+from tests.support.nodes import PodCluster
+from tests.support.wait import eventually
+
+FOLDER = "shop/settings/"
+KEY = f"{FOLDER}rate_limit"
+PERMISSIONS = {
+    "ann": {FOLDER: "both"},
+    "ben": {FOLDER: "read"},
+    "shop": {FOLDER: "read", f"_mirrors/{FOLDER}@shop/": "both"},
+}
+SHOP_PASSWORD = "the password of the shop"
+
+
+@dataclass
+class Settings:
+    rate_limit: int
+
+
+@pytest.fixture(scope="module")
+def root(tmp_path_factory: pytest.TempPathFactory) -> Iterator[httpx.Client]:
+    """Start a secured node of its own, because a test compacts the history."""
+    passwords = PASSWORDS | {"shop": SHOP_PASSWORD}
+    with (
+        PodCluster(tmp_path_factory.mktemp("verdicts"), 1) as cluster,
+        httpx.Client(base_url=cluster.url(0), timeout=30) as client,
+    ):
+        cluster.start_founders()
+        for name, permissions in PERMISSIONS.items():
+            client.put(f"/auth/roles/{name}", json={}).raise_for_status()
+            for prefix, access in permissions.items():
+                grant = {"prefix": prefix, "access": access}
+                client.post(f"/auth/roles/{name}/permissions", json=grant).raise_for_status()
+        for name, password in passwords.items():
+            user = {"password": password, "roles": [name]}
+            client.put(f"/auth/users/{name}", json=user).raise_for_status()
+        mode = {"mode": "on", "password": PASSWORDS["root"]}
+        client.put("/auth/mode", json=mode).raise_for_status()
+        client.auth = ("root", PASSWORDS["root"])
+        yield client
+
+
+@pytest.fixture
+def page(browser: Chrome, root: httpx.Client) -> Iterator[ConsolePage]:
+    page = ConsolePage(browser, str(root.base_url))
+    page.emulate(1280)
+    yield page
+    browser.get("about:blank")
+    browser.execute_cdp_cmd("Network.clearBrowserCookies", {})
+    requested(browser)  # clear the request log for other tests
+    assert [text for text in errors(browser) if "Failed to load resource" not in text] == []
+
+
+@pytest.fixture
+def shop(root: httpx.Client) -> Iterator[ExitStack]:
+    """Run the application on valid settings. Closing the stack stops it."""
+
+    def is_accepted() -> bool:
+        verdicts = root.get("/verdicts").json()["verdicts"]
+        return any(each["isCurrent"] and each["isAccepted"] for each in verdicts)
+
+    root.delete("/keys", params={"prefix": FOLDER}).raise_for_status()
+    put(root, KEY, "50")
+    with ExitStack() as stack:
+        client = stack.enter_context(
+            Client(str(root.base_url), user="shop", password=SHOP_PASSWORD)
+        )
+        stack.enter_context(client.mirror(FOLDER, type=Settings, application=("shop", "v42")))
+        eventually("the shop accepts its settings", is_accepted)
+        yield stack
+
+
+def edit(page: ConsolePage, text: str) -> None:
+    page.click("Edit")
+    page.write("textarea", text)
+    page.click("Save")
+
+
+def test_a_rejected_edit_is_rolled_back_and_silence_is_no_acceptance(
+    page: ConsolePage, root: httpx.Client, shop: ExitStack
+) -> None:
+    page.open("keys", FOLDER, key=KEY)
+    sign_in(page, "ann", PASSWORDS["ann"])
+    edit(page, '"5O"')
+    page.sees(f"shop v42 rejects {FOLDER}")
+    assert "rate_limit" in page.find(".verdicts").text
+    assert page.violations() == []
+    page.click("Roll back…")
+    page.sees('"5O" 50')
+    page.click("Roll back")
+    page.wait("the acceptance", lambda: "shop v42 accepts" in page.find("dialog").text)
+    assert raw(root, KEY) == "50"
+    page.click("Close")
+    page.sees("version 3")
+
+    shop.close()
+    edit(page, "60")
+    page.sees("shop v42 has given no verdict")
+    assert "accepts" not in page.text
+
+
+@pytest.mark.usefixtures("shop")
+def test_imports_and_deletes_show_the_verdict(page: ConsolePage, tmp_path: Path) -> None:
+    page.open("keys", FOLDER)
+    sign_in(page, "ann", PASSWORDS["ann"])
+    choose_file(page, tmp_path, {"rate_limt": 5})
+    page.choose("Write them outside this folder")
+    page.sees("You need permission to read and write rate_limt")
+    page.choose(f"Add the prefix {FOLDER}")
+    page.click("Import")
+    page.sees("shop v42 accepts", "rate_limt matches no field")
+    page.click("Close")
+    page.click("Export, import, delete…")
+    page.click("Delete this folder…")
+    page.click("Delete 2 keys")
+    page.wait("the rejection", lambda: "shop v42 rejects" in page.find("dialog").text)
+
+
+@pytest.mark.usefixtures("shop")
+def test_a_reader_sees_a_standing_rejection_and_the_history(
+    page: ConsolePage, root: httpx.Client
+) -> None:
+    put(root, KEY, '"many"')
+    page.open("keys", FOLDER)
+    sign_in(page, "ben", PASSWORDS["ben"])
+    page.sees("shop v42 rejects")
+    page.click("History…")
+    page.sees('50 "many"')
+    assert "Roll back" not in page.text
+
+
+def test_a_compacted_revision_cannot_be_rolled_back_to(
+    page: ConsolePage, root: httpx.Client
+) -> None:
+    put(root, KEY, "1")
+    revision = put(root, KEY, "2")
+    page.open("keys", FOLDER)
+    sign_in(page, "ann", PASSWORDS["ann"])
+    page.click("History…")
+    page.sees(f"Revision {revision}")
+    root.post("/compact", json={"revision": revision}).raise_for_status()
+    roll_back_before(page, revision)
+    page.sees(f"Revision {revision - 1} is no longer in the history")
+    page.click("Cancel")
+    page.click("History…")
+    page.sees(f"reaches back to revision {revision},", "It has no changes to this folder")
