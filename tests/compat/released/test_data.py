@@ -199,7 +199,7 @@ def test_wal_dump_and_snapshot_status_read_the_data(kept: Kept, tmp_path: Path) 
     data = unpack(kept.directory / "data.tar.xz", tmp_path) / "data"
     dumped = [kvorum("wal-dump", str(member)) for member in data.iterdir()]
     assert any("after/0" in each for each in dumped), dumped[0][-2000:]
-    for snapshot in {file.name: file for file in data.glob("*/snapshots/*")}.values():
+    for snapshot in {file.name: file for file in data.glob("*/snapshots/*.snap")}.values():
         status = json.loads(kvorum("snapshot", "status", str(snapshot), "-o", "json"))
         assert status["clusterId"] == kept.expected["members"]["clusterId"]
 
