@@ -1,4 +1,4 @@
-"""A guard for objects that keep the state of one caller, such as a lock or an iterator."""
+"""A guard for objects that keep the state of one caller, such as an iterator."""
 
 import os
 

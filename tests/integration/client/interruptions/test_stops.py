@@ -19,6 +19,7 @@ each_recipe = pytest.mark.parametrize("name", RECIPES)
 
 
 @pytest.mark.parametrize("is_started", [True, False], ids=["started", "in a block"])
+@pytest.mark.provokes("in _close_and_fail")
 def test_an_error_in_close_skips_nothing(app: Application, *, is_started: bool) -> None:
     async def begin(mirror: Any) -> None:
         await settled(mirror.start() if is_started else app.block(mirror).__aenter__())
@@ -143,6 +144,7 @@ def test_a_recipe_whose_tasks_are_cancelled_stops_with_a_warning(
 
 @only_async
 @pytest.mark.parametrize("reaction", ["raises", "returns"])
+@pytest.mark.provokes(r"in react\s+raise ValueError")
 def test_the_loop_ends_however_a_job_and_a_callback_react(reaction: str, app: Application) -> None:
     running = []
 
