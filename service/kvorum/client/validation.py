@@ -49,10 +49,14 @@ def validate(values: dict[str, Any], kind: Any) -> tuple[Any, list[Failure]]:
     value, error = _attempt(build, values)
     if error is None:
         return value, []
-    values = deepcopy(values)
+    stored, values = values, deepcopy(values)
     failures = _check_model(values, build) if model_of(kind) else _check(values, kind)[1]
     if not failures:
-        return build(exact_json.plain(values)), []
+        if values != stored:  # Otherwise a validator failed only once, which still counts.
+            value, error = _attempt(build, values)
+        if error is None:
+            return value, []
+        failures = [_raised((), error, values)]
     texts = [text for text in _texts(values) if len(text) > 3]  # Shorter ones match by chance.
     return MISSING, [
         failure._replace(message=_unless_quoting(failure.message, texts)) for failure in failures
