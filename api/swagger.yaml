@@ -1110,7 +1110,7 @@ paths:
       - keys
       summary: List the changes of a range, with old and new values
       description: Returns writes and deletions, newest first, back to the last compaction. A page scans
-        10,000 changes of the whole store, so it may be empty and still have a `cursor`.
+        5,000 changes of the whole store, so it may be empty and still have a `cursor`.
       operationId: listChanges
       parameters:
       - name: key

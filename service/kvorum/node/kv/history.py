@@ -19,7 +19,7 @@ from kvorum.mvcc.types import Event
 from kvorum.node.ports import Clock
 from kvorum.node.types import Age, ChangesQuery, HistoryPosition
 
-SCANNED_EVENTS_MAX: Final = 10_000
+SCANNED_EVENTS_MAX: Final = 5000
 """The events that one page examines, which blocks for a few milliseconds."""
 
 

@@ -85,7 +85,7 @@ class HistoryController(Controller):
         """List the changes of a range, with old and new values.
 
         Returns writes and deletions, newest first, back to the last compaction. A page scans
-        10,000 changes of the whole store, so it may be empty and still have a `cursor`.
+        5,000 changes of the whole store, so it may be empty and still have a `cursor`.
         """
         selection = request.selection(key, prefix, start, end)
         keys = EVERYTHING if selection is None else selection.range
