@@ -1,0 +1,278 @@
+"""The commands of docs/how-to/restore.md, on real nodes with their logs in various places."""
+
+import errno
+import os
+import re
+import shlex
+import shutil
+import subprocess
+from contextlib import ExitStack, closing
+from itertools import count
+from pathlib import Path
+
+import pytest
+
+from kvorum.client import Client
+from kvorum.storage.fs import OsFileSystem
+from tests.faults.chaos.places import why_no_tmpfs
+from tests.support.backup.following import offline
+from tests.support.cli.command_line import CommandLine
+from tests.support.nodes import LocalCluster, NodeProcess
+from tests.support.wait import eventually
+
+GUIDES = Path(__file__).parents[3] / "docs/how-to"
+SMALL = {"WAL_SEGMENT_BYTES": "65536"}
+USER = 12_345
+
+
+def section(page, heading):
+    return (GUIDES / page).read_text().partition(f"# {heading}\n")[2].partition("\n#")[0]
+
+
+def commands(heading):
+    return re.findall(r"^ *kvorum (snapshot .*)", section("restore.md", heading), re.MULTILINE)
+
+
+def data_of(node):
+    return Path(node.environ["DATA_DIR"])
+
+
+def env_file(node):
+    file = node.directory / "node.env"
+    file.write_text("".join(f"{name}={value}\n" for name, value in node.environ.items()))
+    return str(file)
+
+
+def run(command, places):
+    return offline(*(places.get(word, word) for word in shlex.split(command, comments=True)))
+
+
+def id_in(ran):
+    return re.search(r"--restore-id (\S+)", ran.out)[1]
+
+
+def keys_in(source):
+    return offline("snapshot", "status", str(source), "-o", "json").json["keys"]
+
+
+class Operator:
+    """Follows the guide, and checks after each restore that the revision has risen."""
+
+    def __init__(self, cluster):
+        self._cluster = cluster
+        self._revision = 0
+        self.kvorum = CommandLine(cluster.endpoints)
+
+    def write(self, key):
+        """Write a key, and return all keys."""
+        with Client(self._cluster.endpoints, timeout_s=60) as client:
+            before, self._revision = self._revision, client.put(key, 1).revision
+            assert self._revision > before
+            return {item.key for item in client.range(prefix="")}
+
+    def restore(self, backup):
+        """Return what each node's restore has printed."""
+        verify, on_first, on_others = commands("Restore a backup")
+        places, printed = {"$backup": backup}, []
+        assert run(verify, places).lines[-1].startswith("verified")
+        for node in self._cluster.nodes:
+            node.stop()
+        for node in self._cluster.nodes:
+            places["/etc/kvorum/node.env"] = env_file(node)
+            places["ID"] = id_in(printed[0]) if printed else ""
+            printed.append(run(on_others if printed else on_first, places))
+        self._cluster.start_all()
+        return printed
+
+    def undo(self, printed):
+        def old_data():
+            status = self.kvorum("status", "--once", code=None).out
+            note = r"of Node-(\d) was replaced .* Its (\S+) has .* entry (\d+) of term (\d+)"
+            found = re.findall(note, status)
+            return len(found) == len(printed) and found
+
+        notes = eventually("the status names each node's old data", old_data)
+        number, kept, *_ = max(notes, key=lambda note: (int(note[3]), int(note[2])))
+        [save] = commands("Undo a restore")
+        cluster_id = re.search(r"of cluster (\w+)", printed[0].err)[1]
+        save = save.replace("CLUSTER", cluster_id).replace("before-restore-N", kept)
+        save = save.replace("/var/lib/kvorum", str(data_of(self._cluster[int(number)])))
+        assert save in printed[int(number) - 1].out
+        assert run(save, {}).out.strip().endswith("verified")
+        self.restore(shlex.split(save)[2])
+
+
+def place_log(node, layout, stack):
+    wal, disk = data_of(node) / "wal", node.directory / "log-disk"
+    wal.parent.mkdir()
+    if layout == "linked":
+        disk.mkdir()
+        wal.symlink_to(disk)
+    elif layout == "mounted":
+        if why := why_no_tmpfs(disk):
+            pytest.skip(why)
+        wal.mkdir()
+        subprocess.run(["mount", "-t", "tmpfs", "-o", "size=8m", "tmpfs", wal], check=True)
+        stack.callback(subprocess.run, ["umount", "--lazy", wal], check=True)
+        (wal / "lost+found").mkdir()
+
+
+def layout_of(node):
+    wal = data_of(node) / "wal"
+    return "linked" if wal.is_symlink() else "mounted" if wal.is_mount() else "plain"
+
+
+@pytest.mark.timeout(300)
+@pytest.mark.parametrize(
+    "layouts",
+    [["plain", "linked"], pytest.param(["mounted"], marks=pytest.mark.deploy)],
+    ids="-".join,
+)
+def test_the_guide_is_followed_twice_with_an_undo(layouts, tmp_path, monkeypatch):
+    monkeypatch.chdir(tmp_path)
+    with ExitStack() as stack, LocalCluster(tmp_path, len(layouts), **SMALL) as cluster:
+        for node, layout in zip(cluster.nodes, layouts, strict=True):
+            place_log(node, layout, stack)
+        cluster.start_all()
+        operator = Operator(cluster)
+        for number in (1, 2):
+            saved = operator.write(f"saved-{number}")
+            operator.kvorum("snapshot", "save", f"{number}.snapshot")
+            latest = operator.write(f"later-{number}")
+            printed = operator.restore(f"{number}.snapshot")
+            assert operator.write("restored") == {*saved, "restored"}
+            operator.undo(printed)
+            assert operator.write("undone") == {*latest, "undone"}
+        for node in cluster.nodes:
+            node.stop()
+            assert keys_in(copied(node)) == keys_in(set_aside(node)) >= len(latest)
+        assert list(map(layout_of, cluster.nodes)) == layouts
+
+
+def run_script(heading, node):
+    [script] = re.findall(r"```sh\n(.*?)```", section("manage-members.md", heading), re.DOTALL)
+    script = script.replace("/var/lib/kvorum", str(data_of(node)))
+    script = script.replace("/var/backups", str(node.directory))
+    subprocess.run(["sh", "-eu", "-c", script], check=True)
+
+
+def copied(node):
+    run_script("Copy a data directory", node)
+    [copy] = node.directory.glob("kvorum-*")
+    assert not (copy / "wal").is_symlink()
+    return copy
+
+
+def set_aside(node):
+    run_script("Set a node's data aside", node)
+    assert not [*data_of(node).glob("*.json"), *data_of(node).glob("wal/*.*")]
+    [old] = data_of(node).glob("old-*")
+    return old
+
+
+# --- One stopped node ---
+
+
+@pytest.fixture(scope="module")
+def original(tmp_path_factory):
+    """Return a stopped node with two keys, which has a backup with one."""
+    with closing(NodeProcess(tmp_path_factory.mktemp("original"))) as node:
+        node.environ |= SMALL
+        node.start()
+        node.put("saved", 1).raise_for_status()
+        CommandLine(node.url)("snapshot", "save", str(node.directory / "backup"))
+        node.put("later", 1).raise_for_status()
+        node.stop()
+        return node
+
+
+@pytest.fixture
+def node(original, tmp_path):
+    shutil.copytree(original.directory, tmp_path, dirs_exist_ok=True)
+    environ = original.environ | {"DATA_DIR": str(tmp_path / "data")}
+    with closing(NodeProcess(tmp_path, environ)) as copy:
+        yield copy
+
+
+def replace(node, *options, code=0):
+    source = str(node.directory / "backup")
+    settings = "--env-file", env_file(node)
+    return offline("snapshot", "restore", source, "--replace", *settings, *options, code=code)
+
+
+def test_a_node_that_has_run_is_not_restored_while_it_runs_or_with_the_same_id(node):
+    restore_id = replace(node, "-o", "json").json["restoreId"]
+    node.start()
+    assert "stop the node first" in replace(node, code=1).err
+    node.stop()
+    assert "has run since" in replace(node, "--restore-id", restore_id, code=1).err
+    assert [kept.name for kept in data_of(node).glob("*restore[.-]*")] == ["before-restore-1"]
+
+
+def test_the_id_of_an_empty_machine_cannot_lower_the_revision_of_another(node, tmp_path):
+    high = replace(node, "--bump-revision", str(9 * 10**13), "-o", "json").json["revision"]
+    elsewhere = "--data-dir", str(tmp_path / "new"), "-o", "json"
+    low = replace(node, *elsewhere).json
+    assert low["replaced"] is None
+    assert "without --restore-id" in replace(node, "--restore-id", low["restoreId"], code=1).err
+    first = replace(node, "-o", "json").json
+    second = replace(node, *elsewhere, "--restore-id", first["restoreId"]).json
+    assert second["clusterId"] == first["clusterId"]
+    assert second["revision"] > high
+
+
+def test_a_restore_that_fails_at_any_rename_can_be_repeated_and_undone(node, original, monkeypatch):
+    def rename(_fs, old, new):
+        if next(calls) == failing:
+            raise OSError(errno.EIO, "Input/output error", str(old))
+        old.rename(new)
+
+    monkeypatch.setattr(OsFileSystem, "rename", rename)
+    for failing in count():
+        calls = count()
+        if replace(node, code=None).code == 0:
+            assert failing > 10
+            break
+        kept = replace(node, "-o", "json").json["replaced"]["directory"]
+        assert (keys_in(data_of(node)), keys_in(data_of(node) / kept)) == (1, 2)
+        shutil.rmtree(data_of(node))
+        shutil.copytree(data_of(original), data_of(node))
+
+
+def test_a_missing_or_foreign_log_is_not_replaced_unasked(node, tmp_path):
+    wal = data_of(node) / "wal"
+    wal.rename(tmp_path / "disk")
+    assert "mount it" in replace(node, code=1).err
+    assert "its last revision is unknown" in replace(node, "--allow-incomplete").err
+    shutil.rmtree(wal)
+    wal.symlink_to(tmp_path / "disk")
+    assert "does not belong" in replace(node, "--allow-incomplete", code=1).err
+    assert "does not belong" in node.refuses_to_start()
+
+
+def test_damaged_data_is_replaced_but_saved_only_on_request(node, tmp_path):
+    node.wal.write_bytes(node.wal.read_bytes().replace(b"later", b"LATER"))
+    assert "and then damage" in replace(node).err
+    save = "snapshot", "save", str(tmp_path), "--from", str(data_of(node) / "before-restore-1")
+    assert "Nothing was saved" in offline(*save, code=1).err
+    assert keys_in(offline(*save, "--allow-incomplete", "-o", "json").json["file"]) == 1
+    assert "already exists" in offline(*save, "--allow-incomplete", code=None).err
+
+
+def test_a_read_replica_is_left_empty_and_other_files_stay(node):
+    node.environ |= {"READ_REPLICA": "true", "OTHER_NODES": "localhost:1"}
+    (data_of(node) / "tls.key").touch()
+    assert "is now empty" in replace(node).out
+    assert {file.name for file in data_of(node).iterdir() if file.is_file()} == {"LOCK", "tls.key"}
+    assert keys_in(data_of(node) / "before-restore-1") == 2
+
+
+@pytest.mark.deploy
+@pytest.mark.skipif(os.geteuid() != 0, reason="only root can write for others")
+def test_the_files_keep_their_owner_even_in_a_directory_of_root(node):
+    for path in data_of(node).rglob("*"):
+        os.chown(path, USER, USER)
+    replace(node)
+    assert {(path.stat().st_uid, path.stat().st_gid) for path in data_of(node).rglob("*")} == {
+        (USER, USER)
+    }
