@@ -265,7 +265,7 @@ class Operator:
         return bool(machines)
 
     def _asks_to_restore_newest(self, text, overview):
-        if "Only if no node has a readable log" in text:
+        if "Only if no node runs on a readable log" in text:
             return self._has_no_readable_log()
         if "Only if no majority is left" in text:
             return not overview.view.leader_id
@@ -274,14 +274,24 @@ class Operator:
     def _has_no_readable_log(self):
         """Check as ``kvorum snapshot status DIR`` and the nodes' own status would show it."""
         for machine in self._site.machines:
+            if machine.node and "its log is damaged" in machine.node.member.restrictions.text:
+                continue  # It reports a damaged log, whatever has been put at its path since.
             backup = read_directory(machine.fs)
             if (backup and not backup.damage) or (machine.node and keys_of(machine.node.machine)):
                 return False
         return True
 
     def _require_no_restart_left(self):
-        """Fail if data is replaced before a node has been restarted on its mounted volume."""
-        late = [machine.name for machine in self._site.machines if machine.runs_under_mount()]
+        """Fail if data is replaced before a node has been restarted on its mounted volume.
+
+        A restart brings nothing back if the node has caught up without that volume.
+        """
+        late = [
+            machine.name
+            for machine in self._site.machines
+            if machine.runs_under_mount()
+            and not keys_in_directory(machine.fs) <= keys_of(machine.node.machine)
+        ]
         require(not late, HARMLESS_FIRST, *late)
 
     def _force_new_cluster(self, survivor):

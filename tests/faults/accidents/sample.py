@@ -87,6 +87,8 @@ SAMPLE = {
     "foreign_log:b": Outcome.OPERATOR,
     "restored foreign_log:abc": Outcome.OPERATOR,
     "old_copy:abc": Outcome.OPERATOR,
+    "damage_log:abc old_copy:bc": Outcome.OPERATOR,
+    "no_wait late_mount:a old_copy:bc": Outcome.OPERATOR,
     "damage_log:b old_copy:abc": Outcome.OPERATOR,
 }
 NO_SUSPECT_LEADS = {"no_wait delete:abc restart:ab": 0.3, "grown image_before_scale_up:a": 0.75}

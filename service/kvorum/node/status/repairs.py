@@ -40,7 +40,7 @@ _RESTORE_NEWEST: Final = (
     f"directory or backup ({_ON_KUBERNETES}). {_AFTERWARDS}"
 )
 _KEEP_ALL: Final = f"keep a copy of each data directory, {_RESTORE_NEWEST}"
-_LAST_RESORT: Final = f"Only if no node has a readable log: {_KEEP_ALL}"
+_LAST_RESORT: Final = f"Only if no node runs on a readable log: {_KEEP_ALL}"
 
 
 def check_repair(name: str, age_s: float, reason: str) -> Iterator[HealthIssue]:
