@@ -19,6 +19,7 @@ import signal
 import traceback
 import weakref
 from collections import deque
+from functools import wraps
 from importlib import import_module
 from importlib.util import find_spec
 from time import monotonic  # Imported by name, because virtual time replaces `time.monotonic`.
@@ -26,6 +27,7 @@ from time import monotonic  # Imported by name, because virtual time replaces `t
 import pytest
 from pytest_timeout import is_debugging
 
+from kvorum.errors import KvorumError
 from kvorum.testing.cluster import LocalCluster
 from tests.support.tracebacks import node_logs
 
@@ -53,7 +55,7 @@ class LoopErrors:
 
     def _recording(self, log_error):
         def record(message, *args, exc_info=None, **options):
-            if isinstance(exc_info, tuple):
+            if isinstance(exc_info, tuple) and not _is_unread_result(message, exc_info[1]):
                 self._errors.append(f"{message}\n{''.join(traceback.format_exception(*exc_info))}")
             log_error(message, *args, exc_info=exc_info, **options)
 
@@ -84,6 +86,15 @@ class LoopErrors:
 
     def take(self):
         return [self._errors.popleft() for _ in range(len(self._errors))]
+
+
+def _is_unread_result(message, error):
+    """Return whether a plain future holds the outcome of a request or a stream that nobody read.
+
+    No code has failed then. Tests submit many requests only for their effect on a node.
+    """
+    is_outcome = isinstance(error, KvorumError | ConnectionError)
+    return is_outcome and message.startswith("Future exception was never retrieved")
 
 
 class BackgroundFailures:
@@ -142,6 +153,7 @@ def _watch_local_clusters(patch):
     """Check the logs of the public ``LocalCluster``. The tests' own harnesses register theirs."""
     restart = LocalCluster.restart
 
+    @wraps(restart)
     def watch_and_restart(cluster):
         for url in cluster.endpoints:
             node_logs.watch(cluster._log_file(url), lambda: bool(cluster._processes))
