@@ -78,7 +78,7 @@ class Recorder:
         self._changed = asyncio.Event()
         self._latest: Review | None = None
         self._recorded: Review | None = None
-        self._own_revision: int | None = None  # Of its last write, until another worker writes.
+        self._written: _Found | None = None  # What its last write left, if that succeeded.
         self._check_s = math.inf
         self._deadline_s = math.inf
         self._part_bytes = PART_BYTES
@@ -140,12 +140,9 @@ class Recorder:
 
     async def _follow(self, review: Review) -> None:
         """Record a change, unless another worker does."""
-        if self._own_revision is not None:
-            if (found := await self._read()).mod_revision == self._own_revision:
-                await self._update(found, review)
-                return
-            self._own_revision = None
-        if await self._is_left_to_this_worker(review):
+        if self._written is not None and not covers(self._written.verdict, review.keys):
+            await self._update(self._written, review)
+        elif await self._is_left_to_this_worker(review):
             copy = await self._newest_copy(self._timeout_s(), keys_only=True)
             item = await self._run(calls.find(self._record.verdict_key))  # Last, to lose few races.
             if not self._is_recorded(review, verdict := decode_verdict(item)):
@@ -208,7 +205,7 @@ class Recorder:
 
     async def _write(self, found: _Found, verdict: StoredVerdict, keys: Saved | None) -> bool:
         """Write a verdict and a copy. Return False if another worker came first."""
-        record = self._record
+        record, self._written = self._record, None
         batches = iter(()) if keys is None else record.put_copy(keys, self._part_bytes)
         first = [record.put_verdict(verdict), *next(batches, ())]
         unchanged = txn.key(record.verdict_key).mod_revision == found.mod_revision
@@ -220,9 +217,11 @@ class Recorder:
             self._part_bytes //= 4  # The cluster's VALUE_BYTES_MAX is lower than usual.
             return await self._write(found, verdict, keys)
         if result.succeeded:
-            self._own_revision = result.revision
             for batch in batches:
                 await self._run(calls.batch(batch))
+            item = KeyValue(record.verdict_key, b"", 0, result.revision, 0)
+            copy = found.copy if keys is None else Copy(keys.revision, len(keys.items), [])
+            self._written = _Found(item, verdict, copy)
             self._logged.clear()
         return result.succeeded
 

@@ -79,7 +79,7 @@ class Recorder:
         self._changed = threading.Event()
         self._latest: Review | None = None
         self._recorded: Review | None = None
-        self._own_revision: int | None = None  # Of its last write, until another worker writes.
+        self._written: _Found | None = None  # What its last write left, if that succeeded.
         self._check_s = math.inf
         self._deadline_s = math.inf
         self._part_bytes = PART_BYTES
@@ -141,12 +141,9 @@ class Recorder:
 
     def _follow(self, review: Review) -> None:
         """Record a change, unless another worker does."""
-        if self._own_revision is not None:
-            if (found := self._read()).mod_revision == self._own_revision:
-                self._update(found, review)
-                return
-            self._own_revision = None
-        if self._is_left_to_this_worker(review):
+        if self._written is not None and not covers(self._written.verdict, review.keys):
+            self._update(self._written, review)
+        elif self._is_left_to_this_worker(review):
             copy = self._newest_copy(self._timeout_s(), keys_only=True)
             item = self._run(calls.find(self._record.verdict_key))  # Last, to lose few races.
             if not self._is_recorded(review, verdict := decode_verdict(item)):
@@ -209,7 +206,7 @@ class Recorder:
 
     def _write(self, found: _Found, verdict: StoredVerdict, keys: Saved | None) -> bool:
         """Write a verdict and a copy. Return False if another worker came first."""
-        record = self._record
+        record, self._written = self._record, None
         batches = iter(()) if keys is None else record.put_copy(keys, self._part_bytes)
         first = [record.put_verdict(verdict), *next(batches, ())]
         unchanged = txn.key(record.verdict_key).mod_revision == found.mod_revision
@@ -221,9 +218,11 @@ class Recorder:
             self._part_bytes //= 4  # The cluster's VALUE_BYTES_MAX is lower than usual.
             return self._write(found, verdict, keys)
         if result.succeeded:
-            self._own_revision = result.revision
             for batch in batches:
                 self._run(calls.batch(batch))
+            item = KeyValue(record.verdict_key, b"", 0, result.revision, 0)
+            copy = found.copy if keys is None else Copy(keys.revision, len(keys.items), [])
+            self._written = _Found(item, verdict, copy)
             self._logged.clear()
         return result.succeeded
 
