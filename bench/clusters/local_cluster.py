@@ -12,7 +12,7 @@ from bench.clusters.zones import listen_port
 GRPC_PORT, REST_PORT, ETCD_PORT = 18000, 18080, 18090
 
 
-class LocalCluster(Cluster):
+class BenchCluster(Cluster):
     """A local kvorum cluster of ``size`` nodes with its data under ``directory``.
 
     Ports start at 18001 for peers, 18081 for REST and 18091 for the etcd API.
@@ -83,10 +83,10 @@ def local_cluster(
     *,
     offset: int = 0,
     is_delayed: bool = False,
-) -> AbstractContextManager[LocalCluster]:
+) -> AbstractContextManager[BenchCluster]:
     """Run a temporary kvorum cluster. The context is entered once it has a leader."""
     return running(
-        lambda directory: LocalCluster(
+        lambda directory: BenchCluster(
             size, directory, settings or {}, offset=offset, is_delayed=is_delayed
         ),
         prefix="kvorum-bench-",

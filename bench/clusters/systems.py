@@ -13,7 +13,7 @@ from urllib.parse import quote
 from msgspec import Struct
 
 from bench.clusters.etcd_cluster import EtcdCluster
-from bench.clusters.local_cluster import LocalCluster
+from bench.clusters.local_cluster import BenchCluster
 from bench.clusters.processes import Cluster, processor_s, resident_mib
 from bench.load.dialects import Dialect, EtcdDialect, Keys, KvorumDialect, base64, each_batch
 
@@ -138,7 +138,7 @@ class Kvorum(System):
     name = KVORUM
     health = "/readyz"
 
-    def __init__(self, cluster: LocalCluster) -> None:
+    def __init__(self, cluster: BenchCluster) -> None:
         super().__init__(cluster, KvorumDialect())
         self.local = cluster
 

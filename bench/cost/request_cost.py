@@ -33,7 +33,7 @@ from typing import Any
 
 import uvloop
 
-from bench.clusters.local_cluster import LocalCluster
+from bench.clusters.local_cluster import BenchCluster
 from bench.clusters.processes import running
 from kvorum.cli.main import main as kvorum
 from kvorum.etcd.pb import etcd_pb2 as pb
@@ -106,7 +106,7 @@ def serve(path: Path) -> None:
     kvorum(["serve"])
 
 
-class ProfiledCluster(LocalCluster):
+class ProfiledCluster(BenchCluster):
     """A cluster whose nodes run :func:`serve`."""
 
     def leader(self, *, within_s: float = 900.0) -> int:

@@ -14,7 +14,7 @@ import tempfile
 import time
 from pathlib import Path
 
-from bench.clusters.local_cluster import LocalCluster, local_cluster
+from bench.clusters.local_cluster import BenchCluster, local_cluster
 from bench.load.dialects import Keys
 
 
@@ -25,7 +25,7 @@ def write(file: Path, keys: Keys) -> None:
             lines.write(json.dumps(entry) + "\n")
 
 
-def timed(cluster: LocalCluster, *words: str) -> float:
+def timed(cluster: BenchCluster, *words: str) -> float:
     environ = {**os.environ, "KVORUM_ENDPOINT": ",".join(map(cluster.url, cluster.nodes))}
     start_s = time.monotonic()
     subprocess.run([sys.executable, "-m", "kvorum.cli.main", *words], env=environ, check=True)

@@ -12,7 +12,7 @@ from pathlib import Path
 from tempfile import TemporaryDirectory
 
 from bench.programs import go_program
-from tests.support.nodes import LocalCluster
+from tests.support.nodes import ProcessCluster
 from tests.support.ports import free_port
 
 SLOW_SYNCS = """
@@ -47,7 +47,7 @@ def main() -> None:
         flag = Path(name, "slow")
         source = SLOW_SYNCS.format(flag=str(flag), seconds=arguments.sync_s)
         Path(name, "sitecustomize.py").write_text(source)
-        with LocalCluster(
+        with ProcessCluster(
             Path(name), arguments.nodes, PYTHONPATH=name, **DEFAULT_TIMEOUTS
         ) as nodes:
             for node in nodes.nodes:

@@ -14,7 +14,7 @@ import time
 from collections.abc import Awaitable, Callable, Coroutine, Sequence
 from threading import Event
 
-from bench.clusters.local_cluster import LocalCluster, local_cluster
+from bench.clusters.local_cluster import BenchCluster, local_cluster
 from bench.clusters.processes import ask, processor_s
 from bench.clusters.systems import HOST
 from bench.comparison.watching import Arrivals, Watcher
@@ -97,7 +97,7 @@ def _watches(ports: Sequence[int], leader: int) -> Load:
     return load
 
 
-def _add(cluster: LocalCluster, node: int) -> None:
+def _add(cluster: BenchCluster, node: int) -> None:
     """Start a read replica and wait until it serves reads."""
     cluster.start(node, {"READ_REPLICA": "true"})
     deadline_s = time.monotonic() + 60

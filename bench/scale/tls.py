@@ -15,7 +15,7 @@ import uvloop
 
 from bench.__main__ import allow_files
 from bench.clusters.certificates import certificate, settings
-from bench.clusters.local_cluster import LocalCluster, local_cluster
+from bench.clusters.local_cluster import BenchCluster, local_cluster
 from bench.clusters.processes import ask
 from bench.clusters.systems import HOST
 from bench.load.connections import Connection
@@ -75,7 +75,7 @@ async def _write(port: int, ends: asyncio.Event) -> float:
     return longest_s
 
 
-async def _storm(cluster: LocalCluster, context: ssl.SSLContext, clients: int) -> None:
+async def _storm(cluster: BenchCluster, context: ssl.SSLContext, clients: int) -> None:
     leader = cluster.leader()
     port = int(cluster.url(leader).rpartition(":")[2])
     term = _term(cluster, leader)
@@ -93,7 +93,7 @@ async def _storm(cluster: LocalCluster, context: ssl.SSLContext, clients: int) -
     )
 
 
-def _term(cluster: LocalCluster, node: int) -> int:
+def _term(cluster: BenchCluster, node: int) -> int:
     found = ask(cluster.url(node, "/cluster/info"))
     if found is None:
         raise RuntimeError("the leader is not responding")

@@ -24,7 +24,7 @@ from statistics import median
 
 import hpack
 
-from bench.clusters.local_cluster import LocalCluster, local_cluster
+from bench.clusters.local_cluster import BenchCluster, local_cluster
 from bench.cost.request_cost import SLOW_CLOCK, VALUE
 from bench.load.generators import grpc_frame, put_request
 from kvorum.net.http2 import frames
@@ -47,7 +47,7 @@ def traceparents(ratio: float) -> Iterator[str]:
 class RestClients:
     """Clients with one HTTP/1.1 connection each. ``parents`` has "" for no trace context."""
 
-    def __init__(self, cluster: LocalCluster, clients: int, parents: Sequence[str]) -> None:
+    def __init__(self, cluster: BenchCluster, clients: int, parents: Sequence[str]) -> None:
         address = "localhost", int(cluster.url(cluster.leader()).rpartition(":")[2])
         self._sockets = [socket.create_connection(address, TIMEOUT_S) for _ in range(clients)]
         body = b'{"value":"%s"}' % VALUE
@@ -80,7 +80,7 @@ class RestClients:
 class GrpcClients:
     """Clients that share one connection, and index and Huffman-code all headers as Go does."""
 
-    def __init__(self, cluster: LocalCluster, clients: int, parents: Sequence[str]) -> None:
+    def __init__(self, cluster: BenchCluster, clients: int, parents: Sequence[str]) -> None:
         address = "localhost", cluster.etcd_port(cluster.leader())
         self._socket = socket.create_connection(address, TIMEOUT_S)
         window = frames.frame(frames.WINDOW_UPDATE, 0, 0, (1 << 30).to_bytes(4))
@@ -139,12 +139,12 @@ def _receive(connection: socket.socket) -> bytes:
 APIS: Mapping[str, type[RestClients | GrpcClients]] = {"REST": RestClients, "gRPC": GrpcClients}
 
 
-def cpu_us(cluster: LocalCluster) -> float:
+def cpu_us(cluster: BenchCluster) -> float:
     """Read the nodes' CPU clocks, with the IDs that ``clock_getcpuclockid`` returns on Linux."""
     return sum(time.clock_gettime(~cluster.pid(node) << 3 | 2) for node in cluster.nodes) * 1e6
 
 
-def compare(clusters: Sequence[LocalCluster], options: argparse.Namespace) -> None:
+def compare(clusters: Sequence[BenchCluster], options: argparse.Namespace) -> None:
     """Print each cluster's CPU time per put, and its ratio to the first one's."""
     callers = {"plain": [""] * REQUESTS, "traceparent": list(traceparents(options.ratio))}
     print("API   caller       clients  CPU µs per put, then ratio: median (lowest to highest)")

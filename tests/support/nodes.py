@@ -232,7 +232,7 @@ def kill_together(nodes: Sequence[NodeProcess]) -> None:
         node.stop(signal.SIGKILL)
 
 
-class LocalCluster(NodeGroup):
+class ProcessCluster(NodeGroup):
     """``Node-1`` to ``Node-<size>`` on localhost, with short election timeouts."""
 
     def __init__(self, directory: Path, size: int = 3, **changes: str) -> None:

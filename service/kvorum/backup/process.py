@@ -14,7 +14,7 @@ from kvorum.backup.ports import Clock
 from kvorum.backup.writer import IDLE_MS
 from kvorum.client.errors import ClientError, NotSignedIn, Refused
 from kvorum.util.logs import Throttle
-from kvorum.util.reporting import Reporter, ToolError, Unavailable
+from kvorum.util.reporting import ClusterUnavailable, Reporter, ToolError
 
 POLL_S = 0.1
 MAINTAIN_MS = 60_000
@@ -122,7 +122,7 @@ class FollowProcess:
                 elif clock_ms() - started_ms >= START_MS:
                     text = f"nothing was backed up in {START_MS // 60_000} minutes: {error}"
                     hint = "Check that a node is running, and check KVORUM_ENDPOINT or DATA_DIR."
-                    raise Unavailable(text, hint=hint) from error
+                    raise ClusterUnavailable(text, hint=hint) from error
                 if warnings.allows():
                     self._reporter.warn(f"waiting for the cluster: {error}")
                 self._pause(_RETRY_S)

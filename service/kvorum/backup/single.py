@@ -15,7 +15,7 @@ from kvorum.client.calls import Range
 from kvorum.client.errors import ClientError
 from kvorum.client.sync.backup import Backup
 from kvorum.client.tool_client import ToolClient
-from kvorum.util.reporting import Reporter, ToolError, Unavailable
+from kvorum.util.reporting import ClusterUnavailable, Reporter, ToolError
 
 LAST_KEY = "_backups/last"
 """The key with the last backup's time, revision, size and name, which nodes export as metrics."""
@@ -30,8 +30,8 @@ def recent_backup(client: ToolClient, timeout_s: float | None) -> Iterator[Backu
     """Open the download of a backup that contains every write acknowledged so far.
 
     Any node can serve a backup, including one that lags. So read the current revision linearizably
-    first (thesis §6.4), and reject older backups. Raises ClientError, or Unavailable if every
-    node tried is lagging.
+    first (thesis §6.4), and reject older backups. Raises ClientError, or ClusterUnavailable if
+    every node tried is lagging.
     """
     present = client.executor.run(Range(prefix="_backups/", keys_only=True).page("", 1)).revision
     revision, endpoint = 0, ""
@@ -42,7 +42,7 @@ def recent_backup(client: ToolClient, timeout_s: float | None) -> Iterator[Backu
                 yield backup
                 return
         client.executor.router.failed(endpoint, client.executor.clock(), _REST_S)
-    raise Unavailable(
+    raise ClusterUnavailable(
         f"{endpoint} offers a backup at revision {revision}, but the cluster was at {present} "
         "when the backup started: the node is lagging (see `kvorum status`). To accept such a "
         "backup, use `kvorum snapshot save`",

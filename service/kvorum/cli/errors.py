@@ -16,12 +16,18 @@ from kvorum.client.errors import (
     WrongCluster,
 )
 from kvorum.client.retry import Cause, causes_of
-from kvorum.util.reporting import InProgress, InvalidOption, ToolError, Unavailable, UnknownOutcome
+from kvorum.util.reporting import (
+    ClusterUnavailable,
+    InProgress,
+    InvalidOption,
+    ToolError,
+    UnknownOutcome,
+)
 
 _TOOL_CODES: dict[type[ToolError], Exit] = {
     InvalidOption: Exit.USAGE,
     InProgress: Exit.CONFLICT,
-    Unavailable: Exit.UNAVAILABLE,
+    ClusterUnavailable: Exit.UNAVAILABLE,
     UnknownOutcome: Exit.UNKNOWN,
 }
 _EXIT_KINDS: dict[int, str] = {

@@ -23,7 +23,7 @@ from kvorum.client.retry import Cause, causes_of, single_endpoint_router
 from kvorum.client.tool_client import ToolClient
 from kvorum.rollout.plan import voters_of
 from kvorum.util.addresses import split_address
-from kvorum.util.reporting import ToolError, Unavailable, UnknownOutcome
+from kvorum.util.reporting import ClusterUnavailable, ToolError, UnknownOutcome
 
 # --- Requests --------------------------------------------------------------------------------
 #
@@ -110,7 +110,7 @@ def _failure(error: ClientError) -> ToolError:
             lines.append(CACERT_HINT)
         elif not all(cause is Cause.BUSY for cause in causes.values()):
             lines.append(_HINT)
-        return Unavailable("\n  ".join(lines))
+        return ClusterUnavailable("\n  ".join(lines))
     text = error.problem.detail if error.problem else error.detail
     return ToolError(text, hint=hint_of(error))
 

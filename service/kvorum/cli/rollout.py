@@ -30,7 +30,7 @@ from kvorum.rollout.phases import (
 from kvorum.rollout.plan import REPLICAS_MAX, Ordinals, Reported
 from kvorum.schemas.peer_releases import is_older_than_peers
 from kvorum.util.addresses import short_name
-from kvorum.util.reporting import InvalidOption, ToolError, Unavailable
+from kvorum.util.reporting import ClusterUnavailable, InvalidOption, ToolError
 from kvorum.util.text import json_line, printable
 
 T = TypeVar("T")
@@ -58,15 +58,15 @@ class LeaderView:
             return members
         leader = next((member for member in members.members if member.is_leader), None)
         if leader is None:
-            raise Unavailable("no leader: a majority of the voters is down")
+            raise ClusterUnavailable("no leader: a majority of the voters is down")
         direct = self._direct(leader.address, "is the leader")
         try:
             _, own = direct.members()
         except ToolError as error:
             message = f"the leader is not responding: {error}"
-            raise Unavailable(message) from error
+            raise ClusterUnavailable(message) from error
         if own.cluster_id != members.cluster_id or not own.is_leader:
-            raise Unavailable(f"{direct.options['endpoints'][0]} is not the leader")
+            raise ClusterUnavailable(f"{direct.options['endpoints'][0]} is not the leader")
         return own
 
     def read_status(self) -> Reported:

@@ -6,8 +6,8 @@ that wrote it.
 
 Revisions are stored in segments, each with the running totals of bytes and digests before it. The
 size or digest of any window is then a difference of two totals, so compaction is cheap however much
-it discards. :meth:`History.sweep` frees the memory later, a few segments at a time, so that the
-event loop never stalls.
+it discards. :meth:`EventHistory.sweep` frees the memory later, a few segments at a time, so that
+the event loop never stalls.
 """
 
 from array import array
@@ -199,7 +199,7 @@ _STRIDE: Final = 64
 """The number of backward steps that ``record_at`` takes before it searches forward for a while."""
 
 
-class History:
+class EventHistory:
     """The events of the revisions after ``compacted_revision``, up to ``newest``.
 
     The events after the revision ``held`` stay in memory for :meth:`read` even if they are

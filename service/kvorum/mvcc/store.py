@@ -25,7 +25,7 @@ from kvorum.mvcc.hashing import (
     record_digests,
     records_digest,
 )
-from kvorum.mvcc.history import History
+from kvorum.mvcc.history import EventHistory
 from kvorum.mvcc.keys import FrozenMap, OrderedKeys
 from kvorum.mvcc.thresholds import THRESHOLDS, Thresholds
 from kvorum.mvcc.types import (
@@ -183,7 +183,7 @@ class StoreReads:
 
     _shards: list[dict[bytes, Record]]
     _keys: OrderedKeys[bytes]
-    _history: History
+    _history: EventHistory
     revision: int
     thresholds: Thresholds
 
@@ -557,7 +557,7 @@ class Store(StoreReads):
     def __init__(self, *, compacted_revision: int = 0) -> None:
         self._shards = [{} for _ in range(SHARDS)]
         self._keys = OrderedKeys()
-        self._history = History(compacted_revision=compacted_revision)
+        self._history = EventHistory(compacted_revision=compacted_revision)
         self._view: StoreView | None = None
         self.shadow: Shadow | None = None
         self._sum = 0

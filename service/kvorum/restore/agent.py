@@ -49,7 +49,7 @@ from kvorum.restore.chart_files import ChartFiles, read_chart_files, restore_por
 from kvorum.restore.checks import survivor_warnings
 from kvorum.restore.load import Download, load_survivor, write_snapshot
 from kvorum.restore.notices import Notices
-from kvorum.restore.participant import Participant, Unavailable, unreplicated
+from kvorum.restore.participant import Participant, ParticipantUnavailable, unreplicated
 from kvorum.restore.request import Copy, NodeState, RestoreRequest, directory_uid
 from kvorum.settings import Settings
 from kvorum.settings.credentials import peer_access
@@ -269,7 +269,7 @@ class RestoreAgent:
             with self._lock:
                 self._admit(call)
                 self._dispatch(call)
-        except Unavailable as error:
+        except ParticipantUnavailable as error:
             call.respond(HTTPStatus.SERVICE_UNAVAILABLE, str(error).encode())
         except (ConnectionError, TimeoutError):
             raise
@@ -279,13 +279,13 @@ class RestoreAgent:
     def _admit(self, call: "_Call") -> None:
         request, query = call.restore, call.query
         if request.is_command and not self.accepts_commands:
-            raise Unavailable("it has no template of the restore Job")
+            raise ParticipantUnavailable("it has no template of the restore Job")
         if request.is_command and re.search(r"[\s+]", request.text + query["attempt"]):
             raise ValueError("the request or the attempt has a character that no record can hold")
         self._take_report()
         self._participant.admit(request, query["operation"], query["attempt"], time.monotonic())
         if self.committed.is_set():
-            raise Unavailable("it is starting")
+            raise ParticipantUnavailable("it is starting")
 
     def _dispatch(self, call: "_Call") -> None:
         participant, request, query = self._participant, call.restore, call.query
@@ -312,7 +312,7 @@ class RestoreAgent:
             case "POST", "/failure":
                 participant.close(request, query["why"])
             case _:
-                raise Unavailable("it does not know this call")
+                raise ParticipantUnavailable("it does not know this call")
         call.respond(HTTPStatus.OK, response)
 
     @contextmanager

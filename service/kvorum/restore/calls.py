@@ -12,7 +12,7 @@ import httpx
 from kvorum.errors import KvorumError
 from kvorum.mvcc.auth import ROOT
 from kvorum.restore.chart_files import restore_port
-from kvorum.restore.participant import Unavailable
+from kvorum.restore.participant import ParticipantUnavailable
 from kvorum.restore.request import RestoreRequest
 from kvorum.settings import Settings
 from kvorum.settings.credentials import peer_access, read_users
@@ -56,7 +56,7 @@ def call_agent(
 ) -> Iterator[httpx.Response]:
     """Call a route such as ``GET /state``, with the credentials in the nodes' ``settings``.
 
-    Raises Unavailable, or ToolError if repeating the call would not help.
+    Raises ParticipantUnavailable, or ToolError if repeating the call would not help.
     """
     try:
         tls, peers = peer_access(settings)
@@ -83,7 +83,7 @@ def call_agent(
             why = response.read().decode(errors="replace")
     except httpx.TransportError as error:
         other = "runs an older release" if request.is_command else "has not seen the request yet"
-        raise Unavailable(f"it is down, or {other} ({error})") from error
+        raise ParticipantUnavailable(f"it is down, or {other} ({error})") from error
     if response.status_code == HTTPStatus.SERVICE_UNAVAILABLE:
-        raise Unavailable(why)
+        raise ParticipantUnavailable(why)
     raise ToolError(f"{node}: {why}")

@@ -8,7 +8,7 @@ from msgspec.structs import replace
 
 from kvorum.restore.advice import consequences, undo_advice
 from kvorum.restore.deprecated_values import warning
-from kvorum.restore.participant import Unavailable
+from kvorum.restore.participant import ParticipantUnavailable
 from kvorum.restore.plan import next_step
 from kvorum.restore.request import NodeState
 from kvorum.restore.steps import (
@@ -33,7 +33,10 @@ SETTLE_S = 10.0
 
 
 class Nodes(Protocol):
-    """The calls to the participants. They raise Unavailable, or ToolError if that is final."""
+    """The calls to the participants.
+
+    They raise ParticipantUnavailable, or ToolError if that is final.
+    """
 
     def state(self, node: str) -> NodeState: ...
 
@@ -81,7 +84,7 @@ class Coordinator:
             step = next_step(self.attempt, self._survey, self._progress)
             try:
                 self._take(step)
-            except Unavailable as error:
+            except ParticipantUnavailable as error:
                 step = Wait(str(error))
         except ToolError as error:
             raise self._close(f"{error}\n  {error.hint}".strip()) from error
@@ -123,7 +126,7 @@ class Coordinator:
             if node not in absent:
                 try:
                     states[node] = self.nodes.state(node)
-                except Unavailable as error:
+                except ParticipantUnavailable as error:
                     absent[node] = str(error)
         return Survey(self.voters, states, absent)
 
@@ -170,7 +173,7 @@ class Coordinator:
         for node in (*self.voters, *self.read_replicas):
             try:
                 self.nodes.close(node, why)
-            except Unavailable as error:
+            except ParticipantUnavailable as error:
                 silent[node] = str(error)
             except ToolError as error:
                 self.report(f"could not record the failure: {error}")

@@ -27,7 +27,7 @@ from msgspec.structs import replace
 
 from kvorum.restore import consent
 from kvorum.restore.advice import restore_command
-from kvorum.restore.history import History, Opening
+from kvorum.restore.history import Opening, RestoreHistory
 from kvorum.restore.request import RestoreRequest, command_of
 from kvorum.restore.steps import (
     Abort,
@@ -63,19 +63,19 @@ class Configured(Struct, frozen=True):
     request: RestoreRequest | None = None
     operation: str = ""
 
-    def recorded_in(self, history: History) -> History:
+    def recorded_in(self, history: RestoreHistory) -> RestoreHistory:
         """Return the history with this request opened, and all earlier configured ones closed."""
         closed, current = set(), None
         if (request := self.request) is not None:
             opening = Opening(request.digest, self.operation)
-            history |= History(openings=frozenset({opening}))
+            history |= RestoreHistory(openings=frozenset({opening}))
             current = None if self.operation == _KEPT else opening
             if request.replaces:
                 closed.add(request.without_replaces.digest)
         for opening in history.openings:
             if command_of(opening) is None and replace(opening, attempt="") != current:
                 closed.add(opening.digest)
-        return history | History(closed=frozenset(closed))
+        return history | RestoreHistory(closed=frozenset(closed))
 
     def mismatch(self, request: RestoreRequest, operation: str) -> str:
         """Say why the node cannot serve a Job with this request and operation, or return ""."""

@@ -98,7 +98,7 @@ class Failure(Struct, frozen=True, order=True):
         return f"failed-{self.cluster_id},{self.time_s},{self.is_cancelled:d},{quote(self.request)}"
 
 
-class History(Struct, frozen=True, kw_only=True):
+class RestoreHistory(Struct, frozen=True, kw_only=True):
     clusters: frozenset[str] = frozenset()
     closed: frozenset[str] = frozenset()  # the digests of requests
     openings: frozenset[Opening] = frozenset()
@@ -108,8 +108,8 @@ class History(Struct, frozen=True, kw_only=True):
     switches: frozenset[NodeSwitch] = frozenset()
     first_revisions: frozenset[int] = frozenset()
 
-    def __or__(self, other: Self) -> "History":
-        return History(
+    def __or__(self, other: Self) -> "RestoreHistory":
+        return RestoreHistory(
             clusters=self.clusters | other.clusters,
             closed=self.closed | other.closed,
             openings=self.openings | other.openings,
@@ -121,7 +121,7 @@ class History(Struct, frozen=True, kw_only=True):
         )
 
     @property
-    def shared(self) -> "History":
+    def shared(self) -> "RestoreHistory":
         """The part that holds for the whole cluster."""
         return replace(self, openings=frozenset())
 
@@ -157,7 +157,7 @@ class History(Struct, frozen=True, kw_only=True):
 
 
 @lru_cache(maxsize=256)
-def parse_history(records: frozenset[str]) -> History:
+def parse_history(records: frozenset[str]) -> RestoreHistory:
     clusters, closed, openings, replacements = set(), set(), set(), set()
     requested, failures, switches, first_revisions = set(), set(), set(), set()
     for record in records:
@@ -181,7 +181,7 @@ def parse_history(records: frozenset[str]) -> History:
             closed.add(record.removeprefix(_CLOSED))
         elif record:
             clusters.add(record)
-    return History(
+    return RestoreHistory(
         clusters=frozenset(clusters),
         closed=frozenset(closed),
         openings=frozenset(openings),

@@ -22,7 +22,7 @@ from kvorum.raft.membership import Membership
 from kvorum.raft.types import EntryId, Index, NodeId
 from kvorum.restore.calls import WARNINGS_HEADER, call_agent
 from kvorum.restore.coordinator import Coordinator
-from kvorum.restore.history import History, Replacement, parse_history
+from kvorum.restore.history import Replacement, RestoreHistory, parse_history
 from kvorum.restore.load import (
     Backup,
     first_revision,
@@ -30,7 +30,7 @@ from kvorum.restore.load import (
     load_backup,
     write_snapshot,
 )
-from kvorum.restore.participant import Unavailable
+from kvorum.restore.participant import ParticipantUnavailable
 from kvorum.restore.plan import replaced_cluster, staged_directories
 from kvorum.restore.request import Copy, NodeState, first_history
 from kvorum.restore.steps import Attempt, Finished, Wait
@@ -82,7 +82,10 @@ class Termination:
 
     @contextmanager
     def interruptible(self) -> Iterator[None]:
-        """Run a long step that changes no data. Raises Unavailable if the pod must stop."""
+        """Run a long step that changes no data.
+
+        Raises ParticipantUnavailable if the pod must stop.
+        """
         try:
             try:
                 self._may_interrupt = True
@@ -92,7 +95,7 @@ class Termination:
             finally:
                 self._may_interrupt = False
         except _Interrupted:
-            raise Unavailable("the Job's pod is stopping") from None
+            raise ParticipantUnavailable("the Job's pod is stopping") from None
 
 
 class _Interrupted(BaseException):
@@ -167,14 +170,16 @@ class _Agents:
 
     def _renew(self, node: str, stop: Event) -> None:
         while not stop.wait(_RENEW_EVERY_S):
-            with suppress(Unavailable, ToolError):  # The next survey reports the same error.
+            with suppress(
+                ParticipantUnavailable, ToolError
+            ):  # The next survey reports the same error.
                 self.state(node)
 
     def state(self, node: str) -> NodeState:
         with self._call(node, "GET /state", {}) as response:
             fields = msgspec.json.decode(response.read(), type=dict[str, object])
         if "holder" not in fields:  # Such a node would let two Jobs restore at once.
-            raise Unavailable(explain_old_peers(["it"], "this Job"))
+            raise ParticipantUnavailable(explain_old_peers(["it"], "this Job"))
         return msgspec.convert(fields, NodeState)
 
     def claim(self, node: str) -> None:
@@ -252,7 +257,7 @@ class _Agents:
         )
         earlier = survey.history | parse_history(backup.history)
         history = first_history(options.attempt.request, earlier, record)
-        history |= History(first_revisions=frozenset({revision}))
+        history |= RestoreHistory(first_revisions=frozenset({revision}))
         records = {RECORD + text: Introduction("", "") for text in history.records()}
         directories = {
             voter: Introduction(directory, "")

@@ -5,7 +5,7 @@ import msgspec
 from kvorum.errors import StartError
 from kvorum.restore.calls import call_agent
 from kvorum.restore.chart_files import read_chart_files
-from kvorum.restore.participant import Unavailable
+from kvorum.restore.participant import ParticipantUnavailable
 from kvorum.restore.request import INQUIRY, NodeState
 from kvorum.restore.undo import cluster_to_bring_back
 from kvorum.settings import Settings
@@ -45,7 +45,7 @@ class OwnPod:
         try:
             with call_agent(settings, settings.self_address, INQUIRY, route, {}) as response:
                 return response.read()
-        except Unavailable as error:
+        except ParticipantUnavailable as error:
             raise ToolError(
                 f"{settings.self_id} cannot say which data it has: {error}",
                 hint="Try again, or run this command in another pod.",

@@ -15,7 +15,7 @@ from typing import Protocol
 from msgspec.structs import replace
 
 from kvorum.restore.deprecated_values import ClaimTimer, Configured
-from kvorum.restore.history import Failure, History, NodeSwitch, Opening, parse_history
+from kvorum.restore.history import Failure, NodeSwitch, Opening, RestoreHistory, parse_history
 from kvorum.restore.request import NodeState, RestoreRequest, command_of
 
 _log = logging.getLogger("kvorum.node")
@@ -24,7 +24,7 @@ LEASE_S = 60.0
 """Long enough for Kubernetes to replace the holder's pod, or to publish a node's new address."""
 
 
-class Unavailable(Exception):
+class ParticipantUnavailable(Exception):
     """A node cannot serve a call now, and the caller may repeat it."""
 
 
@@ -54,11 +54,11 @@ class Participant:
         self._volume = volume
         self._wall_clock = wall_clock
         self._cluster_id = ""
-        self._saved = History()
+        self._saved = RestoreHistory()
         self._claim_timer = ClaimTimer()
         self._failures: dict[RestoreRequest, str] = {}
         self._renewed_s: dict[RestoreRequest, float] = {}
-        self.history = History()
+        self.history = RestoreHistory()
         self.configured = Configured()
         self.node: NodeState | None = None
         """What the node has reported, or None while it creates or replaces its directory."""
@@ -92,18 +92,18 @@ class Participant:
         return next((each.attempt for each in claims if replace(each, attempt="") == seen), "")
 
     def _record(self, opening: Opening) -> None:
-        self.history |= History(openings=frozenset({opening}))
+        self.history |= RestoreHistory(openings=frozenset({opening}))
 
     def _record_closed(self, digest: str) -> None:
-        self.history |= History(closed=frozenset({digest}))
+        self.history |= RestoreHistory(closed=frozenset({digest}))
 
     def _record_failure(self, request: RestoreRequest, *, is_cancelled: bool) -> None:
         failure = Failure(self._cluster_id, int(self._wall_clock()), is_cancelled, request.text)
-        self.history |= History(failures=frozenset({failure}))
+        self.history |= RestoreHistory(failures=frozenset({failure}))
 
     def record_requested(self) -> None:
         """Record that the restore which created this node's cluster is no longer the last one."""
-        self.history |= History(requested=frozenset({self._cluster_id}))
+        self.history |= RestoreHistory(requested=frozenset({self._cluster_id}))
 
     # --- The node ------------------------------------------------------------------------------
 
@@ -161,16 +161,16 @@ class Participant:
             self._volume.write_history(self.history.records())
             self._saved = self.history
 
-    # --- Calls of coordinators, which may raise Unavailable --------------------------------------
+    # --- Calls of coordinators, which may raise ParticipantUnavailable ---------------------------
 
     def admit(self, request: RestoreRequest, operation: str, attempt: str, now_s: float) -> None:
         """Check the caller at the start of each call. A call of the holder renews the request."""
         if why := self.configured.mismatch(request, operation):
-            raise Unavailable(why)
+            raise ParticipantUnavailable(why)
         self._expire(now_s)
         self.renew(request, attempt, now_s)
         if self.node is None:
-            raise Unavailable("it is starting")
+            raise ParticipantUnavailable("it is starting")
 
     def renew(self, request: RestoreRequest, attempt: str, now_s: float) -> None:
         if attempt and attempt == self._holder(request):
@@ -178,7 +178,7 @@ class Participant:
 
     def state(self, request: RestoreRequest) -> NodeState:
         if (node := self.node) is None:
-            raise Unavailable("it is starting")
+            raise ParticipantUnavailable("it is starting")
         return replace(
             node,
             history=self.history.records(),
@@ -191,11 +191,11 @@ class Participant:
         """Make ``attempt`` the holder. A request never gets a second one."""
         self._require_open(request)
         if self._holder(request) not in ("", attempt):
-            raise Unavailable("another Job is running this restore")
+            raise ParticipantUnavailable("another Job is running this restore")
         others = [other for other in self.open_requests() if other != request]
         for other in others:
             if self._holder(other):
-                raise Unavailable(f"it takes part in restore {other.name}")
+                raise ParticipantUnavailable(f"it takes part in restore {other.name}")
         for other in others:
             self._cancel(other, f"restore {request.name} has started")
         self._record(self._opening(request, attempt))
@@ -208,23 +208,25 @@ class Participant:
         """Check that ``attempt`` may read this node's data, or stage new data."""
         self._require_open(request)
         if not attempt or attempt != self._holder(request):
-            raise Unavailable("this Job does not hold the request, or runs an older release")
+            raise ParticipantUnavailable(
+                "this Job does not hold the request, or runs an older release"
+            )
 
     def switch(self, request: RestoreRequest, cluster_id: str) -> None:
         """Restart with the staged data of ``cluster_id``, or empty if that is ""."""
         if request.is_bootstrap and not (self.node is not None and self.node.is_empty):
-            raise Unavailable("it has data")
+            raise ParticipantUnavailable("it has data")
         if cluster_id:
             self._require_open(request)
             if self._volume.staged_cluster() != cluster_id:
-                raise Unavailable("its staged data has changed")
+                raise ParticipantUnavailable("its staged data has changed")
         elif self._is_done(request):
-            raise Unavailable("it is restored already")
+            raise ParticipantUnavailable("it is restored already")
         revision = 0 if self.node is None else self.node.revision
         self.commit(cluster_id)
         if cluster_id:
             switch = NodeSwitch(cluster_id, self._cluster_id, int(self._wall_clock()), revision)
-            self.history |= History(switches=frozenset({switch}))
+            self.history |= RestoreHistory(switches=frozenset({switch}))
 
     def commit(self, cluster_id: str) -> None:
         """Set the data aside for the cluster that replaces it, with its data if that is staged."""
@@ -239,9 +241,9 @@ class Participant:
 
     def _require_open(self, request: RestoreRequest) -> None:
         if not self._is_open(request):
-            raise Unavailable("it has finished with this request")
+            raise ParticipantUnavailable("it has finished with this request")
 
 
-def unreplicated(history: History, node: NodeState) -> frozenset[str]:
+def unreplicated(history: RestoreHistory, node: NodeState) -> frozenset[str]:
     """Return the records of a node's history that its cluster's replicated state lacks."""
     return history.shared.records() - node.history - {node.cluster_id}

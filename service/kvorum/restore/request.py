@@ -17,7 +17,7 @@ from msgspec import Struct
 from msgspec.structs import replace
 
 from kvorum.raft.types import EntryId
-from kvorum.restore.history import History, Opening, Replacement, parse_history
+from kvorum.restore.history import Opening, Replacement, RestoreHistory, parse_history
 from kvorum.schemas.replace_token import UNKNOWN_UID, ReplaceToken
 
 EMPTY = "empty"
@@ -118,7 +118,9 @@ def directory_uid(cluster_id: str, address: str) -> str:
     return _hash(f"{cluster_id} {address}")[:16]
 
 
-def first_history(request: RestoreRequest, earlier: History, replacement: Replacement) -> History:
+def first_history(
+    request: RestoreRequest, earlier: RestoreHistory, replacement: Replacement
+) -> RestoreHistory:
     """Return the history of the cluster that ``request`` creates.
 
     The request without ``replaces`` is closed, so removing an expired value restores nothing.
@@ -148,7 +150,7 @@ class NodeState(Struct, frozen=True, kw_only=True):
     holder: str = ""  # the attempt that holds that request, or ""
 
     @property
-    def past(self) -> History:
+    def past(self) -> RestoreHistory:
         return parse_history(self.history)
 
     @property

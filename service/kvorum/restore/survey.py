@@ -6,7 +6,7 @@ from operator import or_
 
 from msgspec import Struct
 
-from kvorum.restore.history import History
+from kvorum.restore.history import RestoreHistory
 from kvorum.restore.request import NodeState, RestoreRequest
 
 
@@ -18,8 +18,8 @@ class Survey(Struct, frozen=True):
     absent: Mapping[str, str] = {}
 
     @property
-    def history(self) -> History:
-        return reduce(or_, (state.past for state in self.states.values()), History())
+    def history(self) -> RestoreHistory:
+        return reduce(or_, (state.past for state in self.states.values()), RestoreHistory())
 
     @property
     def highest_revision(self) -> int:

@@ -7,7 +7,7 @@ log of any set of voters that overlaps all majorities has all of them (thesis §
 
 from collections.abc import Callable, Collection, Mapping, Sequence
 
-from kvorum.restore.history import History, minute_text
+from kvorum.restore.history import RestoreHistory, minute_text
 from kvorum.restore.notices import failure_text
 from kvorum.restore.request import Copy, NodeState
 from kvorum.util.reporting import InvalidOption, ToolError
@@ -53,7 +53,7 @@ def _check_is_last(node: NodeState, replaced: str) -> None:
     )
 
 
-def describe_replaced(history: History, cluster_id: str) -> str:
+def describe_replaced(history: RestoreHistory, cluster_id: str) -> str:
     """Say from when the data of a replaced cluster is, and which revision it has reached."""
     switches = [each for each in history.switches if each.former_cluster_id == cluster_id]
     records = [each for each in history.replacements if each.former_cluster_id == cluster_id]

@@ -34,7 +34,7 @@ from kvorum.rollout.plan import (
     voters_of,
 )
 from kvorum.util.addresses import short_name
-from kvorum.util.reporting import ToolError, Unavailable
+from kvorum.util.reporting import ClusterUnavailable, ToolError
 from kvorum.util.text import shortened
 
 T = TypeVar("T")
@@ -172,7 +172,7 @@ class Rollout:
                 members = self.cluster.read_members()
                 reported = self.cluster.read_status()
                 return View(self.ordinals, self.replicas, members, self.beside, *reported)
-            except Unavailable as error:
+            except ClusterUnavailable as error:
                 message = paragraphs(
                     f"the cluster is unavailable: {error}",
                     UNAVAILABLE,
@@ -180,7 +180,7 @@ class Rollout:
                     self.limits.way_out,
                     self.limits.no_cluster,
                 )
-                failure = Unavailable(message)
+                failure = ClusterUnavailable(message)
                 self._hold("unreached", str(error), self.limits.unreached_s, failure)
 
     def _wait(self, step: Wait) -> None:

@@ -18,7 +18,7 @@ from kvorum.rollout.plan import (
     next_replica_step,
 )
 from kvorum.util.addresses import pod_of, split_address
-from kvorum.util.reporting import ToolError, Unavailable
+from kvorum.util.reporting import ClusterUnavailable, ToolError
 
 NO_HOOKS = (
     "To upgrade anyway, without this check or any membership change, run `helm upgrade "
@@ -94,7 +94,7 @@ class Phases:
         plan = partial(next_before, may_move_lead=may_move_lead, force=force, is_hook=is_hook)
         try:
             self._run(plan, limits, removes=True)
-        except Unavailable:
+        except ClusterUnavailable:
             if not restores:
                 raise
             self.progress.report("done", "the cluster is unavailable, and this upgrade restores it")

@@ -2,11 +2,11 @@
 
 ::
 
-    ToolError          anything else, including a file that cannot be read at the moment
-      InvalidOption    the caller must change or add an option
-      InProgress       another run is writing the same file
-      Unavailable      the cluster cannot be reached, has no leader, or is lagging
-      UnknownOutcome   a change may or may not have been made
+    ToolError             anything else, including a file that cannot be read at the moment
+      InvalidOption       the caller must change or add an option
+      InProgress          another run is writing the same file
+      ClusterUnavailable  the cluster cannot be reached, has no leader, or is lagging
+      UnknownOutcome      a change may or may not have been made
 """
 
 from collections.abc import Callable
@@ -42,7 +42,7 @@ class InProgress(ToolError):
     pass
 
 
-class Unavailable(ToolError):
+class ClusterUnavailable(ToolError):
     pass
 
 

@@ -12,7 +12,7 @@ from kvorum.client import Client
 from tests.compat.released.answers import all_keys
 from tests.compat.released.kept import AFTER_0_5, AFTER_0_7, HERE, V_0_6, V_0_8, V_0_9, read, unpack
 from tests.support.backup.following import await_revision, exported, following, offline
-from tests.support.nodes import LocalCluster, NodeProcess
+from tests.support.nodes import NodeProcess, ProcessCluster
 from tests.support.ports import shipped_ports
 
 
@@ -73,7 +73,7 @@ def test_a_released_backup_is_continued_without_a_new_full_backup(
         ranges(target)[0]["fromRevision"],
     )
     before = exported(target, "--prefix", "idem")
-    with shipped_ports(), closing(LocalCluster(tmp_path, len(active))) as cluster:
+    with shipped_ports(), closing(ProcessCluster(tmp_path, len(active))) as cluster:
         for node, member in zip(cluster.nodes, active, strict=True):
             others = ",".join(each for each in first if each != member["address"])
             node.environ |= {"SELF_ADDRESS": member["address"], "OTHER_NODES": others}

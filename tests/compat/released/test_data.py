@@ -21,7 +21,7 @@ from tests.compat.released.answers import all_keys, ask, level
 from tests.compat.released.kept import HERE, V_0_3, decompress, read, unpack
 from tests.compat.released.users_in_log import TOKEN_ID
 from tests.support.backup.following import offline
-from tests.support.nodes import LocalCluster, NodeProcess
+from tests.support.nodes import NodeProcess, ProcessCluster
 from tests.support.ports import shipped_ports
 from tests.support.wait import eventually
 
@@ -88,7 +88,7 @@ def nodes(kept: Kept, tmp_path_factory: pytest.TempPathFactory) -> Iterator[list
     unpack(kept.directory / "data.tar.xz", place)
     members = kept.expected["members"]["members"]
     first = [member["address"] for member in members if member["id"] == member["address"]]
-    cluster = LocalCluster(place, len(members))
+    cluster = ProcessCluster(place, len(members))
     for node, member in zip(cluster.nodes, members, strict=True):
         node.environ["SELF_ADDRESS"] = member["address"]
         node.environ["OTHER_NODES"] = ",".join(each for each in first if each != member["address"])

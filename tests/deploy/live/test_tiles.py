@@ -13,7 +13,7 @@ from tests.deploy.live.fixed_disk import SERVE_WITH_FIXED_DISK
 from tests.deploy.live.prometheus import JOB, Prometheus
 from tests.faults.chaos.waiting import eventually
 from tests.support.cli.command_line import kvorum
-from tests.support.nodes import LocalCluster, NodeProcess
+from tests.support.nodes import NodeProcess, ProcessCluster
 from tests.support.ports import free_port
 
 OVERVIEW = load(DIRECTORY / "kvorum-overview.json")
@@ -130,8 +130,8 @@ async def test_tiles_in_every_state_beside_a_cluster_of_the_same_name(tmp_path: 
     (rules := tmp_path / "rules.yaml").write_text(yaml.safe_dump(RULES))
     (tmp_path / "other").mkdir()
     with (
-        LocalCluster(tmp_path, REQUEST_TIMEOUT_MS="1000") as cluster,
-        LocalCluster(tmp_path / "other", 1, QUOTA_BYTES="0") as other,
+        ProcessCluster(tmp_path, REQUEST_TIMEOUT_MS="1000") as cluster,
+        ProcessCluster(tmp_path / "other", 1, QUOTA_BYTES="0") as other,
     ):
         for node in (*cluster.nodes, *other.nodes):
             node.command = SERVE_WITH_FIXED_DISK

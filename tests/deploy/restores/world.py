@@ -19,7 +19,7 @@ from kvorum.raft.types import EntryId
 from kvorum.restore.coordinator import SETTLE_S, Coordinator
 from kvorum.restore.history import Replacement
 from kvorum.restore.job import RestoreOptions
-from kvorum.restore.participant import Participant, Unavailable, unreplicated
+from kvorum.restore.participant import Participant, ParticipantUnavailable, unreplicated
 from kvorum.restore.plan import replaced_cluster, staged_directories
 from kvorum.restore.request import Copy, NodeState, RestoreRequest, first_history
 from kvorum.restore.survey import Survey
@@ -144,7 +144,7 @@ class Job:
     def _participant(self, node: str) -> Participant:
         participant = self.world.pods[node].participant
         if participant is None:
-            raise Unavailable("it is down")
+            raise ParticipantUnavailable("it is down")
         name, operation = self.options.attempt.name, self.options.operation
         participant.admit(self.request, operation, name, self.world.now_s)
         return participant

@@ -63,7 +63,7 @@ class Mirrored(Struct, frozen=True):
     current: dict[str, Any]
 
 
-class History(Struct):
+class ClientHistory(Struct):
     """``mirrors`` and ``watches`` hold what each client saw, in order."""
 
     changes: list[Change] = []
@@ -78,12 +78,12 @@ class History(Struct):
         return [change for change in self.changes if change.key == key]
 
 
-def violations(history: History) -> list[str]:
+def violations(history: ClientHistory) -> list[str]:
     checks = (_retries, _updates, _holders, _fencing, _once, _registrations, _mirrors, _watches)
     return [violation for check in checks for violation in check(history)]
 
 
-def _applied(history: History) -> Iterator[tuple[str, int, int]]:
+def _applied(history: ClientHistory) -> Iterator[tuple[str, int, int]]:
     """Yield the key, number and result of each write that the store applied."""
     for change in history.changes_of(PUT):
         yield PUT, change.value, change.revision
@@ -93,7 +93,7 @@ def _applied(history: History) -> Iterator[tuple[str, int, int]]:
         yield UPDATED, change.value["number"], change.value["count"]
 
 
-def _retries(history: History) -> Iterator[str]:
+def _retries(history: ClientHistory) -> Iterator[str]:
     """Check that a write is applied at most once: once if it returned, and not if rejected."""
     results = defaultdict[tuple[str, int], list[int]](list)
     for key, number, result in _applied(history):
@@ -110,7 +110,7 @@ def _retries(history: History) -> Iterator[str]:
         yield f"no client wrote {number} to {key}"
 
 
-def _updates(history: History) -> Iterator[str]:
+def _updates(history: ClientHistory) -> Iterator[str]:
     """Check that each ``update`` builds on the value that it replaces."""
     for expected, change in enumerate(history.changes_of(UPDATED), 1):
         if change.value["count"] != expected:
@@ -118,7 +118,7 @@ def _updates(history: History) -> Iterator[str]:
             return
 
 
-def _holders(history: History) -> Iterator[str]:
+def _holders(history: ClientHistory) -> Iterator[str]:
     """Check the limit on holders, and that each exclusive holder has a greater token."""
     for kind, limit in LIMITS.items():
         holds = sorted((h for h in history.holds if h.kind == kind), key=lambda h: h.start_s)
@@ -132,14 +132,14 @@ def _holders(history: History) -> Iterator[str]:
                 yield f"the fencing token did not increase from {before} to {after}"
 
 
-def _fencing(history: History) -> Iterator[str]:
+def _fencing(history: ClientHistory) -> Iterator[str]:
     """Check that a write under ``still_held`` is not applied after a later holder's."""
     for before, after in pairwise(history.changes_of(FENCED)):
         if after.value < before.value:
             yield f"a former holder wrote after its successor: {before}, {after}"
 
 
-def _once(history: History) -> Iterator[str]:
+def _once(history: ClientHistory) -> Iterator[str]:
     """Check that one caller is chosen for each tick, unless a failed call may have taken it."""
     chosen = Counter(call.tick for call in history.onces if call.is_chosen)
     failed = {call.tick for call in history.onces if call.is_chosen is None}
@@ -148,13 +148,13 @@ def _once(history: History) -> Iterator[str]:
             yield f"once chose {chosen[tick]} callers for tick {tick}"
 
 
-def _registrations(history: History) -> Iterator[str]:
+def _registrations(history: ClientHistory) -> Iterator[str]:
     for read in history.registrations:
         if read.exists != read.is_registered:
             yield f"a registration disagrees with the store: {read}"
 
 
-def _mirrors(history: History) -> Iterator[str]:
+def _mirrors(history: ClientHistory) -> Iterator[str]:
     """Check that a mirror shows the keys as of its revision, never goes back, and catches up."""
     changes = [change for change in history.changes if change.key.startswith(MIRRORED)]
 
@@ -171,7 +171,7 @@ def _mirrors(history: History) -> Iterator[str]:
             yield f"the mirror of {client} stayed behind at {states[-1]}"
 
 
-def _watches(history: History) -> Iterator[str]:
+def _watches(history: ClientHistory) -> Iterator[str]:
     for client, changes in history.watches.items():
         if changes != history.changes:
             yield f"the watch of {client} did not deliver each change once and in order"

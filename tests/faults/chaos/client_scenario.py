@@ -24,7 +24,7 @@ from pathlib import Path
 from random import Random
 
 from kvorum.client import AsyncClient
-from tests.faults.chaos.client_history import Change, History, violations
+from tests.faults.chaos.client_history import Change, ClientHistory, violations
 from tests.faults.chaos.client_proxy import Proxy
 from tests.faults.chaos.client_workload import STEADY_TTL_S, Application, changes_in
 from tests.faults.chaos.places import Loopback, Namespaces, why_no_namespaces
@@ -245,11 +245,11 @@ class Faults:
 
 async def play(
     processes: Processes, *, seconds: float, seed: int, is_brief: bool
-) -> tuple[History, Counter[str]]:
+) -> tuple[ClientHistory, Counter[str]]:
     """Run rounds of faults for ``seconds``, at least one. Return the history and the faults."""
     asyncio.get_running_loop().set_default_executor(ThreadPoolExecutor(_THREADS))
     await processes.ready()
-    random, history, numbers = Random(seed), History(), count(1)
+    random, history, numbers = Random(seed), ClientHistory(), count(1)
     nodes = [processes.places.clients[node] for node in NODES]
     async with AsyncExitStack() as stack:
         endpoints = [f"{host}:{port}" for host, port in nodes]
@@ -294,7 +294,7 @@ async def _all_changes(direct: AsyncClient) -> list[Change]:
     return changes
 
 
-async def _finish_reading(application: Application, history: History) -> None:
+async def _finish_reading(application: Application, history: ClientHistory) -> None:
     last, watched = history.changes[-1], history.watches[application.name]
     await until("the mirror is current", lambda: application.mirror.revision >= last.revision)
     await until("the watch is current", lambda: last in watched[-1:])

@@ -24,7 +24,7 @@ from tests.faults.chaos.client_history import (
     PUT,
     UPDATED,
     Change,
-    History,
+    ClientHistory,
     Hold,
     Mirrored,
     Once,
@@ -60,7 +60,7 @@ class Application:
         proxy: Proxy,
         *,
         direct: AsyncClient,
-        history: History,
+        history: ClientHistory,
         numbers: Iterator[int],
     ) -> None:
         self.name = name

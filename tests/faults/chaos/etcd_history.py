@@ -61,7 +61,7 @@ class Watch:
 
 
 @dataclass
-class History:
+class EtcdHistory:
     """Everything that the clients saw of a store that was empty at ``first_revision``."""
 
     first_revision: int
@@ -179,13 +179,13 @@ def _changes(events: Sequence[pb.Event]) -> list[tuple[int, pb.KeyValue]]:
 # --- The checker -------------------------------------------------------------------------------
 
 
-def check(history: History) -> None:
+def check(history: EtcdHistory) -> None:
     """Raise :class:`Violation` for the first guarantee that the history breaks."""
     _Checker(history).check()
 
 
 class _Checker:
-    def __init__(self, history: History) -> None:
+    def __init__(self, history: EtcdHistory) -> None:
         self._history = history
         self._states: dict[int, State] = {history.first_revision: {}}
         self._events: dict[int, list[pb.Event]] = {}
@@ -325,7 +325,7 @@ def _past_revision(request: pb.TxnRequest) -> int:
     return request.success[0].request_range.revision
 
 
-def summary(history: History) -> Iterator[tuple[str, int]]:
+def summary(history: EtcdHistory) -> Iterator[tuple[str, int]]:
     """Count the kinds of records, to show that a history exercised each guarantee."""
     responses = [response for watch in history.watches for _, response in watch.responses]
     completed = [call for call in history.calls if call.response is not None]

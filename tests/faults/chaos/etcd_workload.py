@@ -12,7 +12,7 @@ from grpc import aio
 
 from kvorum.etcd.pb import etcd_pb2 as pb
 from tests.faults.chaos import etcd_history
-from tests.faults.chaos.etcd_history import EVERYTHING, Call, Compaction, History, Lease, Watch
+from tests.faults.chaos.etcd_history import EVERYTHING, Call, Compaction, EtcdHistory, Lease, Watch
 from tests.faults.chaos.waiting import eventually
 
 CLIENTS = 6
@@ -62,7 +62,7 @@ class EtcdWorkload:
         self._clients: list[asyncio.Task[None]] = []
         self._watchers: list[asyncio.Task[None]] = []
         self.acknowledged = 0
-        self.history = History(0)
+        self.history = EtcdHistory(0)
 
     async def __aenter__(self) -> Self:
         first = await self._until_success(get(**prefixed(EVERYTHING)))

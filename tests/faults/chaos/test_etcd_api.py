@@ -14,7 +14,7 @@ from tests.faults.chaos.etcd_history import (
     NO_LEASE,
     Call,
     Compaction,
-    History,
+    EtcdHistory,
     Violation,
     Watch,
     check,
@@ -40,10 +40,10 @@ def test_history_is_correct_under_a_partition_a_pause_and_a_kill(kind) -> None:
 
 
 @pytest.fixture(scope="module")
-def recorded() -> History:
+def recorded() -> EtcdHistory:
     """Record a history of one healthy node that has every kind of record."""
 
-    async def record(addresses: list[str]) -> History:
+    async def record(addresses: list[str]) -> EtcdHistory:
         async with EtcdWorkload(addresses, Random(1)) as workload:
 
             async def is_varied() -> bool:
@@ -58,11 +58,11 @@ def recorded() -> History:
         return asyncio.run(record(cluster.etcd_endpoints))
 
 
-def responses(history: History) -> list[pb.WatchResponse]:
+def responses(history: EtcdHistory) -> list[pb.WatchResponse]:
     return [response for watch in history.watches for _, response in watch.responses]
 
 
-def lease_deletions(history: History) -> list[list[pb.Event]]:
+def lease_deletions(history: EtcdHistory) -> list[list[pb.Event]]:
     """Return the events of each revision that deleted several keys of a lease."""
     found: dict[int, dict[bytes, pb.Event]] = {}
     for event in (event for response in responses(history) for event in response.events):
@@ -71,7 +71,7 @@ def lease_deletions(history: History) -> list[list[pb.Event]]:
     return [list(events.values()) for events in found.values() if len(events) > 1]
 
 
-def calls(history: History, operation: str) -> list[Call]:
+def calls(history: EtcdHistory, operation: str) -> list[Call]:
     return [
         call
         for call in history.calls
@@ -79,7 +79,7 @@ def calls(history: History, operation: str) -> list[Call]:
     ]
 
 
-def late_watch(history: History, *groups: list[pb.Event]) -> Watch:
+def late_watch(history: EtcdHistory, *groups: list[pb.Event]) -> Watch:
     """Add a watch with one response per group, which starts at the first event's revision."""
     watch = Watch(EVERYTHING, min(event.kv.mod_revision for group in groups for event in group))
     watch.responses = [(float("inf"), pb.WatchResponse(events=group)) for group in groups]
@@ -87,7 +87,7 @@ def late_watch(history: History, *groups: list[pb.Event]) -> Watch:
     return watch
 
 
-def revisions(history: History) -> list[list[pb.Event]]:
+def revisions(history: EtcdHistory) -> list[list[pb.Event]]:
     """Return the events of three consecutive revisions. The first has several events."""
     found: dict[int, dict[bytes, pb.Event]] = {}
     for watch in history.watches:
@@ -102,38 +102,38 @@ def bookmark(revision: int) -> tuple[float, pb.WatchResponse]:
     return float("inf"), pb.WatchResponse(header=pb.ResponseHeader(revision=revision))
 
 
-def stale_read(history: History) -> None:
+def stale_read(history: EtcdHistory) -> None:
     read = calls(history, "request_range")[1]
     history.compactions = [Compaction(each.revision, each.start_s) for each in history.compactions]
     read.start_s = read.end_s = history.calls[-1].end_s + 1
 
 
-def wrong_count(history: History) -> None:
+def wrong_count(history: EtcdHistory) -> None:
     calls(history, "request_range")[1].response.responses[0].response_range.count += 1
 
 
-def lost_write(history: History) -> None:
+def lost_write(history: EtcdHistory) -> None:
     calls(history, "request_put")[0].request.success[0].request_put.value = b"never stored"
 
 
-def write_without_a_request(history: History) -> None:
+def write_without_a_request(history: EtcdHistory) -> None:
     history.calls.remove(calls(history, "request_put")[0])
 
 
-def two_writes_at_one_revision(history: History) -> None:
+def two_writes_at_one_revision(history: EtcdHistory) -> None:
     history.calls.append(deepcopy(calls(history, "request_put")[0]))
 
 
-def ignored_comparison(history: History) -> None:
+def ignored_comparison(history: EtcdHistory) -> None:
     call = next(call for call in calls(history, "request_put") if call.request.compare)
     call.request.compare[0].mod_revision += 1
 
 
-def early_expiry(history: History) -> None:
+def early_expiry(history: EtcdHistory) -> None:
     history.leases[lease_deletions(history)[0][0].prev_kv.lease].earliest_end_s = float("inf")
 
 
-def key_that_outlives_its_lease(history: History) -> None:
+def key_that_outlives_its_lease(history: EtcdHistory) -> None:
     kept = lease_deletions(history)[0][0].kv
     for response in responses(history):
         if any(event.kv == kept for event in response.events):
@@ -141,60 +141,60 @@ def key_that_outlives_its_lease(history: History) -> None:
             response.CopyFrom(pb.WatchResponse(header=response.header, events=events))
 
 
-def lost_lease(history: History) -> None:
+def lost_lease(history: EtcdHistory) -> None:
     call = next(c for c in calls(history, "request_put") if c.request.success[0].request_put.lease)
     history.calls.append(Call(call.request, 0.0, 0.0, error=NO_LEASE))
 
 
-def spurious_compaction(history: History) -> None:
+def spurious_compaction(history: EtcdHistory) -> None:
     call = next(call for call in history.calls if call.error == COMPACTED)
     call.end_s = 0.0
 
 
-def ignored_compaction(history: History) -> None:
+def ignored_compaction(history: EtcdHistory) -> None:
     history.compactions.append(Compaction(10**9, 0.0, 0.0))
 
 
-def reordered_events(history: History) -> None:
+def reordered_events(history: EtcdHistory) -> None:
     first, second, third = revisions(history)
     late_watch(history, first + third + second)
 
 
-def duplicated_event(history: History) -> None:
+def duplicated_event(history: EtcdHistory) -> None:
     first, second, _ = revisions(history)
     late_watch(history, first, second, second)
 
 
-def dropped_event(history: History) -> None:
+def dropped_event(history: EtcdHistory) -> None:
     first, _, third = revisions(history)
     late_watch(history, first, third)
 
 
-def split_revision(history: History) -> None:
+def split_revision(history: EtcdHistory) -> None:
     first = revisions(history)[0]
     late_watch(history, first[:1], first[1:])
 
 
-def gap_after_resuming(history: History) -> None:
+def gap_after_resuming(history: EtcdHistory) -> None:
     late_watch(history, revisions(history)[1]).start_revision -= 1
 
 
-def early_bookmark(history: History) -> None:
+def early_bookmark(history: EtcdHistory) -> None:
     watch = late_watch(history, revisions(history)[0])
     watch.responses.append(bookmark(watch.start_revision + 1))
 
 
-def bookmark_that_goes_back(history: History) -> None:
+def bookmark_that_goes_back(history: EtcdHistory) -> None:
     watch = late_watch(history, revisions(history)[0])
     watch.responses.append(bookmark(watch.start_revision - 1))
 
 
-def wrong_previous_value(history: History) -> None:
+def wrong_previous_value(history: EtcdHistory) -> None:
     watch = late_watch(history, revisions(history)[0])
     watch.responses[0][1].events[0].prev_kv.value = b"something else"
 
 
-def test_the_recorded_history_is_correct(recorded: History) -> None:
+def test_the_recorded_history_is_correct(recorded: EtcdHistory) -> None:
     history = deepcopy(recorded)
     late_watch(history, *revisions(history))
     check(history)
@@ -224,7 +224,7 @@ def test_the_recorded_history_is_correct(recorded: History) -> None:
         (wrong_previous_value, "wrong prev_kv"),
     ],
 )
-def test_a_broken_history_is_rejected(recorded: History, damage, message: str) -> None:
+def test_a_broken_history_is_rejected(recorded: EtcdHistory, damage, message: str) -> None:
     history = deepcopy(recorded)
     damage(history)
     with pytest.raises(Violation, match=message):

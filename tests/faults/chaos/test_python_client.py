@@ -13,7 +13,7 @@ from tests.faults.chaos.client_history import (
     PUT,
     UPDATED,
     Change,
-    History,
+    ClientHistory,
     Hold,
     Mirrored,
     Once,
@@ -47,7 +47,7 @@ async def test_leases_survive_dns_faults_and_single_broken_links(not_run: dict[s
         assert all(counts[f"link broken: {shape}"] for shape in PEER_LINKS)
 
 
-def correct_history() -> History:
+def correct_history() -> ClientHistory:
     changes = [
         Change(1, PUT, 1),
         Change(2, COUNTER, 2),
@@ -59,7 +59,7 @@ def correct_history() -> History:
         Change(7, MIRRORED + "b", 1),
         Change(8, FENCED, 11),
     ]
-    return History(
+    return ClientHistory(
         changes=changes,
         writes=[
             Write(PUT, 1, "applied", 1),
@@ -84,16 +84,16 @@ def correct_history() -> History:
     )
 
 
-def adding(field: str, item: object) -> Callable[[History], None]:
-    def add(history: History) -> None:
+def adding(field: str, item: object) -> Callable[[ClientHistory], None]:
+    def add(history: ClientHistory) -> None:
         getattr(history, field).append(item)
         history.watches["c"] = list(history.changes)
 
     return add
 
 
-def changing(field: str, at: int, **fields: Any) -> Callable[[History], None]:
-    def change(history: History) -> None:
+def changing(field: str, at: int, **fields: Any) -> Callable[[ClientHistory], None]:
+    def change(history: ClientHistory) -> None:
         items = getattr(history, field)
         items[at] = replace(items[at], **fields)
         history.watches["c"] = list(history.changes)
@@ -101,7 +101,7 @@ def changing(field: str, at: int, **fields: Any) -> Callable[[History], None]:
     return change
 
 
-BROKEN: dict[str, tuple[Callable[[History], object], str]] = {
+BROKEN: dict[str, tuple[Callable[[ClientHistory], object], str]] = {
     "late put": (adding("changes", Change(9, PUT, 1)), "applied 2 times"),
     "late increment": (adding("changes", Change(9, COUNTER, 8)), "applied 2 times"),
     "unknown write applied twice": (adding("changes", Change(9, COUNTER, 7)), "applied 2 times"),
@@ -133,7 +133,7 @@ def test_the_checker_accepts_a_correct_history() -> None:
 
 
 @pytest.mark.parametrize(("damage", "message"), BROKEN.values(), ids=BROKEN)
-def test_the_checker_rejects(damage: Callable[[History], object], message: str) -> None:
+def test_the_checker_rejects(damage: Callable[[ClientHistory], object], message: str) -> None:
     history = correct_history()
     damage(history)
     (violation,) = violations(history)

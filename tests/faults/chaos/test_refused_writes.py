@@ -20,7 +20,7 @@ from kvorum.storage.inspection import FoundRecord, read_log
 from tests.faults.chaos.commands import DIRECTORY_PREFIX
 from tests.faults.chaos.processes import DISK_FAILURE
 from tests.faults.chaos.volume import BLOCK_BYTES, Volume, why_no_volume
-from tests.support.nodes import LocalCluster
+from tests.support.nodes import ProcessCluster
 from tests.support.wait import eventually
 
 SEGMENT_BYTES = 4 << 20
@@ -81,7 +81,7 @@ def test_a_failed_write_is_not_read_while_its_page_is_memory_mapped(volume: Volu
     writing.close()
 
 
-class VolumeCluster(LocalCluster):
+class VolumeCluster(ProcessCluster):
     """A cluster in which the nodes numbered in ``on_volume`` keep their data on the volume."""
 
     def __init__(

@@ -4,7 +4,7 @@ from collections.abc import Sequence
 
 from msgspec.structs import replace
 
-from tests.faults.exploration.bounds import History
+from tests.faults.exploration.bounds import PathHistory
 from tests.faults.exploration.canonical import Form, canonical, digest
 from tests.faults.exploration.local import Locals
 from tests.faults.exploration.numbering import Numbers
@@ -20,7 +20,7 @@ class Naming:
         symmetry: Symmetry,
         known: Locals,
         nets: Numbers[tuple[int, ...]],
-        histories: Numbers[History],
+        histories: Numbers[PathHistory],
     ) -> None:
         self._symmetry = symmetry
         self._locals = known

@@ -22,7 +22,7 @@ from kvorum.raft.membership import Membership
 from kvorum.raft.types import NodeId
 from kvorum.testing.checks import InvariantBroken
 from tests.faults.exploration import checks
-from tests.faults.exploration.bounds import Bounds, History
+from tests.faults.exploration.bounds import Bounds, PathHistory
 from tests.faults.exploration.local import (
     CRASH,
     CRASH_STORED,
@@ -73,7 +73,7 @@ class World:
         symmetry = Symmetry(self.ids, renames=renames)
         self.locals = Locals(self.ids, symmetry.names)
         self.nets: Numbers[tuple[int, ...]] = Numbers()
-        self.histories: Numbers[History] = Numbers()
+        self.histories: Numbers[PathHistory] = Numbers()
         voters = SIZE - bounds.learners
         self.membership = Membership(self.ids[:voters], learners=self.ids[voters:])
         self._checks = checks.Checks(self.locals.logs, self.ids, self.membership)
@@ -81,11 +81,11 @@ class World:
         self._naming = Naming(symmetry, self.locals, self.nets, self.histories)
 
     def initial(self) -> State:
-        history = History((-1,) * (self.bounds.terms + 1), self.locals.logs.of(()))
+        history = PathHistory((-1,) * (self.bounds.terms + 1), self.locals.logs.of(()))
         nodes = [ExploredNode(node, self.membership) for node in self.ids]
         if self.bounds.led:
             decided = elect_first(nodes)
-            history = History(history.leaders, self.locals.logs.of(decided)).won(1, 0)
+            history = PathHistory(history.leaders, self.locals.logs.of(decided)).won(1, 0)
         numbers = [self.locals.keep(node) for node in nodes]
         return self._pack(numbers, self.nets.of(()), self.histories.of(history))
 
@@ -129,7 +129,7 @@ class World:
                 self._follow(found, nodes, net, number, Action(place, DELIVER + message, True))
         return found
 
-    def _inputs(self, facts: Facts, history: History) -> Iterator[int]:
+    def _inputs(self, facts: Facts, history: PathHistory) -> Iterator[int]:
         """Yield the inputs other than messages that the bounds still allow for a node."""
         bounds = self.bounds
         if history.ticks < bounds.ticks:
@@ -147,7 +147,7 @@ class World:
         if facts.leads:
             yield from self._requests(history)
 
-    def _requests(self, history: History) -> Iterator[int]:
+    def _requests(self, history: PathHistory) -> Iterator[int]:
         """Yield the operator's requests that the bounds still allow for a leader."""
         bounds, nodes = self.bounds, range(SIZE)
         if history.changes < bounds.changes:
@@ -221,7 +221,9 @@ class World:
             history = history.won(step.elected, action.node)
         return self.histories.of(history)
 
-    def _check(self, nodes: Sequence[int], before: History, now: History, step: Step) -> None:
+    def _check(
+        self, nodes: Sequence[int], before: PathHistory, now: PathHistory, step: Step
+    ) -> None:
         facts = [self.locals.facts[node] for node in nodes]
         self._checks.cluster(facts, now.decided, now.last_won)
         if now.decided != before.decided:

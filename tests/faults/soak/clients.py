@@ -17,7 +17,7 @@ STEP_S_MAX = 120
 _LIMITS = Limits(message_bytes_max=1 << 26)
 
 
-class Unavailable(Exception):
+class TransientRejection(Exception):
     """A node rejected a request for a reason that passes, such as an election."""
 
 
@@ -37,7 +37,7 @@ class Response(NamedTuple):
 
 def check_status(what: str, response: Response, expected: int) -> None:
     if response.status != expected and response.status in (429, 503, 504):
-        raise Unavailable(f"{what}: {response}")
+        raise TransientRejection(f"{what}: {response}")
     assert response.status == expected, f"{what}: expected {expected}, got {response}"
 
 

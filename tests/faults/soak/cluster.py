@@ -10,7 +10,7 @@ from pathlib import Path
 
 from tests.faults.soak.clients import Endpoint, Http
 from tests.support.certificates import Authority
-from tests.support.nodes import PYTHON, LocalCluster, NodeProcess
+from tests.support.nodes import PYTHON, NodeProcess, ProcessCluster
 from tests.support.ports import free_port
 from tests.support.wait import soon
 
@@ -36,7 +36,7 @@ SETTINGS = {
 }
 
 
-class SoakCluster(LocalCluster):
+class SoakCluster(ProcessCluster):
     """Two voters, which is the smallest cluster that forwards writes and can lose its quorum."""
 
     def __init__(self, directory: Path, **changes: str) -> None:

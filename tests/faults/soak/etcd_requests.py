@@ -18,7 +18,7 @@ from tests.faults.soak.clients import (
     STEP_S_MAX,
     Endpoint,
     Http,
-    Unavailable,
+    TransientRejection,
     abandon,
     abandon_dials,
     first_data_frame,
@@ -135,7 +135,7 @@ class Etcd:
         except CallFailed as failed:
             if failed.status is status:
                 return None
-            raise (Unavailable if failed.status in _PASSING else AssertionError)(
+            raise (TransientRejection if failed.status in _PASSING else AssertionError)(
                 f"{method}: {failed}"
             ) from failed
         assert status is Status.OK, f"{method} succeeded, expected {status.name}"

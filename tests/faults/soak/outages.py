@@ -14,7 +14,7 @@ from kvorum.etcd.pb import etcd_pb2 as pb
 from tests.faults.soak.clients import (
     Endpoint,
     Http,
-    Unavailable,
+    TransientRejection,
     check_status,
     grpc_connection,
     http2_post,
@@ -133,7 +133,9 @@ async def abandon_writes(cluster: SoakCluster, number: int, unique: str, *, tls:
                 count = await _start_writes(leaving, rest, etcd, unique)
                 while await _pending_writes(rest) < count:
                     if time.monotonic() > deadline_s:
-                        raise Unavailable("the node stopped waiting before all writes had arrived")
+                        raise TransientRejection(
+                            "the node stopped waiting before all writes had arrived"
+                        )
                     await asyncio.sleep(0.02)
             await _await_disconnects(rest)
             patient = await staying.enter_async_context(Http(etcd))

@@ -14,7 +14,7 @@ from pathlib import Path
 from typing import Any
 
 from kvorum.etcd.api import METHODS
-from tests.faults.soak.clients import STEP_S_MAX, Unavailable, abandon_dials
+from tests.faults.soak.clients import STEP_S_MAX, TransientRejection, abandon_dials
 from tests.faults.soak.cluster import DESCRIPTORS, RESIDENT, SERIES, SoakCluster
 from tests.faults.soak.etcd_requests import (
     fill_tables,
@@ -112,7 +112,7 @@ class Soak:
         try:
             async with asyncio.timeout(STEP_S_MAX):
                 await requests
-        except (Unavailable, ConnectionError, asyncio.IncompleteReadError) as error:
+        except (TransientRejection, ConnectionError, asyncio.IncompleteReadError) as error:
             self._interrupted += 1
             self._say(f"round {len(self.samples)} was interrupted: {error!r}")
             await asyncio.to_thread(self._cluster.await_ready, (1, 2))

@@ -7,7 +7,7 @@ from pathlib import Path
 from typing import Any
 
 from tests.faults.chaos.rest_client import Access, RestClient, RestResponse
-from tests.support.nodes import LocalCluster
+from tests.support.nodes import ProcessCluster
 
 LOGINS = 1000
 PASSWORD, ANNS = "correct horse battery", "incorrect donkey battery"
@@ -85,7 +85,7 @@ async def storm(places: list[Place]) -> None:
 
 def test_failed_logins_do_not_delay_other_clients(tmp_path: Path) -> None:
     calm = {"MIN_ELECTION_TIMEOUT_MS": "1000", "MAX_ELECTION_TIMEOUT_MS": "1500"}
-    nodes = LocalCluster(tmp_path, 3, **calm)
+    nodes = ProcessCluster(tmp_path, 3, **calm)
     try:
         nodes.start_all()
         leader = nodes.leader()

@@ -20,7 +20,7 @@ from kvorum.net.http2.calls import Limits
 from kvorum.net.http2.client import Client
 from kvorum.settings import split_address
 from tests.support.cli.command_line import CommandLine
-from tests.support.nodes import PYTHON, LocalCluster, NodeProcess
+from tests.support.nodes import PYTHON, NodeProcess, ProcessCluster
 from tests.support.plain_http import NO_TLS
 from tests.support.ports import free_port
 from tests.support.wait import eventually
@@ -36,10 +36,10 @@ Offender = Callable[[NodeProcess, str, asyncio.Event], Coroutine[Any, Any, None]
 
 
 @pytest.fixture(scope="module")
-def cluster(tmp_path_factory: pytest.TempPathFactory) -> Iterator[LocalCluster]:
+def cluster(tmp_path_factory: pytest.TempPathFactory) -> Iterator[ProcessCluster]:
     timeouts = {"MIN_ELECTION_TIMEOUT_MS": "1000", "MAX_ELECTION_TIMEOUT_MS": "1500"}
     directory = tmp_path_factory.mktemp("load")
-    with LocalCluster(directory, 2, WATCHERS_MAX=str(WATCHERS_MAX), **timeouts) as nodes:
+    with ProcessCluster(directory, 2, WATCHERS_MAX=str(WATCHERS_MAX), **timeouts) as nodes:
         nodes[2].environ["ETCD_ADDRESS"] = f"127.0.0.1:{free_port()}"
         nodes[2].environ["REST_ADDRESS"] = f"127.0.0.1:{free_port()}"
         nodes.start_all()
@@ -114,7 +114,7 @@ async def work_normally(client: httpx.AsyncClient, number: int) -> None:
     ],
 )
 async def test_top_names_the_offender_while_other_clients_succeed(
-    cluster: LocalCluster, offend: Offender, address: str, prefix: str
+    cluster: ProcessCluster, offend: Offender, address: str, prefix: str
 ) -> None:
     kvorum, at_full_load = CommandLine(cluster[1].url), asyncio.Event()
     async with AsyncExitStack() as stack, asyncio.TaskGroup() as tasks:

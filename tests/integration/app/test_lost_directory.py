@@ -9,7 +9,7 @@ import pytest
 
 from kvorum.restore.load import load_backup
 from kvorum.storage.fs import OsFileSystem
-from tests.support.nodes import LocalCluster, NodeProcess
+from tests.support.nodes import NodeProcess, ProcessCluster
 from tests.support.wait import eventually
 
 
@@ -54,7 +54,7 @@ def test_a_sole_voter_stops_acknowledging_and_still_gives_a_backup(
 def test_a_member_stays_up_without_its_directory_and_rejoins_after_a_restart(
     tmp_path: Path,
 ) -> None:
-    with LocalCluster(tmp_path) as cluster:
+    with ProcessCluster(tmp_path) as cluster:
         cluster.start_all()
         node = cluster.leader()
         assert node.put("kept", 1).status_code == 200

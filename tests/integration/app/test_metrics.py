@@ -19,7 +19,7 @@ from kvorum.transport.pb import kvorum_pb2 as pb
 from kvorum.transport.pb import kvorum_pb2_grpc, raft_pb2, raft_pb2_grpc
 from tests.support.certificates import Authority
 from tests.support.dead_endpoint import dead_endpoint
-from tests.support.nodes import LocalCluster, NodeProcess
+from tests.support.nodes import NodeProcess, ProcessCluster
 from tests.support.wait import eventually
 from tools.generate_metrics import DOCUMENT, SERIES_MAX
 
@@ -28,11 +28,11 @@ _FOREIGN = ("process_", "python_")
 
 
 @pytest.fixture(scope="module")
-def nodes(tmp_path_factory: pytest.TempPathFactory) -> Iterator[LocalCluster]:
+def nodes(tmp_path_factory: pytest.TempPathFactory) -> Iterator[ProcessCluster]:
     """Start a cluster and run a workload that exercises every metric."""
     directory = tmp_path_factory.mktemp("five")
     pair = Authority(directory).node()
-    cluster = LocalCluster(
+    cluster = ProcessCluster(
         directory,
         5,
         SNAPSHOT_ENTRIES="20",
@@ -51,7 +51,7 @@ def nodes(tmp_path_factory: pytest.TempPathFactory) -> Iterator[LocalCluster]:
         cluster.close()
 
 
-def _work(cluster: LocalCluster) -> None:
+def _work(cluster: ProcessCluster) -> None:
     leader = cluster.leader()
     followers = [node for node in cluster.nodes if node is not leader]
     with _rest_watch(leader), _grpc_watch(followers[0]):
@@ -71,7 +71,7 @@ def _work(cluster: LocalCluster) -> None:
     eventually("a snapshot was taken", lambda: _shown(cluster, "kvorum_snapshot_last_index"))
 
 
-def _bystander(cluster: LocalCluster, former: NodeProcess) -> NodeProcess:
+def _bystander(cluster: ProcessCluster, former: NodeProcess) -> NodeProcess:
     """Return a node that is neither the current nor the former leader."""
     present = cluster.leader()
     return next(node for node in cluster.nodes if node not in (present, former))
@@ -123,7 +123,7 @@ def _with_series(text: str) -> set[str]:
     }
 
 
-def _shown(cluster: LocalCluster, name: str) -> bool:
+def _shown(cluster: ProcessCluster, name: str) -> bool:
     running = [node for node in cluster.nodes if node.process.poll() is None]
     return any(f"\n{name}" in _scrape(node) for node in running)
 
@@ -136,7 +136,7 @@ def _value(text: str, name: str, **labels: str) -> float | None:
     return None
 
 
-def test_every_documented_metric_is_there_and_no_other(nodes: LocalCluster) -> None:
+def test_every_documented_metric_is_there_and_no_other(nodes: ProcessCluster) -> None:
     documented = set(re.findall(r"^\| `(kvorum_\w+)` \|", DOCUMENT.read_text(), re.MULTILINE))
 
     if cgroup_memory() is None:  # These have series only under a memory limit.
@@ -156,7 +156,7 @@ def test_every_documented_metric_is_there_and_no_other(nodes: LocalCluster) -> N
 
 
 @pytest.mark.deploy
-def test_promtool_finds_nothing_to_improve(nodes: LocalCluster) -> None:
+def test_promtool_finds_nothing_to_improve(nodes: ProcessCluster) -> None:
     for node in nodes.nodes:
         checked = subprocess.run(
             ["promtool", "check", "metrics"],
@@ -169,13 +169,13 @@ def test_promtool_finds_nothing_to_improve(nodes: LocalCluster) -> None:
         assert checked.stdout + checked.stderr == ""
 
 
-def test_gauges_do_not_look_like_counters(nodes: LocalCluster) -> None:
+def test_gauges_do_not_look_like_counters(nodes: ProcessCluster) -> None:
     for family in _families(_scrape(nodes.nodes[0])):
         for sample in family.samples:
             assert sample.name.endswith("_total") == (family.type == "counter"), sample.name
 
 
-def test_the_number_of_series_is_bounded(nodes: LocalCluster) -> None:
+def test_the_number_of_series_is_bounded(nodes: ProcessCluster) -> None:
     counts = {
         node.environ["SELF_ID"]: sum(len(family.samples) for family in _families(_scrape(node)))
         for node in nodes.nodes
@@ -184,7 +184,7 @@ def test_the_number_of_series_is_bounded(nodes: LocalCluster) -> None:
     assert max(counts.values()) < SERIES_MAX
 
 
-def test_only_the_leader_exports_quorum_and_peer_metrics(nodes: LocalCluster) -> None:
+def test_only_the_leader_exports_quorum_and_peer_metrics(nodes: ProcessCluster) -> None:
     leader = nodes.leader()
     name = leader.environ["SELF_ID"]
     peers = {node.environ["SELF_ID"] for node in nodes.nodes} - {name}
@@ -217,7 +217,7 @@ def test_only_the_leader_exports_quorum_and_peer_metrics(nodes: LocalCluster) ->
             assert _value(_scrape(node), "kvorum_leader", leader=name) == 1
 
 
-def test_metrics_reflect_the_work_done(nodes: LocalCluster) -> None:
+def test_metrics_reflect_the_work_done(nodes: ProcessCluster) -> None:
     shown = [_scrape(node) for node in nodes.nodes]
 
     def total(name: str, **labels: str) -> float:

@@ -12,14 +12,14 @@ from prometheus_client.parser import text_string_to_metric_families
 
 from kvorum.mvcc.format_level import PROGRESS_LEVEL
 from tests.support.cli.command_line import kvorum
-from tests.support.nodes import LocalCluster, NodeProcess
+from tests.support.nodes import NodeProcess, ProcessCluster
 from tests.support.ports import free_port
 from tests.support.wait import eventually
 
 
 @pytest.fixture
 def cluster(tmp_path):
-    with LocalCluster(tmp_path) as made:
+    with ProcessCluster(tmp_path) as made:
         yield made
 
 

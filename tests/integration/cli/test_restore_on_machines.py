@@ -17,7 +17,7 @@ from kvorum.storage.fs import OsFileSystem
 from tests.faults.chaos.places import why_no_tmpfs
 from tests.support.backup.following import offline
 from tests.support.cli.command_line import CommandLine
-from tests.support.nodes import LocalCluster, NodeProcess
+from tests.support.nodes import NodeProcess, ProcessCluster
 from tests.support.wait import eventually
 
 GUIDES = Path(__file__).parents[3] / "docs/how-to"
@@ -130,7 +130,7 @@ def layout_of(node):
 )
 def test_the_guide_is_followed_twice_with_an_undo(layouts, tmp_path, monkeypatch):
     monkeypatch.chdir(tmp_path)
-    with ExitStack() as stack, LocalCluster(tmp_path, len(layouts), **SMALL) as cluster:
+    with ExitStack() as stack, ProcessCluster(tmp_path, len(layouts), **SMALL) as cluster:
         for node, layout in zip(cluster.nodes, layouts, strict=True):
             place_log(node, layout, stack)
         cluster.start_all()

@@ -4,7 +4,7 @@ from collections.abc import Iterator
 
 import pytest
 
-from tests.support.nodes import LocalCluster, NodeProcess
+from tests.support.nodes import NodeProcess, ProcessCluster
 
 
 @pytest.fixture(scope="session")
@@ -29,8 +29,8 @@ def url(one_node: NodeProcess) -> str:
 
 
 @pytest.fixture(scope="session")
-def three_processes(tmp_path_factory: pytest.TempPathFactory) -> Iterator[LocalCluster]:
-    cluster = LocalCluster(tmp_path_factory.mktemp("three"))
+def three_processes(tmp_path_factory: pytest.TempPathFactory) -> Iterator[ProcessCluster]:
+    cluster = ProcessCluster(tmp_path_factory.mktemp("three"))
     try:
         yield cluster
     finally:
@@ -38,7 +38,7 @@ def three_processes(tmp_path_factory: pytest.TempPathFactory) -> Iterator[LocalC
 
 
 @pytest.fixture
-def three_nodes(three_processes: LocalCluster) -> LocalCluster:
+def three_nodes(three_processes: ProcessCluster) -> ProcessCluster:
     """Restart any node that an earlier test stopped."""
     three_processes.start_all()
     return three_processes

@@ -21,7 +21,7 @@ from kvorum.client import AsyncClient, Client, PermissionDenied
 from kvorum.client.txn import put
 from tests.support.cli.command_line import CommandLine
 from tests.support.client.scripted import KINDS
-from tests.support.nodes import LocalCluster, NodeProcess
+from tests.support.nodes import NodeProcess, ProcessCluster
 from tests.support.wait import eventually
 
 ROOT = Path(__file__).resolve().parents[3]
@@ -43,7 +43,7 @@ class Link:
         self.cut, self.heal = self._is_up.clear, self._is_up.set
         self.heal()
 
-    async def endpoints(self, cluster: LocalCluster) -> str:
+    async def endpoints(self, cluster: ProcessCluster) -> str:
         urls = []
         for node in cluster.nodes:
             server = await asyncio.start_server(partial(self._accept, node), "127.0.0.1", 0)
@@ -97,7 +97,7 @@ class WorkerProcess:
 
 
 class Scenario:
-    def __init__(self, cluster: LocalCluster, stack: AsyncExitStack, directory: Path) -> None:
+    def __init__(self, cluster: ProcessCluster, stack: AsyncExitStack, directory: Path) -> None:
         self.cluster = cluster
         self.client = stack.enter_context(Client(cluster.endpoints, timeout_s=60))
         self.prefix = uuid4().hex
@@ -176,7 +176,7 @@ class Scenario:
 
 
 @pytest.fixture
-async def scenario(three_nodes: LocalCluster, tmp_path: Path) -> AsyncIterator[Scenario]:
+async def scenario(three_nodes: ProcessCluster, tmp_path: Path) -> AsyncIterator[Scenario]:
     async with AsyncExitStack() as stack:
         yield Scenario(three_nodes, stack, tmp_path)
 

@@ -6,20 +6,20 @@ from typing import Any
 
 from kvorum.client import AsyncClient, Client
 from tests.support.client.scripted import entered, first_of, is_set, settled
-from tests.support.nodes import LocalCluster, NodeProcess
+from tests.support.nodes import NodeProcess, ProcessCluster
 from tests.support.wait import eventually
 
 SECOND_HALF = 300  # writes under two nodes
 TTL_S = 6  # longer than any election here should take
 
 
-def client_of(kind: str, cluster: LocalCluster) -> Any:
+def client_of(kind: str, cluster: ProcessCluster) -> Any:
     made = Client if kind == "sync" else AsyncClient
     return made(cluster.endpoints, timeout_s=60, attempt_timeout_s=2)
 
 
 async def test_counting_up_through_the_death_of_the_leader(
-    kind: str, three_nodes: LocalCluster
+    kind: str, three_nodes: ProcessCluster
 ) -> None:
     """Each write increments the value that it read, so a lost or repeated one would show."""
     name, enough = f"n-{kind}", threading.Event()
@@ -43,7 +43,7 @@ async def test_counting_up_through_the_death_of_the_leader(
         assert await settled(client.value(name)) == last
 
 
-def _found_leader(client: Any, cluster: LocalCluster) -> NodeProcess:
+def _found_leader(client: Any, cluster: ProcessCluster) -> NodeProcess:
     """Wait until the client routes to the leader, and return the leader."""
 
     def found() -> NodeProcess | None:
@@ -78,7 +78,7 @@ def _count_in_thread(client: Client, name: str, enough: threading.Event) -> int:
     return number
 
 
-async def test_a_lock_outlives_the_leader(kind: str, three_nodes: LocalCluster) -> None:
+async def test_a_lock_outlives_the_leader(kind: str, three_nodes: ProcessCluster) -> None:
     async with entered(client_of(kind, three_nodes)) as client:
         async with entered(client.lock("l", ttl_s=TTL_S)) as lock:
             await asyncio.to_thread(three_nodes.kill, three_nodes.leader())

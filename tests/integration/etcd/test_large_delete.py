@@ -13,7 +13,7 @@ import pytest
 from kvorum.client import Client, LeaseNotFound, OutcomeUnknown
 from kvorum.client.txn import put
 from kvorum.etcd.pb import etcd_pb2 as pb
-from tests.support.nodes import LocalCluster
+from tests.support.nodes import ProcessCluster
 from tests.support.ports import free_port
 from tests.support.wait import eventually
 
@@ -33,7 +33,7 @@ def method(channel: grpc.Channel, name: str, response: Any) -> Callable[..., Any
     )
 
 
-def start(cluster: LocalCluster) -> str:
+def start(cluster: ProcessCluster) -> str:
     """Start the nodes, wait for the newest format level, and return the leader's etcd address."""
     for node in cluster.nodes:
         node.environ["ETCD_ADDRESS"] = f"localhost:{free_port()}"
@@ -48,7 +48,7 @@ def start(cluster: LocalCluster) -> str:
 @pytest.mark.long
 @pytest.mark.timeout(600)
 def test_a_million_keys_are_deleted_at_one_revision_without_an_election(tmp_path: Path) -> None:
-    with LocalCluster(tmp_path, 3, **SETTINGS) as cluster:
+    with ProcessCluster(tmp_path, 3, **SETTINGS) as cluster:
         address = start(cluster)
         with grpc.insecure_channel(address, [("grpc.max_receive_message_length", -1)]) as channel:
             txn = method(channel, "KV/Txn", pb.TxnResponse)
@@ -136,7 +136,7 @@ def test_leases_and_locks_survive_the_deletion_of_a_full_store(tmp_path: Path) -
     ``test_clocks_during_slices.py`` tests both sides of that limit in virtual time.
     """
     limits = {"QUOTA_BYTES": str(256 << 20), "REQUEST_TIMEOUT_MS": "120000"}
-    with LocalCluster(tmp_path, 3, **SETTINGS, **limits) as cluster, ExitStack() as stack:
+    with ProcessCluster(tmp_path, 3, **SETTINGS, **limits) as cluster, ExitStack() as stack:
         channel = stack.enter_context(grpc.insecure_channel(start(cluster)))
         locks = []
         for number, node in enumerate(cluster.nodes):

@@ -8,7 +8,7 @@ import httpx
 from kvorum.mvcc.format_level import MOVES_LEVEL
 from tests.compat.released.answers import level
 from tests.support.certificates import Authority
-from tests.support.nodes import LocalCluster, NodeProcess
+from tests.support.nodes import NodeProcess, ProcessCluster
 from tests.support.plain_http import NO_TLS
 from tests.support.ports import free_port
 from tests.support.wait import eventually
@@ -40,7 +40,7 @@ def test_members_reach_each_other_at_their_new_addresses(tmp_path: Path) -> None
         "PEER_TLS_KEY_FILE": key,
         "PEER_TLS_CA_FILE": str(authority.ca),
     }
-    with LocalCluster(tmp_path, **tls) as cluster:
+    with ProcessCluster(tmp_path, **tls) as cluster:
         one, two, three = cluster.nodes
         for node in cluster.nodes:
             node.environ["ETCD_ADDRESS"] = f"localhost:{free_port()}"
@@ -68,7 +68,7 @@ def test_members_reach_each_other_at_their_new_addresses(tmp_path: Path) -> None
 
 def test_a_member_with_a_mistyped_address_still_counts_for_the_quorum(tmp_path: Path) -> None:
     """It has moved before, so its SELF_ADDRESS does not lead to it either."""
-    with LocalCluster(tmp_path) as cluster:
+    with ProcessCluster(tmp_path) as cluster:
         one, two, three = cluster.nodes
         one.environ["ETCD_ADDRESS"] = f"localhost:{free_port()}"
         cluster.start_all()

@@ -11,13 +11,13 @@ from msgspec import convert
 
 from kvorum.cli.cluster_view import ClusterStatus, Endpoint
 from kvorum.cli.status import Overview, plain
-from tests.support.nodes import LocalCluster, NodeProcess
+from tests.support.nodes import NodeProcess, ProcessCluster
 from tests.support.wait import eventually
 
 
 @pytest.fixture(scope="module")
-def nodes(tmp_path_factory: pytest.TempPathFactory) -> Iterator[LocalCluster]:
-    cluster = LocalCluster(tmp_path_factory.mktemp("three"))
+def nodes(tmp_path_factory: pytest.TempPathFactory) -> Iterator[ProcessCluster]:
+    cluster = ProcessCluster(tmp_path_factory.mktemp("three"))
     try:
         cluster.start_all()
         yield cluster
@@ -36,7 +36,7 @@ def name(node: NodeProcess) -> str:
     return node.environ["SELF_ID"]
 
 
-def test_every_node_reports_the_status_of_all_members(nodes: LocalCluster) -> None:
+def test_every_node_reports_the_status_of_all_members(nodes: ProcessCluster) -> None:
     leader = nodes.leader()
     leader.request("PUT", "/key/a", json={"value": 1})
     for node in nodes.nodes:
@@ -64,7 +64,7 @@ def _well(node: NodeProcess) -> dict[str, Any] | None:
 
 
 def test_voters_on_one_machine_are_a_health_issue(tmp_path: Path) -> None:
-    with closing(LocalCluster(tmp_path, SELF_MACHINE="m1", SELF_ZONE="a")) as cluster:
+    with closing(ProcessCluster(tmp_path, SELF_MACHINE="m1", SELF_ZONE="a")) as cluster:
         cluster.start_all()
         node = cluster.leader()
 
@@ -81,7 +81,7 @@ def test_voters_on_one_machine_are_a_health_issue(tmp_path: Path) -> None:
         assert 'kvorum_placement_info{machine="m1",zone="a"} 1' in metrics
 
 
-def test_a_crash_shows_as_silence_and_an_election(nodes: LocalCluster) -> None:
+def test_a_crash_shows_as_silence_and_an_election(nodes: ProcessCluster) -> None:
     former = nodes.leader()
     nodes.kill(former)
     new = nodes.leader()

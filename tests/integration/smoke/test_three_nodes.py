@@ -3,11 +3,11 @@
 from pathlib import Path
 
 from kvorum.client import Client
-from tests.support.nodes import SERVE, LocalCluster
+from tests.support.nodes import SERVE, ProcessCluster
 
 
 def test_writes_survive_a_leader_failure_and_a_full_restart(tmp_path: Path) -> None:
-    with LocalCluster(tmp_path) as cluster:
+    with ProcessCluster(tmp_path) as cluster:
         for node in cluster.nodes:
             node.command = SERVE
         cluster.start_all()

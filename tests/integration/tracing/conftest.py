@@ -4,7 +4,7 @@ from collections.abc import Iterator
 
 import pytest
 
-from tests.support.nodes import LocalCluster, NodeProcess
+from tests.support.nodes import NodeProcess, ProcessCluster
 from tests.support.otlp_receiver import OtlpReceiver, otlp_receiver
 from tests.support.ports import free_port
 
@@ -18,8 +18,8 @@ def receiver() -> Iterator[OtlpReceiver]:
 @pytest.fixture(scope="session")
 def traced_nodes(
     receiver: OtlpReceiver, tmp_path_factory: pytest.TempPathFactory
-) -> Iterator[LocalCluster]:
-    cluster = LocalCluster(tmp_path_factory.mktemp("traced"))
+) -> Iterator[ProcessCluster]:
+    cluster = ProcessCluster(tmp_path_factory.mktemp("traced"))
     for node in cluster.nodes:
         node.environ |= {
             "ETCD_ADDRESS": f"localhost:{free_port()}",
@@ -35,11 +35,11 @@ def traced_nodes(
 
 
 @pytest.fixture
-def leader(traced_nodes: LocalCluster) -> NodeProcess:
+def leader(traced_nodes: ProcessCluster) -> NodeProcess:
     traced_nodes.start_all()
     return traced_nodes.leader()
 
 
 @pytest.fixture
-def follower(traced_nodes: LocalCluster, leader: NodeProcess) -> NodeProcess:
+def follower(traced_nodes: ProcessCluster, leader: NodeProcess) -> NodeProcess:
     return next(node for node in traced_nodes.nodes if node is not leader)

@@ -13,7 +13,7 @@ from kvorum.errors import Compacted, FutureRevision
 from kvorum.mvcc import store as levels
 from kvorum.mvcc import store as store_reads
 from kvorum.mvcc.commands import PutOp
-from kvorum.mvcc.history import EVENT_BYTES, SEGMENT_BYTES, SWEEP_EVENTS, History
+from kvorum.mvcc.history import EVENT_BYTES, SEGMENT_BYTES, SWEEP_EVENTS, EventHistory
 from kvorum.mvcc.store import IMPLICIT_LEASE_BYTES, KEY_BYTES, Store
 from kvorum.mvcc.types import Folder, KeyRange, Level, Record, implicit_lease_id, prefix_range
 
@@ -176,7 +176,7 @@ def test_the_changes_of_an_unmodified_key_need_no_search_of_later_history(
 ) -> None:
     for key in (b"a", b"a", b"b", b"b"):
         store.put(key, b"1")
-    monkeypatch.setattr(History, "later", None)
+    monkeypatch.setattr(EventHistory, "later", None)
     assert [change.revision for change in store.changes(b"a", 4, 9)] == [2, 1]
 
 

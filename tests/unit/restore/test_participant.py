@@ -3,8 +3,15 @@
 import pytest
 
 from kvorum.restore.deprecated_values import CLAIM_WITHIN_S
-from kvorum.restore.history import Failure, History, NodeSwitch, Opening, Replacement, parse_history
-from kvorum.restore.participant import LEASE_S, Participant, Unavailable
+from kvorum.restore.history import (
+    Failure,
+    NodeSwitch,
+    Opening,
+    Replacement,
+    RestoreHistory,
+    parse_history,
+)
+from kvorum.restore.participant import LEASE_S, Participant, ParticipantUnavailable
 from kvorum.restore.request import NodeState, RestoreRequest
 
 NOW_S = 1_800_000_000
@@ -66,7 +73,7 @@ def test_a_holder_that_was_paused_cannot_switch() -> None:
     node = claimed()
     node.participant.admit(REQUEST, "2-0", "job", LEASE_S + 1)
 
-    with pytest.raises(Unavailable, match="has finished"):
+    with pytest.raises(ParticipantUnavailable, match="has finished"):
         node.participant.switch(REQUEST, "new")
 
 
@@ -75,10 +82,10 @@ def test_a_request_gets_no_second_holder_even_after_a_restart() -> None:
     node.restart()
 
     assert node.is_open(1000)
-    with pytest.raises(Unavailable, match="another Job"):
+    with pytest.raises(ParticipantUnavailable, match="another Job"):
         node.participant.claim(REQUEST, "another job", 1000)
     for caller in ("another job", ""):
-        with pytest.raises(Unavailable, match="does not hold"):
+        with pytest.raises(ParticipantUnavailable, match="does not hold"):
             node.participant.require_holder(REQUEST, caller)
     node.participant.require_holder(REQUEST, "job")
 
@@ -95,7 +102,7 @@ def test_an_unclaimed_request_expires_while_writes_are_possible(has_leader: bool
 def test_a_request_belongs_to_the_operation_that_introduces_it() -> None:
     assert not claimed().is_open(1, "3-0")
     assert not Node().is_open(0, "kept")
-    with pytest.raises(Unavailable, match="another install or upgrade"):
+    with pytest.raises(ParticipantUnavailable, match="another install or upgrade"):
         claimed().participant.admit(REQUEST, "3-0", "job", 1)
 
 
@@ -139,11 +146,11 @@ def test_a_node_takes_part_in_one_restore_at_a_time() -> None:
     node = commanded()
     assert node.is_open(1)
 
-    with pytest.raises(Unavailable, match="takes part in restore 1a2b"):
+    with pytest.raises(ParticipantUnavailable, match="takes part in restore 1a2b"):
         node.participant.claim(REQUEST, "hook", 1)
     node.participant.close(REQUEST, "it timed out")
     assert node.staged
-    with pytest.raises(Unavailable, match="takes part in restore 1"):
+    with pytest.raises(ParticipantUnavailable, match="takes part in restore 1"):
         claimed().participant.claim(COMMAND, "job", 1)
 
 
@@ -158,7 +165,7 @@ def test_a_command_closes_a_configured_request_that_no_job_has_claimed() -> None
 
 def test_a_node_with_data_does_not_switch_for_a_bootstrap() -> None:
     for cluster_id in ("new", ""):
-        with pytest.raises(Unavailable, match="it has data"):
+        with pytest.raises(ParticipantUnavailable, match="it has data"):
             commanded().participant.switch(RestoreRequest.bootstrap("job"), cluster_id)
 
 
@@ -169,7 +176,7 @@ def test_the_stored_records_keep_their_form() -> None:
 
     assert all(len(record.split()) == 1 for record in records)
     assert parse_history(records).records() == records
-    assert parse_history(records) == History(
+    assert parse_history(records) == RestoreHistory(
         clusters=frozenset({"0123456789abcdef", "from-a-later-release"}),
         closed=frozenset({"0a"}),
         openings=frozenset({Opening("0b"), Opening("0c", "2-47"), Opening("0c", "2-47", "job-1")}),
@@ -181,7 +188,7 @@ def test_the_records_of_outcomes_keep_their_form() -> None:
     records = frozenset({"requested-a", "failed-a,5,1,x%20y/z", "switched-b,a,6,7", "revision-8"})
 
     assert parse_history(records).records() == records
-    assert parse_history(records) == History(
+    assert parse_history(records) == RestoreHistory(
         requested=frozenset({"a"}),
         failures=frozenset({Failure("a", 5, is_cancelled=True, request="x y/z")}),
         switches=frozenset({NodeSwitch("b", "a", 6, 7)}),

@@ -5,7 +5,7 @@ from msgspec.structs import replace
 
 from kvorum.restore.advice import consequences
 from kvorum.restore.deprecated_values import warning
-from kvorum.restore.history import History, Replacement
+from kvorum.restore.history import Replacement, RestoreHistory
 from kvorum.restore.manifest import VALID_S, new_request
 from kvorum.restore.plan import next_step
 from kvorum.restore.request import NodeState, RestoreRequest, first_history
@@ -167,7 +167,7 @@ def test_the_values_of_a_completed_restore_may_expire_and_lose_their_token() -> 
     request = RestoreRequest(naming("uid", "old", 0))
     cluster_id = request.new_cluster_id()
     record = Replacement(cluster_id, "old", 0, 1, "job", "a backup")
-    history = first_history(request, History(), record).records() | {cluster_id}
+    history = first_history(request, RestoreHistory(), record).records() | {cluster_id}
     done = replace(UNCLAIMED, cluster_id=cluster_id, history=history)
 
     assert isinstance(step(done, done, done, request=request.text), Finished)

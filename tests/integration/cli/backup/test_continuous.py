@@ -21,7 +21,7 @@ from tests.integration.cli.backup.conftest import PATIENT
 from tests.support.backup.following import Follower, await_revision, exported, following, offline
 from tests.support.backup.s3_server import Fault, TestBucket
 from tests.support.cli.command_line import CommandLine, Ran
-from tests.support.nodes import LocalCluster, NodeProcess
+from tests.support.nodes import NodeProcess, ProcessCluster
 from tests.support.ports import free_port
 from tests.support.storage.logs import flipped
 from tests.support.wait import eventually
@@ -89,7 +89,7 @@ def test_a_deleted_prefix_is_restored_exactly_after_failures(
 ) -> None:
     targets = {"directory": str(place), "s3": f"{bucket.url}/kv"}
     with ExitStack() as stack:
-        cluster = stack.enter_context(LocalCluster(tmp_path))
+        cluster = stack.enter_context(ProcessCluster(tmp_path))
         cluster.start_all()
         client = stack.enter_context(Client(cluster.endpoints.split(","), timeout_s=60))
         lease = stack.enter_context(client.lease(600))

@@ -30,7 +30,7 @@ from tests.support.backup.packings import PACKINGS
 from tests.support.backup.s3_server import TestBucket
 from tests.support.cli.command_line import CommandLine
 from tests.support.etcd.recorded_snapshots import RECORDED
-from tests.support.nodes import LocalCluster, NodeProcess
+from tests.support.nodes import NodeProcess, ProcessCluster
 from tests.support.ports import free_port
 from tests.support.wait import eventually
 
@@ -134,7 +134,7 @@ def test_three_nodes_start_from_an_etcd_snapshot_with_its_users(
 ) -> None:
     bucket.put("etcd", gzip.compress(RECORDED))
     app = ("app", PASSWORDS["app"])
-    with LocalCluster(tmp_path, **SMALL_LOG) as cluster:
+    with ProcessCluster(tmp_path, **SMALL_LOG) as cluster:
         options: tuple[str, ...] = ()
         for node in cluster.nodes:
             with monkeypatch.context() as patch:

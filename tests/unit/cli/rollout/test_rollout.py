@@ -32,7 +32,7 @@ from kvorum.rollout.phases import (
     preparation_for,
 )
 from kvorum.rollout.plan import Reported, Step, View, next_after, next_before, next_replica_step
-from kvorum.util.reporting import ToolError, Unavailable, UnknownOutcome
+from kvorum.util.reporting import ClusterUnavailable, ToolError, UnknownOutcome
 from tests.support.cli.documented_status import documented
 from tests.unit.cli.rollout.clusters import (
     ORDINALS,
@@ -54,7 +54,7 @@ LIMITS = Limits(
     way_out="THE WAY OUT.",
     no_cluster="INSTALL IT.",
 )
-UNREACHED = Unavailable("http://kv:8081 cannot be reached")
+UNREACHED = ClusterUnavailable("http://kv:8081 cannot be reached")
 
 T = TypeVar("T")
 Look = Members | ToolError
@@ -196,7 +196,7 @@ def test_an_upgrade_that_restores_needs_no_majority() -> None:
     options = RolloutOptions(voters=NodeSet(ORDINALS, 3), timeout_s=1e-9)
     before = partial(Phases(cluster, options, progress, Mock()).before, force=False, drain_s=0)
 
-    with pytest.raises(Unavailable, match=r"restore-on-kubernetes"):
+    with pytest.raises(ClusterUnavailable, match=r"restore-on-kubernetes"):
         before(may_move_lead=True)
     before(may_move_lead=True, restores=True)
     assert "this upgrade restores it" in progress.report.call_args.args[1]
@@ -273,7 +273,7 @@ def test_a_cluster_that_cannot_be_asked_is_given_up() -> None:
     failed = run.fails(run.before)
     assert "the release name or namespace is wrong" in str(failed)
     assert str(failed).endswith("THE WAY OUT.\n  INSTALL IT.")
-    assert type(failed) is Unavailable
+    assert type(failed) is ClusterUnavailable
     assert "restore a majority first" in str(failed)
     assert run.clock_s == pytest.approx(115, abs=0.5)
 
@@ -288,7 +288,7 @@ def test_a_permanent_error_fails_at_once() -> None:
 GROWN = members_response(*voters(0, 1, 2), to_come(3))
 
 
-@pytest.mark.parametrize("kind", [Unavailable, UnknownOutcome, ToolError])
+@pytest.mark.parametrize("kind", [ClusterUnavailable, UnknownOutcome, ToolError])
 def test_a_failed_change_is_retried_if_it_is_still_due(
     kind: type[ToolError],
 ) -> None:

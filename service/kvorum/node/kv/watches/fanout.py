@@ -21,8 +21,8 @@ from kvorum.node.kv.watches.feed import (
     CHANGE_OVERHEAD_BYTES,
     Change,
     Feed,
-    History,
     Selector,
+    WatchedState,
     event_bytes,
 )
 from kvorum.node.kv.watches.watch import EndReason, Watch
@@ -363,7 +363,7 @@ class Fanout:
     exceed it by one read of the history.
     """
 
-    def __init__(self, machine: History, *, events_max: int, bytes_max: int, end: End) -> None:
+    def __init__(self, machine: WatchedState, *, events_max: int, bytes_max: int, end: End) -> None:
         self.index = FeedIndex()
         self.waking: deque[Watch] = deque()
         """The watches that have new changes and whose readers must be woken."""

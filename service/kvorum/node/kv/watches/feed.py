@@ -144,7 +144,7 @@ SHARED_MAX = 16
 """The number of selectors whose changes each slice caches."""
 
 
-class History(Protocol):
+class WatchedState(Protocol):
     """The part of the state machine that watches read."""
 
     @property
@@ -209,7 +209,7 @@ class HistoryReader:
     cut into slices that are sorted by key, and each watch looks up its keys in each slice.
     """
 
-    def __init__(self, machine: History, slice_events: int = WATCH_SLICE_EVENTS) -> None:
+    def __init__(self, machine: WatchedState, slice_events: int = WATCH_SLICE_EVENTS) -> None:
         self._machine = machine
         self._slice_events = slice_events
         self._slices: list[Slice] = []  # disjoint, in revision order

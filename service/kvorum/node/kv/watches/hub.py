@@ -36,7 +36,7 @@ from kvorum.node.access import UNRESTRICTED, Permissions, holder_of
 from kvorum.node.consensus.context import NodeContext
 from kvorum.node.consensus.latency import StallDetector
 from kvorum.node.kv.watches.fanout import Fanout
-from kvorum.node.kv.watches.feed import Batch, History, HistoryReader, Link, Selector
+from kvorum.node.kv.watches.feed import Batch, HistoryReader, Link, Selector, WatchedState
 from kvorum.node.kv.watches.watch import EndReason, Watch
 from kvorum.node.options import WATCH_SLICE_EVENTS
 from kvorum.telemetry.metrics.requests import UserMetrics
@@ -89,7 +89,7 @@ class WatchHub:
 
     def __init__(
         self,
-        machine: History,
+        machine: WatchedState,
         *,
         watchers_max: int,
         buffer_events_max: int,
