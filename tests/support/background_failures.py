@@ -93,7 +93,8 @@ def _is_unread_result(message, error):
 
     No code has failed then. Tests submit many requests only for their effect on a node.
     """
-    is_outcome = isinstance(error, KvorumError | ConnectionError)
+    was_never_raised = error.__traceback__ is None
+    is_outcome = was_never_raised or isinstance(error, KvorumError | ConnectionError)
     return is_outcome and message.startswith("Future exception was never retrieved")
 
 
