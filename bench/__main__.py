@@ -26,9 +26,9 @@ from msgspec import Struct
 from msgspec.structs import replace
 
 from bench.clusters.cpu_limit import CannotLimitError, cgroups
+from bench.comparison.cluster_pair import ClusterPair, Effort, Step, open_pair
 from bench.comparison.plan import FULL, QUICK, TABLE, chosen, full_plan, quick_plan, table_plan
 from bench.comparison.progress import Progress, minutes
-from bench.comparison.stage import Effort, Stage, Step, open_stage
 from bench.load.checking import DisturbedError, WrongDataError
 from bench.programs import ensure_programs
 from bench.report.machine import describe_machine, read_commit, versions
@@ -61,38 +61,38 @@ class Found(Struct, frozen=True):
 
 
 def measure(steps: Sequence[Step], effort: Effort, etcd: Path) -> Iterator[Found]:
-    """Run the steps in order. Steps that share a scene share its clusters."""
-    scenes = [(scene, list(group)) for scene, group in groupby(steps, lambda step: step.scene)]
-    total_s = sum(scene.start_s for scene, _ in scenes)
+    """Run the steps in order. Steps that share a setup share its clusters."""
+    setups = [(setup, list(group)) for setup, group in groupby(steps, lambda step: step.setup)]
+    total_s = sum(setup.start_s for setup, _ in setups)
     total_s += sum(step.takes_s(effort) for step in steps)
     progress = Progress(len(steps), total_s)
     print(f"{len(steps)} steps, about {minutes(total_s)}", file=sys.stderr)
-    for scene, those in scenes:
-        progress.scene(f"{scene.name}: starting {scene.nodes} nodes of each, warming up")
+    for setup, those in setups:
+        progress.setup(f"{setup.name}: starting {setup.nodes} nodes of each, warming up")
         with ExitStack() as clusters:
             try:
-                stage = clusters.enter_context(open_stage(scene, etcd, effort, progress))
+                pair = clusters.enter_context(open_pair(setup, etcd, effort, progress))
             except FAILURES as error:
                 progress.found(f"FAILED: {error!r}")
                 yield from (Found(step.title, (), repr(error)) for step in those)
                 continue
-            progress.over(scene.start_s)
+            progress.over(setup.start_s)
             for step in those:
                 progress.step(step.title)
-                yield attempt(step, stage)
+                yield attempt(step, pair)
                 progress.over(step.takes_s(effort))
     progress.end()
 
 
-def attempt(step: Step, stage: Stage) -> Found:
+def attempt(step: Step, pair: ClusterPair) -> Found:
     """Run a step, repeating it if disturbed. Record a failure so that the run can continue."""
     for _ in range(DISTURBED_MAX):
         try:
-            return Found(step.title, step.run(stage))
+            return Found(step.title, step.run(pair))
         except DisturbedError as error:
-            stage.progress.found(f"once more: {error}")
+            pair.progress.found(f"once more: {error}")
         except FAILURES as error:
-            stage.progress.found(f"FAILED: {error!r}")
+            pair.progress.found(f"FAILED: {error!r}")
             return Found(step.title, (), repr(error))
     return Found(step.title, (), f"disturbed {DISTURBED_MAX} times")
 
@@ -113,7 +113,7 @@ def planned(arguments: argparse.Namespace) -> tuple[Sequence[Step], Effort]:
 
 def possible(steps: Sequence[Step]) -> Sequence[Step]:
     """Leave out the steps with a CPU limit if it cannot be set, unless there are no others."""
-    unlimited = [step for step in steps if step.scene.cpu_limit is None]
+    unlimited = [step for step in steps if step.setup.cpu_limit is None]
     if len(unlimited) == len(steps):
         return steps
     try:

@@ -16,7 +16,7 @@ _USER = "bench"
 
 
 @contextmanager
-def closed(url: str, prefix: str) -> Iterator[str]:
+def secured(url: str, prefix: str) -> Iterator[str]:
     """Enable authentication in a context, and yield a token with read-write access to ``prefix``.
 
     ``url`` is the address of a node's etcd API.

@@ -14,7 +14,7 @@ from dataclasses import dataclass
 import uvloop
 
 from bench.clusters.systems import Record, System
-from bench.comparison.stage import Effort, Scene, Stage
+from bench.comparison.cluster_pair import ClusterPair, Effort, Setup
 from bench.load.checking import WrongDataError, check_replicas, writes_between
 from bench.load.connections import Connection, Done
 from bench.load.dialects import Keys
@@ -161,11 +161,11 @@ class Failover:
     """A benchmark step that runs failover trials of one kind, alternating between the systems."""
 
     group: str
-    scene: Scene = Scene()  # noqa: RUF009 - it is frozen
+    setup: Setup = Setup()  # noqa: RUF009 - it is frozen
 
     @property
     def at(self) -> str:
-        return f"{HOW[self.group][0]}, {self.scene.nodes} nodes"
+        return f"{HOW[self.group][0]}, {self.setup.nodes} nodes"
 
     @property
     def title(self) -> str:
@@ -177,12 +177,12 @@ class Failover:
     def takes_s(self, effort: Effort) -> float:
         return 2 * self.trials(effort) * HOW[self.group][1]
 
-    def run(self, stage: Stage) -> Sequence[Row]:
-        stage.fill(KEYS)
-        pauses: dict[str, list[float]] = {name: [] for name in stage.systems}
-        for trial in range(1, self.trials(stage.effort) + 1):
+    def run(self, pair: ClusterPair) -> Sequence[Row]:
+        pair.fill(KEYS)
+        pauses: dict[str, list[float]] = {name: [] for name in pair.systems}
+        for trial in range(1, self.trials(pair.effort) + 1):
             summary = []
-            for name, system in stage.systems.items():
+            for name, system in pair.systems.items():
                 before = check_replicas(system, KEYS)
                 writer = Writer(system, system.cluster.nodes)
                 pauses[name].append(uvloop.run(self._try(writer)))
@@ -190,7 +190,7 @@ class Failover:
                 summary.append(
                     f"{name} {1000 * pauses[name][-1]:.0f} ms ({writer.failed()} failed)"
                 )
-            stage.progress.found(f"trial {trial}: {', '.join(summary)}")
+            pair.progress.found(f"trial {trial}: {', '.join(summary)}")
         return [Row("pause of writes", self.at, "s", pauses)]
 
     async def _try(self, writer: Writer) -> float:

@@ -22,9 +22,9 @@ from msgspec.structs import replace
 from bench.clusters.local_cluster import local_cluster
 from bench.clusters.processes import peak_resident_mib
 from bench.clusters.systems import Kvorum, System
+from bench.comparison.cluster_pair import ClusterPair, Effort, Setup
 from bench.comparison.go_client import PODS, generator_command, run_generator
 from bench.comparison.progress import Progress
-from bench.comparison.stage import Effort, Scene, Stage
 from bench.load.checking import WrongDataError
 from bench.report.results import Measure, Row
 from bench.report.targets import (
@@ -40,8 +40,8 @@ from bench.report.targets import (
 
 ETCD_QUOTA_BYTES = 8 * 2**30
 """etcd's default quota is too small for these keys. kvorum's is sufficient."""
-PAUSES_SCENE = Scene("large operations", etcd_quota_bytes=ETCD_QUOTA_BYTES)
-RESTART_SCENE = Scene("a full store", etcd_quota_bytes=ETCD_QUOTA_BYTES)
+PAUSES_SETUP = Setup("large operations", etcd_quota_bytes=ETCD_QUOTA_BYTES)
+RESTART_SETUP = Setup("a full store", etcd_quota_bytes=ETCD_QUOTA_BYTES)
 WRITING_CPU_MAX = 0.4
 """The fraction of a core below which the nodes do no more than serve the writing client."""
 
@@ -167,21 +167,21 @@ class Pauses:
 
     group: str = "full"
     title: str = f"{FULL_STORE}: memory, pauses during large operations"
-    scene: Scene = PAUSES_SCENE
+    setup: Setup = PAUSES_SETUP
 
     def takes_s(self, effort: Effort) -> float:
         waiting_s = 3 + sum(each.after_s + 1 for each in (*SCANS, *DELETES))
         return 2 * effort.rounds * (waiting_s + 55 * effort.scale)
 
-    def run(self, stage: Stage) -> Sequence[Row]:
-        operations, scale = (*SCANS, *DELETES), stage.effort.scale
-        rounds: dict[str, list[Round]] = {name: [] for name in stage.systems}
-        for system in stage.systems.values():
+    def run(self, pair: ClusterPair) -> Sequence[Row]:
+        operations, scale = (*SCANS, *DELETES), pair.effort.scale
+        rounds: dict[str, list[Round]] = {name: [] for name in pair.systems}
+        for system in pair.systems.values():
             system.cluster.discard()
-        for _ in range(stage.effort.rounds):
-            for name, system in stage.systems.items():
+        for _ in range(pair.effort.rounds):
+            for name, system in pair.systems.items():
                 system.cluster.start_all()
-                rounds[name].append(measure_round(system, operations, scale, stage.progress))
+                rounds[name].append(measure_round(system, operations, scale, pair.progress))
                 system.cluster.discard()
         return list(round_rows(rounds, scale))
 
@@ -192,19 +192,19 @@ class FollowerRestart:
 
     group: str = "full"
     title: str = f"{FULL_STORE}: restart"
-    scene: Scene = RESTART_SCENE
+    setup: Setup = RESTART_SETUP
 
     def takes_s(self, effort: Effort) -> float:
         return 10 + effort.scale * (90 + 30 * effort.rounds)
 
-    def run(self, stage: Stage) -> Sequence[Row]:
-        scale = stage.effort.scale
+    def run(self, pair: ClusterPair) -> Sequence[Row]:
+        scale = pair.effort.scale
         count, restarts_s = FOLLOWER_RESTART.count(scale), {}
-        for name, system in stage.systems.items():
+        for name, system in pair.systems.items():
             fill(system, count)
-            restarts_s[name] = [_restart(system, count) for _ in range(stage.effort.rounds)]
+            restarts_s[name] = [_restart(system, count) for _ in range(pair.effort.rounds)]
             system.cluster.discard()
-            stage.progress.found(f"{name}: restart {median(restarts_s[name]):.1f} s")
+            pair.progress.found(f"{name}: restart {median(restarts_s[name]):.1f} s")
         return [Row(FULL_STORE, FOLLOWER_RESTART.at(scale), "s", restarts_s)]
 
 

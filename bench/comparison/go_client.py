@@ -15,7 +15,7 @@ from msgspec import Struct
 from msgspec.structs import replace
 
 from bench.clusters.systems import System
-from bench.comparison.stage import Effort, Scene, Stage
+from bench.comparison.cluster_pair import ClusterPair, Effort, Setup
 from bench.load.checking import DisturbedError, WrongDataError
 from bench.load.dialects import Keys
 from bench.programs import go_program
@@ -31,9 +31,9 @@ from bench.report.targets import (
 
 PODS = Keys("/registry/pods/", count=20_000, value_bytes=2048)
 MANY_PODS = Keys("/registry/pods/", count=150_000, value_bytes=4096)
-ZONES = Scene("etcd's Go client across zones", is_delayed=True)
-SINGLE = Scene("etcd's Go client with one node", nodes=1, has_own_core=True)
-LIMITED = Scene("etcd's Go client with CPU limits", cpu_limit=0.25)
+ZONES = Setup("etcd's Go client across zones", is_delayed=True)
+SINGLE = Setup("etcd's Go client with one node", nodes=1, has_own_core=True)
+LIMITED = Setup("etcd's Go client with CPU limits", cpu_limit=0.25)
 _PLACEMENTS = {ZONES: ACROSS_ZONES, SINGLE: OWN_CORE, LIMITED: QUARTER_CORE}
 WARM_UP_S = 1
 KUBERNETES_S = 25
@@ -88,13 +88,13 @@ def _command(system: System, load: str, keys: Keys, *options: str) -> list[str]:
     return [*generator_command(urls, load, keys), *options]
 
 
-def fill(stage: Stage, keys: Keys) -> None:
+def fill(pair: ClusterPair, keys: Keys) -> None:
     """Write the pods and node leases to both systems, unless they already have them."""
-    if keys not in stage.filled:
-        for system in stage.systems.values():
+    if keys not in pair.filled:
+        for system in pair.systems.values():
             subprocess.run(_command(system, "fill", keys), check=True, stdout=subprocess.DEVNULL)
             system.rest()
-        stage.filled.add(keys)
+        pair.filled.add(keys)
 
 
 def generate(system: System, load: str, keys: Keys, clients: int, seconds: float) -> Report:
@@ -114,10 +114,12 @@ def generate(system: System, load: str, keys: Keys, clients: int, seconds: float
     return report
 
 
-def _alternate(stage: Stage, run: Callable[[System], Report]) -> Mapping[str, Sequence[Report]]:
-    reports: dict[str, list[Report]] = {name: [] for name in stage.systems}
-    for _ in range(stage.effort.rounds):
-        for name, system in stage.systems.items():
+def _alternate(
+    pair: ClusterPair, run: Callable[[System], Report]
+) -> Mapping[str, Sequence[Report]]:
+    reports: dict[str, list[Report]] = {name: [] for name in pair.systems}
+    for _ in range(pair.effort.rounds):
+        for name, system in pair.systems.items():
             reports[name].append(run(system))
     return reports
 
@@ -132,9 +134,9 @@ def _row(
     return Row(load, at, measure, {name: list(map(pick, runs)) for name, runs in reports.items()})
 
 
-def _show(stage: Stage, row: Row) -> None:
+def _show(pair: ClusterPair, row: Row) -> None:
     medians = ", ".join(f"{name} {median(values):,.1f}" for name, values in row.values.items())
-    stage.progress.found(f"{row.at}, {row.measure}: {medians}")
+    pair.progress.found(f"{row.at}, {row.measure}: {medians}")
 
 
 @dataclass(frozen=True)
@@ -144,7 +146,7 @@ class GoClient:
     name: str
     clients: int
     group: str = "go"
-    scene: Scene = Scene("etcd's Go client")  # noqa: RUF009 - it is frozen
+    setup: Setup = Setup("etcd's Go client")  # noqa: RUF009 - it is frozen
 
     @property
     def load(self) -> str:
@@ -152,7 +154,7 @@ class GoClient:
 
     @property
     def at(self) -> str:
-        return clients_of(self.clients, _PLACEMENTS.get(self.scene, ""))
+        return clients_of(self.clients, _PLACEMENTS.get(self.setup, ""))
 
     @property
     def title(self) -> str:
@@ -161,13 +163,13 @@ class GoClient:
     def takes_s(self, effort: Effort) -> float:
         return 2 * (WARM_UP_S + 0.5 + effort.rounds * (effort.seconds + 0.5))
 
-    def run(self, stage: Stage) -> Sequence[Row]:
-        fill(stage, PODS)
-        for system in stage.systems.values():
+    def run(self, pair: ClusterPair) -> Sequence[Row]:
+        fill(pair, PODS)
+        for system in pair.systems.values():
             generate(system, self.name, PODS, self.clients, WARM_UP_S)
-        seconds = stage.effort.seconds
+        seconds = pair.effort.seconds
         reports = _alternate(
-            stage, lambda system: generate(system, self.name, PODS, self.clients, seconds)
+            pair, lambda system: generate(system, self.name, PODS, self.clients, seconds)
         )
         rows = [
             _row(self.load, self.at, "per second", reports, lambda r: r.requests / r.seconds),
@@ -178,7 +180,7 @@ class GoClient:
         if self.name == "mix":
             at = f"{self.at}, only the gets"
             rows.append(_row(self.load, at, "p50 ms", reports, lambda r: r.read_p50_ms))
-        _show(stage, rows[0])
+        _show(pair, rows[0])
         return rows
 
 
@@ -189,19 +191,19 @@ class Kubernetes:
     load: str = KUBERNETES
     title: str = KUBERNETES
     group: str = "kubernetes"
-    scene: Scene = Scene("Kubernetes")  # noqa: RUF009 - it is frozen
+    setup: Setup = Setup("Kubernetes")  # noqa: RUF009 - it is frozen
 
     def takes_s(self, effort: Effort) -> float:
         return 60 * effort.scale + 2 * effort.rounds * (KUBERNETES_S * effort.scale + 5)
 
-    def run(self, stage: Stage) -> Sequence[Row]:
-        scale = stage.effort.scale
+    def run(self, pair: ClusterPair) -> Sequence[Row]:
+        scale = pair.effort.scale
         pods, seconds = (
             replace(MANY_PODS, count=round(MANY_PODS.count * scale)),
             KUBERNETES_S * scale,
         )
-        fill(stage, pods)
-        reports = _alternate(stage, lambda system: generate(system, "kubernetes", pods, 1, seconds))
+        fill(pair, pods)
+        reports = _alternate(pair, lambda system: generate(system, "kubernetes", pods, 1, seconds))
         rows = [
             _row(self.load, "write", "p99 ms", reports, lambda r: r.p99_ms),
             _row(self.load, "watch delay", "p99 ms", reports, lambda r: r.watch_p99_ms),
@@ -210,5 +212,5 @@ class Kubernetes:
             _row(self.load, "CPU time per write", "µs", reports, lambda r: r.cpu_us),
         ]
         for row in rows:
-            _show(stage, row)
+            _show(pair, row)
         return rows

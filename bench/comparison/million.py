@@ -16,7 +16,7 @@ from msgspec import Struct
 
 from bench.clusters.local_cluster import local_cluster
 from bench.clusters.systems import HOST, Kvorum, System
-from bench.comparison.stage import Effort, Scene, Stage
+from bench.comparison.cluster_pair import ClusterPair, Effort, Setup
 from bench.load.checking import check_replicas, check_run, check_writes
 from bench.load.connections import send_all
 from bench.load.dialects import BATCH, LOADS, Keys, each_batch
@@ -38,7 +38,7 @@ CONNECTIONS = 64
 IMPORTERS = 8
 BEFORE_S = 3
 KEYS = Keys("million/", count=1_000_000)
-SCENE = Scene("a million keys")
+SETUP = Setup("a million keys")
 WARM_UP_S = 15
 """Warm-up puts fill the small cluster's history and outcomes, as the import does for the large."""
 PORT_OFFSET = 20
@@ -56,18 +56,18 @@ class Written(Struct):
         self.in_flight += connections + 1
 
 
-def import_keys(stage: Stage, keys: Keys) -> Sequence[Row]:
+def import_keys(pair: ClusterPair, keys: Keys) -> Sequence[Row]:
     """Write the keys to both systems and return the rates, unless they already have them."""
-    if keys in stage.filled:
+    if keys in pair.filled:
         return []
     rates = {}
-    for name, system in stage.systems.items():
+    for name, system in pair.systems.items():
         start_s = time.monotonic()
         port = system.port(system.cluster.leader())
         uvloop.run(send_all(port, each_batch(system.dialect, keys), IMPORTERS))
         rates[name] = [keys.count / (time.monotonic() - start_s)]
-        stage.progress.found(f"import: {name} {rates[name][0]:,.0f} keys/s")
-    stage.filled.add(keys)
+        pair.progress.found(f"import: {name} {rates[name][0]:,.0f} keys/s")
+    pair.filled.add(keys)
     at = f"{MILLION}, batches of {BATCH}, {IMPORTERS} connections"
     return [Row("import", at, "per second", rates)]
 
@@ -78,31 +78,31 @@ class Restart:
 
     group: str = "restart"
     title: str = f"{MILLION}: import, memory, restart"
-    scene: Scene = SCENE
+    setup: Setup = SETUP
 
     def takes_s(self, effort: Effort) -> float:
         return 70 + effort.rounds * 10
 
-    def run(self, stage: Stage) -> Sequence[Row]:
-        return [*import_keys(stage, KEYS), self._resident(stage), self._restarts(stage)]
+    def run(self, pair: ClusterPair) -> Sequence[Row]:
+        return [*import_keys(pair, KEYS), self._resident(pair), self._restarts(pair)]
 
-    def _resident(self, stage: Stage) -> Row:
+    def _resident(self, pair: ClusterPair) -> Row:
         found = {
             name: [system.resident_mib(system.cluster.leader())]
-            for name, system in stage.systems.items()
+            for name, system in pair.systems.items()
         }
         summary = ", ".join(f"{name} {values[0]:,.0f} MiB" for name, values in found.items())
-        stage.progress.found(f"resident memory of the leader: {summary}")
+        pair.progress.found(f"resident memory of the leader: {summary}")
         return Row(RESIDENT, MILLION, "MiB", found)
 
-    def _restarts(self, stage: Stage) -> Row:
+    def _restarts(self, pair: ClusterPair) -> Row:
         """Kill a follower and measure the time from its restart until it is ready."""
-        took: dict[str, list[float]] = {name: [] for name in stage.systems}
-        for _ in range(stage.effort.rounds):
-            for name, system in stage.systems.items():
+        took: dict[str, list[float]] = {name: [] for name in pair.systems}
+        for _ in range(pair.effort.rounds):
+            for name, system in pair.systems.items():
                 took[name].append(system.kill_and_restart(system.through("follower")))
         summary = ", ".join(f"{name} {max(times):.1f} s" for name, times in took.items())
-        stage.progress.found(f"time to serve again, worst: {summary}")
+        pair.progress.found(f"time to serve again, worst: {summary}")
         return Row(SERVING, SERVING_AT, "s", took)
 
 
@@ -112,7 +112,7 @@ class Million:
 
     keys: Keys = KEYS
     group: str = "million"
-    scene: Scene = SCENE
+    setup: Setup = SETUP
 
     @property
     def title(self) -> str:
@@ -123,50 +123,50 @@ class Million:
         rates = 5 * effort.rounds * (effort.seconds + 0.2) + 2 * WARM_UP_S + 20
         return rates + effort.rounds * 12 + per_million * self.keys.count / 1e6
 
-    def run(self, stage: Stage) -> Sequence[Row]:
-        written = {name: Written() for name in stage.systems}
-        rows = list(import_keys(stage, self.keys))
+    def run(self, pair: ClusterPair) -> Sequence[Row]:
+        written = {name: Written() for name in pair.systems}
+        rows = list(import_keys(pair, self.keys))
         for load in ("put", "get"):
-            rows.extend(self._rates(stage, load, written))
-        rows.extend(self._snapshots(stage, written[stage.kvorum.name]))
-        stage.progress.found("reading everything back")
-        for name, system in stage.systems.items():
+            rows.extend(self._rates(pair, load, written))
+        rows.extend(self._snapshots(pair, written[pair.kvorum.name]))
+        pair.progress.found("reading everything back")
+        for name, system in pair.systems.items():
             records = check_replicas(system, self.keys)
             writes = sum(record.version for record in records.values()) - self.keys.count
             sent = written[name]
             check_writes(name, LOADS["put"], writes, sent.requests, sent.in_flight)
         return rows
 
-    def _rates(self, stage: Stage, load: str, written: Mapping[str, Written]) -> Sequence[Row]:
+    def _rates(self, pair: ClusterPair, load: str, written: Mapping[str, Written]) -> Sequence[Row]:
         """Measure throughput, alternating between the large clusters and one with few keys."""
-        runs: dict[str, list[Run]] = {name: [] for name in (*stage.systems, ONE_K)}
+        runs: dict[str, list[Run]] = {name: [] for name in (*pair.systems, ONE_K)}
         with local_cluster(3, offset=PORT_OFFSET) as cluster:
             small, few = Kvorum(cluster), Keys("few/")
             small.fill(few)
-            files = dict(stage.request_files(load, self.keys))
-            files[ONE_K] = stage.scratch / "few.requests"
+            files = dict(pair.request_files(load, self.keys))
+            files[ONE_K] = pair.scratch / "few.requests"
             files[ONE_K].write_bytes(frames(LOADS[load].requests(small.dialect, few)))
-            puts = stage.scratch / "warm-up.requests"
+            puts = pair.scratch / "warm-up.requests"
             puts.write_bytes(frames(LOADS["put"].requests(small.dialect, few)))
             wrk(puts, small.url(cluster.leader()), CONNECTIONS, WARM_UP_S)
-            systems: Mapping[str, System] = {**stage.systems, ONE_K: small}
-            for _ in range(stage.effort.rounds):
+            systems: Mapping[str, System] = {**pair.systems, ONE_K: small}
+            for _ in range(pair.effort.rounds):
                 for name, system in systems.items():
                     url = system.url(system.cluster.leader())
-                    ran = wrk(files[name], url, CONNECTIONS, stage.effort.seconds)
+                    ran = wrk(files[name], url, CONNECTIONS, pair.effort.seconds)
                     check_run(f"{name}, {self.title}", ran, LOADS[load], self.keys.value_bytes)
                     runs[name].append(ran)
                     if name in written and load == "put":
                         written[name].add(ran.requests, CONNECTIONS)
         summary = ", ".join(f"{name} {rounds[-1].per_s:,.0f}/s" for name, rounds in runs.items())
-        stage.progress.found(f"{load}, {CONNECTIONS} connections: {summary}")
+        pair.progress.found(f"{load}, {CONNECTIONS} connections: {summary}")
         return _rows_of(load, f"{CONNECTIONS} connections, {MILLION}", runs)
 
-    def _snapshots(self, stage: Stage, written: Written) -> Sequence[Row]:
+    def _snapshots(self, pair: ClusterPair, written: Written) -> Sequence[Row]:
         """Measure writes before and during a snapshot on kvorum's leader, once per round."""
-        node = stage.kvorum.cluster.leader()
-        url, port = stage.kvorum.url(node), stage.kvorum.port(node)
-        file = stage.request_files("put", self.keys)[stage.kvorum.name]
+        node = pair.kvorum.cluster.leader()
+        url, port = pair.kvorum.url(node), pair.kvorum.port(node)
+        file = pair.request_files("put", self.keys)[pair.kvorum.name]
 
         def second() -> Run:
             ran = wrk(file, url, CONNECTIONS, 1)
@@ -176,13 +176,13 @@ class Million:
 
         before: list[Run] = []
         during: list[Run] = []
-        for _ in range(stage.effort.rounds):
+        for _ in range(pair.effort.rounds):
             before.append(together([second() for _ in range(BEFORE_S)]))
             start_s = time.monotonic()
             with ThreadPoolExecutor(1) as pool:
                 running = pool.submit(take_snapshot, port)
                 during.append(together(until_done(running, second)))
-            stage.progress.found(
+            pair.progress.found(
                 f"snapshot in {time.monotonic() - start_s:.0f} s: "
                 f"before {_summary(before[-1])}; during {_summary(during[-1])}"
             )

@@ -7,6 +7,7 @@ leader. Connections, value size, node count, key count and the target node are v
 
 from collections.abc import Iterator, Sequence
 
+from bench.comparison.cluster_pair import Effort, Setup, Step
 from bench.comparison.failover import Failover
 from bench.comparison.full_store import FollowerRestart, Pauses
 from bench.comparison.go_client import LIMITED, SINGLE, ZONES, GoClient, Kubernetes
@@ -14,7 +15,6 @@ from bench.comparison.grpc_watching import deliver_by_grpc
 from bench.comparison.million import Million, Restart
 from bench.comparison.python_client import CALLS, PythonClient
 from bench.comparison.secured import Secured
-from bench.comparison.stage import Effort, Scene, Step
 from bench.comparison.throughput import Throughput
 from bench.comparison.watching import Watching
 from bench.load.dialects import Keys
@@ -22,7 +22,7 @@ from bench.report.targets import GO_RATIOS, GRPC_WATCH, LIMITED_RATIOS, SINGLE_R
 
 CONNECTIONS = (1, 16, 64, 256)
 BASE = Keys("base/")
-LARGE, MANY = Scene("large values"), Scene("many keys")
+LARGE, MANY = Setup("large values"), Setup("many keys")
 FULL = Effort(rounds=5, seconds=5, trials=20)
 TABLE = Effort(rounds=5, seconds=2, trials=7)
 QUICK = Effort(rounds=3, seconds=1, trials=3, scale=1 / 20)
@@ -45,7 +45,7 @@ def table_plan() -> Sequence[Step]:
         *(GoClient(name, clients, "zones", ZONES) for name, clients, _ in ZONE_RATIOS),
         *(GoClient(name, clients, "single", SINGLE) for name, clients, _ in SINGLE_RATIOS),
         *(GoClient(name, clients, "limited", LIMITED) for name, clients, _ in LIMITED_RATIOS),
-        Failover("failover", Scene("failover")),
+        Failover("failover", Setup("failover")),
         Kubernetes(),
         FollowerRestart(),
         Pauses(),
@@ -106,7 +106,7 @@ def _values() -> Iterator[Throughput]:
         keys = Keys(f"v{size}/", count=count, value_bytes=size)
         for load in ("put", "get"):
             yield Throughput(
-                "values", load, f"64 connections, {title} values", 64, keys, scene=LARGE
+                "values", load, f"64 connections, {title} values", 64, keys, setup=LARGE
             )
 
 
@@ -119,12 +119,12 @@ def _followers() -> Iterator[Throughput]:
 def _nodes() -> Iterator[Throughput]:
     for nodes in (5, 7):
         for load in ("put", "get"):
-            at, scene = f"64 connections, {nodes} nodes", Scene("more nodes", nodes)
-            yield Throughput("nodes", load, at, 64, BASE, scene=scene)
+            at, setup = f"64 connections, {nodes} nodes", Setup("more nodes", nodes)
+            yield Throughput("nodes", load, at, 64, BASE, setup=setup)
 
 
 def _keys() -> Iterator[Throughput]:
     for title, count in (("10 k", 10_000), ("100 k", 100_000)):
         keys = Keys(f"k{count}/", count=count)
         for load in ("put", "get"):
-            yield Throughput("keys", load, f"64 connections, {title} keys", 64, keys, scene=MANY)
+            yield Throughput("keys", load, f"64 connections, {title} keys", 64, keys, setup=MANY)

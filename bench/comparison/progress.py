@@ -13,7 +13,7 @@ class Progress:
         self._number = 0
         self._start_s = time.monotonic()
 
-    def scene(self, text: str) -> None:
+    def setup(self, text: str) -> None:
         self._say(f"--- {text}")
 
     def step(self, title: str) -> None:

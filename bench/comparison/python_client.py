@@ -10,7 +10,7 @@ from typing import cast
 import uvloop
 
 from bench.clusters.systems import KVORUM
-from bench.comparison.stage import Effort, Scene, Stage
+from bench.comparison.cluster_pair import ClusterPair, Effort, Setup
 from bench.load.checking import check_replicas, check_writes, writes_between
 from bench.load.dialects import LOADS, Keys
 from bench.report.results import Row
@@ -34,7 +34,7 @@ class PythonClient:
     name: str
     tasks: int = 0
     group: str = "python"
-    scene: Scene = Scene()  # noqa: RUF009 - it is frozen
+    setup: Setup = Setup()  # noqa: RUF009 - it is frozen
 
     @property
     def load(self) -> str:
@@ -51,13 +51,13 @@ class PythonClient:
     def takes_s(self, effort: Effort) -> float:
         return 1 + effort.rounds * effort.seconds
 
-    def run(self, stage: Stage) -> Sequence[Row]:
-        system, seconds = stage.kvorum, stage.effort.seconds
-        stage.fill(KEYS)
+    def run(self, pair: ClusterPair) -> Sequence[Row]:
+        system, seconds = pair.kvorum, pair.effort.seconds
+        pair.fill(KEYS)
         urls = [system.url(node) for node in system.cluster.nodes]
         before = check_replicas(system, KEYS)
         counts, cpu_us = [], []
-        for _ in range(stage.effort.rounds):
+        for _ in range(pair.effort.rounds):
             start_s, end_s = system.total_processor_s(), time.monotonic() + seconds
             count = uvloop.run(self._tasks(urls, end_s)) if self.tasks else self._loop(urls, end_s)
             counts.append(count)
@@ -66,7 +66,7 @@ class PythonClient:
         load = LOADS["get" if self.name.startswith("get") else "put"]
         check_writes(self.title, load, writes, sum(counts), 0)
         rates = [count / seconds for count in counts]
-        stage.progress.found(f"{median(rates):,.0f}/s, {median(cpu_us):,.0f} µs of all nodes")
+        pair.progress.found(f"{median(rates):,.0f}/s, {median(cpu_us):,.0f} µs of all nodes")
         return [
             Row(self.load, self.at, "per second", {KVORUM: rates}),
             Row(self.load, self.at, "µs", {KVORUM: cpu_us}),

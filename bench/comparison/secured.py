@@ -8,8 +8,8 @@ from statistics import median
 
 from bench.clusters.local_cluster import local_cluster
 from bench.clusters.systems import ETCD, HOST, KVORUM, Kvorum, System
-from bench.clusters.users import closed
-from bench.comparison.stage import Effort, Scene, Stage
+from bench.clusters.users import secured
+from bench.comparison.cluster_pair import ClusterPair, Effort, Setup
 from bench.comparison.throughput import CHECK_S, Timed
 from bench.load.checking import (
     DisturbedError,
@@ -38,7 +38,7 @@ class Secured:
     keys: Keys
     group: str = "tls"
     at: str = SECURED_AT
-    scene: Scene = Scene("TLS and users", speaks_tls=True)  # noqa: RUF009 - it is frozen
+    setup: Setup = Setup("TLS and users", speaks_tls=True)  # noqa: RUF009 - it is frozen
 
     @property
     def title(self) -> str:
@@ -47,15 +47,15 @@ class Secured:
     def takes_s(self, effort: Effort) -> float:
         return 10 + CHECK_S + effort.rounds * 3 * (_seconds(effort) + 0.6)
 
-    def run(self, stage: Stage) -> Sequence[Row]:
-        stage.fill(self.keys)
-        with local_cluster(len(stage.kvorum.cluster.nodes), offset=_BESIDE) as cluster:
+    def run(self, pair: ClusterPair) -> Sequence[Row]:
+        pair.fill(self.keys)
+        with local_cluster(len(pair.kvorum.cluster.nodes), offset=_BESIDE) as cluster:
             plain = Kvorum(cluster)
             plain.fill(self.keys)
-            systems = {**stage.systems, PLAIN: plain}
+            systems = {**pair.systems, PLAIN: plain}
             leaders = {name: system.cluster.leader() for name, system in systems.items()}
             before = {name: check_replicas(system, self.keys) for name, system in systems.items()}
-            found = self._measure(stage, systems, leaders)
+            found = self._measure(pair, systems, leaders)
             for name, system in systems.items():
                 if system.cluster.leader() != leaders[name]:
                     raise DisturbedError(f"{name}: the leader changed during the run")
@@ -63,10 +63,10 @@ class Secured:
                 requests = sum(sample.run.requests for sample in found[name])
                 cut_off = len(found[name]) * (_CONNECTIONS + 1)
                 check_writes(f"{name}, {self.title}", LOADS[self.load], writes, requests, cut_off)
-        return self._rows(stage, found)
+        return self._rows(pair, found)
 
     def _measure(
-        self, stage: Stage, systems: Mapping[str, System], leaders: Mapping[str, int]
+        self, pair: ClusterPair, systems: Mapping[str, System], leaders: Mapping[str, int]
     ) -> Mapping[str, Sequence[Timed]]:
         found: dict[str, list[Timed]] = {name: [] for name in systems}
         with ExitStack() as users:
@@ -74,31 +74,33 @@ class Secured:
             for name, system in systems.items():
                 leader, token = leaders[name], ""
                 if name != PLAIN:
-                    token = users.enter_context(closed(system.grpc_url(leader), self.keys.prefix))
-                turns[name] = self._turn(stage, system, leader, token)
-            for _ in range(stage.effort.rounds):
+                    token = users.enter_context(secured(system.grpc_url(leader), self.keys.prefix))
+                turns[name] = self._turn(pair, system, leader, token)
+            for _ in range(pair.effort.rounds):
                 for name, turn in turns.items():
                     found[name].append(turn())
                     what = f"{name}, {self.title}"
                     check_run(what, found[name][-1].run, LOADS[self.load], self.keys.value_bytes)
         return found
 
-    def _turn(self, stage: Stage, system: System, leader: int, token: str) -> Callable[[], Timed]:
+    def _turn(
+        self, pair: ClusterPair, system: System, leader: int, token: str
+    ) -> Callable[[], Timed]:
         """Return a function that runs the workload once. With a ``token``, it uses TLS."""
-        file = stage.scratch / f"{system.name}{token and '-secured'}.requests"
+        file = pair.scratch / f"{system.name}{token and '-secured'}.requests"
         requests = LOADS[self.load].requests(system.dialect, self.keys)
         if token:
             scheme = b"Bearer " if system.name == KVORUM else b""
             header = b"\r\nAuthorization: %b%b\r\n" % (scheme, token.encode())
             requests = [request.replace(b"\r\n", header, 1) for request in requests]
         file.write_bytes(frames(requests))
-        url = system.url(leader) if not token else _secret_url(stage, system, leader)
-        return lambda: _timed(system, file, url, _seconds(stage.effort))
+        url = system.url(leader) if not token else _secret_url(pair, system, leader)
+        return lambda: _timed(system, file, url, _seconds(pair.effort))
 
-    def _rows(self, stage: Stage, found: Mapping[str, Sequence[Timed]]) -> Sequence[Row]:
+    def _rows(self, pair: ClusterPair, found: Mapping[str, Sequence[Timed]]) -> Sequence[Row]:
         rates = {name: [sample.run.per_s for sample in runs] for name, runs in found.items()}
         summary = (f"{name} {median(values):,.0f}/s" for name, values in rates.items())
-        stage.progress.found(", ".join(summary))
+        pair.progress.found(", ".join(summary))
         picked: Mapping[Measure, Callable[[Timed], float]] = {
             "p50 ms": lambda sample: sample.run.p50_ms or 0.0,
             "p99 ms": lambda sample: sample.run.p99_ms or 0.0,
@@ -115,9 +117,9 @@ def _seconds(effort: Effort) -> int:
     return max(effort.seconds, _STEADY_S)
 
 
-def _secret_url(stage: Stage, system: System, node: int) -> str:
+def _secret_url(pair: ClusterPair, system: System, node: int) -> str:
     if system.name == ETCD:
-        return stage.etcd.secret_url(node)
+        return pair.etcd.secret_url(node)
     return f"https://{HOST}:{system.port(node)}"
 
 

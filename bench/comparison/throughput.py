@@ -6,7 +6,7 @@ from pathlib import Path
 from statistics import median
 
 from bench.clusters.systems import ETCD, ETCD_GRPC, System
-from bench.comparison.stage import Effort, Scene, Stage
+from bench.comparison.cluster_pair import ClusterPair, Effort, Setup
 from bench.load.checking import (
     DisturbedError,
     check_replicas,
@@ -41,7 +41,7 @@ class Throughput:
     keys: Keys
     through: str = "leader"
     native: bool = False
-    scene: Scene = Scene()  # noqa: RUF009 - it is frozen
+    setup: Setup = Setup()  # noqa: RUF009 - it is frozen
 
     @property
     def title(self) -> str:
@@ -51,17 +51,17 @@ class Throughput:
         contenders = 3 if self.native else 2
         return CHECK_S + effort.rounds * contenders * (effort.seconds + 0.6)
 
-    def run(self, stage: Stage) -> Sequence[Row]:
-        stage.fill(self.keys)
+    def run(self, pair: ClusterPair) -> Sequence[Row]:
+        pair.fill(self.keys)
         load = LOADS[self.load]
-        before = {name: check_replicas(system, self.keys) for name, system in stage.systems.items()}
-        turns = self._turns(stage)
+        before = {name: check_replicas(system, self.keys) for name, system in pair.systems.items()}
+        turns = self._turns(pair)
         found: dict[str, list[Timed]] = {name: [] for name in turns}
-        for _ in range(stage.effort.rounds):
+        for _ in range(pair.effort.rounds):
             for name, turn in turns.items():
                 found[name].append(turn())
                 check_run(f"{name}, {self.title}", found[name][-1].run, load, self.keys.value_bytes)
-        for name, system in stage.systems.items():
+        for name, system in pair.systems.items():
             runs = [sample.run for contender in _same_store(name, found) for sample in contender]
             writes = writes_between(before[name], check_replicas(system, self.keys))
             check_writes(
@@ -72,43 +72,43 @@ class Throughput:
                 # wrk generates one extra request to validate the script.
                 len(runs) * (self.connections + 1),
             )
-        return self._rows(load, found, stage)
+        return self._rows(load, found, pair)
 
-    def _turns(self, stage: Stage) -> Mapping[str, Callable[[], Timed]]:
-        files = stage.request_files(self.load, self.keys)
-        seconds = stage.effort.seconds
+    def _turns(self, pair: ClusterPair) -> Mapping[str, Callable[[], Timed]]:
+        files = pair.request_files(self.load, self.keys)
+        seconds = pair.effort.seconds
 
         def by_wrk(system: System, file: Path) -> Callable[[], Timed]:
             url = system.url(system.through(self.through))
             return lambda: timed(system, lambda: wrk(file, url, self.connections, seconds))
 
-        turns = {name: by_wrk(stage.systems[name], file) for name, file in files.items()}
+        turns = {name: by_wrk(pair.systems[name], file) for name, file in files.items()}
         if self.native:
-            turns[ETCD_GRPC] = self._native(stage)
+            turns[ETCD_GRPC] = self._native(pair)
         return turns
 
-    def _native(self, stage: Stage) -> Callable[[], Timed]:
-        url = stage.etcd.url(stage.etcd.through(self.through))
+    def _native(self, pair: ClusterPair) -> Callable[[], Timed]:
+        url = pair.etcd.url(pair.etcd.through(self.through))
         key, value = self.keys.name(0), self.keys.value(0)
         is_put = self.load == "put"
         message = (
             put_request(key.encode(), value.encode()) if is_put else range_request(key.encode())
         )
-        body = stage.scratch / "etcd-grpc.body"
+        body = pair.scratch / "etcd-grpc.body"
         body.write_bytes(grpc_frame(message))
         call = f"etcdserverpb.KV/{'Put' if is_put else 'Range'}"
-        seconds = stage.effort.seconds
-        return lambda: timed(stage.etcd, lambda: h2load(url, call, body, self.connections, seconds))
+        seconds = pair.effort.seconds
+        return lambda: timed(pair.etcd, lambda: h2load(url, call, body, self.connections, seconds))
 
     def _rows(
-        self, load: Load, found: Mapping[str, Sequence[Timed]], stage: Stage
+        self, load: Load, found: Mapping[str, Sequence[Timed]], pair: ClusterPair
     ) -> Sequence[Row]:
         rates = {
             name: [sample.run.per_s * load.per_request for sample in runs]
             for name, runs in found.items()
         }
         middle = {name: median(values) for name, values in rates.items()}
-        stage.progress.found(", ".join(f"{name} {rate:,.0f}/s" for name, rate in middle.items()))
+        pair.progress.found(", ".join(f"{name} {rate:,.0f}/s" for name, rate in middle.items()))
         picked: Mapping[Measure, Callable[[Timed], float | None]] = {
             "p50 ms": lambda sample: sample.run.p50_ms,
             "p99 ms": lambda sample: sample.run.p99_ms,

@@ -18,7 +18,7 @@ import uvloop
 from msgspec import Struct
 
 from bench.clusters.systems import HOST, System
-from bench.comparison.stage import Effort, Scene, Stage
+from bench.comparison.cluster_pair import ClusterPair, Effort, Setup
 from bench.load.checking import WrongDataError
 from bench.load.connections import Connection
 from bench.load.dialects import Dialect, number_value
@@ -237,7 +237,7 @@ class Watching:
     puts_per_s: float
     load: str = "put to event"
     deliver: Deliver = deliver
-    scene: Scene = Scene()  # noqa: RUF009 - it is frozen
+    setup: Setup = Setup()  # noqa: RUF009 - it is frozen
 
     @property
     def at(self) -> str:
@@ -251,15 +251,15 @@ class Watching:
     def takes_s(self, effort: Effort) -> float:
         return effort.rounds * 2 * (effort.seconds + 2.0)
 
-    def run(self, stage: Stage) -> Sequence[Row]:
-        found: dict[str, list[Delivery]] = {name: [] for name in stage.systems}
-        for _ in range(stage.effort.rounds):
-            for name, system in stage.systems.items():
-                run = self.deliver(system, self.keys, self.puts_per_s, stage.effort.seconds)
+    def run(self, pair: ClusterPair) -> Sequence[Row]:
+        found: dict[str, list[Delivery]] = {name: [] for name in pair.systems}
+        for _ in range(pair.effort.rounds):
+            for name, system in pair.systems.items():
+                run = self.deliver(system, self.keys, self.puts_per_s, pair.effort.seconds)
                 found[name].append(uvloop.run(run))
         for name, deliveries in found.items():
             last = deliveries[-1]
-            stage.progress.found(f"{name} p50 {last.p50_ms:.1f} ms, p99 {last.p99_ms:.1f} ms")
+            pair.progress.found(f"{name} p50 {last.p50_ms:.1f} ms, p99 {last.p99_ms:.1f} ms")
         picked: dict[Measure, dict[str, list[float]]] = {
             "p50 ms": {name: [run.p50_ms for run in runs] for name, runs in found.items()},
             "p99 ms": {name: [run.p99_ms for run in runs] for name, runs in found.items()},

@@ -17,7 +17,7 @@ from pathlib import Path
 
 from msgspec import Struct
 
-from tests.deploy.pods.cluster import FakeKubernetes, Habits
+from tests.deploy.pods.cluster import FakeKubernetes, KubernetesOptions
 from tests.deploy.pods.image import Image, compile_package, read_image
 from tests.deploy.pods.objects import Manifest
 from tests.deploy.pods.releases import Release
@@ -29,7 +29,7 @@ VALUES = {
     "preStopSeconds": 0,
     "probes": {"startup": {"failureThreshold": 30_000}, "liveness": {"failureThreshold": 6000}},
 }
-HABITS = Habits(pace=0.01, dns_ttl_s=5.0)
+KUBERNETES_OPTIONS = KubernetesOptions(pace=0.01, dns_ttl_s=5.0)
 
 
 class Measured(Struct):
@@ -78,7 +78,7 @@ async def restarted(cluster: FakeKubernetes, manifests: list[Manifest], *, order
 
 
 async def trial(image: Image, measured: Measured) -> None:
-    async with FakeKubernetes(image, HABITS) as cluster:
+    async with FakeKubernetes(image, KUBERNETES_OPTIONS) as cluster:
         manifests = await Release(cluster).manifests(VALUES)
         cluster.apply(manifests)
         measured.first.append(await ready(cluster))

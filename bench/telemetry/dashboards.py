@@ -40,7 +40,7 @@ STATES = {0: ("follower", "tab:blue"), 1: ("leader", "tab:green"), 4: ("no leade
 NODE_COLOURS = {f"Node-{node}": f"C{node - 1}" for node in NODES}
 
 
-class Story(Struct):
+class EventTimes(Struct):
     """The Unix timestamps of the scenario's events."""
 
     began_s: float
@@ -52,19 +52,19 @@ class Story(Struct):
         return time_s - self.began_s
 
 
-async def tell(nodes: Processes, watcher: Prometheus, seconds: float) -> Story:
+async def run_scenario(nodes: Processes, watcher: Prometheus, seconds: float) -> EventTimes:
     await asyncio.sleep(WARM_UP_S)
-    story = Story(await watcher.now_s())
+    events = EventTimes(await watcher.now_s())
     await asyncio.sleep(seconds / 3)
     leader = await nodes.leader()
-    story.killed_s = await watcher.now_s()
+    events.killed_s = await watcher.now_s()
     nodes.kill([leader])
     await asyncio.sleep(seconds / 3)
-    story.started_s = await watcher.now_s()
+    events.started_s = await watcher.now_s()
     nodes.start([leader])
     await asyncio.sleep(seconds / 3)
-    story.ended_s = await watcher.now_s()
-    return story
+    events.ended_s = await watcher.now_s()
+    return events
 
 
 # --- Drawing ---
@@ -78,23 +78,25 @@ def _label(legend: str, series: Series) -> str:
     return legend
 
 
-def _states(axes: Axes, found: Sequence[tuple[str, Series]], story: Story) -> None:
+def _states(axes: Axes, found: Sequence[tuple[str, Series]], events: EventTimes) -> None:
     rows = sorted(found, key=lambda pair: pair[0])
     for row, (_, series) in enumerate(rows):
         for time_s, value in series.samples:
-            axes.barh(row, 1, left=story.since(time_s), color=STATES[int(value)][1], height=0.7)
+            axes.barh(row, 1, left=events.since(time_s), color=STATES[int(value)][1], height=0.7)
     axes.set_yticks(range(len(rows)), [label for label, _ in rows])
     axes.invert_yaxis()
     for name, colour in STATES.values():
         axes.barh(0, 0, color=colour, label=name)
 
 
-def _lines(axes: Axes, found: Sequence[tuple[str, Series]], story: Story, panel: Json) -> None:
+def _lines(
+    axes: Axes, found: Sequence[tuple[str, Series]], events: EventTimes, panel: Json
+) -> None:
     unit, factor = UNITS[panel["fieldConfig"]["defaults"]["unit"]]
     for label, series in sorted(found, key=lambda pair: pair[0]):
         times, values = _with_gaps(series.samples)
         axes.plot(
-            [story.since(time_s) for time_s in times],
+            [events.since(time_s) for time_s in times],
             [value * factor for value in values],
             linewidth=1.1,
             label=label,
@@ -116,23 +118,23 @@ def _with_gaps(samples: Sequence[tuple[float, float]]) -> tuple[list[float], lis
     return times, values
 
 
-async def draw(axes: Axes, panel: Json, watcher: Prometheus, story: Story) -> None:
+async def draw(axes: Axes, panel: Json, watcher: Prometheus, events: EventTimes) -> None:
     found = [
         (_label(target["legendFormat"], series), series)
         for target in panel["targets"]
         for series in await watcher.query_range(
-            _filled(target["expr"]), story.began_s, story.ended_s
+            _filled(target["expr"]), events.began_s, events.ended_s
         )
     ]
     assert found, f"{panel['title']} shows nothing"
     if panel["type"] == "state-timeline":
-        _states(axes, found, story)
+        _states(axes, found, events)
     else:
-        _lines(axes, found, story, panel)
+        _lines(axes, found, events, panel)
     axes.set_title(panel["title"], loc="left", fontsize=10, fontweight="bold")
-    axes.set_xlim(0, story.since(story.ended_s))
-    for time_s in (story.killed_s, story.started_s):
-        axes.axvline(story.since(time_s), color="grey", linestyle=":", linewidth=1)
+    axes.set_xlim(0, events.since(events.ended_s))
+    for time_s in (events.killed_s, events.started_s):
+        axes.axvline(events.since(time_s), color="grey", linestyle=":", linewidth=1)
     axes.grid(alpha=0.25)
     if panel["title"] == "Roles" or not {label for label, _ in found} <= NODE_COLOURS.keys():
         axes.legend(fontsize=8, loc="upper right", framealpha=0.7)
@@ -144,7 +146,7 @@ def _filled(expr: str) -> str:
     return expr
 
 
-async def picture(watcher: Prometheus, story: Story, path: Path) -> None:
+async def picture(watcher: Prometheus, events: EventTimes, path: Path) -> None:
     """Draw the panels in ``SHOWN``, three per row, and save the image to ``path``."""
     documents = {load(path)["title"].removeprefix("kvorum / "): load(path) for path in FILES}
     chosen = [
@@ -158,8 +160,8 @@ async def picture(watcher: Prometheus, story: Story, path: Path) -> None:
     rows = len(chosen) // COLUMNS
     figure = Figure(figsize=(10, 2.8 * rows), layout="constrained")
     for number, panel in enumerate(chosen, start=1):
-        await draw(figure.add_subplot(rows, COLUMNS, number), panel, watcher, story)
-    killed, started = (round(story.since(t)) for t in (story.killed_s, story.started_s))
+        await draw(figure.add_subplot(rows, COLUMNS, number), panel, watcher, events)
+    killed, started = (round(events.since(t)) for t in (events.killed_s, events.started_s))
     figure.suptitle(f"The leader is killed after {killed} s and started again after {started} s")
     nodes = [Line2D([], [], color=colour, label=name) for name, colour in NODE_COLOURS.items()]
     figure.legend(handles=nodes, loc="outside lower center", ncols=len(nodes), fontsize=9)
@@ -183,10 +185,10 @@ async def run(seconds: float) -> None:
         async with Prometheus(directory, port, targets) as watcher:
             await prepare(f"http://{rest[leader]}", await watcher.now_s())
             clients = asyncio.create_task(Load(rest, peers, clients=2).run())
-            story = await tell(nodes, watcher, seconds)
+            events = await run_scenario(nodes, watcher, seconds)
             clients.cancel()
             await asyncio.wait([clients])
-            await picture(watcher, story, PICTURE)
+            await picture(watcher, events, PICTURE)
     shutil.rmtree(directory)
     shutil.rmtree(nodes.directory)
     print(f"wrote {PICTURE.relative_to(Path.cwd())}")

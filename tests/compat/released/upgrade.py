@@ -14,7 +14,7 @@ from tests.faults.chaos.arena import Arena, Scenario, Step
 from tests.faults.chaos.member_faults import hand_over
 from tests.faults.chaos.process_faults import no_failed_requests
 from tests.faults.chaos.processes import SERVICE, Processes
-from tests.faults.chaos.workload import Habits
+from tests.faults.chaos.workload import WorkloadOptions
 
 NODES = (1, 2, 3)
 LAST = NODES[-1]
@@ -121,8 +121,10 @@ def in_any_order(released: Released) -> Step:
 
 def upgrade_at_random(released: Released) -> Scenario:
     """Return the random upgrade scenario, in which clients retry until they know the outcome."""
-    habits = Habits(clients=4, think_s=0.03)
-    return Scenario("upgrade with kills", (in_any_order(released),), habits=habits)
+    workload_options = WorkloadOptions(clients=4, think_s=0.03)
+    return Scenario(
+        "upgrade with kills", (in_any_order(released),), workload_options=workload_options
+    )
 
 
 def upgrade(released: Released) -> Scenario:
@@ -130,6 +132,8 @@ def upgrade(released: Released) -> Scenario:
     return Scenario(
         "upgrade",
         (one_by_one(released),),
-        habits=Habits(clients=4, think_s=0.03, attempts=2, give_up=0.0, twice=0.0),
+        workload_options=WorkloadOptions(
+            clients=4, think_s=0.03, attempts=2, give_up=0.0, twice=0.0
+        ),
         judge=no_failed_requests,
     )

@@ -4,7 +4,7 @@ from base64 import b64decode
 
 from tests.deploy.chart.helm import Manifest, containers, notes, one, pod_templates, render
 
-CLOSED: dict[str, object] = {"auth.enabled": True}
+AUTH_ENABLED: dict[str, object] = {"auth.enabled": True}
 SCRAPED: dict[str, object] = {"monitoring.serviceMonitor.enabled": True}
 DIRECTORY = "/etc/kvorum/users"
 
@@ -16,7 +16,7 @@ def secret_of(pod: Manifest) -> Manifest:
 
 
 def test_nodes_mount_all_passwords_and_jobs_only_their_own() -> None:
-    found = render(CLOSED)
+    found = render(AUTH_ENABLED)
     passwords = one(found, "Secret")["data"]
     assert passwords.keys() == {"root", "jobs", "prometheus"}
     assert len({b64decode(each) for each in passwords.values()}) == 3
@@ -40,7 +40,7 @@ def test_nodes_mount_all_passwords_and_jobs_only_their_own() -> None:
 
 
 def test_passwords_can_come_from_elsewhere() -> None:
-    found = render(CLOSED | SCRAPED | {"auth.existingSecret": "mine"})
+    found = render(AUTH_ENABLED | SCRAPED | {"auth.existingSecret": "mine"})
     (endpoint,) = one(found, "ServiceMonitor")["spec"]["endpoints"]
     assert endpoint["basicAuth"]["password"] == {"name": "mine", "key": "prometheus"}
     username = endpoint["basicAuth"]["username"]
@@ -49,12 +49,12 @@ def test_passwords_can_come_from_elsewhere() -> None:
 
 
 def test_notes_explain_how_to_log_in() -> None:
-    message = notes(CLOSED)
+    message = notes(AUTH_ENABLED)
     assert "get secret prod-kvorum-users" in message
     assert "curl -u root " in message
     assert "any client that can reach port 8081" not in message
     assert "any client that can reach port 8081" in notes({})
     around = "can bypass authentication"
     assert around in message
-    closed: dict[str, object] = {"tls.mode": "generated", "tls.peers": "required"}
-    assert around not in notes(CLOSED | closed)
+    peer_tls: dict[str, object] = {"tls.mode": "generated", "tls.peers": "required"}
+    assert around not in notes(AUTH_ENABLED | peer_tls)

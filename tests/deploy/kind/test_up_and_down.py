@@ -21,7 +21,7 @@ CONFIGMAP = "kubectl --context kind-kvorum --namespace monitoring create configm
 HELM = "helm --kube-context kind-kvorum --namespace kvorum"
 STATUS = "kubectl --context kind-kvorum --namespace monitoring rollout status"
 # A regular expression for each call, in order.
-STORY = (
+EXPECTED_CALLS = (
     r"docker info",
     r"kind get clusters",
     rf"kind create cluster --name kvorum --config {KIND}/cluster\.yaml --wait 5m",
@@ -83,7 +83,7 @@ def test_a_first_run_performs_all_steps_in_order(machine: StandIns) -> None:
     done = machine.run("up.sh")
     assert done.returncode == 0, done.stderr
     calls = sorted_pairs(machine.calls)
-    for call, expected in zip(calls, STORY, strict=True):
+    for call, expected in zip(calls, EXPECTED_CALLS, strict=True):
         assert re.fullmatch(expected, call), (call, expected)
     steps = re.findall(r"kind: (\d)/8 ", done.stderr)
     assert steps == list("12345678")

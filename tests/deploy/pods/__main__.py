@@ -1,7 +1,7 @@
 """``make pods``: run a release's whole life cycle with the chart's real timings, and report.
 
 Probes, back-off, DNS and endpoints have the same delays as in a cluster, so this takes a few
-minutes. The tests run the same chapters with shorter delays.
+minutes. The tests run the same steps with shorter delays.
 """
 
 import asyncio
@@ -10,40 +10,42 @@ import tempfile
 import warnings
 from pathlib import Path
 
-from tests.deploy.pods import chapters
-from tests.deploy.pods.closed import PRODUCTION
-from tests.deploy.pods.cluster import Habits
+from tests.deploy.pods import steps
+from tests.deploy.pods.cluster import KubernetesOptions
 from tests.deploy.pods.conftest import why_no_pods
 from tests.deploy.pods.image import compile_package, read_image
+from tests.deploy.pods.installation import Row, installed, table
 from tests.deploy.pods.network import remove_leftovers
-from tests.deploy.pods.stage import Row, staged, table
+from tests.deploy.pods.secured import PRODUCTION
 
-AS_IN_CLUSTERS = Habits(pace=1.0, dns_ttl_s=5.0, endpoints_delay_s=1.0)
-STORY = (
-    chapters.selftest,
-    chapters.scale_up,
-    chapters.roll,
-    chapters.kill_leader,
-    chapters.kill_all,
-    chapters.scale_down,
-    chapters.roll,
-    chapters.drain,
-    chapters.lose_disk,
-    chapters.refused_upgrade,
-    chapters.bad_upgrade,
-    chapters.scale_up_over_old_disks,
-    chapters.reinstall,
+AS_IN_CLUSTERS = KubernetesOptions(pace=1.0, dns_ttl_s=5.0, endpoints_delay_s=1.0)
+SCENARIO = (
+    steps.selftest,
+    steps.scale_up,
+    steps.roll,
+    steps.kill_leader,
+    steps.kill_all,
+    steps.scale_down,
+    steps.roll,
+    steps.drain,
+    steps.lose_disk,
+    steps.refused_upgrade,
+    steps.bad_upgrade,
+    steps.scale_up_over_old_disks,
+    steps.reinstall,
 )
-CLOSED_STORY = (chapters.selftest, chapters.roll, chapters.reinstall)
-"""The chapters for a release with values-production.yaml."""
+SECURED_SCENARIO = (steps.selftest, steps.roll, steps.reinstall)
+"""The steps for a release with values-production.yaml."""
 
 
-async def play(rows: list[Row]) -> None:
-    for story, values in ((STORY, {}), (CLOSED_STORY, PRODUCTION)):
-        async with staged(read_image(), rows, values=values, habits=AS_IN_CLUSTERS) as stage:
-            for chapter in story:
-                print(f"{chapter.__name__} …", flush=True)
-                await chapter(stage)
+async def run_scenarios(rows: list[Row]) -> None:
+    for scenario, values in ((SCENARIO, {}), (SECURED_SCENARIO, PRODUCTION)):
+        async with installed(
+            read_image(), rows, values=values, options=AS_IN_CLUSTERS
+        ) as installation:
+            for step in scenario:
+                print(f"{step.__name__} …", flush=True)
+                await step(installation)
 
 
 def main() -> int:
@@ -56,7 +58,7 @@ def main() -> int:
     compile_package()
     rows: list[Row] = []
     try:
-        asyncio.run(play(rows))
+        asyncio.run(run_scenarios(rows))
     finally:
         print(table(rows))
     return 0

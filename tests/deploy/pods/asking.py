@@ -20,7 +20,7 @@ def access(cluster: FakeKubernetes, *, user: str = "root", name: str = "kvorum")
     authority = cluster.content("Secret", f"{name}-tls")["ca.crt"]
     password = cluster.content("Secret", f"{name}-users")[user]
     pair = b64encode(f"{user}:{password}".encode()).decode()
-    service = f"{name}.{cluster.habits.namespace}.svc"
+    service = f"{name}.{cluster.options.namespace}.svc"
     return Access(ssl.create_default_context(cadata=authority), service, f"Basic {pair}")
 
 

@@ -36,7 +36,7 @@ _SYNC_S = 0.1
 _POLICY = "helm.sh/resource-policy"
 
 
-class Habits(Struct, frozen=True):
+class KubernetesOptions(Struct, frozen=True):
     """The cluster's settings. ``pace`` scales probe periods and restart back-off."""
 
     namespace: str = "shop"
@@ -53,8 +53,8 @@ class JobFailed(Exception):
 class FakeKubernetes:
     """The simulated cluster, an async context manager that removes all but its logs on exit."""
 
-    def __init__(self, image: Image, habits: Habits | None = None) -> None:
-        self.habits = habits or Habits()
+    def __init__(self, image: Image, options: KubernetesOptions | None = None) -> None:
+        self.options = options or KubernetesOptions()
         self.directory = Path(tempfile.mkdtemp(prefix=f"{DIRECTORY_PREFIX}{os.getpid()}-"))
         self.directory.chmod(0o755)
         self.network = Network()
@@ -69,11 +69,11 @@ class FakeKubernetes:
         self._runs: dict[str, int] = defaultdict(int)
         self.services = Services(
             self.network,
-            namespace=self.habits.namespace,
-            domain=self.habits.domain,
-            delay_s=self.habits.endpoints_delay_s,
+            namespace=self.options.namespace,
+            domain=self.options.domain,
+            delay_s=self.options.endpoints_delay_s,
         )
-        self.names = Names(self.services.resolve, ttl_s=self.habits.dns_ttl_s)
+        self.names = Names(self.services.resolve, ttl_s=self.options.dns_ttl_s)
         self._around = self._surroundings(image)
         self.api = ApiServer(self._live, self.directory / "kubeconfig")
         self._controller: asyncio.Task[None] | None = None
@@ -81,7 +81,7 @@ class FakeKubernetes:
         """The TLS settings and credentials that clients use for this release."""
 
     def _surroundings(self, image: Image) -> Surroundings:
-        dns, domain = self.network.dns, self.habits.domain
+        dns, domain = self.network.dns, self.options.domain
         return Surroundings(
             image=image,
             network=self.network,
@@ -91,7 +91,7 @@ class FakeKubernetes:
             links=lambda: service_links(self.services.manifests, self.services.address),
             resolv_conf=lambda namespace: search_path(namespace, domain, dns),
             changed=self._pods_changed,
-            pace=self.habits.pace,
+            pace=self.options.pace,
             domain=domain,
         )
 
@@ -121,7 +121,7 @@ class FakeKubernetes:
             print(f"logs and data: {kept}")  # The next run does not remove this name.
 
     def _live(self, kind: str, namespace: str, name: str) -> Manifest | None:
-        if namespace != self.habits.namespace:
+        if namespace != self.options.namespace:
             return None
         if kind in self._tables:
             found = self._tables[kind].get(name)
@@ -278,7 +278,7 @@ class FakeKubernetes:
             )
             if code != 0:
                 return code, log
-        manifest["metadata"]["namespace"] = self.habits.namespace
+        manifest["metadata"]["namespace"] = self.options.namespace
         pod = Pod({**manifest, "kind": "Pod"}, self._around)
         self._others.append(pod)
         before = len(pod.log.read_text()) if pod.log.exists() else 0

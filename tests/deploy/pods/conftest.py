@@ -7,9 +7,9 @@ from pathlib import Path
 import pytest
 
 from tests.deploy.pods.image import Image, compile_package, read_image
+from tests.deploy.pods.installation import Row, table
 from tests.deploy.pods.network import remove_leftovers
 from tests.deploy.pods.sandbox import missing_programs
-from tests.deploy.pods.stage import Row, table
 from tests.faults.chaos.places import why_no_namespaces
 
 ROWS = pytest.StashKey[list[Row]]()
@@ -37,15 +37,15 @@ def image(pytestconfig: pytest.Config) -> Image:
 
 @pytest.fixture(scope="session")
 def rows(pytestconfig: pytest.Config) -> list[Row]:
-    """Return the list of chapter results that the terminal summary shows."""
+    """Return the list of step results that the terminal summary shows."""
     return pytestconfig.stash.setdefault(ROWS, [])
 
 
 def pytest_terminal_summary(terminalreporter: pytest.TerminalReporter) -> None:
     stash = terminalreporter.config.stash
-    if played := stash.get(ROWS, []):
+    if results := stash.get(ROWS, []):
         terminalreporter.section("pods as processes")
-        terminalreporter.write_line(table(played))
+        terminalreporter.write_line(table(results))
     for reason in stash.get(MISSED, []):
         message = f"NOT DONE: pods as processes ({reason})"
         terminalreporter.write_line(message, red=True, bold=True)

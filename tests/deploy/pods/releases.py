@@ -97,7 +97,7 @@ class Release:
             render,
             values,
             release=self.name,
-            namespace=self._cluster.habits.namespace,
+            namespace=self._cluster.options.namespace,
             upgrade=upgrade,
             kubeconfig=self._cluster.api.kubeconfig,
         )

@@ -4,48 +4,48 @@ from pathlib import Path
 
 import pytest
 
-from tests.deploy.pods import chapters, closed
+from tests.deploy.pods import secured, steps
 from tests.deploy.pods.asking import Nodes, readers, voters
 from tests.deploy.pods.cluster import FakeKubernetes
 from tests.deploy.pods.image import Image
+from tests.deploy.pods.installation import SHORT_DELAYS, Installation, Row, installed
 from tests.deploy.pods.probes import http_status
 from tests.deploy.pods.releases import Release
-from tests.deploy.pods.stage import HASTY, Row, Stage, staged
 from tests.faults.chaos.waiting import eventually
 
-STORIES: dict[str, tuple[chapters.Play, ...]] = {
-    "scaling": (chapters.scale_up, chapters.scale_down),
-    "reading": (chapters.read_replicas,),
-    "power cut": (chapters.kill_all,),
-    "moving": (chapters.drain, chapters.kill_leader),
+SCENARIOS: dict[str, tuple[steps.Step, ...]] = {
+    "scaling": (steps.scale_up, steps.scale_down),
+    "reading": (steps.read_replicas,),
+    "power cut": (steps.kill_all,),
+    "moving": (steps.drain, steps.kill_leader),
 }
-"""The common operations on a release. `make pods` also runs the rarer chapters."""
+"""The common operations on a release. `make pods` also runs the rarer steps."""
 
 
 @pytest.mark.timeout(400)  # each wait has a limit of its own
 @pytest.mark.long
-@pytest.mark.parametrize("story", STORIES)
+@pytest.mark.parametrize("scenario", SCENARIOS)
 async def test_no_acknowledged_write_is_lost_in_each_scenario(
-    story: str, image: Image, rows: list[Row]
+    scenario: str, image: Image, rows: list[Row]
 ) -> None:
-    async with staged(image, rows) as stage:
-        for play in STORIES[story]:
-            await play(stage)
+    async with installed(image, rows) as installation:
+        for step in SCENARIOS[scenario]:
+            await step(installation)
 
 
 async def test_a_secured_release_is_upgraded_under_load(image: Image, rows: list[Row]) -> None:
     """Hooks, probes and clients use TLS, and the certificate and passwords are unchanged."""
-    async with staged(image, rows, values=closed.VALUES) as stage:
-        before = [stage.cluster.content("Secret", name) for name in closed.SECRETS]
-        await chapters.roll(stage)
-        assert [stage.cluster.content("Secret", name) for name in closed.SECRETS] == before
+    async with installed(image, rows, values=secured.VALUES) as installation:
+        before = [installation.cluster.content("Secret", name) for name in secured.SECRETS]
+        await steps.roll(installation)
+        assert [installation.cluster.content("Secret", name) for name in secured.SECRETS] == before
 
 
 @pytest.mark.long
 async def test_the_service_can_have_another_port_and_its_own_again(image: Image) -> None:
     """Hooks run while the Service has the port that it is about to lose."""
     async with FakeKubernetes(image) as cluster:
-        release, values = Release(cluster), {**HASTY, "replicaCount": 1}
+        release, values = Release(cluster), {**SHORT_DELAYS, "replicaCount": 1}
         await release.install(values)
         await release.upgrade({**values, "service": {"port": 80}})
         assert "passed" in await release.test()
@@ -56,7 +56,7 @@ async def test_the_service_can_have_another_port_and_its_own_again(image: Image)
 async def test_read_replicas_may_be_there_from_the_beginning(image: Image) -> None:
     """They start while the cluster is bootstrapping, and must not become initial members."""
     async with FakeKubernetes(image) as cluster:
-        await Release(cluster).install({**HASTY, "readReplicas": 1})
+        await Release(cluster).install({**SHORT_DELAYS, "readReplicas": 1})
         await Nodes(cluster).become(voters(3) | readers(1))
 
 
@@ -64,12 +64,12 @@ async def test_read_replicas_may_be_there_from_the_beginning(image: Image) -> No
 @pytest.mark.timeout(400)
 async def test_a_lone_founder_that_lost_its_disk_waits_for_the_others(image: Image) -> None:
     """The cluster has grown since, so the pod must not bootstrap a new one on its empty volume."""
-    async with staged(image, [], values={**HASTY, "replicaCount": 1}) as stage:
-        cluster, before = stage.cluster, stage.pids()
-        await stage.upgrade(replicaCount=3)
-        assert stage.pids()[:1] == before, "it restarted to make room for others"
+    async with installed(image, [], values={**SHORT_DELAYS, "replicaCount": 1}) as installation:
+        cluster, before = installation.cluster, installation.pids()
+        await installation.upgrade(replicaCount=3)
+        assert installation.pids()[:1] == before, "it restarted to make room for others"
         cluster.held |= {1, 2}
-        for pod in stage.pods()[1:]:
+        for pod in installation.pods()[1:]:
             await pod.kill()
         cluster.names.asked.clear()
         await cluster.lose_claim(0)
@@ -83,14 +83,14 @@ async def test_a_lone_founder_that_lost_its_disk_waits_for_the_others(image: Ima
         assert await http_status(cluster.pod(0).ip, 8081, "/readyz") == 503
         cluster.held.clear()
         await cluster.settled()
-        await stage.nodes.become(voters(3))
+        await installation.nodes.become(voters(3))
 
 
 async def test_pods_wait_for_names_that_do_not_resolve_yet(image: Image) -> None:
     async with FakeKubernetes(image) as cluster:
         cluster.held |= {1, 2}
         release = Release(cluster)
-        cluster.apply(await release.manifests(HASTY))
+        cluster.apply(await release.manifests(SHORT_DELAYS))
         first = "kvorum-1.kvorum-headless.shop.svc.cluster.local"
 
         async def asked_in_vain() -> bool:
@@ -109,7 +109,7 @@ async def test_pods_wait_for_names_that_do_not_resolve_yet(image: Image) -> None
 
 async def test_a_node_runs_without_privileges(image: Image) -> None:
     async with FakeKubernetes(image) as cluster:
-        await Release(cluster).install({**HASTY, "replicaCount": 1})
+        await Release(cluster).install({**SHORT_DELAYS, "replicaCount": 1})
         container = cluster.pod(0).container
         assert container is not None
         status = _status(container.pid)
@@ -123,13 +123,13 @@ async def test_a_node_runs_without_privileges(image: Image) -> None:
 
 async def test_a_lost_acknowledged_write_is_detected(image: Image) -> None:
     async with FakeKubernetes(image) as cluster:
-        stage = Stage(cluster, {**HASTY, "replicaCount": 1}, [])
-        await stage.install()
-        await stage.let_write()
-        await stage.traffic.stop()
-        stage.traffic.acknowledged["traffic/w0/lost"] = 1, 1
+        installation = Installation(cluster, {**SHORT_DELAYS, "replicaCount": 1}, [])
+        await installation.install()
+        await installation.start_writers()
+        await installation.traffic.stop()
+        installation.traffic.acknowledged["traffic/w0/lost"] = 1, 1
         with pytest.raises(AssertionError, match="traffic/w0/lost was acknowledged"):
-            await stage.judge()
+            await installation.judge()
 
 
 def _status(pid: int) -> dict[str, str]:

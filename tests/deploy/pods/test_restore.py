@@ -4,12 +4,12 @@ import asyncio
 
 import pytest
 
-from tests.deploy.pods import closed
+from tests.deploy.pods import secured
 from tests.deploy.pods.asking import access, readers, voters
 from tests.deploy.pods.cluster import FakeKubernetes
 from tests.deploy.pods.image import Image
+from tests.deploy.pods.installation import Installation
 from tests.deploy.pods.pods import Pod
-from tests.deploy.pods.stage import Stage
 
 
 async def execute(pod: Pod, *words: str) -> str:
@@ -23,23 +23,23 @@ async def execute(pod: Pod, *words: str) -> str:
 @pytest.mark.timeout(900)
 async def test_a_read_replica_can_outlive_all_voters(image: Image) -> None:
     async with FakeKubernetes(image) as cluster:
-        values = {**closed.VALUES, "replicaCount": 1, "readReplicas": 1}
-        stage = Stage(cluster, values, [])
-        await stage.release.apply(values)
+        values = {**secured.VALUES, "replicaCount": 1, "readReplicas": 1}
+        installation = Installation(cluster, values, [])
+        await installation.release.apply(values)
         cluster.access = access(cluster)
         values["replicaCount"] = 3
-        await stage.release.apply(values)
-        await stage.nodes.become(voters(3) | readers(1))
+        await installation.release.apply(values)
+        await installation.nodes.become(voters(3) | readers(1))
         assert cluster.readers is not None
         await execute(cluster.readers.pod(0), "kvorum", "put", "colour", "green")
 
         values["restore"] = {"fromPod": "kvorum-read-0"}
         cluster.held |= {0, 1, 2}
-        await asyncio.gather(*(pod.kill() for pod in stage.pods()))
+        await asyncio.gather(*(pod.kill() for pod in installation.pods()))
         for ordinal in range(3):
             cluster.claims.delete(f"data-kvorum-{ordinal}")
         cluster.held.clear()
-        await stage.release.apply(values)
+        await installation.release.apply(values)
 
-        await stage.nodes.become(voters(3) | readers(1))
+        await installation.nodes.become(voters(3) | readers(1))
         assert "green" in await execute(cluster.pod(2), "kvorum", "get", "colour")

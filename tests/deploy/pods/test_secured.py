@@ -14,13 +14,13 @@ import pytest
 import pytest_asyncio
 
 from kvorum.net.http2.calls import Status
-from tests.deploy.pods import closed, scan
+from tests.deploy.pods import scan, secured
 from tests.deploy.pods.asking import REST_PORT
 from tests.deploy.pods.cluster import FakeKubernetes
 from tests.deploy.pods.image import Image
+from tests.deploy.pods.installation import Installation, Row
 from tests.deploy.pods.pods import Pod
 from tests.deploy.pods.sandbox import ROOT
-from tests.deploy.pods.stage import Row, Stage
 from tests.faults.chaos.waiting import eventually
 
 pytestmark = [pytest.mark.asyncio(loop_scope="module"), pytest.mark.timeout(300)]
@@ -38,29 +38,33 @@ NAMED_CALLS = {
 
 
 @pytest_asyncio.fixture(scope="module", loop_scope="module")
-async def stage(image: Image, rows: list[Row]) -> AsyncIterator[Stage]:
+async def installation(image: Image, rows: list[Row]) -> AsyncIterator[Installation]:
     async with FakeKubernetes(image) as cluster:
-        stage = Stage(cluster, closed.VALUES, rows)
-        await stage.install()
-        yield stage
+        installation = Installation(cluster, secured.VALUES, rows)
+        await installation.install()
+        yield installation
 
 
-async def test_a_pod_listens_where_it_should(stage: Stage) -> None:
-    for pod in stage.pods():
+async def test_a_pod_listens_where_it_should(installation: Installation) -> None:
+    for pod in installation.pods():
         assert pod.container is not None
         assert scan.ports(pod.container.pid) == {PEER_PORT, RESTORE_PORT, REST_PORT, ETCD_PORT}
 
 
-async def test_the_restore_port_serves_nothing_without_credentials(stage: Stage) -> None:
+async def test_the_restore_port_serves_nothing_without_credentials(
+    installation: Installation,
+) -> None:
     query = "?request=1@empty/command&attempt=1"
     asked = [("GET", f"/state{query}"), ("POST", f"/claim{query}"), ("GET", f"/backup{query}")]
     for tls in (None, scan.stranger()):
-        responses = await scan.ask_all(stage.pods()[0].ip, RESTORE_PORT, asked, tls)
+        responses = await scan.ask_all(installation.pods()[0].ip, RESTORE_PORT, asked, tls)
         assert {status for status, _ in responses.values()} <= {0, 403}, responses
 
 
-async def test_rest_serves_only_the_public_routes_without_credentials(stage: Stage) -> None:
-    pod = stage.pods()[0]
+async def test_rest_serves_only_the_public_routes_without_credentials(
+    installation: Installation,
+) -> None:
+    pod = installation.pods()[0]
     responses = await scan.ask_all(pod.ip, REST_PORT, scan.rest_requests(), scan.stranger())
     served = {asked for asked, (status, _) in responses.items() if status != 401}
     expected = {(method, path) for path in NAMED for method in scan.METHODS}
@@ -75,9 +79,9 @@ async def test_rest_serves_only_the_public_routes_without_credentials(stage: Sta
 
 
 async def test_the_etcd_port_serves_only_the_public_methods_without_credentials(
-    stage: Stage,
+    installation: Installation,
 ) -> None:
-    pod = stage.pods()[0]
+    pod = installation.pods()[0]
     responses = await scan.ask_all(pod.ip, ETCD_PORT, scan.etcd_requests(), scan.stranger())
     served = {path for (_, path), (status, _) in responses.items() if status == 200}
     assert served == NAMED_OF_ETCD | {"/v3/watch"}
@@ -87,8 +91,10 @@ async def test_the_etcd_port_serves_only_the_public_methods_without_credentials(
     assert served == NAMED_CALLS
 
 
-async def test_the_peer_port_rejects_clients_without_a_peer_certificate(stage: Stage) -> None:
-    pod = stage.pods()[0]
+async def test_the_peer_port_rejects_clients_without_a_peer_certificate(
+    installation: Installation,
+) -> None:
+    pod = installation.pods()[0]
     for tls in (None, scan.stranger()):
         output = await scan.call_all(pod.ip, PEER_PORT, tls)
         found = {getattr(each, "status", each) for each in output.values()}
@@ -97,8 +103,8 @@ async def test_the_peer_port_rejects_clients_without_a_peer_certificate(stage: S
         assert {status for status, _ in responses.values()} <= {0, 400}
 
 
-async def test_plain_text_requests_are_rejected_on_all_ports(stage: Stage) -> None:
-    pod = stage.pods()[0]
+async def test_plain_text_requests_are_rejected_on_all_ports(installation: Installation) -> None:
+    pod = installation.pods()[0]
     for port, requests in (
         (REST_PORT, scan.rest_requests()),
         (ETCD_PORT, scan.etcd_requests()),
@@ -109,22 +115,22 @@ async def test_plain_text_requests_are_rejected_on_all_ports(stage: Stage) -> No
     assert not {path for path, each in output.items() if scan.is_served(path, each)}
 
 
-async def test_prometheus_can_scrape_with_its_credentials(stage: Stage) -> None:
-    responses = await closed.scrape(stage.cluster, stage.release.rendered)
+async def test_prometheus_can_scrape_with_its_credentials(installation: Installation) -> None:
+    responses = await secured.scrape(installation.cluster, installation.release.rendered)
     assert len(responses) == 3
     for response in responses:
         assert response.status_code == 200
         assert "kvorum_users_mode 2.0" in response.text
 
 
-async def test_the_notes_commands_work(stage: Stage, tmp_path: Path) -> None:
+async def test_the_notes_commands_work(installation: Installation, tmp_path: Path) -> None:
     """The kubectl commands are emulated, and curl really runs."""
-    cluster, output = stage.cluster, {}
+    cluster, output = installation.cluster, {}
     password = ""
-    for command in closed.commands():
+    for command in secured.commands():
         words = shlex.split(command)
         if "secret" in words:
-            piece = closed.piece_of_secret(cluster, words)
+            piece = secured.piece_of_secret(cluster, words)
             if ">" in words:
                 (tmp_path / words[-1]).write_text(piece)
             else:
@@ -143,8 +149,8 @@ async def test_the_notes_commands_work(stage: Stage, tmp_path: Path) -> None:
     assert "kvorum-2" in output["member"][1]
 
 
-async def test_the_runbooks_commands_work(stage: Stage) -> None:
-    container = stage.cluster.pod(0).container
+async def test_the_runbooks_commands_work(installation: Installation) -> None:
+    container = installation.cluster.pod(0).container
     assert container is not None
     for command in ("status", "member list"):
         words = _in_a_pod(command)
@@ -175,5 +181,5 @@ async def _forwarded(pod: Pod, command: str, directory: Path) -> tuple[int, str]
     return process.returncode or 0, output.decode()
 
 
-async def test_the_releases_test_signs_in(stage: Stage) -> None:
-    assert "passed" in await stage.release.test()
+async def test_the_releases_test_signs_in(installation: Installation) -> None:
+    assert "passed" in await installation.release.test()

@@ -18,7 +18,7 @@ from tests.faults.chaos.records import await_records
 from tests.faults.chaos.rest_client import Broken, NotSent
 from tests.faults.chaos.verdict import barrier, resend_unknown_writes, violations
 from tests.faults.chaos.waiting import eventually
-from tests.faults.chaos.workload import Habits, Workload
+from tests.faults.chaos.workload import Workload, WorkloadOptions
 
 
 class Arena(Struct):
@@ -82,7 +82,7 @@ class Scenario(Struct, frozen=True):
     name: str
     steps: Sequence[Step]
     needs: frozenset[Need] = frozenset()
-    habits: Habits = field(default_factory=Habits)
+    workload_options: WorkloadOptions = field(default_factory=WorkloadOptions)
     judge: Callable[[Workload], list[str]] = lambda _workload: []  # Additional checks.
 
 
@@ -111,7 +111,7 @@ async def play(scenario: Scenario, processes: Processes, *, seconds: float, seed
     """
     name = f"{scenario.name.replace(' ', '-')}-{seed}-{time.monotonic_ns()}"
     random = Random(f"{scenario.name} {seed}")
-    workload = Workload(processes.places, random, name=name, habits=scenario.habits)
+    workload = Workload(processes.places, random, name=name, options=scenario.workload_options)
     arena = Arena(processes, workload, random, Counter(), {})
     tally: Counter[Outcome] = Counter()
     problems = []

@@ -10,7 +10,7 @@ from tests.faults.chaos.arena import Arena, Need, Scenario
 from tests.faults.chaos.commands import run
 from tests.faults.chaos.places import NODES
 from tests.faults.chaos.waiting import eventually
-from tests.faults.chaos.workload import Habits
+from tests.faults.chaos.workload import WorkloadOptions
 
 SMALL_MIB = 48
 FULL = os.strerror(errno.ENOSPC)
@@ -150,7 +150,7 @@ FULL_DISK = Scenario(
     "full disk",
     (full_disk,),
     needs=frozenset({Need.TMPFS}),
-    habits=Habits(padding_bytes=4000),  # fills segments of the log quickly
+    workload_options=WorkloadOptions(padding_bytes=4000),  # fills segments of the log quickly
 )
 SLOW_DISK = Scenario(
     "slow disk",

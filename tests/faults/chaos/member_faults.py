@@ -12,7 +12,7 @@ from tests.faults.chaos.places import NODES, SPARE
 from tests.faults.chaos.process_faults import no_failed_requests
 from tests.faults.chaos.rest_client import Broken, NotSent, RestResponse
 from tests.faults.chaos.waiting import eventually
-from tests.faults.chaos.workload import Habits
+from tests.faults.chaos.workload import WorkloadOptions
 
 Member = Mapping[str, Any]
 Members = Mapping[str, Member]
@@ -251,11 +251,11 @@ MEMBERSHIP = Scenario(
 SNAPSHOTS = Scenario(
     "snapshots",
     (lagging_follower, killed_while_installing, killed_while_taking),
-    habits=Habits(clients=8, think_s=0.005),
+    workload_options=WorkloadOptions(clients=8, think_s=0.005),
 )
 TRANSFER = Scenario(
     "transfer",
     (transfer, transfer, transfer),
-    habits=Habits(attempts=2, give_up=0.0, twice=0.0),
+    workload_options=WorkloadOptions(attempts=2, give_up=0.0, twice=0.0),
     judge=no_failed_requests,
 )

@@ -5,7 +5,7 @@ from collections.abc import Sequence
 from tests.faults.chaos.arena import Arena, Scenario
 from tests.faults.chaos.calls import Outcome
 from tests.faults.chaos.places import NODES
-from tests.faults.chaos.workload import Habits, Workload
+from tests.faults.chaos.workload import Workload, WorkloadOptions
 
 
 async def kill_leader(arena: Arena) -> None:
@@ -101,6 +101,6 @@ PAUSES = Scenario(
 ROLLING_RESTART = Scenario(
     "rolling restart",
     (restart_one_by_one,),
-    habits=Habits(attempts=2, give_up=0.0, twice=0.0),
+    workload_options=WorkloadOptions(attempts=2, give_up=0.0, twice=0.0),
     judge=no_failed_requests,
 )

@@ -10,7 +10,7 @@ from tests.faults.chaos.disk_faults import comes_back, move, stops_for
 from tests.faults.chaos.places import NODES
 from tests.faults.chaos.volume import Volume
 from tests.faults.chaos.waiting import eventually
-from tests.faults.chaos.workload import Habits
+from tests.faults.chaos.workload import WorkloadOptions
 
 SEGMENT_BYTES = 4 << 20
 UNDER_WAY_BYTES = 256 << 10
@@ -103,5 +103,5 @@ REFUSED_WRITES = Scenario(
     "refused writes",
     (one, majority),
     needs=frozenset({Need.VOLUME}),
-    habits=Habits(padding_bytes=4000),  # fills segments of the log quickly
+    workload_options=WorkloadOptions(padding_bytes=4000),  # fills segments of the log quickly
 )

@@ -25,7 +25,7 @@ AVOID_S = 1.0  # how long a client avoids a node that failed it
 PAUSE_S = 0.05  # between two attempts
 
 
-class Habits(Struct, frozen=True):
+class WorkloadOptions(Struct, frozen=True):
     """The number, pace and retry behaviour of the clients."""
 
     clients: int = 6
@@ -41,7 +41,7 @@ class Workload:
     """The clients and the history that they record. ``name`` is part of all keys and IDs."""
 
     def __init__(
-        self, places: Places, random: Random, *, name: str, habits: Habits | None = None
+        self, places: Places, random: Random, *, name: str, options: WorkloadOptions | None = None
     ) -> None:
         self.calls: list[Call] = []
         self.contradictions: list[str] = []
@@ -50,14 +50,14 @@ class Workload:
         self._places = places
         self._random = random
         self._name = name
-        self._habits = habits or Habits()
+        self._options = options or WorkloadOptions()
         self._seen: dict[str, str] = {}  # The last value seen per key, for compare-and-set.
         self._numbers = itertools.count()
         self._stopping = False
         self._tasks: list[asyncio.Task[None]] = []
 
     def start(self) -> None:
-        for number in range(self._habits.clients):
+        for number in range(self._options.clients):
             client = _Client(self, f"c{number}", Random(self._random.random()))
             self._tasks.append(asyncio.create_task(client.run(), name=client.name))
 
@@ -71,8 +71,8 @@ class Workload:
         return self._stopping
 
     @property
-    def habits(self) -> Habits:
-        return self._habits
+    def options(self) -> WorkloadOptions:
+        return self._options
 
     @property
     def places(self) -> Places:
@@ -101,7 +101,7 @@ class Workload:
         number = next(self._numbers)
         epoch, kind = number // CALLS_PER_EPOCH, random.choices(KINDS, WEIGHTS)[0]
         key = f"{self._name}/{epoch}/{random.randrange(KEYS_PER_EPOCH)}"
-        new = f"{client}-{number}" + "." * self._habits.padding_bytes
+        new = f"{client}-{number}" + "." * self._options.padding_bytes
         args: tuple[str, ...] = ()
         if kind is Kind.PUT:
             args = (new,)
@@ -124,7 +124,7 @@ class _Client:
         self.name = name
         self._workload = workload
         self._random = random
-        self._habits = workload.habits
+        self._options = workload.options
         self._rest = RestClient(workload.places.clients)
         self._second = RestClient(workload.places.clients)
         self._avoided: dict[int, float] = {}  # until when
@@ -135,14 +135,14 @@ class _Client:
                 call = self._workload.next_call(self.name, self._random)
                 await self._perform(call)
                 self._workload.ended(call)
-                await asyncio.sleep(self._random.uniform(0, 2 * self._habits.think_s))
+                await asyncio.sleep(self._random.uniform(0, 2 * self._options.think_s))
 
     async def _perform(self, call: Call) -> None:
         """Send a call with retries and record its outcome.
 
         A write with an unknown attempt stays unknown unless a later attempt is definite.
         """
-        attempts = 1 if self._random.random() < self._habits.give_up else self._habits.attempts
+        attempts = 1 if self._random.random() < self._options.give_up else self._options.attempts
         unknown = False
         for attempt in range(attempts):
             if attempt:
@@ -156,7 +156,7 @@ class _Client:
 
     async def _attempt(self, call: Call) -> Outcome:
         node = self._choose()
-        if not call.is_write or self._random.random() >= self._habits.twice:
+        if not call.is_write or self._random.random() >= self._options.twice:
             return self._learn(call, await self._ask(self._rest, node, call))
         return await self._at_once(call, (node, self._random.choice(self._workload.places.nodes)))
 
@@ -188,7 +188,7 @@ class _Client:
                 f"/key/{call.key}",
                 body(call.kind, call.args),
                 request_id=call.request_id,
-                timeout_s=self._habits.timeout_s,
+                timeout_s=self._options.timeout_s,
             )
         except NotSent:
             self._avoid(node)

@@ -14,7 +14,7 @@ import msgspec
 
 from tests.faults.exploration.bounds import Bounds
 from tests.faults.exploration.search import Result, Search
-from tests.faults.exploration.story import describe_violation
+from tests.faults.exploration.traces import describe_violation
 from tests.faults.exploration.world import World
 
 LIMIT_S = 600.0

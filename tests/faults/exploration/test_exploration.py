@@ -13,7 +13,7 @@ from kvorum.raft.types import NodeId
 from tests.faults.exploration.__main__ import bounds_from, main, report
 from tests.faults.exploration.bounds import Bounds
 from tests.faults.exploration.search import Result, Search
-from tests.faults.exploration.story import describe_violation
+from tests.faults.exploration.traces import describe_violation
 from tests.faults.exploration.world import World
 
 

@@ -11,7 +11,7 @@ SEEDS = (3, 10)  # The second runs all workloads.
 
 
 @cache
-def story(seed: int, hash_seed: str) -> bytes:
+def trace_of(seed: int, hash_seed: str) -> bytes:
     command = [sys.executable, "-m", "kvorum.testing.simulate", f"--seed={seed}", "--seconds=12"]
     environment = {**os.environ, "PYTHONHASHSEED": hash_seed}
     result = subprocess.run(command, env=environment, capture_output=True, check=False)
@@ -21,10 +21,10 @@ def story(seed: int, hash_seed: str) -> bytes:
 
 @pytest.mark.parametrize("seed", SEEDS)
 def test_one_seed_in_two_processes(seed: int) -> None:
-    one, other = story(seed, "1"), story(seed, "4242")
+    one, other = trace_of(seed, "1"), trace_of(seed, "4242")
     assert one == other
     assert one.count(b"\n") > 500
 
 
 def test_another_seed_gives_another_trace() -> None:
-    assert story(SEEDS[0], "1") != story(SEEDS[1], "1")
+    assert trace_of(SEEDS[0], "1") != trace_of(SEEDS[1], "1")

@@ -356,7 +356,7 @@ def test_a_new_cluster_can_start_with_authentication_enabled(
     backup = str(tmp_path / "backup.snapshot")
     run["jobs"]("snapshot", "save", backup)
     restore = ("snapshot", "restore", backup, "--data-dir")
-    assert "Restored 3 users." in run["jobs"](*restore, str(tmp_path / "closed")).out
+    assert "Restored 3 users." in run["jobs"](*restore, str(tmp_path / "secured")).out
     copy = run["jobs"](*restore, str(tmp_path / "open"), "--without-users", "-o", "json")
     assert copy.json["users"] == 0
 

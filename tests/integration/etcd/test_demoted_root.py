@@ -9,7 +9,7 @@ from kvorum.etcd.pb import etcd_pb2 as pb
 from kvorum.mvcc.commands import Access, Permission, RevokeRole
 from kvorum.mvcc.types import single_key
 from kvorum.net.http2.calls import CallFailed
-from tests.integration.etcd.closed_node import closed_node
+from tests.integration.etcd.secured_node import secured_node
 from tests.support.etcd.fake_calls import FakeUnaryCall
 from tests.support.virtual_time import in_virtual_time
 
@@ -34,7 +34,7 @@ PUT_OR_GET = pb.TxnRequest(
 async def test_a_queued_write_returns_no_value_that_its_user_may_no_longer_read(
     method: str, message: Message
 ) -> None:
-    async with closed_node() as node:
+    async with secured_node() as node:
         kept = (
             Permission(Access.BOTH, single_key(b"own")),
             Permission(Access.WRITE, single_key(b"secret")),

@@ -8,7 +8,7 @@ from kvorum.etcd.pb import etcd_pb2 as pb
 from kvorum.mvcc.commands import Access, Permission
 from kvorum.mvcc.types import KeyRange
 from kvorum.net.http2.calls import CallFailed, Status
-from tests.integration.etcd.closed_node import SecuredNode, closed_node
+from tests.integration.etcd.secured_node import SecuredNode, secured_node
 from tests.support.etcd.permission_model import EDGES, Need, is_allowed
 from tests.support.virtual_time import in_virtual_time
 
@@ -83,7 +83,7 @@ async def is_served(node: SecuredNode, user: str, op: pb.RequestOp) -> bool:
 @in_virtual_time
 async def test_a_request_is_served_if_each_key_is_allowed(seed: int) -> None:
     chance, verdicts = Chance(seed), set()
-    async with closed_node() as node:
+    async with secured_node() as node:
         for number in range(USERS):
             user, permissions = f"u{number}", chance.permissions()
             await node.add_user(user, permissions)

@@ -7,7 +7,7 @@ import pytest
 from kvorum.etcd.convert import lease_id, lease_number
 from kvorum.etcd.pb import etcd_pb2 as pb
 from kvorum.mvcc.format_level import NEWEST_LEVEL
-from tests.integration.etcd.closed_node import LEASE, SecuredNode, closed_node
+from tests.integration.etcd.secured_node import LEASE, SecuredNode, secured_node
 from tests.integration.node.users_bench import JOBS
 from tests.support.etcd.fake_calls import FakeStreamCall
 from tests.support.node_cluster import cluster_of
@@ -60,7 +60,7 @@ async def test_thousands_of_renewals_on_one_stream_take_a_few_commits(
 @pytest.mark.parametrize("level", LEVELS)
 @in_virtual_time
 async def test_each_request_gets_the_response_for_its_own_lease(level: int) -> None:
-    async with closed_node(level_max=level) as node:
+    async with secured_node(level_max=level) as node:
         await node.add_user("ann", [JOBS])
         own = node.auth.internal
         for name, ttl_s in (lease_id(1), 10), (lease_id(2), 20), ("from-rest", 30):
@@ -95,7 +95,7 @@ async def test_a_lagging_node_reports_the_ttl_of_the_renewed_lease(level: int, c
 
 @in_virtual_time
 async def test_streams_whose_clients_do_not_read_hold_a_bounded_number_of_requests() -> None:
-    async with closed_node(pending_writes_max=40) as node:
+    async with secured_node(pending_writes_max=40) as node:
         await node.prepare()
         stalled = [node.stream("LeaseKeepAlive", "root") for _ in range(6)]
         for call, _ in stalled:

@@ -8,7 +8,7 @@ from google.protobuf.message import Message
 from kvorum.etcd.convert import lease_id
 from kvorum.etcd.pb import etcd_pb2 as pb
 from kvorum.net.http2.calls import CallFailed, Status
-from tests.integration.etcd.closed_node import LEASE, SecuredNode
+from tests.integration.etcd.secured_node import LEASE, SecuredNode
 from tests.integration.node.users_bench import ANN, ROOT, bench_of
 from tests.support.virtual_time import in_virtual_time
 

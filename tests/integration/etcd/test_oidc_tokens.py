@@ -13,7 +13,7 @@ from kvorum.mvcc.commands import AddRole, GrantRole, RevokeRole
 from kvorum.net.http2.calls import CallFailed, Status
 from kvorum.node.auth.login import Caller
 from kvorum.node.authenticator import OIDC_CHECK_S
-from tests.integration.etcd.closed_node import LEASE, SecuredNode, closed_node
+from tests.integration.etcd.secured_node import LEASE, SecuredNode, secured_node
 from tests.integration.node.users_bench import JOBS
 from tests.support.virtual_time import in_virtual_time
 
@@ -37,7 +37,7 @@ async def oidc_node() -> AsyncIterator[tuple[SecuredNode, Token]]:
             raise Unauthenticated("the OIDC token has expired")
         return tokens[text.decode()]
 
-    async with closed_node() as node:
+    async with secured_node() as node:
         await node.auth.internal.users.change(AddRole(ROLE))
         await node.add_user("ann", [JOBS], ROLE)
         await node.prepare()
@@ -134,6 +134,6 @@ async def test_an_api_token_does_not_outlive_the_oidc_token_that_created_it() ->
 
 @in_virtual_time
 async def test_a_node_without_an_issuer_names_the_missing_setting() -> None:
-    async with closed_node() as node:
+    async with secured_node() as node:
         with pytest.raises(Unauthenticated, match="OIDC_ISSUER is not set"):
             await node.auth.service_for(BEARER)

@@ -10,7 +10,7 @@ from kvorum.mvcc.commands import (
 )
 from kvorum.mvcc.types import prefix_range
 from kvorum.net.http2.calls import CallFailed
-from tests.integration.etcd.closed_node import SecuredNode, closed_node
+from tests.integration.etcd.secured_node import SecuredNode, secured_node
 from tests.support.etcd.permission_table import (
     BACKUP,
     OPERATOR,
@@ -56,7 +56,7 @@ def neighbour_of(row: Row) -> Row:
 @in_virtual_time
 async def test_row(name: str, row: Row) -> None:
     needs_something = bool(row.permissions or row.role)
-    async with closed_node() as node:
+    async with secured_node() as node:
         await node.add_user("just", row.permissions, row.role)
         other = neighbour_of(row)
         await node.add_user("neighbour", other.permissions, other.role)
@@ -79,7 +79,7 @@ async def test_row(name: str, row: Row) -> None:
 async def test_each_required_permission_is_checked() -> None:
     """A request that needs several permissions is denied if any is missing."""
     rows = [(name, row) for name, rows in ROWS.items() for row in rows if len(row.permissions) > 1]
-    async with closed_node() as node:
+    async with secured_node() as node:
         for number, (name, row) in enumerate(rows):
             for missing in row.permissions:
                 others = [each for each in row.permissions if each is not missing]

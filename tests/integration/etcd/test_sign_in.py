@@ -28,7 +28,7 @@ from kvorum.node.authenticator import Authenticator
 from kvorum.node.kv.audit import LOGGED_KEY_BYTES_MAX, Audit
 from kvorum.node.types import ADDRESS
 from kvorum.telemetry.audit import Event
-from tests.integration.etcd.closed_node import LEASE, SecuredNode, closed_node
+from tests.integration.etcd.secured_node import LEASE, SecuredNode, secured_node
 from tests.support.etcd.asgi_client import Client
 from tests.support.etcd.fake_calls import FakeStreamCall
 from tests.support.virtual_time import in_virtual_time
@@ -55,7 +55,7 @@ async def failure_of(node: SecuredNode, name: str, user: str, request: pb.PutReq
 
 @in_virtual_time
 async def test_a_password_becomes_a_token() -> None:
-    async with closed_node() as node:
+    async with secured_node() as node:
         await node.ask("UserAdd", "root", pb.AuthUserAddRequest(name="ann", password="pw"))
         await node.ask(
             "UserGrantRole", "root", pb.AuthUserGrantRoleRequest(user="ann", role="root")
@@ -71,7 +71,7 @@ async def test_a_password_becomes_a_token() -> None:
 @in_virtual_time
 async def test_the_audit_log_has_the_address_of_each_caller(mode: Mode) -> None:
     events: list[Event] = []
-    async with closed_node(mode, Audit(events.append)) as node:
+    async with secured_node(mode, Audit(events.append)) as node:
         events.clear()
         await node.ask("Put", "root", PUT)
         await node.ask("UserAdd", "root", pb.AuthUserAddRequest(name="ann", password="pw"))
@@ -81,7 +81,7 @@ async def test_the_audit_log_has_the_address_of_each_caller(mode: Mode) -> None:
 @in_virtual_time
 async def test_the_audit_log_has_the_client_address_of_a_watch() -> None:
     events: list[Event] = []
-    async with closed_node(Mode.ON, Audit(events.append, has_reads=True)) as node:
+    async with secured_node(Mode.ON, Audit(events.append, has_reads=True)) as node:
         await node.add_user("ann", [JOBS])
         await node.ask("Put", "root", PUT)
         events.clear()
@@ -100,7 +100,7 @@ async def test_the_audit_log_has_the_client_address_of_a_watch() -> None:
 @in_virtual_time
 async def test_a_rejected_watch_is_in_the_audit_log() -> None:
     events: list[Event] = []
-    async with closed_node(Mode.ON, Audit(events.append)) as node:
+    async with secured_node(Mode.ON, Audit(events.append)) as node:
         await node.add_user("ann", [JOBS])
         events.clear()
         ADDRESS.set(None)  # As on a connection with no earlier call.
@@ -114,7 +114,7 @@ async def test_a_rejected_watch_is_in_the_audit_log() -> None:
 @in_virtual_time
 async def test_the_audit_log_truncates_long_user_names_of_failed_logins() -> None:
     events: list[Event] = []
-    async with closed_node(Mode.ON, Audit(events.append)) as node:
+    async with secured_node(Mode.ON, Audit(events.append)) as node:
         events.clear()
         with pytest.raises(CallFailed, match="authentication failed"):
             await sign_in(node, "n" * 1_000_000, "pw")
@@ -125,7 +125,7 @@ async def test_the_audit_log_truncates_long_user_names_of_failed_logins() -> Non
 async def test_the_audit_log_has_the_beginnings_of_long_keys() -> None:
     """Both ends of a range remain visible."""
     events: list[Event] = []
-    async with closed_node(Mode.ON, Audit(events.append)) as node:
+    async with secured_node(Mode.ON, Audit(events.append)) as node:
         events.clear()
         request = pb.DeleteRangeRequest(key=b"a" * 1_000_000, range_end=b"z" * 1_000_000)
         await node.ask("DeleteRange", "root", request)
@@ -136,7 +136,7 @@ async def test_the_audit_log_has_the_beginnings_of_long_keys() -> None:
 @in_virtual_time
 async def test_a_denied_user_change_is_audited_once() -> None:
     events: list[Event] = []
-    async with closed_node(Mode.ON, Audit(events.append)) as node:
+    async with secured_node(Mode.ON, Audit(events.append)) as node:
         await node.add_user("ann")
         events.clear()
         for name, request in (
@@ -153,7 +153,7 @@ async def test_a_denied_user_change_is_audited_once() -> None:
 
 @in_virtual_time
 async def test_authentication_cannot_be_enabled_if_root_has_no_password() -> None:
-    async with closed_node(Mode.OFF) as node:
+    async with secured_node(Mode.OFF) as node:
         await node.auth.internal.users.change(RevokeAllTokens("root"))
         with pytest.raises(CallFailed, match="root has no password"):
             await node.ask("AuthEnable", "stranger", pb.EmptyRequest())
@@ -168,7 +168,7 @@ async def test_authentication_cannot_be_enabled_if_root_has_no_password() -> Non
 @pytest.mark.parametrize("mode", [Mode.ON, Mode.OPTIONAL])
 @in_virtual_time
 async def test_root_keeps_a_password_while_there_are_users(mode: Mode) -> None:
-    async with closed_node(mode) as node:
+    async with secured_node(mode) as node:
         await node.ask("UserAdd", "root", pb.AuthUserAddRequest(name="ann", password="pw"))
         await node.auth.internal.users.set_password("root", "pw", characters_min=1)
         await sign_in(node, "root", "pw")
@@ -184,7 +184,7 @@ async def test_root_keeps_a_password_while_there_are_users(mode: Mode) -> None:
 
 @in_virtual_time
 async def test_missing_and_invalid_tokens_get_the_errors_of_etcd() -> None:
-    async with closed_node() as node:
+    async with secured_node() as node:
         node.tokens["liar"] = "kvt_0000000000000000_1_" + "0" * 64
         anonymous = await failure_of(node, "Put", "stranger", PUT)
         liar = await failure_of(node, "Put", "liar", PUT)
@@ -208,7 +208,7 @@ async def test_a_transient_login_failure_is_unavailable(
     async def login(*_: object, **__: object) -> NewToken:
         raise error
 
-    async with closed_node() as node:
+    async with secured_node() as node:
         monkeypatch.setattr(Authenticator, "login", login)
         with pytest.raises(CallFailed) as failed:
             await sign_in(node, "root", "pw")
@@ -219,14 +219,14 @@ async def test_a_transient_login_failure_is_unavailable(
 @in_virtual_time
 async def test_a_duplicated_token_header_is_accepted() -> None:
     """PyPI's etcd3 sends the token twice over TLS, and the server joins the two headers."""
-    async with closed_node() as node:
+    async with secured_node() as node:
         node.tokens["twice"] = f"{node.tokens['root']},{node.tokens['root']}"
         await node.ask("Put", "twice", PUT)
 
 
 @in_virtual_time
 async def test_all_requests_are_allowed_while_authentication_is_off() -> None:
-    async with closed_node(Mode.OFF) as node:
+    async with secured_node(Mode.OFF) as node:
         node.tokens["liar"] = "nonsense"
         await node.ask("Put", "liar", PUT)
         await node.ask("RoleAdd", "stranger", pb.AuthRoleAddRequest(name="new"))
@@ -237,7 +237,7 @@ async def test_all_requests_are_allowed_while_authentication_is_off() -> None:
 @in_virtual_time
 async def test_a_failed_login_is_not_fatal_in_optional_mode() -> None:
     """Clients continue without a token if none is needed, but give up on any other error."""
-    async with closed_node(Mode.OPTIONAL) as node:
+    async with secured_node(Mode.OPTIONAL) as node:
         for attempt in range(8):  # Enough to trigger throttling.
             with pytest.raises(CallFailed, match="authentication is not enabled"):
                 await sign_in(node, "patroni", f"pw{attempt}")
@@ -254,7 +254,7 @@ async def test_a_failed_login_is_not_fatal_in_optional_mode() -> None:
 
 @in_virtual_time
 async def test_users_can_read_their_own_user_and_roles() -> None:
-    async with closed_node() as node:
+    async with secured_node() as node:
         await node.add_user("ann", [JOBS])
         user = await node.ask("UserGet", "ann", pb.AuthUserGetRequest(name="ann"))
         role = await node.ask("RoleGet", "ann", pb.AuthRoleGetRequest(role="ann"))
@@ -273,7 +273,7 @@ async def test_users_can_read_their_own_user_and_roles() -> None:
 async def test_all_keys_are_granted_as_by_rest() -> None:
     r"""Clients of etcd request a permission for all keys with the key ``\0``."""
     all_keys = pb.Permission(permType=pb.Permission.READWRITE, key=b"\0", range_end=b"\0")
-    async with closed_node() as node:
+    async with secured_node() as node:
         await node.add_user("ann", [JOBS])
         grant = pb.AuthRoleGrantPermissionRequest(name="ann", perm=all_keys)
         await node.ask("RoleGrantPermission", "root", grant)
@@ -293,7 +293,7 @@ async def test_all_keys_are_granted_as_by_rest() -> None:
 
 @in_virtual_time
 async def test_a_watch_is_cancelled_when_read_permission_is_revoked() -> None:
-    async with closed_node() as node:
+    async with secured_node() as node:
         await node.add_user("ann", [JOBS])
         call, talking = node.stream("Watch", "ann")
         call.request(WATCH)
@@ -311,7 +311,7 @@ async def test_a_watch_is_cancelled_when_read_permission_is_revoked() -> None:
 
 @in_virtual_time
 async def test_a_revoked_token_ends_a_stream_as_unavailable() -> None:
-    async with closed_node() as node:
+    async with secured_node() as node:
         await node.add_user("ann", [JOBS])
         call, talking = node.stream("Watch", "ann")
         call.request(WATCH)
@@ -331,7 +331,7 @@ async def lag(node: SecuredNode, call: FakeStreamCall) -> None:
 
 @in_virtual_time
 async def test_a_revocation_on_a_slow_watch_does_not_affect_other_watches() -> None:
-    async with closed_node(watch_buffer_events_max=16) as node:
+    async with secured_node(watch_buffer_events_max=16) as node:
         await node.add_user("ann", [JOBS, Permission(Access.READ, single_key(b"other"))])
         call, talking = node.stream("Watch", "ann")
         call.request(WATCH)
@@ -353,7 +353,7 @@ async def test_a_revocation_on_a_slow_watch_does_not_affect_other_watches() -> N
 
 @in_virtual_time
 async def test_a_slow_stream_ends_with_its_token_like_any_other() -> None:
-    async with closed_node(watch_buffer_events_max=16) as node:
+    async with secured_node(watch_buffer_events_max=16) as node:
         await node.add_user("ann", [JOBS])
         call, talking = node.stream("Watch", "ann")
         call.request(WATCH)
@@ -368,7 +368,7 @@ async def test_a_slow_stream_ends_with_its_token_like_any_other() -> None:
 
 @in_virtual_time
 async def test_a_lease_is_not_renewed_after_a_revocation() -> None:
-    async with closed_node() as node:
+    async with secured_node() as node:
         await node.add_user("ann", [JOBS])
         await node.prepare()
         call, talking = node.stream("LeaseKeepAlive", "ann")
@@ -385,7 +385,7 @@ async def test_a_lease_is_not_renewed_after_a_revocation() -> None:
 
 @in_virtual_time
 async def test_anonymous_clients_are_served_again_after_authentication_is_disabled() -> None:
-    async with closed_node() as node:
+    async with secured_node() as node:
         await failure_of(node, "Put", "stranger", PUT)
         await node.auth.internal.users.change(SetMode(Mode.OFF))
         await node.ask("Put", "stranger", PUT)
@@ -394,7 +394,7 @@ async def test_anonymous_clients_are_served_again_after_authentication_is_disabl
 @pytest.mark.parametrize("path", ["/health", "/livez", "/readyz", "/version", "/metrics"])
 @in_virtual_time
 async def test_health_endpoints_need_no_credentials_but_metrics_do(path: str) -> None:
-    async with closed_node() as node:
+    async with secured_node() as node:
         serve = EtcdHttp(node.auth, node.handlers, CollectorRegistry(), check=lambda _: None)
         statuses = []
         for token in ("", node.tokens["root"]):
@@ -407,7 +407,7 @@ async def test_health_endpoints_need_no_credentials_but_metrics_do(path: str) ->
 
 @in_virtual_time
 async def test_root_needs_no_password_if_it_can_use_a_certificate() -> None:
-    async with closed_node(Mode.OFF, has_client_ca=True) as node:
+    async with secured_node(Mode.OFF, has_client_ca=True) as node:
         await node.auth.internal.users.change(RevokeAllTokens("root"))
         await node.ask("AuthEnable", "stranger", pb.EmptyRequest())
         assert (await node.auth.internal.users.status()).mode is Mode.ON
@@ -416,7 +416,7 @@ async def test_root_needs_no_password_if_it_can_use_a_certificate() -> None:
 @in_virtual_time
 async def test_a_password_can_be_set_by_its_bcrypt_hash() -> None:
     hashed = b64encode(bcrypt.hashpw(b"pw", bcrypt.gensalt(4))).decode()
-    async with closed_node() as node:
+    async with secured_node() as node:
         await node.add_user("ann")
         change = partial(pb.AuthUserChangePasswordRequest, name="ann")
         for user, text, error in (

@@ -6,7 +6,7 @@ import pytest
 
 from kvorum.etcd.pb import etcd_pb2 as pb
 from kvorum.net.http2.calls import CallFailed, Status
-from tests.integration.etcd.closed_node import LEASE, closed_node
+from tests.integration.etcd.secured_node import LEASE, secured_node
 from tests.support.virtual_time import in_virtual_time
 
 PUT = pb.PutRequest(key=b"jobs/1", value=b"1")
@@ -15,7 +15,7 @@ WATCH = pb.WatchRequest(create_request=pb.WatchCreateRequest(key=b"jobs/1"))
 
 @in_virtual_time
 async def test_over_the_rate_limit_calls_fail_and_streams_are_delayed() -> None:
-    async with closed_node(user_requests_per_s_max=2) as node:
+    async with secured_node(user_requests_per_s_max=2) as node:
         await node.prepare()
         for _ in range(2):
             await node.ask("Put", "root", PUT)
@@ -37,7 +37,7 @@ async def test_over_the_rate_limit_calls_fail_and_streams_are_delayed() -> None:
 @in_virtual_time
 async def test_watches_get_events_while_watch_creation_is_throttled() -> None:
     """This happens when a client resumes all of its watches at once."""
-    async with closed_node(user_requests_per_s_max=1) as node, asyncio.timeout(60):
+    async with secured_node(user_requests_per_s_max=1) as node, asyncio.timeout(60):
         await node.prepare()
         call, talking = node.stream("Watch", "root")
         for _ in range(10):
@@ -53,7 +53,7 @@ async def test_watches_get_events_while_watch_creation_is_throttled() -> None:
 
 @in_virtual_time
 async def test_one_watch_too_many_leaves_the_others_alone() -> None:
-    async with closed_node(user_watches_max=1) as node:
+    async with secured_node(user_watches_max=1) as node:
         call, talking = node.stream("Watch", "root")
         call.request(WATCH)
         assert not (await call.next_response(pb.WatchResponse)).canceled

@@ -25,7 +25,7 @@ from kvorum.node.bootstrap.first_revision import LEVEL_WAIT_S
 from kvorum.node.restrictions import Cause
 from kvorum.rest.app import create_app
 from kvorum.rest.types import RestOptions
-from tests.integration.etcd.closed_node import SecuredNode
+from tests.integration.etcd.secured_node import SecuredNode
 from tests.integration.node.clients import write
 from tests.support.etcd.asgi_client import Client
 from tests.support.node_cluster import DEFAULT_TIMING, NodeCluster, cluster_of

@@ -13,7 +13,7 @@ from kvorum.mvcc.commands import AddUser
 from kvorum.mvcc.format_level import FIRST_LEVEL
 from kvorum.net.http2.calls import CallFailed
 from kvorum.raft.membership import Move
-from tests.integration.etcd.closed_node import SecuredNode
+from tests.integration.etcd.secured_node import SecuredNode
 from tests.integration.node.clients import write
 from tests.support.node_cluster import NodeCluster, RunningNode, cluster_of
 from tests.support.virtual_time import in_virtual_time

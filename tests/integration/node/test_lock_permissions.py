@@ -16,7 +16,7 @@ from kvorum.mvcc.types import prefix_range
 from kvorum.net.tls.peer_certificate import PeerCertificate
 from kvorum.node.auth.login import Caller
 from kvorum.node.service import KvService
-from tests.integration.etcd.closed_node import closed_node
+from tests.integration.etcd.secured_node import secured_node
 from tests.integration.node.users_bench import ANN, ROOT, Bench, bench_of
 from tests.support.virtual_time import in_virtual_time
 
@@ -96,7 +96,7 @@ async def test_a_shared_queue_read_does_not_bypass_permissions() -> None:
 
 @in_virtual_time
 async def test_users_of_etcds_clients_share_the_queue_too(monkeypatch: pytest.MonkeyPatch) -> None:
-    async with closed_node() as node:
+    async with secured_node() as node:
         names = [f"u{number}" for number in range(USERS)]
         for name in names:
             await node.add_user(name, [Permission(Access.BOTH, prefix_range(b"n/"))])

@@ -12,7 +12,7 @@ from kvorum.mvcc.commands import (
 )
 from kvorum.mvcc.types import KeyRange, prefix_range, single_key
 from kvorum.net.http2.calls import CallFailed, Status
-from tests.integration.etcd.closed_node import LEASE
+from tests.integration.etcd.secured_node import LEASE
 
 OPERATOR, BACKUP, ROOT = "kvorum:operator", "kvorum:backup", "root"
 JOBS, KEY = prefix_range(b"jobs/"), single_key(b"jobs/1")

@@ -9,8 +9,8 @@ from msgspec.structs import replace
 
 from bench.__main__ import attempt, resumed
 from bench.clusters.systems import Etcd, Kvorum
+from bench.comparison.cluster_pair import ClusterPair, Effort, Setup
 from bench.comparison.progress import Progress
-from bench.comparison.stage import Effort, Scene, Stage
 from bench.load.checking import DisturbedError, WrongDataError
 from bench.report.results import Row
 from tests.tooling.bench.samples import RESULTS
@@ -23,7 +23,7 @@ class Step:
 
     group = "put"
     title = "put: anywhere"
-    scene = Scene()
+    setup = Setup()
 
     def __init__(self, *errors: Exception) -> None:
         self.errors = list(errors)
@@ -31,30 +31,30 @@ class Step:
     def takes_s(self, effort: Effort) -> float:
         return 1.0
 
-    def run(self, stage: Stage) -> Sequence[Row]:
+    def run(self, pair: ClusterPair) -> Sequence[Row]:
         if self.errors:
             raise self.errors.pop(0)
         return [ROW]
 
 
 @pytest.fixture
-def stage(tmp_path: Path) -> Stage:
-    """Return a stage without clusters."""
+def pair(tmp_path: Path) -> ClusterPair:
+    """Return a pair without clusters."""
     nobody = cast("Kvorum", None), cast("Etcd", None)
-    return Stage(*nobody, Effort(1, 1, 1), tmp_path, Progress(1, 1.0))
+    return ClusterPair(*nobody, Effort(1, 1, 1), tmp_path, Progress(1, 1.0))
 
 
-def test_a_disturbed_step_is_done_again(stage: Stage) -> None:
-    found = attempt(Step(DisturbedError("another leader")), stage)
+def test_a_disturbed_step_is_done_again(pair: ClusterPair) -> None:
+    found = attempt(Step(DisturbedError("another leader")), pair)
     assert (found.rows, found.failure) == ([ROW], "")
 
 
 @pytest.mark.parametrize(
     "error", [WrongDataError("lost"), ExceptionGroup("", [RuntimeError("503")]), TimeoutError("x")]
 )
-def test_wrong_data_is_a_failure_at_once(stage: Stage, error: Exception) -> None:
+def test_wrong_data_is_a_failure_at_once(pair: ClusterPair, error: Exception) -> None:
     step = Step(error, WrongDataError("never raised"))
-    found = attempt(step, stage)
+    found = attempt(step, pair)
     assert (found.title, found.failure) == ("put: anywhere", repr(error))
     assert len(step.errors) == 1
 

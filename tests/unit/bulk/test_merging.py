@@ -19,7 +19,7 @@ def write_randomly(store, random):
     return store
 
 
-def parted(story, random, *, ends_with_kept_key):
+def parted(scenario, random, *, ends_with_kept_key):
     """Return the common state, the source and the cluster."""
     base = write_randomly(ModelStore(), random)
     if random.random() < 0.3:
@@ -28,11 +28,11 @@ def parted(story, random, *, ends_with_kept_key):
     if ends_with_kept_key:
         base.write(a_kept=0)
     source, cluster = base.copy(), base.copy()
-    if story == "undo":
+    if scenario == "undo":
         write_randomly(cluster, random)
         source.restore(above=cluster.revision)
     write_randomly(source, random)
-    if story != "fork":
+    if scenario != "fork":
         cluster.restore(above=source.revision)
     return base, source, write_randomly(cluster, random)
 
@@ -48,10 +48,10 @@ def traceless_keys(base, store):
 
 
 @pytest.mark.parametrize("prefix", ["", "a"])
-@pytest.mark.parametrize("story", ["fork", "restore", "undo"])
-def test_exactly_the_sources_own_changes_are_taken(story, prefix):
+@pytest.mark.parametrize("scenario", ["fork", "restore", "undo"])
+def test_exactly_the_sources_own_changes_are_taken(scenario, prefix):
     for seed in SEEDS:
-        base, source, cluster = parted(story, Random(seed), ends_with_kept_key=True)
+        base, source, cluster = parted(scenario, Random(seed), ends_with_kept_key=True)
         merge = merged(source, cluster, prefix)
         missed = {key for key in missed_keys(source, cluster) if key.startswith(prefix)}
         contested = cluster.touched - traceless_keys(base, cluster)
@@ -62,11 +62,11 @@ def test_exactly_the_sources_own_changes_are_taken(story, prefix):
             assert step == (cluster.items.get(step.item.key), source.items.get(step.item.key))
 
 
-@pytest.mark.parametrize("story", ["fork", "restore", "undo"])
-def test_with_compacted_histories_no_value_is_lost_or_overwritten_unnoticed(story):
+@pytest.mark.parametrize("scenario", ["fork", "restore", "undo"])
+def test_with_compacted_histories_no_value_is_lost_or_overwritten_unnoticed(scenario):
     for seed in SEEDS:
         random = Random(seed)
-        base, source, cluster = parted(story, random, ends_with_kept_key=False)
+        base, source, cluster = parted(scenario, random, ends_with_kept_key=False)
         for store in (source, cluster):
             store.compact(random.randint(store.oldest_revision, store.revision))
         merge, missed = merged(source, cluster), missed_keys(source, cluster)
@@ -75,7 +75,7 @@ def test_with_compacted_histories_no_value_is_lost_or_overwritten_unnoticed(stor
             if key in cluster.touched:  # Only a delete that has left no trace can be overlooked.
                 assert key.encode() not in merge.cluster.versions, seed
                 assert cluster.oldest_revision > merge.earliest, seed
-            if story != "restore" or step.old:
+            if scenario != "restore" or step.old:
                 assert key in missed, seed
         listed = names(merge.changes + merge.conflicts + merge.uncertain + merge.possibly_deleted)
         for key in missed - listed - traceless_keys(base, source):

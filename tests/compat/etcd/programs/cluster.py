@@ -55,7 +55,7 @@ class EtcdCluster(PodCluster):
         httpx.post(url, json=everything, timeout=60).raise_for_status()
 
     @contextmanager
-    def closed(self) -> Iterator[Mapping[str, str]]:
+    def secured(self) -> Iterator[Mapping[str, str]]:
         """Enable authentication, and yield the variables of a user who may access all keys."""
         everything = {"permType": "READWRITE", "key": "AA==", "range_end": "AA=="}
         for path, body in (

@@ -38,9 +38,9 @@ def test_certificate_authentication(
     cluster: EtcdCluster, tmp_path_factory: pytest.TempPathFactory
 ) -> None:
     """The setup in docs/how-to/migrate-from-etcd.md works, with compaction. Must run first."""
-    directory = tmp_path_factory.mktemp("closed")
+    directory = tmp_path_factory.mktemp("secured")
     files = cluster.authority.user("kube")
-    with cluster.closed():
+    with cluster.secured():
         cluster.administer("user/add", {"name": "kube", "options": {"no_password": True}})
         cluster.administer("role/add", {"name": "kube"})
         for first, end in (("/registry/", "/registry0"), ("compact_rev_key", "")):
@@ -49,7 +49,7 @@ def test_certificate_authentication(
             cluster.administer("role/grant", {"name": "kube", "perm": perm})
         for role in ("kube", "kvorum:operator"):
             cluster.administer("user/grant", {"user": "kube", "role": role})
-        closed = Kubernetes(
+        secured = Kubernetes(
             directory,
             cluster.etcd_addresses,
             f"--etcd-cafile={cluster.authority.ca}",
@@ -59,12 +59,12 @@ def test_certificate_authentication(
             scheme="https",
         )
         try:
-            made = closed.api.post("/api/v1/namespaces/default/configmaps", json=config_map(1))
+            made = secured.api.post("/api/v1/namespaces/default/configmaps", json=config_map(1))
             assert made.status_code == 201, made.text
             before = cluster.compacted_revision()
             eventually("it compacts", lambda: cluster.compacted_revision() > before)
         finally:
-            closed.close()
+            secured.close()
         cluster.administer("user/delete", {"name": "kube"})
         cluster.administer("role/delete", {"role": "kube"})
     cluster.clear()

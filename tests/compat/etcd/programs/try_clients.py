@@ -59,7 +59,7 @@ def test_python(cluster: EtcdCluster, program: str) -> None:
 
 @pytest.mark.parametrize("program", PYTHON)
 def test_python_with_a_password(cluster: EtcdCluster, program: str) -> None:
-    with cluster.closed() as user:
+    with cluster.secured() as user:
         run_python(cluster, program, user)
 
 
@@ -73,7 +73,7 @@ def test_node(cluster: EtcdCluster) -> None:
 
 
 def test_node_with_a_password(cluster: EtcdCluster) -> None:
-    with cluster.closed() as user:
+    with cluster.secured() as user:
         run_node(cluster, user)
 
 
@@ -93,7 +93,7 @@ def test_go_with_a_password(cluster: EtcdCluster) -> None:
         cluster.resume(number)
         cluster.end_logins()
 
-    with cluster.closed() as user:
+    with cluster.secured() as user:
         run_go(cluster, user, start=start)
 
 

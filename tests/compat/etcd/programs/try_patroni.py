@@ -91,7 +91,7 @@ def test_one_primary_through_failures(cluster: EtcdCluster, instances: Instances
 @pytest.mark.timeout(600)
 def test_one_leads_with_a_password(cluster: EtcdCluster, instances: Instances) -> None:
     cluster.clear()
-    with cluster.closed() as user:
+    with cluster.secured() as user:
         instances.sign_in = {"username": user["ETCD_USER"], "password": user["ETCD_PASSWORD"]}
         for name in instances.names:
             instances.start(name)

@@ -49,7 +49,7 @@ def check_build(podman: Podman, scratch: Path, options: list[str]) -> Iterator[s
     raise AssertionError(f"two builds differ in {different or 'nothing but the order of files'}")
 
 
-def story(podman: Podman, scratch: Path, options: list[str]) -> Iterator[str]:
+def run_scenario(podman: Podman, scratch: Path, options: list[str]) -> Iterator[str]:
     yield from check_build(podman, scratch, options)
     yield from check_image(podman, IMAGE)
     yield from check_alone(podman, IMAGE)
@@ -69,7 +69,7 @@ def main(options: list[str]) -> int:
     enter_own_mounts([sys.executable, "-m", "tests.deploy.image.real", *options])
     scratch = building.ROOT / "build" / "image-test"
     scratch.mkdir(parents=True, exist_ok=True)
-    for line in story(Podman(scratch), scratch, options):
+    for line in run_scenario(Podman(scratch), scratch, options):
         say(line)
     return 0
 

@@ -23,7 +23,7 @@ def test_there_are_scripts() -> None:
     assert len(SCRIPTS) >= 12
 
 
-def test_a_story_is_the_same_every_time() -> None:
+def test_a_scenario_is_the_same_every_time() -> None:
     for path in SCRIPTS:
         script = path.read_text(encoding="utf-8").partition(f"\n{SEPARATOR}\n")[0]
         assert run(script) == run(script)

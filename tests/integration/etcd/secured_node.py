@@ -88,7 +88,7 @@ class SecuredNode:
 
 
 @asynccontextmanager
-async def closed_node(
+async def secured_node(
     mode: Mode = Mode.ON, audit: Audit | None = None, /, **options: int
 ) -> AsyncIterator[SecuredNode]:
     """Run a one-node cluster with the user ``root`` and the given authentication mode."""

@@ -1,4 +1,4 @@
-"""The environment for chapters: a cluster, an installed release, and continuous writers."""
+"""The environment for steps: a cluster, an installed release, and continuous writers."""
 
 import time
 from collections.abc import AsyncIterator, Mapping, Sequence
@@ -8,7 +8,7 @@ from typing import Any
 from msgspec import Struct
 
 from tests.deploy.pods.asking import REST_PORT, Nodes, access
-from tests.deploy.pods.cluster import FakeKubernetes, Habits
+from tests.deploy.pods.cluster import FakeKubernetes, KubernetesOptions
 from tests.deploy.pods.image import Image
 from tests.deploy.pods.pods import Pod
 from tests.deploy.pods.releases import Release
@@ -17,7 +17,7 @@ from tests.faults.chaos.rest_client import Broken, NotSent, RestClient
 from tests.faults.chaos.waiting import eventually
 
 Values = Mapping[str, Any]
-HASTY: Values = {
+SHORT_DELAYS: Values = {
     "minReadySeconds": 0,
     "preStopSeconds": 1,
     # A busy host stalls occasionally, and these tests count unplanned elections.
@@ -33,16 +33,16 @@ _ROLLOUT_S = 300.0
 
 
 class Row(Struct, frozen=True):
-    """The result of one chapter. ``elections`` is the increase of the term."""
+    """The result of one step. ``elections`` is the increase of the term."""
 
-    chapter: str
+    step: str
     seconds: float
     elections: int
     traffic: Tally
 
 
-class Stage:
-    """A release under load. ``rows`` receives the result of each chapter."""
+class Installation:
+    """A release under load. ``rows`` receives the result of each step."""
 
     def __init__(self, cluster: FakeKubernetes, values: Values, rows: list[Row]) -> None:
         self.cluster = cluster
@@ -71,7 +71,7 @@ class Stage:
         """Roll back to the values of the last completed upgrade."""
         await self.release.upgrade(self.values, within_s=_ROLLOUT_S, event="rollback")
 
-    async def let_write(self) -> None:
+    async def start_writers(self) -> None:
         """Start the writers and wait for their first writes."""
         service = self.cluster.services.address(self.release.name)
         self._traffic = Traffic(service, REST_PORT, access=self.cluster.access)
@@ -108,17 +108,17 @@ class Stage:
         return time.monotonic() - max(pod.started_s for pod in self.pods())
 
     @asynccontextmanager
-    async def chapter(self, name: str) -> AsyncIterator["Chapter"]:
+    async def step(self, name: str) -> AsyncIterator["RunningStep"]:
         """Record the block's duration, elections and errors. Writes must succeed after it."""
         await self.progress(20)
         self.traffic.take()
-        chapter = Chapter(await self.nodes.term())
+        step = RunningStep(await self.nodes.term())
         start_s = time.monotonic()
-        yield chapter
+        yield step
         seconds = time.monotonic() - start_s
         await self.progress(20)
-        chapter.elections = await self.nodes.term() - chapter.term
-        self.rows.append(Row(name + chapter.note, seconds, chapter.elections, self.traffic.take()))
+        step.elections = await self.nodes.term() - step.term
+        self.rows.append(Row(name + step.note, seconds, step.elections, self.traffic.take()))
 
     async def judge(self) -> None:
         """Stop the writers and check that every node has every acknowledged write."""
@@ -130,7 +130,7 @@ class Stage:
             problems += await self.traffic.verdict(pod.ip, REST_PORT)
         assert not problems, "\n".join(problems[:20])
 
-    # --- what chapters compare ---------------------------------------------------------
+    # --- what steps compare ---------------------------------------------------------
 
     def pods(self) -> Sequence[Pod]:
         """Return the existing pods, sorted by ordinal."""
@@ -149,8 +149,8 @@ class Stage:
         await eventually(f"{pod.name} is gone", gone)
 
 
-class Chapter:
-    """A running chapter. ``elections`` is set at its end, and ``note`` extends its name."""
+class RunningStep:
+    """A running step. ``elections`` is set at its end, and ``note`` extends its name."""
 
     def __init__(self, term: int) -> None:
         self.term = term
@@ -159,24 +159,28 @@ class Chapter:
 
 
 @asynccontextmanager
-async def staged(
-    image: Image, rows: list[Row], *, values: Values = HASTY, habits: Habits | None = None
-) -> AsyncIterator[Stage]:
+async def installed(
+    image: Image,
+    rows: list[Row],
+    *,
+    values: Values = SHORT_DELAYS,
+    options: KubernetesOptions | None = None,
+) -> AsyncIterator[Installation]:
     """Install the chart and start the writers. On exit, check that no write was lost."""
-    async with FakeKubernetes(image, habits) as cluster:
-        stage = Stage(cluster, values, rows)
-        await stage.install()
-        await stage.let_write()
+    async with FakeKubernetes(image, options) as cluster:
+        installation = Installation(cluster, values, rows)
+        await installation.install()
+        await installation.start_writers()
         try:
-            yield stage
+            yield installation
         except BaseException:
-            await stage.traffic.stop()
+            await installation.traffic.stop()
             raise
-        await stage.judge()
+        await installation.judge()
 
 
 def table(rows: Sequence[Row]) -> str:
     reported = [
-        f"{row.chapter:<49} {row.seconds:7.1f} {row.elections:5}  {row.traffic}" for row in rows
+        f"{row.step:<49} {row.seconds:7.1f} {row.elections:5}  {row.traffic}" for row in rows
     ]
-    return "\n".join([f"{'chapter':<49} {'seconds':>7} {'terms':>5}  clients", *reported])
+    return "\n".join([f"{'step':<49} {'seconds':>7} {'terms':>5}  clients", *reported])

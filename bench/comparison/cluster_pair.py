@@ -36,10 +36,10 @@ class Effort(Struct, frozen=True):
     """The fraction of their keys that the steps with a large store use."""
 
 
-class Scene(Struct, frozen=True):
+class Setup(Struct, frozen=True):
     """The configuration of a fresh pair of clusters that a sequence of steps shares.
 
-    There are several scenes because etcd keeps every version until it is compacted, and its default
+    There are several setups because etcd keeps every version until it is compacted, and its default
     quota is 2 GiB.
     """
 
@@ -63,7 +63,7 @@ class Scene(Struct, frozen=True):
 
 
 @dataclass
-class Stage:
+class ClusterPair:
     """A running pair of clusters. ``filled`` tracks the data sets already written to both."""
 
     kvorum: Kvorum
@@ -112,12 +112,12 @@ class Step(Protocol):
     def title(self) -> str: ...
 
     @property
-    def scene(self) -> Scene: ...
+    def setup(self) -> Setup: ...
 
     def takes_s(self, effort: Effort) -> float:
         """Estimate the step's duration for the progress output."""
 
-    def run(self, stage: Stage) -> Sequence[Row]: ...
+    def run(self, pair: ClusterPair) -> Sequence[Row]: ...
 
 
 @contextmanager
@@ -132,26 +132,28 @@ def _on_cores(cores: set[int]) -> Iterator[None]:
 
 
 @contextmanager
-def open_stage(scene: Scene, program: Path, effort: Effort, progress: Progress) -> Iterator[Stage]:
+def open_pair(
+    setup: Setup, program: Path, effort: Effort, progress: Progress
+) -> Iterator[ClusterPair]:
     """Start and warm up both clusters. On exit, kill them and delete their data."""
-    nodes, is_delayed = scene.nodes, scene.is_delayed
+    nodes, is_delayed = setup.nodes, setup.is_delayed
     peer_ports = [base + node for base in (GRPC_PORT, PEER_PORT) for node in range(1, nodes + 1)]
     cores = os.sched_getaffinity(0)
-    node_cores = {max(cores)} if scene.has_own_core else cores
+    node_cores = {max(cores)} if setup.has_own_core else cores
     with (
         tempfile.TemporaryDirectory(prefix="bench-") as scratch,
-        nullcontext() if scene.cpu_limit is None else cgroups(2 * nodes, scene.cpu_limit) as limits,
-        certificate() if scene.speaks_tls else nullcontext() as files,
+        nullcontext() if setup.cpu_limit is None else cgroups(2 * nodes, setup.cpu_limit) as limits,
+        certificate() if setup.speaks_tls else nullcontext() as files,
         delayed(peer_ports) if is_delayed else nullcontext(),
         _on_cores(node_cores),
         local_cluster(nodes, settings(files) if files else {}, is_delayed=is_delayed) as ours,
         etcd_cluster(
-            program, nodes, files, is_delayed=is_delayed, quota_bytes=scene.etcd_quota_bytes
+            program, nodes, files, is_delayed=is_delayed, quota_bytes=setup.etcd_quota_bytes
         ) as theirs,
         _on_cores(cores - node_cores or cores),
     ):
-        stage = Stage(Kvorum(ours), Etcd(theirs), effort, Path(scratch), progress)
-        stage.warm_up()
+        pair = ClusterPair(Kvorum(ours), Etcd(theirs), effort, Path(scratch), progress)
+        pair.warm_up()
         if limits is not None:
             confine((each.pid(node) for each in (ours, theirs) for node in each.nodes), limits)
-        yield stage
+        yield pair

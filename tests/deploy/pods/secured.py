@@ -13,15 +13,15 @@ import yaml
 
 from tests.deploy.chart.helm import helm
 from tests.deploy.pods.cluster import FakeKubernetes
+from tests.deploy.pods.installation import SHORT_DELAYS
 from tests.deploy.pods.objects import Manifest, name_of, selects, the
 from tests.deploy.pods.releases import CHART
-from tests.deploy.pods.stage import HASTY
 
 PRODUCTION: Mapping[str, Any] = yaml.safe_load((CHART / "values-production.yaml").read_text())
 VALUES: Mapping[str, Any] = {
-    **HASTY,
+    **SHORT_DELAYS,
     **PRODUCTION,
-    "config": {**HASTY["config"], **PRODUCTION["config"]},
+    "config": {**SHORT_DELAYS["config"], **PRODUCTION["config"]},
     "etcd": {"enabled": True},
     "monitoring": {"serviceMonitor": {"enabled": True}},
 }
