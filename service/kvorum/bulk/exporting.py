@@ -17,7 +17,7 @@ from kvorum.bulk.readers import INTERNAL_PREFIXES, LOCK_PREFIXES, Skipped
 from kvorum.bulk.writers import delete_line, lines_of
 from kvorum.client import Client
 from kvorum.client.model import KeyValue
-from kvorum.schemas.verdicts import RECORDS
+from kvorum.schemas.verdicts import is_record
 from kvorum.storage.fs import OsFileSystem
 from kvorum.storage.new_file import resolve_links, write_advice, written
 from kvorum.util.reporting import Progress, Reporter, ToolError
@@ -93,9 +93,7 @@ class FileExport:
         return _is_lock_key(item) or (bool(item.lease) and not self.leased)
 
     def _is_internal(self, item: KeyValue) -> bool:
-        is_asked_for = self.prefix.startswith(INTERNAL_PREFIXES) and not item.key.startswith(
-            RECORDS
-        )
+        is_asked_for = self.prefix.startswith(INTERNAL_PREFIXES) and not is_record(item.key)
         return item.key.startswith(INTERNAL_PREFIXES) and not is_asked_for
 
     def _selected(self, items: Iterable[KeyValue], on_progress: Progress) -> Iterator[KeyValue]:
@@ -106,7 +104,7 @@ class FileExport:
 
     def _include(self, item: KeyValue) -> bool:
         """Count a key as exported or skipped, and return whether it is exported."""
-        if self._is_temporary(item) and not item.key.startswith(RECORDS):
+        if self._is_temporary(item) and not is_record(item.key):
             self.skipped.leased += 1
         elif self._is_internal(item):
             self.skipped.records += 1

@@ -20,7 +20,7 @@ from kvorum.client.mirror_cache import CacheFile, Reader, Saved
 from kvorum.client.mirror_record import Record, Review, bounded
 from kvorum.client.model import MISSING, Change, KeyValue
 from kvorum.client.request import Response, whole_seconds
-from kvorum.schemas.verdicts import RECORDS, Remark, StoredVerdict
+from kvorum.schemas.verdicts import Remark, StoredVerdict, is_record
 from kvorum.util.text import printable
 
 T = TypeVar("T")
@@ -143,14 +143,14 @@ class MirrorState(Generic[T]):
         """Replace all keys, and validate them for :meth:`publish`."""
         self._fields, self._items, self._read_revision = Fields(self.prefix), {}, revision
         for item in items:
-            if not item.key.startswith(RECORDS):
+            if not is_record(item.key):
                 self._set(item.key, item)
         return self._fields.check(self._kind)
 
     def apply(self, change: Change) -> list[Callback]:
         """Apply one revision, and return the callbacks to run."""
         self._read_revision = change.revision
-        events = [event for event in change.events if not event.key.startswith(RECORDS)]
+        events = [event for event in change.events if not is_record(event.key)]
         if not events:
             return []
         if self.error is None:

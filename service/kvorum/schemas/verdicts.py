@@ -57,6 +57,11 @@ class Verdict(Struct, frozen=True, rename="camel"):
     warnings: Annotated[list[Remark], Meta(description="The keys that have no effect.")]
 
 
+def is_record(key: str) -> bool:
+    """Return whether a key is part of a record. A user may have older keys below ``RECORDS``."""
+    return key.startswith(RECORDS) and key.endswith("/")
+
+
 def record_folder(prefix: str, application: str) -> str:
     """Return the prefix of an application's records. Its first "@" ends the settings' prefix."""
     return f"{RECORDS}{prefix.replace('%', '%25').replace('@', '%40')}@{application}/"

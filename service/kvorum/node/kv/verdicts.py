@@ -13,7 +13,15 @@ import msgspec
 
 from kvorum.mvcc.state_machine import StateMachine
 from kvorum.mvcc.types import KeyRange, Record, prefix_range, single_key
-from kvorum.schemas.verdicts import COPY, RECORDS, Remark, StoredVerdict, Verdict, parse_verdict_key
+from kvorum.schemas.verdicts import (
+    COPY,
+    RECORDS,
+    Remark,
+    StoredVerdict,
+    Verdict,
+    is_record,
+    parse_verdict_key,
+)
 
 _STEP_KEYS = 256
 _STEP_BYTES = 1 << 20
@@ -58,7 +66,7 @@ async def find_verdicts(
 async def _is_current(machine: StateMachine, settings: KeyRange, verdict: StoredVerdict) -> bool:
     count = 0
     async for key, record in _scan(machine, settings):
-        if not key.startswith(RECORDS.encode()):
+        if not is_record(key.decode(errors="replace")):
             if record.mod_revision > verdict.revision:
                 return False
             count += 1

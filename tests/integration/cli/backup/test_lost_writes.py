@@ -121,6 +121,10 @@ def test_an_export_without_keys_warns(node: NodeProcess) -> None:
     write(node, **{"app/a": 1, "_mirrors/app/@shop/copy/": 1})
     assert "empty, because no key starts with ap/" in kvorum("export", "--prefix=ap/").err
     assert "all keys were skipped" in kvorum("export", "--prefix=_mirrors/", "--leased").err
+    write(node, **{"_mirrors/debian": 1})  # A user's own key is no record.
+    assert "_mirrors/debian" in kvorum("export", "--prefix=_mirrors/").out
+    with Client(node.url) as client, client.mirror("_mirrors/") as mirror:
+        assert dict(mirror.current) == {"debian": 1}
     assert "empty" not in kvorum("export", "--prefix=app/").err
 
 
