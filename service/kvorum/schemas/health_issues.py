@@ -3,6 +3,7 @@
 A node applies them for ``GET /cluster/status``, which ``kvorum status`` and the console show.
 """
 
+import re
 from collections import defaultdict
 from collections.abc import Collection, Iterable, Iterator, Sequence
 from enum import StrEnum
@@ -179,8 +180,16 @@ def _no_leader(voters: Sequence[MemberStatusItem]) -> HealthIssue:
 
 def check_releases(releases: Collection[str]) -> Iterator[HealthIssue]:
     if len(set(releases)) > 1:
-        text = f"nodes run different releases: {', '.join(sorted(set(releases)))}"
+        text = (
+            f"nodes run different releases: {', '.join(sorted(set(releases), key=_release_order))}"
+        )
         yield HealthIssue(Kind.VERSIONS, text)
+
+
+def _release_order(release: str) -> tuple[list[int], bool, str]:
+    """Order versions by their numbers, with a development build before its release."""
+    numbers, _, suffix = release.partition("-")
+    return [int(number) for number in re.findall(r"[0-9]+", numbers)], not suffix, release
 
 
 def check_duplicates(members: Iterable[str]) -> Iterator[HealthIssue]:

@@ -117,6 +117,12 @@ def test_releases_are_named() -> None:
     assert issue.text == "nodes run different releases: 0.3.0, 0.4.0"
 
 
+def test_releases_are_listed_from_oldest_to_newest() -> None:
+    releases = ["unknown", "0.9.2", "0.9.10", "0.10.0-dev+g1a2b3c4d", "0.10.0", "1.0.0"]
+    [issue] = check_releases(releases[::-1])
+    assert issue.text == f"nodes run different releases: {', '.join(releases)}"
+
+
 @pytest.mark.parametrize(
     ("places", "expected"),
     [
