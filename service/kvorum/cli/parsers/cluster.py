@@ -114,12 +114,12 @@ def _add_auth_commands(commands: Commands) -> None:
     auth = commands.group("auth", "enable or disable authentication, and set up applications", AUTH)
     command = partial(_command, auth)
     summary = "enable authentication (requires root's password)"
-    enable = command("auth enable --optional", summary, "enable")
+    enable = command("auth enable --optional", summary, ".auth:run_enable")
     enable.flag("--optional", "allow all requests, but record the clients that would be rejected")
     enable.flag("--open-peers", "enable it even though the peer port is not authenticated")
-    command("auth disable", "disable authentication", "disable")
+    command("auth disable", "disable authentication", ".auth:run_disable")
     summary = "show the authentication mode and the clients that would be rejected"
-    command("auth status", summary, "status")
+    command("auth status", summary, ".auth:run_status")
     apply = auth.client(
         "apply", "make users and roles match a file", APPLY, ".auth_apply:run_apply"
     )
@@ -133,31 +133,40 @@ def _add_auth_commands(commands: Commands) -> None:
 
 def _add_user(of: Commands) -> None:
     named = partial(_command, of, named="user name")
-    new = named("user add ann --role jobs", "add a user", "add_user")
+    new = named("user add ann --role jobs", "add a user", ".auth:run_add_user")
     new.repeated("--role ROLE", "grant this role (repeatable)")
     new.flag("--no-password", "add a user that authenticates only by token or certificate")
-    named("user delete ann", "delete a user and the user's tokens", "delete_user")
-    passwd = _command(of, "user passwd ann", "change a user's password", "set_password")
-    _command(of, "user list", "list users (all for root, otherwise yourself)", "list_users")
-    for own in (passwd, _command(of, "user get ann", "show a user", "show_user")):
+    named("user delete ann", "delete a user and the user's tokens", ".auth:run_delete_user")
+    passwd = _command(of, "user passwd ann", "change a user's password", ".auth:run_set_password")
+    _command(
+        of, "user list", "list users (all for root, otherwise yourself)", ".auth:run_list_users"
+    )
+    for own in (passwd, _command(of, "user get ann", "show a user", ".auth:run_show_user")):
         own.add("[NAME]", "user name (default: you)")
-    grant = named("user grant ann kvorum:operator", "grant a role to a user", "grant_role")
+    grant = named(
+        "user grant ann kvorum:operator", "grant a role to a user", ".auth:run_grant_role"
+    )
     grant.add("ROLE", _ROLE_NAME)
-    revoke = named("user revoke ann jobs", "revoke a role from a user", "revoke_role")
+    revoke = named("user revoke ann jobs", "revoke a role from a user", ".auth:run_revoke_role")
     revoke.add("ROLE", _ROLE_NAME)
 
 
 def _add_role(of: Commands) -> None:
     named = partial(_command, of, named=_ROLE_NAME)
-    named("role add jobs", "add a role", "add_role")
-    named("role delete jobs", "delete a role and revoke it from all users", "delete_role")
-    _command(of, "role list", "list roles (all for root, otherwise your own)", "list_roles")
-    named("role get jobs", "show a role", "show_role")
+    named("role add jobs", "add a role", ".auth:run_add_role")
+    named("role delete jobs", "delete a role and revoke it from all users", ".auth:run_delete_role")
+    _command(
+        of, "role list", "list roles (all for root, otherwise your own)", ".auth:run_list_roles"
+    )
+    named("role get jobs", "show a role", ".auth:run_show_role")
     example = "role grant jobs both --prefix jobs/ --with-locks"
-    grant = named(example, "grant a permission to a role", "grant_permission")
+    grant = named(example, "grant a permission to a role", ".auth:run_grant_permission")
     grant.parser.add_argument("access", choices=("read", "write", "both"), help="type of access")
     example = "role revoke jobs --prefix jobs/"
-    for change in (grant, named(example, "revoke a permission from a role", "revoke_permission")):
+    for change in (
+        grant,
+        named(example, "revoke a permission from a role", ".auth:run_revoke_permission"),
+    ):
         keys = change.one_of(required=True)
         keys.add("[KEY]", "a single key")
         keys.add("--prefix TEXT", 'all keys with this prefix; "" selects every key')
@@ -172,18 +181,24 @@ def _add_token(of: Commands) -> None:
         command.add("--for USER", summary, dest="owner", type=non_empty)
 
     example = "token create nightly --for ann --lasts 30d"
-    create = _command(of, example, "create a token and print it", "create_token")
+    create = _command(of, example, "create a token and print it", ".auth:run_create_token")
     create.add("NAME", "label that describes the token's purpose")
     add_owner(create, "owner of the token (default: you)")
     create.duration("--lasts TIME", "lifetime of the token (default: 90d)")
-    show = _command(of, "token list --for ann", "list tokens, without their secrets", "list_tokens")
+    show = _command(
+        of, "token list --for ann", "list tokens, without their secrets", ".auth:run_list_tokens"
+    )
     add_owner(show, "list only this user's tokens (default: all for root, otherwise your own)")
-    revoke = _command(of, "token revoke 9f86d081884c7d65", "revoke tokens", "revoke_token")
+    revoke = _command(
+        of, "token revoke 9f86d081884c7d65", "revoke tokens", ".auth:run_revoke_token"
+    )
     revoke.add("[ID]", _TOKEN_ID)
     add_owner(revoke, "revoke all tokens of this user")
     revoke.flag("--all", "revoke all tokens of all users")
     example = "token rotate 9f86d081884c7d65 --overlap 1d"
-    rotate = _command(of, example, "replace a token's secret and print the new one", "rotate_token")
+    rotate = _command(
+        of, example, "replace a token's secret and print the new one", ".auth:run_rotate_token"
+    )
     rotate.add("ID", _TOKEN_ID)
     rotate.duration(
         "--overlap TIME",
@@ -192,13 +207,13 @@ def _add_token(of: Commands) -> None:
     rotate.duration("--lasts TIME", "new lifetime, counted from now (default: unchanged)")
 
 
-def _command(of: Commands, example: str, summary: str, function: str, named: str = "") -> Arguments:
+def _command(of: Commands, example: str, summary: str, run: str, named: str = "") -> Arguments:
     """Add the subcommand that an example such as "user add ann" runs.
 
     If ``named`` is given, the command takes a NAME argument with that help text.
     """
     about = f"{summary[0].upper()}{summary[1:]}.\n\nexamples:\n  kvorum {example}\n"
-    command = of.client(example.split()[1], summary, about, f".auth:run_{function}")
+    command = of.client(example.split()[1], summary, about, run)
     if named:
         command.add("NAME", named)
     return command
