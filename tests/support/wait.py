@@ -1,9 +1,10 @@
 """Wait for a condition with a deadline. Tests use these functions instead of sleeping."""
 
 import asyncio
+import inspect
 import threading
 import time
-from collections.abc import Callable
+from collections.abc import Awaitable, Callable
 from typing import TypeVar
 
 T = TypeVar("T")
@@ -26,11 +27,29 @@ def eventually(what: str, condition: Callable[[], T | None], *, within_s: float 
         pause_s = min(1.2 * pause_s, 0.2)
 
 
-async def soon(condition: Callable[[], object], *, within_s: float = 60.0) -> None:
-    """Poll ``condition`` on the event loop. Raise TimeoutError after ``within_s``."""
+async def eventually_async(
+    what: str, condition: Callable[[], Awaitable[T | None] | T | None], *, within_s: float = 40.0
+) -> T:
+    """Like :func:`eventually`, but on the event loop. ``condition`` may return an awaitable."""
+    loop = asyncio.get_running_loop()
+    deadline_s = loop.time() + within_s
+    while True:
+        result = condition()
+        value = await result if inspect.isawaitable(result) else result
+        if value:
+            return value
+        if loop.time() > deadline_s:
+            raise AssertionError(f"not within {within_s} s: {what}; last seen: {value!r}")
+        await asyncio.sleep(0.02)
+
+
+async def soon(
+    condition: Callable[[], object], *, within_s: float = 60.0, poll_s: float = 0.001
+) -> None:
+    """Poll a cheap ``condition`` on the event loop. Raise TimeoutError after ``within_s``."""
     async with asyncio.timeout(within_s):
         while not condition():  # noqa: ASYNC110 - what tests look at has no event
-            await asyncio.sleep(0.001)
+            await asyncio.sleep(poll_s)
 
 
 async def turns() -> None:

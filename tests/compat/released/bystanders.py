@@ -13,7 +13,7 @@ import httpx
 
 from kvorum.client import AsyncClient
 from tests.faults.chaos.arena import Arena
-from tests.faults.chaos.waiting import eventually
+from tests.support.wait import eventually_async
 
 LOCK = "upgrade"
 LOCK_KEYS = f"_locks/{LOCK}/"
@@ -123,7 +123,7 @@ class EtcdCounter:
         async def has_advanced() -> bool:
             return len(self.stored) > count + 5
 
-        await eventually("transactions succeed after the upgrade", has_advanced)
+        await eventually_async("transactions succeed after the upgrade", has_advanced)
         self.is_over = True
         assert max(self.stored) <= len(self.stored) + self._unknown + 1, "1 may be in flight"
 
@@ -161,7 +161,7 @@ async def _bystanders(arena: Arena) -> AsyncIterator[None]:
             async def told_all() -> bool:
                 return watcher.seen >= last
 
-            await eventually(f"the watch reports revision {last}", told_all)
+            await eventually_async(f"the watch reports revision {last}", told_all)
             watching.cancel()
         assert contenders.turns > 2, "the lock went round"
 

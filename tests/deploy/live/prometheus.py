@@ -14,7 +14,7 @@ import yaml
 from msgspec import Struct
 
 from tests.faults.chaos.places import Loopback
-from tests.faults.chaos.waiting import eventually
+from tests.support.wait import eventually_async
 
 JOB = "kvorum"
 
@@ -83,7 +83,7 @@ class Prometheus:
                 stdout=log,
                 stderr=log,
             )
-        await eventually("Prometheus is ready", self._is_ready)
+        await eventually_async("Prometheus is ready", self._is_ready)
         return self
 
     async def __aexit__(

@@ -22,7 +22,7 @@ from tests.deploy.live.scaled import scaled
 from tests.deploy.rules.rule_file import RULES
 from tests.faults.chaos.places import NODES, SPARE
 from tests.faults.chaos.processes import Processes
-from tests.faults.chaos.waiting import eventually
+from tests.support.wait import eventually_async
 
 VALUES = {"__rate_interval": "10s", "namespace": ".*", "job": "kvorum", "node": ".*"}
 SETTINGS = {
@@ -66,28 +66,28 @@ class Scene:
         async def have_fired() -> bool:
             return set(expected) <= await self.fired()
 
-        await eventually(f"{expected} fire", have_fired, within_s=40)
+        await eventually_async(f"{expected} fire", have_fired, within_s=40)
         assert await self.fired() == set(expected)
 
     async def resolve(self) -> None:
         async def nothing_fires() -> bool:
             return not await self._watcher.query('ALERTS{alertstate="firing"}')
 
-        await eventually("everything resolves", nothing_fires, within_s=40)
+        await eventually_async("everything resolves", nothing_fires, within_s=40)
 
     async def stay_well(self) -> None:
         async def long_enough() -> bool:
             seen = await self._watcher.number(f"min(count_over_time(up[{WELL_S + 30}s]))")
             return seen is not None and seen >= WELL_S
 
-        await eventually("Prometheus has seen enough", long_enough, within_s=WELL_S + 30)
+        await eventually_async("Prometheus has seen enough", long_enough, within_s=WELL_S + 30)
         assert await self.fired() == set()
 
         async def nothing_is_near() -> bool:
             """Check that no alert is pending or firing. A load spike can make one pend briefly."""
             return not await self._watcher.query("ALERTS")
 
-        await eventually("no alert is pending", nothing_is_near)
+        await eventually_async("no alert is pending", nothing_is_near)
         assert await self.fired() == set()
 
     async def marked(self, name: str) -> None:
@@ -97,14 +97,14 @@ class Scene:
         async def is_there() -> bool:
             return bool(await self._watcher.query(query.replace("[2m]", "[5s]")))
 
-        await eventually(f"mark {name}", is_there)
+        await eventually_async(f"mark {name}", is_there)
 
     async def show_everything(self) -> None:
         """Wait until every query has data, except those that are empty on a healthy cluster."""
         empty = {rare.query for rare in RARE}
         for target in targets():
             if target.name not in empty:
-                await eventually(f"{target.name} has data", partial(self._has_data, target))
+                await eventually_async(f"{target.name} has data", partial(self._has_data, target))
 
     async def _has_data(self, target: Target) -> bool:
         query = target.filled(VALUES)

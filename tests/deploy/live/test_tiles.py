@@ -11,10 +11,10 @@ from tests.deploy.dashboards.panels import DIRECTORY, Json, load, panels
 from tests.deploy.dashboards.tiles import Shown, shown
 from tests.deploy.live.fixed_disk import SERVE_WITH_FIXED_DISK
 from tests.deploy.live.prometheus import JOB, Prometheus
-from tests.faults.chaos.waiting import eventually
 from tests.support.cli.command_line import kvorum
 from tests.support.nodes import NodeProcess, ProcessCluster
 from tests.support.ports import free_port
+from tests.support.wait import eventually_async
 
 OVERVIEW = load(DIRECTORY / "kvorum-overview.json")
 TILES = [panel for panel in panels(OVERVIEW) if panel["type"] == "stat"]
@@ -91,7 +91,7 @@ class Overview:
             return not wrong
 
         try:
-            await eventually("every tile is right", all_are_right)
+            await eventually_async("every tile is right", all_are_right)
         finally:
             print("wrong tiles:", wrong)
 
@@ -102,7 +102,7 @@ class Overview:
         async def is_newer() -> bool:
             return await self._watcher.number(latest) != before
 
-        await eventually("Prometheus scrapes again", is_newer)
+        await eventually_async("Prometheus scrapes again", is_newer)
 
     async def _tile(self, panel: Json) -> list[Shown]:
         series = []

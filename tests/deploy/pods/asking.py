@@ -6,7 +6,7 @@ from typing import Any
 
 from tests.deploy.pods.cluster import FakeKubernetes
 from tests.faults.chaos.rest_client import Access, Broken, NotSent, RestClient
-from tests.faults.chaos.waiting import eventually
+from tests.support.wait import eventually_async
 
 REST_PORT = 8081
 Members = dict[str, str]
@@ -53,7 +53,7 @@ class Nodes:
             names = {response["leaderId"] if response else "" for response in responses}
             return names.pop() if len(names) == 1 else ""
 
-        name = await eventually("all nodes agree on a leader", agreed)
+        name = await eventually_async("all nodes agree on a leader", agreed)
         return int(name.rpartition("-")[2])
 
     async def term(self) -> int:
@@ -74,7 +74,7 @@ class Nodes:
         async def so() -> bool:
             return await self.members() == expected
 
-        await eventually(f"the members are {expected}", so)
+        await eventually_async(f"the members are {expected}", so)
 
     async def revision(self, ordinal: int) -> int:
         info = await self.ask(ordinal, "/cluster/info")

@@ -29,8 +29,8 @@ from tests.deploy.pods.services import Services, search_path
 from tests.deploy.pods.stateful_set import StatefulSet
 from tests.deploy.pods.volumes import Claims
 from tests.faults.chaos.rest_client import Access, Broken, NotSent, RestClient
-from tests.faults.chaos.waiting import eventually
 from tests.support.tasks import cancel_and_join, join
+from tests.support.wait import eventually_async
 
 _SYNC_S = 0.1
 _POLICY = "helm.sh/resource-policy"
@@ -204,7 +204,7 @@ class FakeKubernetes:
             return all(each.is_settled() for each in self._sets())
 
         try:
-            await eventually("all pods are available", settled, within_s=within_s)
+            await eventually_async("all pods are available", settled, within_s=within_s)
         except AssertionError as error:
             error.add_note(
                 "\n".join(
@@ -230,7 +230,7 @@ class FakeKubernetes:
             self.check()
             return not gone.pods
 
-        await eventually("all pods are gone", all_gone)
+        await eventually_async("all pods are gone", all_gone)
         self._stateful = None
 
     # --- operator actions and machine failures ------------------------------------------

@@ -9,7 +9,7 @@ from contextlib import suppress
 from pathlib import Path
 
 from tests.deploy.pods.sandbox import Box, enter_command, start_command
-from tests.faults.chaos.waiting import eventually
+from tests.support.wait import eventually_async
 
 
 class Container:
@@ -33,8 +33,8 @@ class Container:
                 *command, stdin=asyncio.subprocess.DEVNULL, stdout=output, stderr=output
             )
         container = cls(process, box)
-        await eventually(f"{box.hostname} has a first process", container._found)
-        await eventually(f"{box.hostname} has its own root", container._is_set_up)
+        await eventually_async(f"{box.hostname} has a first process", container._found)
+        await eventually_async(f"{box.hostname} has its own root", container._is_set_up)
         return container
 
     async def _found(self) -> bool:

@@ -14,7 +14,7 @@ from tests.deploy.pods.pods import Pod
 from tests.deploy.pods.releases import Release
 from tests.deploy.pods.traffic import Tally, Traffic
 from tests.faults.chaos.rest_client import Broken, NotSent, RestClient
-from tests.faults.chaos.waiting import eventually
+from tests.support.wait import eventually_async
 
 Values = Mapping[str, Any]
 SHORT_DELAYS: Values = {
@@ -85,7 +85,7 @@ class Installation:
         async def done() -> bool:
             return len(self.traffic.acknowledged) >= wanted
 
-        await eventually(f"{writes} writes are acknowledged", done)
+        await eventually_async(f"{writes} writes are acknowledged", done)
 
     async def writes_again_s(self) -> float:
         """Return the seconds from the last container's start until a new client can write.
@@ -104,7 +104,7 @@ class Installation:
                     return False
                 return response.status in (200, 201)
 
-        await eventually("a new client can write", written)
+        await eventually_async("a new client can write", written)
         return time.monotonic() - max(pod.started_s for pod in self.pods())
 
     @asynccontextmanager
@@ -146,7 +146,7 @@ class Installation:
             self.cluster.check()
             return pod.is_gone
 
-        await eventually(f"{pod.name} is gone", gone)
+        await eventually_async(f"{pod.name} is gone", gone)
 
 
 class RunningStep:

@@ -13,8 +13,8 @@ from tests.deploy.pods.asking import readers, voters
 from tests.deploy.pods.cluster import JobFailed
 from tests.deploy.pods.installation import Installation
 from tests.deploy.pods.objects import Refused
-from tests.faults.chaos.waiting import eventually
 from tests.support.tasks import cancel_and_join
+from tests.support.wait import eventually_async
 
 Step = Callable[[Installation], Awaitable[None]]
 
@@ -145,7 +145,7 @@ async def _ended(installation: Installation, exit_codes: list[int], count: int) 
         installation.cluster.check()
         return len(exit_codes) >= count
 
-    await eventually("the container has ended", ended)
+    await eventually_async("the container has ended", ended)
 
 
 async def lose_disk(installation: Installation) -> None:
@@ -185,7 +185,7 @@ async def bad_upgrade(installation: Installation) -> None:
             pod = installation.cluster.stateful_set.pods.get(last, old)
             return pod is not old and bool(pod.exit_codes)
 
-        await eventually("the new pod has crashed", crashed)
+        await eventually_async("the new pod has crashed", crashed)
         assert installation.pids()[:last] == before[:last], "an upgrade continued past a broken pod"
         await cancel_and_join(upgrade)
         await installation.roll_back()

@@ -11,7 +11,7 @@ from tests.deploy.pods.image import Image
 from tests.deploy.pods.installation import SHORT_DELAYS, Installation, Row, installed
 from tests.deploy.pods.probes import http_status
 from tests.deploy.pods.releases import Release
-from tests.faults.chaos.waiting import eventually
+from tests.support.wait import eventually_async
 
 SCENARIOS: dict[str, tuple[steps.Step, ...]] = {
     "scaling": (steps.scale_up, steps.scale_down),
@@ -79,7 +79,7 @@ async def test_a_lone_founder_that_lost_its_disk_waits_for_the_others(image: Ima
             cluster.check()
             return cluster.names.asked[other, -1] > 1
 
-        await eventually("the empty pod looks for another member", asked_in_vain)
+        await eventually_async("the empty pod looks for another member", asked_in_vain)
         assert await http_status(cluster.pod(0).ip, 8081, "/readyz") == 503
         cluster.held.clear()
         await cluster.settled()
@@ -97,7 +97,7 @@ async def test_pods_wait_for_names_that_do_not_resolve_yet(image: Image) -> None
             cluster.check()
             return cluster.names.asked[first, -1] > 1
 
-        await eventually("pod 0 asks for names that do not exist", asked_in_vain)
+        await eventually_async("pod 0 asks for names that do not exist", asked_in_vain)
         alone = cluster.pod(0)
         assert await http_status(alone.ip, 8081, "/livez") == 200
         assert await http_status(alone.ip, 8081, "/readyz") == 503

@@ -21,7 +21,7 @@ from tests.deploy.pods.image import Image
 from tests.deploy.pods.installation import Installation, Row
 from tests.deploy.pods.pods import Pod
 from tests.deploy.pods.sandbox import ROOT
-from tests.faults.chaos.waiting import eventually
+from tests.support.wait import eventually_async
 
 pytestmark = [pytest.mark.asyncio(loop_scope="module"), pytest.mark.timeout(300)]
 
@@ -159,7 +159,7 @@ async def test_the_runbooks_commands_work(installation: Installation) -> None:
             code, output = await container.told(words)
             return code == 0 and "kvorum-2" in output
 
-        await eventually(f"`{shlex.join(words)}` works", works)
+        await eventually_async(f"`{shlex.join(words)}` works", works)
 
 
 def _in_a_pod(command: str) -> list[str]:

@@ -17,8 +17,8 @@ from tests.faults.chaos.processes import Processes
 from tests.faults.chaos.records import await_records
 from tests.faults.chaos.rest_client import Broken, NotSent
 from tests.faults.chaos.verdict import barrier, resend_unknown_writes, violations
-from tests.faults.chaos.waiting import eventually
 from tests.faults.chaos.workload import Workload, WorkloadOptions
+from tests.support.wait import eventually_async
 
 
 class Arena(Struct):
@@ -54,7 +54,7 @@ class Arena(Struct):
             infos = [await self.processes.info(node) for node in self.processes.running]
             return all(info is not None and not info["leaderId"] for info in infos)
 
-        await eventually("no node knows a leader", all_know_none)
+        await eventually_async("no node knows a leader", all_know_none)
 
     def others(self, *nodes: int) -> list[int]:
         """Return all nodes except ``nodes``, in random order."""

@@ -29,9 +29,9 @@ from tests.faults.chaos.client_proxy import Proxy
 from tests.faults.chaos.client_workload import STEADY_TTL_S, Application, changes_in
 from tests.faults.chaos.places import Loopback, Namespaces, why_no_namespaces
 from tests.faults.chaos.processes import SERVICE, Processes
-from tests.faults.chaos.waiting import eventually
 from tests.support.client.scripted import call, client_of, entered
 from tests.support.fake_dns import FakeDns, Mode, fake_dns
+from tests.support.wait import eventually_async
 
 NODES = (1, 2, 3)
 KINDS = ("sync", "async", "async")
@@ -50,13 +50,6 @@ _THREADS = 32  # Each activity of a sync client blocks one.
 Fault = Callable[[], Awaitable[None]]
 Meanwhile = Callable[[], AbstractAsyncContextManager[None]]
 """Further checks or faults, which are entered before a fault and left before it is healed."""
-
-
-async def until(what: str, condition: Callable[[], object]) -> None:
-    async def holds() -> bool:
-        return bool(condition())
-
-    await eventually(what, holds, within_s=WAIT_S)
 
 
 class Faults:
@@ -102,7 +95,11 @@ class Faults:
             for each in self._applications
             for name in names or each.activities
         ]
-        await until("progress", lambda: all(each.successes[name] > n for each, name, n in before))
+        await eventually_async(
+            "progress",
+            lambda: all(each.successes[name] > n for each, name, n in before),
+            within_s=WAIT_S,
+        )
 
     async def _hold_requests(self) -> str:
         """Hold back first attempts, and return the id of a write that followed their retries."""
@@ -120,7 +117,7 @@ class Faults:
         async def is_evicted() -> bool:
             return not (await self._direct.outcome(marker)).found
 
-        await eventually("outcomes are evicted", is_evicted, within_s=WAIT_S)
+        await eventually_async("outcomes are evicted", is_evicted, within_s=WAIT_S)
         for each in self._applications:
             self.injected["late request"] += await each.proxy.deliver_held()
 
@@ -144,7 +141,11 @@ class Faults:
     async def _lose_responses(self) -> None:
         for each in self._applications:
             each.proxy.loss, each.proxy.lost = 0.3, 0
-        await until("losses", lambda: all(each.proxy.lost >= 20 for each in self._applications))
+        await eventually_async(
+            "losses",
+            lambda: all(each.proxy.lost >= 20 for each in self._applications),
+            within_s=WAIT_S,
+        )
         for each in self._applications:
             each.proxy.loss = 0.0
             self.injected["lost response"] += each.proxy.lost
@@ -156,9 +157,13 @@ class Faults:
     async def _cut_off(self, holder: Application, kind: str) -> None:
         """Cut an application off while it holds, until another has taken over."""
         others = [each for each in self._applications if each is not holder]
-        await until(f"{holder.name} holds the {kind}", lambda: kind in holder.holding)
+        await eventually_async(
+            f"{holder.name} holds the {kind}", lambda: kind in holder.holding, within_s=WAIT_S
+        )
         holder.proxy.is_up.clear()
-        await until("a takeover", lambda: any(kind in each.holding for each in others))
+        await eventually_async(
+            "a takeover", lambda: any(kind in each.holding for each in others), within_s=WAIT_S
+        )
         await self._progress_of(others[0], kind)
         holder.proxy.is_up.set()
         self.injected["holder cut off"] += 1
@@ -231,16 +236,22 @@ class Faults:
                 assert not any(one.lost.is_set() for one in leases), "a lease was lost"
                 return all(time.monotonic() + one.remaining_s > renewed_s for one in leases)
 
-            await until("the leases are renewed", are_renewed)
+            await eventually_async("the leases are renewed", are_renewed, within_s=WAIT_S)
 
     async def _mirrors_follow(self) -> None:
         revision = (await self._direct.put("data/mirrored/marker", 0)).revision
         mirrors = [each.mirror for each in self._applications]
-        await until("the mirrors follow", lambda: all(m.revision >= revision for m in mirrors))
+        await eventually_async(
+            "the mirrors follow",
+            lambda: all(m.revision >= revision for m in mirrors),
+            within_s=WAIT_S,
+        )
 
     async def _progress_of(self, application: Application, name: str) -> None:
         before = application.successes[name]
-        await until(f"progress of {name}", lambda: application.successes[name] > before)
+        await eventually_async(
+            f"progress of {name}", lambda: application.successes[name] > before, within_s=WAIT_S
+        )
 
 
 async def play(
@@ -296,8 +307,12 @@ async def _all_changes(direct: AsyncClient) -> list[Change]:
 
 async def _finish_reading(application: Application, history: ClientHistory) -> None:
     last, watched = history.changes[-1], history.watches[application.name]
-    await until("the mirror is current", lambda: application.mirror.revision >= last.revision)
-    await until("the watch is current", lambda: last in watched[-1:])
+    await eventually_async(
+        "the mirror is current",
+        lambda: application.mirror.revision >= last.revision,
+        within_s=WAIT_S,
+    )
+    await eventually_async("the watch is current", lambda: last in watched[-1:], within_s=WAIT_S)
     application.record_mirror()
     await call(application.watch.close)
 

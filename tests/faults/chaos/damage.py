@@ -11,7 +11,7 @@ from pathlib import Path
 from random import Random
 
 from tests.faults.chaos.arena import Arena, Scenario, Step
-from tests.faults.chaos.waiting import eventually
+from tests.support.wait import eventually_async
 
 Damage = Callable[[Path, Random], None]
 """A function that corrupts the files in a data directory."""
@@ -127,7 +127,7 @@ async def _refuses_to_serve(arena: Arena, node: int) -> bool:
             return "quarantined"
         return "ready" if await processes.is_ready(node) else None
 
-    state = await eventually(f"node {node} starts or refuses to serve", decided)
+    state = await eventually_async(f"node {node} starts or refuses to serve", decided)
     if state == "ready":
         return False
     if state == "quarantined":

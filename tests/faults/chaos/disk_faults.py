@@ -9,8 +9,8 @@ from pathlib import Path
 from tests.faults.chaos.arena import Arena, Need, Scenario
 from tests.faults.chaos.commands import run
 from tests.faults.chaos.places import NODES
-from tests.faults.chaos.waiting import eventually
 from tests.faults.chaos.workload import WorkloadOptions
+from tests.support.wait import eventually_async
 
 SMALL_MIB = 48
 FULL = os.strerror(errno.ENOSPC)
@@ -78,7 +78,7 @@ async def _starts_or_explains(arena: Arena, node: int, why: str) -> None:
     async def explained() -> bool:
         return why in arena.processes.said(node)
 
-    await eventually(f"node {node} says {why!r}", explained)
+    await eventually_async(f"node {node} says {why!r}", explained)
 
 
 async def comes_back(arena: Arena, node: int) -> None:
@@ -90,7 +90,7 @@ async def comes_back(arena: Arena, node: int) -> None:
             arena.processes.start([node])
         return await arena.processes.is_ready(node)
 
-    await eventually(f"node {node} is ready", ready)
+    await eventually_async(f"node {node} is ready", ready)
 
 
 async def slow_leader(arena: Arena) -> None:

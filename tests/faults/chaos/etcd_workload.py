@@ -13,7 +13,7 @@ from grpc import aio
 from kvorum.etcd.pb import etcd_pb2 as pb
 from tests.faults.chaos import etcd_history
 from tests.faults.chaos.etcd_history import EVERYTHING, Call, Compaction, EtcdHistory, Lease, Watch
-from tests.faults.chaos.waiting import eventually
+from tests.support.wait import eventually_async
 
 CLIENTS = 6
 TIMEOUT_S = 1.0
@@ -89,7 +89,7 @@ class EtcdWorkload:
                 task.result()  # Raises the error that ended it.
             return self.acknowledged >= wanted
 
-        await eventually(f"{writes} more writes succeed", has_progressed)
+        await eventually_async(f"{writes} more writes succeed", has_progressed)
 
     async def finish(self) -> None:
         """Stop the clients, read everything from every node, and let all watchers catch up."""
@@ -101,7 +101,7 @@ class EtcdWorkload:
         async def have_caught_up() -> bool:
             return min(self._watched) >= last
 
-        await eventually(f"all watchers reach revision {last}", have_caught_up)
+        await eventually_async(f"all watchers reach revision {last}", have_caught_up)
 
     # --- calls -----------------------------------------------------------------------------
 
@@ -140,7 +140,7 @@ class EtcdWorkload:
         return call.response
 
     async def _until_success(self, read: pb.RequestOp, channel: aio.Channel | None = None) -> int:
-        response = await eventually("a read succeeds", lambda: self._call(read, channel))
+        response = await eventually_async("a read succeeds", lambda: self._call(read, channel))
         return response.header.revision
 
     # --- clients ---------------------------------------------------------------------------

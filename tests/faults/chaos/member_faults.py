@@ -11,8 +11,8 @@ from tests.faults.chaos.arena import Arena, Scenario
 from tests.faults.chaos.places import NODES, SPARE
 from tests.faults.chaos.process_faults import no_failed_requests
 from tests.faults.chaos.rest_client import Broken, NotSent, RestResponse
-from tests.faults.chaos.waiting import eventually
 from tests.faults.chaos.workload import WorkloadOptions
+from tests.support.wait import eventually_async
 
 Member = Mapping[str, Any]
 Members = Mapping[str, Member]
@@ -54,7 +54,7 @@ async def change(
         assert response is None or response.status < 500 or response.status in {503, 504}, response
         return done(await members(arena, await arena.processes.leader(staying)))
 
-    await eventually(what, changed)
+    await eventually_async(what, changed)
 
 
 async def add(arena: Arena, node: int) -> None:
@@ -95,7 +95,7 @@ async def remove(arena: Arena, node: int) -> None:
     async def said() -> bool:
         return "removed" in arena.processes.said(node)
 
-    await eventually(f"node {node} says that it was removed", said)
+    await eventually_async(f"node {node} says that it was removed", said)
 
 
 async def leader_leaves(arena: Arena) -> None:
@@ -168,7 +168,7 @@ async def _lose_disk(arena: Arena, node: int) -> None:
         member = all_.get(address, {})
         return member.get("id") != before and member.get("role") == "voter"
 
-    await eventually(f"node {node} is a voter again, under a new id", replaced)
+    await eventually_async(f"node {node} is a voter again, under a new id", replaced)
 
 
 async def transfer(arena: Arena) -> None:
@@ -228,7 +228,7 @@ async def snapshots_taken(arena: Arena) -> None:
     async def moved() -> bool:
         return await _log_index(arena, "firstIndex") > ended
 
-    await eventually("the log is released behind a snapshot", moved)
+    await eventually_async("the log is released behind a snapshot", moved)
 
 
 async def _log_index(arena: Arena, name: str) -> int:
@@ -241,7 +241,7 @@ async def wait_until_responding(arena: Arena, node: int) -> None:
     async def responded() -> bool:
         return await arena.processes.info(node) is not None
 
-    await eventually(f"node {node} responds", responded)
+    await eventually_async(f"node {node} responds", responded)
 
 
 MEMBERSHIP = Scenario(

@@ -18,9 +18,9 @@ from tests.faults.chaos.commands import DIRECTORY_PREFIX, unmount_below
 from tests.faults.chaos.places import MACHINES, Places
 from tests.faults.chaos.rest_client import Broken, NotSent, RestClient
 from tests.faults.chaos.slow_disk import LAUNCH, SlowDisk
-from tests.faults.chaos.waiting import eventually
 from tests.support.nodes import NodeProcess, kill_together
 from tests.support.tracebacks import tracebacks
+from tests.support.wait import eventually_async
 
 SERVICE = Path(kvorum.__file__).resolve().parents[1]
 """The build that the tests import, which is the compiled one under `make chaos COMPILED=1`."""
@@ -139,7 +139,7 @@ class Processes:
         async def ended() -> bool:
             return self._running[node].poll() is not None
 
-        await eventually(f"node {node} ends", ended, within_s=within_s)
+        await eventually_async(f"node {node} ends", ended, within_s=within_s)
         return self._gone(node, self._running[node].returncode)
 
     def _gone(self, node: int, code: int) -> int:
@@ -257,13 +257,13 @@ class Processes:
             leader = int(str(name).removeprefix("Node-"))
             return leader if leader in asked else None
 
-        return await eventually("the nodes agree on a leader", agreed, within_s=within_s)
+        return await eventually_async("the nodes agree on a leader", agreed, within_s=within_s)
 
     async def ready(self, nodes: Collection[int] = (), *, within_s: float = 40.0) -> None:
         """Wait until ``nodes`` (default: all running) know a leader and have caught up."""
         for node in nodes or self.running:
             is_ready = partial(self.is_ready, node)
-            await eventually(f"node {node} is ready", is_ready, within_s=within_s)
+            await eventually_async(f"node {node} is ready", is_ready, within_s=within_s)
 
     async def is_ready(self, node: int) -> bool:
         """Query ``/readyz``. Fail if any node has exited unexpectedly, since waiting is futile."""

@@ -8,7 +8,7 @@ from typing import Any
 
 from tests.faults.chaos.processes import Processes
 from tests.faults.chaos.verdict import request_with_retries
-from tests.faults.chaos.waiting import eventually
+from tests.support.wait import eventually_async
 
 
 async def await_records(processes: Processes) -> None:
@@ -35,6 +35,6 @@ async def await_records(processes: Processes) -> None:
         return not awaited
 
     try:
-        await eventually("every member's record advances", are_recorded)
+        await eventually_async("every member's record advances", are_recorded)
     except AssertionError as error:
         raise AssertionError(f"{error}; none for {sorted(awaited)}") from error

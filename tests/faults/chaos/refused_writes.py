@@ -9,8 +9,8 @@ from tests.faults.chaos.arena import Arena, Need, Scenario
 from tests.faults.chaos.disk_faults import comes_back, move, stops_for
 from tests.faults.chaos.places import NODES
 from tests.faults.chaos.volume import Volume
-from tests.faults.chaos.waiting import eventually
 from tests.faults.chaos.workload import WorkloadOptions
+from tests.support.wait import eventually_async
 
 SEGMENT_BYTES = 4 << 20
 UNDER_WAY_BYTES = 256 << 10
@@ -92,7 +92,7 @@ async def _long_logs(arena: Arena, nodes: Sequence[int]) -> None:
         logs = [_newest_log(arena, node) for node in nodes]
         return all(log.stat().st_size >= SEGMENT_BYTES for log in logs)
 
-    await eventually("the nodes have started longer segments", are_long)
+    await eventually_async("the nodes have started longer segments", are_long)
 
 
 def _newest_log(arena: Arena, node: int) -> Path:

@@ -23,7 +23,7 @@ from tests.faults.chaos.etcd_history import (
 from tests.faults.chaos.etcd_scenario import SHORT, EtcdNodes, KvorumNodes, run
 from tests.faults.chaos.etcd_workload import EtcdWorkload
 from tests.faults.chaos.places import why_no_namespaces
-from tests.faults.chaos.waiting import eventually
+from tests.support.wait import eventually_async
 
 
 @pytest.mark.parametrize("kind", [KvorumNodes, pytest.param(EtcdNodes, marks=pytest.mark.long)])
@@ -50,7 +50,7 @@ def recorded() -> EtcdHistory:
                 history = workload.history
                 return all(n >= 3 for _, n in summary(history)) and bool(lease_deletions(history))
 
-            await eventually("the history has every kind of record", is_varied, within_s=90)
+            await eventually_async("the history has every kind of record", is_varied, within_s=90)
             await workload.finish()
         return workload.history
 

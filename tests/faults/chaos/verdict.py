@@ -17,8 +17,8 @@ from kvorum.testing.linearizability import Kind, check
 from tests.faults.chaos.calls import METHODS, Call, Outcome, body, outcome_of
 from tests.faults.chaos.places import NODES
 from tests.faults.chaos.rest_client import Broken, NotSent, RestClient, RestResponse
-from tests.faults.chaos.waiting import eventually
 from tests.faults.chaos.workload import Workload
+from tests.support.wait import eventually_async
 
 MESSAGES = {"success": Outcome.OK, "old value does not match": Outcome.MISMATCH}
 
@@ -39,7 +39,7 @@ async def request_with_retries(
             return None
         return response if response.status in {200, 404, 409} else None
 
-    return await eventually(f"node {node} responds to {method} {path}", responded)
+    return await eventually_async(f"node {node} responds to {method} {path}", responded)
 
 
 async def barrier(rest: RestClient, name: str) -> int:

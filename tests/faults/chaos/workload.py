@@ -16,7 +16,7 @@ from kvorum.testing.linearizability import Kind
 from tests.faults.chaos.calls import METHODS, Call, Outcome, body, outcome_of
 from tests.faults.chaos.places import Places
 from tests.faults.chaos.rest_client import Broken, NotSent, RestClient, RestResponse
-from tests.faults.chaos.waiting import eventually
+from tests.support.wait import eventually_async
 
 KINDS = (Kind.GET, Kind.PUT, Kind.CAS, Kind.DELETE)
 WEIGHTS = (4, 4, 3, 1)
@@ -88,7 +88,7 @@ class Workload:
                     task.result()  # a client that failed fails the scenario
             return self.acknowledged >= target
 
-        await eventually(f"{writes} more writes are acknowledged", reached, within_s=within_s)
+        await eventually_async(f"{writes} more writes are acknowledged", reached, within_s=within_s)
 
     def longest_pause_s(self) -> float:
         """Return the longest interval between two acknowledged writes."""

@@ -8,7 +8,7 @@ import asyncio
 import json
 import signal
 import sys
-from collections.abc import AsyncIterator, Callable
+from collections.abc import AsyncIterator
 from contextlib import AsyncExitStack, suppress
 from functools import partial
 from pathlib import Path
@@ -27,10 +27,6 @@ from tests.support.wait import eventually
 ROOT = Path(__file__).resolve().parents[3]
 SHORT_TTL_S = 2
 LONG_TTL_S = 30
-
-
-async def until(what: str, condition: Callable[[], object]) -> None:
-    await asyncio.to_thread(eventually, what, condition)
 
 
 class Link:
@@ -88,7 +84,11 @@ class WorkerProcess:
             found = self.values(kind, event)
             return value[0] in found if value else bool(found)
 
-        await until(f"{self._output.name}: {event} {value}", lambda: all(map(is_reported, KINDS)))
+        await asyncio.to_thread(
+            eventually,
+            f"{self._output.name}: {event} {value}",
+            lambda: all(map(is_reported, KINDS)),
+        )
 
     async def close(self) -> None:
         if self.process.returncode is None:
@@ -148,7 +148,9 @@ class Scenario:
         self.configure(a=9, b=9)
         for worker in workers:
             await worker.reported("config", [9, 9])
-        await until("registered", lambda: self.registered("first") == ["first"] * 2)
+        await asyncio.to_thread(
+            eventually, "registered", lambda: self.registered("first") == ["first"] * 2
+        )
         self.configure(finish=True)
         assert [await worker.process.wait() for worker in workers] == [0, 0]
         assert self.registered("first") == self.registered("second") == [None, None]
@@ -206,14 +208,18 @@ async def test_another_worker_takes_over(scenario: Scenario, fault: str) -> None
     scenario.configure(a=1, b=1)
     await second.reported("leading")
     await second.reported("permit")
-    await until("the registration expires", lambda: scenario.registered("first") == [None, None])
+    await asyncio.to_thread(
+        eventually, "the registration expires", lambda: scenario.registered("first") == [None, None]
+    )
     if fault == "partition":  # It notices without hearing from the cluster.
         await first.reported("stopped")
         await first.reported("permit lost")
     for prefix in scenario.prefixes:
         token = scenario.client.elections.show(prefix).holder.token
-        await until(
-            "a fenced write", lambda p=prefix, t=token: scenario.client.value(f"{p}/fenced", 0) == t
+        await asyncio.to_thread(
+            eventually,
+            "a fenced write",
+            lambda p=prefix, t=token: scenario.client.value(f"{p}/fenced", 0) == t,
         )
     scenario.link.heal()
     first.process.send_signal(signal.SIGCONT)
@@ -250,9 +256,13 @@ async def test_recipes_need_only_an_application_grant_and_survive_a_restore(tmp_
                 await client.put("app/config/later", True)
             async with client.mirror("app/config") as config, client.register("app/me", 1, 2):
                 await asyncio.to_thread(_restore, node, tmp_path / "backup")
-                await until("the mirror reloads", lambda: config.current == {"colour": "green"})
+                await asyncio.to_thread(
+                    eventually, "the mirror reloads", lambda: config.current == {"colour": "green"}
+                )
                 with Client(node.url, token=token) as reader:
-                    await until("it registers again", lambda: reader.value("app/me", None))
+                    await asyncio.to_thread(
+                        eventually, "it registers again", lambda: reader.value("app/me", None)
+                    )
     finally:
         node.close()
 

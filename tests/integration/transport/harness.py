@@ -2,7 +2,6 @@
 
 import asyncio
 import logging
-import time
 from collections import Counter
 from collections.abc import Callable, Sequence
 from random import Random
@@ -21,6 +20,7 @@ from kvorum.transport.watch import WatchRequest
 from tests.support.fake_history import HubKit
 from tests.support.ports import free_port
 from tests.support.transport.fakes import FakeOwnFacts
+from tests.support.wait import soon
 
 DEADLINE_S = 60.0
 MakeTls = Callable[..., PeerTls]
@@ -48,14 +48,6 @@ def node_options(addresses: Sequence[str], number: int, **changes: object) -> Tr
         sweep_interval_ms=50,
     )
     return msgspec.structs.replace(options, **changes)
-
-
-async def eventually(condition: Callable[[], object]) -> None:
-    """Wait until ``condition`` holds; fail after :data:`DEADLINE_S`."""
-    end_s = time.monotonic() + DEADLINE_S
-    while not condition():
-        assert time.monotonic() < end_s, "the condition did not come true in time"
-        await asyncio.sleep(0.002)
 
 
 def ack(sender: str, to: str, index: int) -> AppendResponse:
@@ -193,7 +185,7 @@ class Peer:
             await self._running
 
     async def linked_to(self, *others: "Peer") -> None:
-        await eventually(lambda: all(other.member in self.recorder.up for other in others))
+        await soon(lambda: all(other.member in self.recorder.up for other in others))
 
 
 class PeerGroup:

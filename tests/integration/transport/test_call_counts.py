@@ -16,10 +16,10 @@ from kvorum.transport.pb import raft_pb2 as raft
 from tests.integration.transport.harness import (
     Peer,
     PeerGroup,
-    eventually,
     free_addresses,
     node_options,
 )
+from tests.support.wait import soon
 
 CHECK = "grpc.health.v1.Health/Check"
 HEALTH_WATCH = "grpc.health.v1.Health/Watch"
@@ -77,9 +77,9 @@ async def test_a_caller_that_hangs_up(node: Peer, channel: aio.Channel) -> None:
     sender = next(iter(node.transport._links.by_member))
     request = raft.RequestForVoteRequest(term=1, candidateId=sender)
     call = method(request.SerializeToString(), metadata=metadata)
-    await eventually(lambda: node.inbox)
+    await soon(lambda: node.inbox)
     call.cancel()
-    await eventually(lambda: node.recorder.calls[VOTE, "CANCELLED"] == 1)
+    await soon(lambda: node.recorder.calls[VOTE, "CANCELLED"] == 1)
 
 
 async def test_streams_count_while_they_are_open(node: Peer, channel: aio.Channel) -> None:
@@ -89,7 +89,7 @@ async def test_streams_count_while_they_are_open(node: Peer, channel: aio.Channe
     assert node.recorder.open_streams[WATCH] == 1
     assert node.recorder.calls[WATCH, "OK"] == 0
     call.cancel()
-    await eventually(lambda: node.recorder.calls[WATCH, "CANCELLED"] == 1)
+    await soon(lambda: node.recorder.calls[WATCH, "CANCELLED"] == 1)
     assert node.recorder.open_streams[WATCH] == 0
 
 
@@ -103,21 +103,21 @@ async def test_reflection_and_health_streams_are_counted(node: Peer, channel: ai
     assert "raft_protocol.RaftService" in names
     assert node.recorder.open_streams[REFLECTION] == 1
     await call.done_writing()
-    await eventually(lambda: node.recorder.calls[REFLECTION, "OK"] == 1)
+    await soon(lambda: node.recorder.calls[REFLECTION, "OK"] == 1)
     health: Any = health_pb2_grpc.HealthStub(channel)
     watch = health.Watch(health_pb2.HealthCheckRequest())
     assert (await watch.read()).status == health_pb2.HealthCheckResponse.SERVING
     watch.cancel()
-    await eventually(lambda: node.recorder.calls[HEALTH_WATCH, "CANCELLED"] == 1)
+    await soon(lambda: node.recorder.calls[HEALTH_WATCH, "CANCELLED"] == 1)
     assert set(node.recorder.open_streams.values()) == {0}
 
 
 async def test_a_stream_of_a_peer_that_stops(cluster: PeerGroup) -> None:
     addresses = free_addresses(2)
     one, two = await cluster.start(node_options(addresses, 1), node_options(addresses, 2))
-    await eventually(lambda: one.recorder.open_streams[STREAM] == 1)
+    await soon(lambda: one.recorder.open_streams[STREAM] == 1)
     await two.stop()
-    await eventually(lambda: one.recorder.open_streams[STREAM] == 0)
+    await soon(lambda: one.recorder.open_streams[STREAM] == 0)
     [(method, _)] = [key for key, times in one.recorder.calls.items() if times]
     assert method == STREAM
 
@@ -127,5 +127,5 @@ async def test_a_rejected_stream_is_over_at_once(node: Peer, channel: aio.Channe
     async with asyncio.timeout(30):
         await stream.write(b"nonsense")
         assert await stream.code() is grpc.StatusCode.INVALID_ARGUMENT
-    await eventually(lambda: node.recorder.calls[STREAM, "INVALID_ARGUMENT"] == 1)
+    await soon(lambda: node.recorder.calls[STREAM, "INVALID_ARGUMENT"] == 1)
     assert node.recorder.open_streams[STREAM] == 0

@@ -23,10 +23,10 @@ from tests.integration.transport.harness import (
     Peer,
     PeerGroup,
     ack,
-    eventually,
     free_addresses,
     node_options,
 )
+from tests.support.wait import soon
 
 STREAM = "/raft_protocol.RaftService/Stream"
 OURS = (("kvorum-cluster-id", "cluster-a"),)
@@ -152,7 +152,7 @@ async def test_a_unary_call_without_a_response_times_out(node: Peer, channel: ai
     code, details = await failure(stub.RequestForVote(request, metadata=OURS))
     assert code is grpc.StatusCode.DEADLINE_EXCEEDED
     assert "did not respond in time" in details
-    await eventually(lambda: not node.transport._calls.waiting)
+    await soon(lambda: not node.transport._calls.waiting)
 
 
 async def test_too_many_unary_calls_are_rejected(cluster: PeerGroup) -> None:
@@ -162,7 +162,7 @@ async def test_too_many_unary_calls_are_rejected(cluster: PeerGroup) -> None:
         stub: Any = raft_pb2_grpc.RaftServiceStub(channel)
         request = pb.RequestForVoteRequest(term=7, candidateId=addresses[1])
         first = stub.RequestForVote(request, metadata=OURS)
-        await eventually(lambda: node.inbox)
+        await soon(lambda: node.inbox)
         code, _ = await failure(stub.RequestForVote(request, metadata=OURS))
         assert code is grpc.StatusCode.RESOURCE_EXHAUSTED
         response = VoteResponse(
@@ -179,9 +179,9 @@ async def test_other_responses_still_use_the_stream_during_a_unary_call(cluster:
         stub: Any = raft_pb2_grpc.RaftServiceStub(channel)
         request = pb.RequestForVoteRequest(term=7, candidateId=two.address)
         call = stub.RequestForVote(request, metadata=OURS)
-        await eventually(lambda: one.inbox)
+        await soon(lambda: one.inbox)
         one.transport.send([ack(one.address, two.address, 1)])
-        await eventually(lambda: two.inbox)
+        await soon(lambda: two.inbox)
         call.cancel()
 
 
@@ -255,7 +255,7 @@ async def test_a_malformed_message_ends_only_its_stream(
     await call.write(hello_to(node))
     assert pb.StreamReply.FromString(await call.read()).hello.accepted
     await call.write(vote_of(peer_of(node)))
-    await eventually(lambda: len(node.inbox) == 1)
+    await soon(lambda: len(node.inbox) == 1)
     await call.write(frame)
     assert await call.code() is grpc.StatusCode.INVALID_ARGUMENT
     assert complaint in await call.details()
@@ -278,11 +278,11 @@ async def test_tools_may_ask_for_several_things_on_one_connection(
         await call.write(hello_to(node))
         assert pb.StreamReply.FromString(await call.read()).hello.accepted
         await call.write(vote_of(peer_of(node)))
-        await eventually(lambda: node.inbox)
+        await soon(lambda: node.inbox)
         node.inbox.clear()
         assert await health.Check(asked)
         call.cancel()
-        await eventually(lambda: node.recorder.open_streams[STREAM[1:]] == 0)
+        await soon(lambda: node.recorder.open_streams[STREAM[1:]] == 0)
     async with aio.insecure_channel(node.address, options=[("own", 1)]) as other:
         health = health_pb2_grpc.HealthStub(other)
         assert await health.Check(asked)

@@ -10,11 +10,11 @@ from tests.integration.transport.harness import (
     Peer,
     PeerGroup,
     ack,
-    eventually,
     node_options,
 )
 from tests.support.ports import free_port
 from tests.support.transport.fakes import FakeOwnFacts
+from tests.support.wait import soon
 
 HOSTS = [f"127.0.0.{number}" for number in range(1, 5)]
 
@@ -53,7 +53,7 @@ async def test_a_replica_with_its_own_certificate_cannot_add_itself(
     reader = await cluster.start_one(
         replica(places), FakeOwnFacts(has_empty_log=True), tls=tls(HOSTS[2])
     )
-    await eventually(lambda: one.recorder.refusals[RejectionKind.OTHER_CLUSTER] > 1)
+    await soon(lambda: one.recorder.refusals[RejectionKind.OTHER_CLUSTER] > 1)
     assert one.own_node.asked_to_join == []
     [reported] = [each for each in caplog.messages if each.startswith("refused a peer")]
     assert "not also valid for 127.0.0.1" in reported
@@ -62,7 +62,7 @@ async def test_a_replica_with_its_own_certificate_cannot_add_itself(
 
     member = NodeId(f"{places[2]}#9")
     one.set_members(9, *one.transport._known.members, member)
-    await eventually(lambda: reader.own_node.assigned)
+    await soon(lambda: reader.own_node.assigned)
 
 
 async def test_a_read_replica_with_the_shared_certificate_adds_itself(
@@ -71,7 +71,7 @@ async def test_a_read_replica_with_the_shared_certificate_adds_itself(
     places = addresses()
     one, _ = await pair(cluster, tls, places, *HOSTS)
     await cluster.start_one(replica(places), FakeOwnFacts(has_empty_log=True), tls=tls(*HOSTS))
-    await eventually(lambda: one.own_node.asked_to_join)
+    await soon(lambda: one.own_node.asked_to_join)
     assert set(one.own_node.asked_to_join) == {places[2]}
 
 
@@ -88,7 +88,7 @@ async def test_a_peer_that_only_claims_to_be_a_member_is_rejected(
     one, two = await pair(cluster, tls, places)
     outsider = await cluster.start_one(later_member(places), tls=tls(HOSTS[2]))
     outsider.set_members(0x10000, one.member, two.member, outsider.member)
-    await eventually(lambda: one.recorder.refusals[RejectionKind.NOT_READY] > 1)
+    await soon(lambda: one.recorder.refusals[RejectionKind.NOT_READY] > 1)
     assert outsider.recorder.up == set()
     assert one.inbox == []
 
@@ -102,7 +102,7 @@ async def test_a_new_member_is_accepted_once_a_known_member_lists_it(
     for node in (two, three):
         node.set_members(0xFFFF, one.member, two.member, three.member)
     await three.linked_to(two)
-    await eventually(lambda: one.recorder.refusals[RejectionKind.NOT_READY] > 1)
+    await soon(lambda: one.recorder.refusals[RejectionKind.NOT_READY] > 1)
     await two.stop()
     two = await cluster.start_one(node_options(places[:2], 2), tls=tls(HOSTS[1]))
     two.set_members(0xFFFF, one.member, two.member, three.member)
@@ -118,7 +118,7 @@ async def test_member_lists_are_refreshed_while_there_is_no_leader(
     three = await cluster.start_one(later_member(places), tls=tls(HOSTS[2]))
     for node in (two, three):
         node.set_members(0xFFFF, one.member, two.member, three.member)
-    await eventually(lambda: one.recorder.refusals[RejectionKind.NOT_READY] > 1)
+    await soon(lambda: one.recorder.refusals[RejectionKind.NOT_READY] > 1)
     assert one.member not in three.recorder.up
     monkeypatch.setattr("kvorum.transport.server.MEMBER_LIST_AGE_S_MAX", 0.1)
     one.own_node.has_waited_s = 1.0
@@ -136,11 +136,11 @@ async def test_an_added_node_with_an_empty_log_trusts_members_named_by_verified_
     )
     three = await cluster.start_one(added, FakeOwnFacts(has_empty_log=True), tls=tls(HOSTS[2]))
     two.set_members(9, one.member, two.member, three.member)
-    await eventually(lambda: three.recorder.refusals[RejectionKind.NOT_READY] > 1)
+    await soon(lambda: three.recorder.refusals[RejectionKind.NOT_READY] > 1)
     assert two.recorder.up == {one.member}
     one.set_members(9, one.member, two.member, three.member)
     await one.linked_to(three)
     await two.linked_to(three)
     two.transport.send([ack(two.member, three.member, 1)])
-    await eventually(lambda: three.inbox)
+    await soon(lambda: three.inbox)
     assert three.transport._known.index == Index(0)

@@ -14,11 +14,11 @@ from tests.integration.transport.harness import (
     PeerGroup,
     ack,
     append,
-    eventually,
     free_addresses,
     node_options,
 )
 from tests.integration.transport.proxy import Proxy
+from tests.support.wait import soon
 
 
 async def test_three_nodes_exchange_messages_in_order(cluster: PeerGroup) -> None:
@@ -43,14 +43,14 @@ async def test_three_nodes_exchange_messages_in_order(cluster: PeerGroup) -> Non
 
 
 async def received(node: Peer, count: int) -> None:
-    await eventually(lambda: len(node.inbox) >= count)
+    await soon(lambda: len(node.inbox) >= count)
 
 
 async def test_queued_messages_are_sent_in_one_frame(cluster: PeerGroup) -> None:
     one, two = await cluster.start_linked(2)
     one.transport.send([ack(one.address, two.address, i) for i in range(1, 1001)])
-    await eventually(lambda: len(two.inbox) == 1000)
-    await eventually(lambda: one.recorder.frames_sent[two.address] == 1)
+    await soon(lambda: len(two.inbox) == 1000)
+    await soon(lambda: one.recorder.frames_sent[two.address] == 1)
     assert two.recorder.messages_received[one.address] == 1000
 
 
@@ -58,16 +58,16 @@ async def test_a_large_backlog_is_split_into_frames(cluster: PeerGroup) -> None:
     one, two = await cluster.start_linked(2, frame_bytes_max=64 << 10)
     messages = [append(one.address, two.address, bytes(20_000), i) for i in range(1, 11)]
     one.transport.send(messages)
-    await eventually(lambda: len(two.inbox) == 10)
+    await soon(lambda: len(two.inbox) == 10)
     assert two.inbox == messages
-    await eventually(lambda: one.recorder.frames_sent[two.address] == 4)
+    await soon(lambda: one.recorder.frames_sent[two.address] == 4)
 
 
 async def test_one_message_may_be_as_large_as_the_limit(cluster: PeerGroup) -> None:
     one, two = await cluster.start_linked(2)
     message = append(one.address, two.address, bytes((16 << 20) - 1024))
     one.transport.send([message])
-    await eventually(lambda: two.inbox == [message])
+    await soon(lambda: two.inbox == [message])
 
 
 async def test_a_message_over_the_limit_is_dropped_and_the_stream_survives(
@@ -76,7 +76,7 @@ async def test_a_message_over_the_limit_is_dropped_and_the_stream_survives(
     one, two = await cluster.start_linked(2)
     small = ack(one.address, two.address, 1)
     one.transport.send([append(one.address, two.address, bytes(16 << 20)), small])
-    await eventually(lambda: two.inbox == [small])
+    await soon(lambda: two.inbox == [small])
     assert one.recorder.drops == {(two.address, DropReason.TOO_LARGE): 1}
     assert one.recorder.sessions[two.address] == 1
     assert (
@@ -88,7 +88,7 @@ async def test_the_newest_is_dropped_when_the_queue_is_full(cluster: PeerGroup) 
     one, two = await cluster.start_linked(2, queue_messages_max=10)
     messages = [ack(one.address, two.address, i) for i in range(1, 26)]
     one.transport.send(messages)
-    await eventually(lambda: len(two.inbox) == 10)
+    await soon(lambda: len(two.inbox) == 10)
     assert two.inbox == messages[:10]
     assert one.recorder.drops == {(two.address, DropReason.QUEUE_FULL): 15}
 
@@ -102,7 +102,7 @@ async def test_nothing_is_kept_for_a_peer_that_is_away(cluster: PeerGroup) -> No
     await one.linked_to(two)
     fresh = ack(one.address, two.address, 2)
     one.transport.send([fresh])
-    await eventually(lambda: two.inbox)
+    await soon(lambda: two.inbox)
     assert two.inbox == [fresh]
 
 
@@ -117,14 +117,14 @@ async def test_links_come_back_after_a_restart(
 ) -> None:
     one, two = await cluster.start_linked(2)
     await two.stop()
-    await eventually(lambda: two.address not in one.recorder.up)
+    await soon(lambda: two.address not in one.recorder.up)
     assert f"lost peer {two.address} (Node-2): UNAVAILABLE: Node-2 is stopping" in caplog.text
-    await eventually(lambda: one.recorder.dials[two.address] > 4)
+    await soon(lambda: one.recorder.dials[two.address] > 4)
     (again,) = await cluster.start(node_options([one.address, two.address], 2))
     await one.linked_to(again)
     await again.linked_to(one)
     one.transport.send([ack(one.address, two.address, 7)])
-    await eventually(lambda: again.inbox)
+    await soon(lambda: again.inbox)
     assert again.inbox == [ack(one.address, two.address, 7)]
 
 
@@ -133,7 +133,7 @@ async def test_a_returning_peer_is_dialled_at_once(cluster: PeerGroup) -> None:
     addresses = free_addresses(2)
     slow = {"reconnect_min_ms": 60_000, "reconnect_max_ms": 60_000}
     (one,) = await cluster.start(node_options(addresses, 1, **slow))
-    await eventually(lambda: one.recorder.dials[addresses[1]] == 1)
+    await soon(lambda: one.recorder.dials[addresses[1]] == 1)
     (two,) = await cluster.start(node_options(addresses, 2))
     await one.linked_to(two)
 
@@ -154,7 +154,7 @@ async def test_a_silent_peer_is_detected_and_found_again(cluster: PeerGroup) -> 
         )
         await one.linked_to(two)
         proxy.silence()
-        await eventually(lambda: two.address not in one.recorder.up)
+        await soon(lambda: two.address not in one.recorder.up)
         proxy.resume()
         await one.linked_to(two)
         message = ack(one.address, two.address, 3)
@@ -163,7 +163,7 @@ async def test_a_silent_peer_is_detected_and_found_again(cluster: PeerGroup) -> 
             one.transport.send([message])  # Resend, as Raft does.
             return message in two.inbox
 
-        await eventually(arrived)
+        await soon(arrived)
         for node in (one, two):
             await node.stop()
 
@@ -174,7 +174,7 @@ async def test_a_peer_that_closes_connections_is_redialled(cluster: PeerGroup) -
     _, _, port = addresses[1].rpartition(":")
     listener = await loop.create_server(HangingUp, "127.0.0.1", int(port))
     (one,) = await cluster.start(node_options(addresses, 1))
-    await eventually(lambda: one.recorder.dials[addresses[1]] > 5)
+    await soon(lambda: one.recorder.dials[addresses[1]] > 5)
     listener.close()
     (two,) = await cluster.start(node_options(addresses, 2))
     await one.linked_to(two)
@@ -197,7 +197,7 @@ async def test_a_peer_that_does_not_read_is_cut_off(cluster: PeerGroup) -> None:
     messages = [append(one.address, two.address, bytes(1 << 20), i) for i in range(1, 31)]
     one.transport.send(messages)
     assert one.recorder.drops[two.address, DropReason.QUEUE_FULL] > 20
-    await eventually(lambda: one.recorder.sessions[two.address] == 2)
+    await soon(lambda: one.recorder.sessions[two.address] == 2)
     assert not two.inbox
 
 
@@ -211,7 +211,7 @@ async def test_responses_travel_on_the_stream_of_the_responder(cluster: PeerGrou
     two.on_message = follow
     for index in range(1, 101):
         one.transport.send([append(one.address, two.address, b"x", index)])
-    await eventually(lambda: len(one.inbox) == 100)
+    await soon(lambda: len(one.inbox) == 100)
     assert [m.match for m in one.inbox if isinstance(m, AppendResponse)] == [*range(1, 101)]
 
 
@@ -230,7 +230,7 @@ async def test_stop_is_prompt_and_idempotent_and_leaves_no_tasks(cluster: PeerGr
             await node.stop()
             await node.stop()
     # gRPC ends its own tasks a few callbacks after stop() returned.
-    await eventually(lambda: asyncio.all_tasks() == before)
+    await soon(lambda: asyncio.all_tasks() == before)
 
 
 async def test_cancelling_run_stops_the_server(cluster: PeerGroup) -> None:
@@ -240,7 +240,7 @@ async def test_cancelling_run_stops_the_server(cluster: PeerGroup) -> None:
     with pytest.raises(asyncio.CancelledError):
         await two._running
     two._running = None
-    await eventually(lambda: two.address not in one.recorder.up)
+    await soon(lambda: two.address not in one.recorder.up)
 
 
 async def test_a_peer_whose_name_does_not_resolve_is_redialled(cluster: PeerGroup) -> None:
@@ -248,7 +248,7 @@ async def test_a_peer_whose_name_does_not_resolve_is_redialled(cluster: PeerGrou
     addresses = [*free_addresses(2), "no-such-host.invalid:8001"]
     one, two = await cluster.start(node_options(addresses, 1), node_options(addresses, 2))
     await one.linked_to(two)
-    await eventually(lambda: one.recorder.dials["no-such-host.invalid:8001"] > 2)
+    await soon(lambda: one.recorder.dials["no-such-host.invalid:8001"] > 2)
     assert one.recorder.up == {two.address}
 
 
@@ -264,7 +264,7 @@ def test_messages_are_exchanged_under_uvloop() -> None:
         one, two = await cluster.start_linked(2)
         messages = [append(one.address, two.address, b"x", i) for i in range(1, 101)]
         one.transport.send(messages)
-        await eventually(lambda: len(two.inbox) == 100)
+        await soon(lambda: len(two.inbox) == 100)
         assert two.inbox == messages
         await cluster.stop()
 

@@ -16,11 +16,11 @@ from tests.integration.transport.harness import (
     PeerGroup,
     ack,
     append,
-    eventually,
     free_addresses,
     node_options,
 )
 from tests.support.transport.fakes import FakeOwnFacts
+from tests.support.wait import soon
 
 
 def options_with_id(addresses: list[str], number: int, member: NodeId) -> TransportOptions:
@@ -49,7 +49,7 @@ async def exchange(sender: Peer, receiver: Peer, index: int) -> None:
         sender.transport.send([message])
         return message in receiver.inbox
 
-    await eventually(arrived)
+    await soon(arrived)
 
 
 async def test_a_member_is_added_at_run_time(cluster: PeerGroup) -> None:
@@ -78,9 +78,9 @@ async def test_a_removed_member_is_notified_and_disconnected(
 ) -> None:
     one, two, _ = await pair(cluster)
     one.set_members(0x20, one.member)
-    await eventually(lambda: two.own_node.removed)
+    await soon(lambda: two.own_node.removed)
     assert f"member {two.member} is not among {one.member}" in two.own_node.removed[0]
-    await eventually(lambda: one.recorder.forgot[two.member] == 1)
+    await soon(lambda: one.recorder.forgot[two.member] == 1)
     assert one.recorder.up == set()
     assert one.recorder.refusals[RejectionKind.REMOVED] >= 1
     one.transport.send([ack(one.member, two.member, 1)])
@@ -98,9 +98,9 @@ async def test_queued_messages_still_reach_a_removed_member(cluster: PeerGroup) 
     last = [append(one.member, two.member, bytes(1 << 20), index) for index in range(1, 9)]
     one.transport.send(last)
     one.set_members(0x20, one.member)
-    await eventually(lambda: len(two.inbox) == len(last))
+    await soon(lambda: len(two.inbox) == len(last))
     assert two.inbox == last
-    await eventually(lambda: one.recorder.forgot[two.member])
+    await soon(lambda: one.recorder.forgot[two.member])
 
 
 async def test_an_uncommitted_removal_closes_no_link(cluster: PeerGroup) -> None:
@@ -113,7 +113,7 @@ async def test_an_uncommitted_removal_closes_no_link(cluster: PeerGroup) -> None
         await exchange(two, one, index)
     assert two.recorder.sessions[one.member] == one.recorder.sessions[two.member] == 1
     two.own_node.commit = 0x20
-    await eventually(lambda: one.own_node.removed)
+    await soon(lambda: one.own_node.removed)
 
 
 async def test_a_newcomer_gets_its_id(cluster: PeerGroup, caplog: pytest.LogCaptureFixture) -> None:
@@ -122,11 +122,11 @@ async def test_a_newcomer_gets_its_id(cluster: PeerGroup, caplog: pytest.LogCapt
     newcomer = await cluster.start_one(
         node_options(addresses, 3, cluster_id="cluster-b"), FakeOwnFacts(has_empty_log=True)
     )
-    await eventually(lambda: one.recorder.refusals[RejectionKind.OTHER_CLUSTER])
+    await soon(lambda: one.recorder.refusals[RejectionKind.OTHER_CLUSTER])
     assert any(f"run `kvorum member add {addresses[2]}`" in each for each in caplog.messages)
     member = NodeId(f"{addresses[2]}#17")
     one.set_members(0x17, one.member, two.member, member)
-    await eventually(lambda: newcomer.own_node.assigned)
+    await soon(lambda: newcomer.own_node.assigned)
     assert newcomer.own_node.assigned[0] == Assignment(member, "cluster-a")
     await newcomer.stop()
     again = await cluster.start_one(
@@ -144,7 +144,7 @@ async def test_a_newcomer_whose_id_is_out_of_date_learns_the_next_one(cluster: P
         options_with_id(addresses, 3, old), FakeOwnFacts(has_empty_log=True)
     )
     one.set_members(0x2A, one.member, two.member, new)
-    await eventually(lambda: three.own_node.assigned)
+    await soon(lambda: three.own_node.assigned)
     assert three.own_node.assigned[0] == Assignment(new, "cluster-a")
     assert three.inbox == []
 
@@ -160,11 +160,11 @@ async def test_a_peer_that_is_catching_up_is_soon_redialled(
         node_options([addresses[0], addresses[2]], 2, rejected_retry_ms=60_000),
         FakeOwnFacts(has_empty_log=True),
     )
-    await eventually(lambda: one.recorder.refusals[RejectionKind.NOT_READY])
+    await soon(lambda: one.recorder.refusals[RejectionKind.NOT_READY])
     assert not newcomer.own_node.assigned
     assert not [each for each in caplog.messages if "cannot check" in each]
     one.own_node.caught_up = True
-    await eventually(lambda: newcomer.own_node.assigned)
+    await soon(lambda: newcomer.own_node.assigned)
 
 
 async def test_emptied_nodes_disconnect_once_they_learn_of_another_cluster(
@@ -183,11 +183,11 @@ async def test_emptied_nodes_disconnect_once_they_learn_of_another_cluster(
     await exchange(three, two, 1)
     one = await cluster.start_one(node_options(addresses[:1], 1, cluster_id="cluster-b"))
     one.set_members(0, one.member)
-    await eventually(lambda: three.transport._known.exclusion)
+    await soon(lambda: three.transport._known.exclusion)
     two.transport._known.include()  # it may hear of it later
     received = len(three.inbox)
     two.transport.send([ack(two.member, three.member, 2)])
-    await eventually(lambda: three.recorder.refusals[RejectionKind.DISOWNED])
+    await soon(lambda: three.recorder.refusals[RejectionKind.DISOWNED])
     three.transport.send([ack(three.member, two.member, 2)])
     assert three.recorder.drops[("", DropReason.DISOWNED)] == 1
     assert len(three.inbox) == received
@@ -198,11 +198,11 @@ async def test_a_lost_disk_is_detected_and_the_node_replaced(cluster: PeerGroup)
     for node in (one, two):
         node.own_node.uids = {one.member: "uid-1", two.member: "uid-2"}
     await two.stop()
-    await eventually(lambda: two.member not in one.recorder.up)
+    await soon(lambda: two.member not in one.recorder.up)
     empty = await cluster.start_one(
         node_options(addresses[:2], 2, uid="uid-new"), FakeOwnFacts(has_empty_log=True)
     )
-    await eventually(lambda: one.own_node.lost and empty.transport._known.exclusion)
+    await soon(lambda: one.own_node.lost and empty.transport._known.exclusion)
     assert set(one.own_node.lost) == {two.member}
     assert one.inbox == empty.inbox == []
     empty.transport.send([ack(two.member, one.member, 1)])
@@ -210,7 +210,7 @@ async def test_a_lost_disk_is_detected_and_the_node_replaced(cluster: PeerGroup)
 
     successor = NodeId(f"{two.member}#1e")
     one.set_members(0x1E, one.member, two.member, successor)  # joint: the old one still counts
-    await eventually(lambda: empty.own_node.assigned)
+    await soon(lambda: empty.own_node.assigned)
     assert empty.own_node.assigned[0] == Assignment(successor, "cluster-a")
     await empty.stop()
     replaced = await cluster.start_one(
@@ -224,7 +224,7 @@ async def test_a_lost_disk_is_detected_and_the_node_replaced(cluster: PeerGroup)
     one.set_members(0x1F, one.member, successor)
     await exchange(replaced, one, 3)
     assert one.transport.names.member_of("Node-2") == successor
-    await eventually(lambda: one.recorder.forgot[two.member] == 1)
+    await soon(lambda: one.recorder.forgot[two.member] == 1)
     assert one.recorder.up == {successor}
 
 
@@ -233,9 +233,9 @@ async def test_a_peer_with_the_wrong_data_directory_is_disconnected(cluster: Pee
     one, two, _ = await pair(cluster)
     await exchange(one, two, 1)
     one.own_node.uids[two.member] = "uid-of-old"
-    await eventually(lambda: one.recorder.refusals[RejectionKind.OTHER_DATA])
-    await eventually(lambda: two.member not in one.recorder.up)
-    await eventually(lambda: one.member not in two.recorder.up)
+    await soon(lambda: one.recorder.refusals[RejectionKind.OTHER_DATA])
+    await soon(lambda: two.member not in one.recorder.up)
+    await soon(lambda: one.member not in two.recorder.up)
     two.transport.send([ack(two.member, one.member, 2)])
     assert one.inbox == []
 
@@ -254,12 +254,12 @@ async def test_connections_from_unknown_peers_are_bounded(
         if number < 4:
             await exchange(node, one, number)
             await exchange(one, node, number)
-    await eventually(lambda: one.recorder.refusals[RejectionKind.TOO_MANY_GUESTS] >= 2)
+    await soon(lambda: one.recorder.refusals[RejectionKind.TOO_MANY_GUESTS] >= 2)
     assert one.recorder.up == {guests[0].member, guests[1].member}
     assert any("connected to 2 nodes" in each for each in caplog.messages)
     await guests[0].stop()
     await exchange(guests[2], one, 4)
-    await eventually(lambda: one.recorder.forgot[guests[0].member])
+    await soon(lambda: one.recorder.forgot[guests[0].member])
 
 
 async def test_a_link_to_a_removed_member_that_never_responded_ends_at_once(
@@ -268,12 +268,12 @@ async def test_a_link_to_a_removed_member_that_never_responded_ends_at_once(
     addresses = free_addresses(2)
     one = await cluster.start_one(node_options(addresses, 1, leave_grace_ms=0))
     one.set_members(0, one.member, NodeId(addresses[1]))
-    await eventually(lambda: one.recorder.dials[addresses[1]] > 1)
+    await soon(lambda: one.recorder.dials[addresses[1]] > 1)
     one.set_members(1, one.member)
-    await eventually(lambda: one.recorder.forgot[addresses[1]])
+    await soon(lambda: one.recorder.forgot[addresses[1]])
     dials = one.recorder.dials[addresses[1]]
     name = f"link to {addresses[1]}"
-    await eventually(lambda: name not in {task.get_name() for task in asyncio.all_tasks()})
+    await soon(lambda: name not in {task.get_name() for task in asyncio.all_tasks()})
     assert one.recorder.dials[addresses[1]] == dials
 
 
@@ -337,9 +337,9 @@ async def test_a_snapshot_travels_beside_heartbeats(cluster: PeerGroup) -> None:
 
     two.on_message, one.on_message = collect, go_on
     one.transport.send([chunk(0)])
-    await eventually(lambda: len(one.inbox) == len(data) // part)
+    await soon(lambda: len(one.inbox) == len(data) // part)
     received = [each for each in two.inbox if isinstance(each, InstallSnapshot)]
     assert b"".join(each.data for each in received) == data
     assert {each.snapshot for each in received} == {snapshot}
-    await eventually(lambda: len(two.inbox) == 2 * len(received))
+    await soon(lambda: len(two.inbox) == 2 * len(received))
     assert not one.recorder.drops

@@ -13,10 +13,10 @@ from tests.integration.transport.harness import (
     Peer,
     PeerGroup,
     ack,
-    eventually,
     free_addresses,
     node_options,
 )
+from tests.support.wait import soon
 
 
 def warnings_of(caplog: pytest.LogCaptureFixture, node_id: str) -> list[str]:
@@ -29,7 +29,7 @@ def warnings_of(caplog: pytest.LogCaptureFixture, node_id: str) -> list[str]:
 
 async def refused(receiver: Peer, kind: RejectionKind, times: int = 2) -> None:
     """Wait for ``times`` rejections, enough to show that warnings are not repeated."""
-    await eventually(lambda: receiver.recorder.refusals[kind] >= times)
+    await soon(lambda: receiver.recorder.refusals[kind] >= times)
 
 
 async def test_a_node_of_another_cluster(
@@ -165,9 +165,9 @@ async def test_a_restarted_peer_must_keep_its_id(
     """A new ID at an old address indicates a new data directory, which has lost its state."""
     one, two = await cluster.start_linked(2)
     await two.stop()
-    await eventually(lambda: two.address not in one.recorder.up)
+    await soon(lambda: two.address not in one.recorder.up)
     await cluster.start(node_options([one.address, two.address], 2, node_id="Node-9"))
-    await eventually(
+    await soon(
         lambda: all(
             any("changed its SELF_ID" in warning for warning in warnings_of(caplog, name))
             for name in ("Node-1", "Node-9")
@@ -186,7 +186,7 @@ async def test_two_processes_with_one_address_and_id(
     cluster.nodes.append(twin)
     await twin.linked_to(one)
     two.transport.send([ack(two.address, one.address, 1)])
-    await eventually(
+    await soon(
         lambda: any(
             "ABORTED" in warning and "two processes run with its address and id" in warning
             for warning in warnings_of(caplog, "Node-2")
@@ -200,5 +200,5 @@ async def test_a_rejection_ends_the_stream_but_not_the_node(cluster: PeerGroup) 
     await cluster.start(node_options([one.address, two.address, outsider], 3))
     await refused(one, RejectionKind.NOT_A_MEMBER)
     one.transport.send([ack(one.address, two.address, 5)])
-    await eventually(lambda: two.inbox)
+    await soon(lambda: two.inbox)
     assert not [t for t in asyncio.all_tasks() if t.done() and t.exception()]

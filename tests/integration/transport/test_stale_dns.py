@@ -11,11 +11,11 @@ from tests.integration.transport.harness import (
     Peer,
     PeerGroup,
     ack,
-    eventually,
     node_options,
 )
 from tests.support.ports import free_port
 from tests.support.transport.fakes import FakeOwnFacts
+from tests.support.wait import soon
 
 NAMES = ("one.test", "two.test", "three.test")
 CURRENT, STALE = "127.0.0.1", "127.0.0.9"
@@ -57,7 +57,7 @@ async def start(
 
 async def is_never_linked(node: Peer, peer: Peer) -> bool:
     dials = node.recorder.dials[peer.member]
-    await eventually(lambda: node.recorder.dials[peer.member] > dials + 3)
+    await soon(lambda: node.recorder.dials[peer.member] > dials + 3)
     return not node.recorder.sessions[peer.member]
 
 
@@ -73,7 +73,7 @@ async def test_one_current_record_connects_all_members(
         await node.linked_to(*(other for other in nodes if other is not node))
     _, two, three = nodes
     two.transport.send([ack(two.member, three.member, 7)])
-    await eventually(lambda: three.inbox)
+    await soon(lambda: three.inbox)
 
 
 @pytest.mark.parametrize("secure", [False, True], ids=["plain", "tls"])
@@ -122,7 +122,7 @@ async def test_a_rejected_caller_is_not_dialled_at_its_address(
 ) -> None:
     one = await start(cluster, addresses, 1)
     two = await start(cluster, addresses, 2, cluster_id="cluster-b")
-    await eventually(lambda: one.recorder.refusals[RejectionKind.OTHER_CLUSTER])
+    await soon(lambda: one.recorder.refusals[RejectionKind.OTHER_CLUSTER])
     assert await is_never_linked(one, two)
     assert not two.recorder.refusals
 
@@ -151,5 +151,5 @@ async def test_an_empty_node_at_a_reused_address_is_not_a_lost_disk(
     one.set_members(8, *addresses)
     empty = FakeOwnFacts(has_empty_log=True)
     three = await start(cluster, addresses, 3, host=STALE, own_node=empty)  # where two was
-    await eventually(lambda: three.recorder.refusals[RejectionKind.WRONG_RECEIVER] > 1)
+    await soon(lambda: three.recorder.refusals[RejectionKind.WRONG_RECEIVER] > 1)
     assert not one.own_node.lost

@@ -19,11 +19,11 @@ from kvorum.transport.watch import WATCH_SERVICE
 from tests.integration.transport.harness import (
     Peer,
     PeerGroup,
-    eventually,
     free_addresses,
     node_options,
 )
 from tests.integration.transport.watch_calls import Call, Request, opened, read, watch_error
+from tests.support.wait import soon
 
 PUT, DELETE = pb.EVENT_KIND_PUT, pb.EVENT_KIND_DELETE
 
@@ -140,7 +140,7 @@ async def test_a_cancelled_watch_is_removed(node: Peer, stub: Any) -> None:
     call = await opened(stub, Request(prefix=b""))
     assert node.watches.hub.watchers == 1
     call.cancel()
-    await eventually(lambda: node.watches.hub.watchers == 0)
+    await soon(lambda: node.watches.hub.watchers == 0)
 
 
 async def test_a_client_that_does_not_read_is_cut_off(node: Peer, stub: Any) -> None:
@@ -156,7 +156,7 @@ async def test_a_client_that_does_not_read_is_cut_off(node: Peer, stub: Any) -> 
     assert 0 < seen < written - 50
     assert cancelled.reason == pb.WatchCancelled.REASON_LAGGING
     assert cancelled.resume_revision == seen + 1
-    await eventually(lambda: service.streams == 0)
+    await soon(lambda: service.streams == 0)
     again = await opened(stub, Request(prefix=b"", from_revision=seen + 1))
     assert (await read(again)).change.revision == seen + 1
 
@@ -241,7 +241,7 @@ class TestErrors:
         assert code == grpc.StatusCode.RESOURCE_EXHAUSTED
         assert "3 watches" in detail
         calls[0].cancel()
-        await eventually(lambda: node.watches.hub.watchers == 2)
+        await soon(lambda: node.watches.hub.watchers == 2)
         await opened(stub, Request(prefix=b""))
 
     async def test_a_stopping_node_returns_unavailable(self, node: Peer, stub: Any) -> None:

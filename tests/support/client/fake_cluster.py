@@ -1,8 +1,8 @@
 """A small fake cluster with leases and queues for locks and elections."""
 
-import asyncio
 import json
 import threading
+from functools import partial
 from typing import Any
 
 import httpx
@@ -11,6 +11,7 @@ from tests.support.client.scripted import (
     ok,
     problem_response,
 )
+from tests.support.wait import soon
 
 
 class FakeCluster:
@@ -96,9 +97,5 @@ class FakeCluster:
         return ok(lease=lease, token=queue[at][1], position=at, held=at == 0, value=queue[at][2])
 
 
-async def until(condition: Any) -> None:
-    """Poll ``condition`` for up to 20 seconds without blocking the event loop."""
-    pause = threading.Event()
-    async with asyncio.timeout(20):
-        while not condition():
-            await asyncio.to_thread(pause.wait, 0.01)
+until = partial(soon, within_s=20, poll_s=0.01)
+"""Wait for a client's background work. In virtual time, the deadline is part of the test."""
