@@ -44,7 +44,7 @@ QUORUM_LOST = Alert("KvorumQuorumLost", "critical")
 REQUESTS_FAIL = Alert("KvorumHttpErrors", "critical")
 
 
-class Scene:
+class MonitoredCluster:
     """A cluster under load and the Prometheus that monitors it."""
 
     def __init__(self, nodes: Processes, watcher: Prometheus) -> None:
@@ -75,7 +75,7 @@ class Scene:
 
         await eventually_async("everything resolves", nothing_fires, within_s=40)
 
-    async def stay_well(self) -> None:
+    async def stay_healthy(self) -> None:
         async def long_enough() -> bool:
             seen = await self._watcher.number(f"min(count_over_time(up[{WELL_S + 30}s]))")
             return seen is not None and seen >= WELL_S
@@ -124,7 +124,7 @@ def targets_of(rest: Mapping[int, str]) -> Mapping[str, str]:
 
 
 @asynccontextmanager
-async def scene(directory: Path) -> AsyncIterator[Scene]:
+async def monitored_cluster(directory: Path) -> AsyncIterator[MonitoredCluster]:
     """Start five nodes, their clients and Prometheus."""
     places = Preferred()
     peers, rest = (
@@ -140,7 +140,7 @@ async def scene(directory: Path) -> AsyncIterator[Scene]:
             await prepare(f"http://{rest[leader]}", await watcher.now_s())
             load = asyncio.create_task(Load(rest, peers).run())
             try:
-                yield Scene(nodes, watcher)
+                yield MonitoredCluster(nodes, watcher)
             finally:
                 load.cancel()
                 await asyncio.wait([load])
@@ -150,33 +150,35 @@ async def scene(directory: Path) -> AsyncIterator[Scene]:
 
 
 @pytest_asyncio.fixture(scope="module", loop_scope="module")
-async def play(tmp_path_factory: pytest.TempPathFactory) -> AsyncIterator[Scene]:
+async def monitored(tmp_path_factory: pytest.TempPathFactory) -> AsyncIterator[MonitoredCluster]:
     """Provide one cluster for all tests in this module, which run in order."""
-    async with scene(tmp_path_factory.mktemp("live")) as begun:
+    async with monitored_cluster(tmp_path_factory.mktemp("live")) as begun:
         yield begun
 
 
-async def test_in_health_every_panel_has_data_and_no_alert_fires(play: Scene) -> None:
-    await play.begin()
-    await play.stay_well()
-    await play.show_everything()
+async def test_in_health_every_panel_has_data_and_no_alert_fires(
+    monitored: MonitoredCluster,
+) -> None:
+    await monitored.begin()
+    await monitored.stay_healthy()
+    await monitored.show_everything()
 
 
 @pytest.mark.long
-async def test_the_leader_is_killed(play: Scene) -> None:
-    await play.begin()
-    await play.stay_well()  # Rules look back in time, even in the first test.
-    leader = await play.nodes.leader()
-    play.nodes.kill([leader])
-    await play.marked("New leader")
-    await play.fire([MEMBER_DOWN])
+async def test_the_leader_is_killed(monitored: MonitoredCluster) -> None:
+    await monitored.begin()
+    await monitored.stay_healthy()  # Rules look back in time, even in the first test.
+    leader = await monitored.nodes.leader()
+    monitored.nodes.kill([leader])
+    await monitored.marked("New leader")
+    await monitored.fire([MEMBER_DOWN])
 
 
 @pytest.mark.long
-async def test_the_majority_is_killed_and_comes_back(play: Scene) -> None:
-    await play.begin()
-    play.nodes.kill(play.nodes.running[:2])
-    await play.fire([MEMBER_DOWN, QUORUM_LOST, REQUESTS_FAIL])
-    play.nodes.start([node for node in NODES if node not in play.nodes.running])
-    await play.marked("Restart")
-    await play.resolve()
+async def test_the_majority_is_killed_and_comes_back(monitored: MonitoredCluster) -> None:
+    await monitored.begin()
+    monitored.nodes.kill(monitored.nodes.running[:2])
+    await monitored.fire([MEMBER_DOWN, QUORUM_LOST, REQUESTS_FAIL])
+    monitored.nodes.start([node for node in NODES if node not in monitored.nodes.running])
+    await monitored.marked("Restart")
+    await monitored.resolve()

@@ -24,7 +24,7 @@ from kvorum.testing.workloads.copies import Clone, check_stays_out, roll_back, t
 TIMEOUT_S = 20.0
 
 
-class Scene:
+class Harness:
     """A running cluster with recorded progress, and the checks that must hold at every tick."""
 
     def __init__(self, cluster):
@@ -108,329 +108,343 @@ def is_quarantined(machine):
 # --- Clones ---
 
 
-async def _clone_stays_out(scene, original):
-    member, clone = original.member, scene.clone(take_image(original))
-    await scene.until(lambda: is_quarantined(clone), "the clone learns that it is one", 4)
+async def _clone_stays_out(harness, original):
+    member, clone = original.member, harness.clone(take_image(original))
+    await harness.until(lambda: is_quarantined(clone), "the clone learns that it is one", 4)
 
     def reported():
         return {
-            m for node in scene.cluster.running for m in node.member.integrity.suspects.duplicates()
+            m
+            for node in harness.cluster.running
+            for m in node.member.integrity.suspects.duplicates()
         }
 
-    await scene.until(lambda: reported() == {member}, "the duplicate is reported", 3)
+    await harness.until(lambda: reported() == {member}, "the duplicate is reported", 3)
     original.crash(power=False)
-    await scene.rest(3)
-    scene.cluster.start(original)
-    await scene.until(scene.is_healthy, "the original returns")
+    await harness.rest(3)
+    harness.cluster.start(original)
+    await harness.until(harness.is_healthy, "the original returns")
     require(original.member == member, "a clone does not get its member replaced", member)
 
 
-async def clone_of_a_follower(scene):
-    await _clone_stays_out(scene, scene.followers[0])
+async def clone_of_a_follower(harness):
+    await _clone_stays_out(harness, harness.followers[0])
 
 
-async def clone_of_the_leader(scene):
-    await _clone_stays_out(scene, scene.leader)
+async def clone_of_the_leader(harness):
+    await _clone_stays_out(harness, harness.leader)
 
 
-async def clone_that_restarts_alone(scene):
-    clone = scene.clone(take_image(scene.followers[0]))
-    await scene.until(
+async def clone_that_restarts_alone(harness):
+    clone = harness.clone(take_image(harness.followers[0]))
+    await harness.until(
         lambda: clone.disk.fs.exists(DATA / "outdated.json"), "a majority confirms it"
     )
-    await scene.rest(0.1)
-    for machine in (*scene.cluster.machines, clone):
+    await harness.rest(0.1)
+    for machine in (*harness.cluster.machines, clone):
         machine.crash(power=True)
     clone.switch_on()
-    await scene.until(lambda: is_quarantined(clone), "the clone remembers that it is one", 1)
+    await harness.until(lambda: is_quarantined(clone), "the clone remembers that it is one", 1)
 
 
 # --- Old disk images ---
 
 
-async def _image_is_repaired(scene, image):
-    scene.cluster.start(image.machine)
-    await scene.await_repair(image.machine, image.member)
+async def _image_is_repaired(harness, image):
+    harness.cluster.start(image.machine)
+    await harness.await_repair(image.machine, image.member)
 
 
-async def image_under_the_same_leader(scene):
+async def image_under_the_same_leader(harness):
     """Keep records out of the log, so that only the leader's observation exposes the image."""
-    image, leader = take_image(scene.followers[0]), scene.leader
-    scene.cluster.network.divide([image.machine.name], [scene.followers[1].name])
+    image, leader = take_image(harness.followers[0]), harness.leader
+    harness.cluster.network.divide([image.machine.name], [harness.followers[1].name])
     with patch.object(leader.node.member.integrity.progress, "_write"):
-        await scene.write()
-        await scene.rest(0.1)
-        scene.roll_back(image)
-        scene.cluster.start(image.machine)
-        await scene.until(lambda: is_quarantined(image.machine), "the image is exposed")
-    scene.cluster.network.heal()
-    await scene.await_repair(image.machine, image.member)
+        await harness.write()
+        await harness.rest(0.1)
+        harness.roll_back(image)
+        harness.cluster.start(image.machine)
+        await harness.until(lambda: is_quarantined(image.machine), "the image is exposed")
+    harness.cluster.network.heal()
+    await harness.await_repair(image.machine, image.member)
 
 
-async def image_from_a_smaller_cluster(scene):
+async def image_from_a_smaller_cluster(harness):
     """Take the image with two voters, which could not repair it, and restore it with three."""
-    kept, third = scene.followers
-    service = scene.leader.node.service
+    kept, third = harness.followers
+    service = harness.leader.node.service
     await service.change_members(Remove(third.member))
     third.crash(power=False)
-    third.wipe(scene.cluster.new_uid())
-    await scene.rest(1)
+    third.wipe(harness.cluster.new_uid())
+    await harness.rest(1)
     image = take_image(kept)
     await service.change_members(AddLearner(third.name, promote=True))
-    scene.cluster.start(third)
-    await scene.until(lambda: len(scene.cluster.decided_membership.voters) == 3, "a third voter")
-    await scene.write()
-    await scene.rest(3)
-    scene.roll_back(image)
-    await _image_is_repaired(scene, image)
+    harness.cluster.start(third)
+    await harness.until(
+        lambda: len(harness.cluster.decided_membership.voters) == 3, "a third voter"
+    )
+    await harness.write()
+    await harness.rest(3)
+    harness.roll_back(image)
+    await _image_is_repaired(harness, image)
 
 
-async def _replace_disk(scene, machine):
+async def _replace_disk(harness, machine):
     """Give a machine an empty disk, and wait until its node is assigned a new member ID."""
     former = machine.member
     machine.crash(power=False)
-    scene.cluster.lose_disk(machine)
-    scene.cluster.start(machine)
-    await scene.until(lambda: machine.member not in (former, machine.name), "a new member ID")
+    harness.cluster.lose_disk(machine)
+    harness.cluster.start(machine)
+    await harness.until(lambda: machine.member not in (former, machine.name), "a new member ID")
 
 
-async def _await_voter(scene, machine):
+async def _await_voter(harness, machine):
     def is_voter():
-        membership = scene.cluster.decided_membership
+        membership = harness.cluster.decided_membership
         return machine.member in membership.voters and not membership.is_joint
 
-    await scene.until(lambda: is_voter() and scene.is_healthy(), "the new member votes")
+    await harness.until(lambda: is_voter() and harness.is_healthy(), "the new member votes")
 
 
-async def image_under_a_leader_that_joined_later(scene):
+async def image_under_a_leader_that_joined_later(harness):
     """Let the future leader load a membership without a member whose call it has accepted."""
-    network, leader, (victim, successor) = scene.cluster.network, scene.leader, scene.followers
-    await scene.write(2 * NODE_OPTIONS.snapshot_keep_entries)
+    network, leader, (victim, successor) = (
+        harness.cluster.network,
+        harness.leader,
+        harness.followers,
+    )
+    await harness.write(2 * NODE_OPTIONS.snapshot_keep_entries)
     await leader.node.member.driver.taker.take()
-    await _replace_disk(scene, victim)
-    await _await_voter(scene, victim)
+    await _replace_disk(harness, victim)
+    await _await_voter(harness, victim)
 
     network.moved[victim.name] = "nowhere"  # It can call the successor, but cannot be called.
-    await _replace_disk(scene, successor)
+    await _replace_disk(harness, successor)
     network.divide([leader.name], [successor.name])
-    await scene.rest(2)
+    await harness.rest(2)
     network.heal()
-    await _await_voter(scene, successor)
+    await _await_voter(harness, successor)
     del network.moved[victim.name]
-    await scene.rest(1)
+    await harness.rest(1)
     await leader.node.member.driver.handover.start(successor.member)
 
     image = take_image(victim)
     for _ in range(3):
-        await scene.write()
-        await scene.rest(1)
-    scene.roll_back(image)
-    await _image_is_repaired(scene, image)
+        await harness.write()
+        await harness.rest(1)
+    harness.roll_back(image)
+    await _image_is_repaired(harness, image)
 
 
-async def image_under_a_new_leader(scene):
+async def image_under_a_new_leader(harness):
     """Stop the member within the interval between two records, and the leader soon after."""
-    leader = scene.leader
+    leader = harness.leader
     member = leader.node.member
     member.integrity.progress._options = replace(member.options, progress_interval_s=3600)
-    image = take_image(scene.followers[0])
-    await scene.write()
-    await scene.rest(0.1)
-    scene.roll_back(image)
-    await scene.rest(0.5)
-    scene.restart(leader)
-    await _image_is_repaired(scene, image)
+    image = take_image(harness.followers[0])
+    await harness.write()
+    await harness.rest(0.1)
+    harness.roll_back(image)
+    await harness.rest(0.5)
+    harness.restart(leader)
+    await _image_is_repaired(harness, image)
 
 
-async def image_of_the_leader(scene):
-    image = take_image(scene.leader)
-    await scene.write()
-    await scene.rest(1)
-    scene.roll_back(image)
-    await _image_is_repaired(scene, image)
+async def image_of_the_leader(harness):
+    image = take_image(harness.leader)
+    await harness.write()
+    await harness.rest(1)
+    harness.roll_back(image)
+    await _image_is_repaired(harness, image)
 
 
-async def image_after_a_full_restart(scene):
+async def image_after_a_full_restart(harness):
     """Leave the only record in a last entry, which its holder does not know to be committed."""
-    (member, other), leader = scene.followers, scene.leader
+    (member, other), leader = harness.followers, harness.leader
     image = take_image(member)
     with patch.object(leader.node.member.integrity.progress, "_write"):
-        await scene.write()
-        await scene.rest(0.1)
+        await harness.write()
+        await harness.rest(0.1)
     last = other.node.core.state.log.last_index
-    await scene.until(lambda: other.node.core.state.log.stable > last, "the record")
+    await harness.until(lambda: other.node.core.state.log.stable > last, "the record")
     leader.crash(power=True)
-    scene.roll_back(image)
-    scene.restart(other)
-    scene.cluster.start(member)
-    await scene.until(lambda: is_quarantined(member), "the image is exposed")
-    scene.cluster.start(leader)
-    await scene.await_repair(member, image.member)
+    harness.roll_back(image)
+    harness.restart(other)
+    harness.cluster.start(member)
+    await harness.until(lambda: is_quarantined(member), "the image is exposed")
+    harness.cluster.start(leader)
+    await harness.await_repair(member, image.member)
 
 
-async def image_from_before_a_repair(scene):
+async def image_from_before_a_repair(harness):
     """Restore the same image again, when its member ID is no longer in the cluster."""
-    machine = scene.followers[0]
-    await scene.write()  # The image then knows that the entry with the cluster's UID is committed.
+    machine = harness.followers[0]
+    await (
+        harness.write()
+    )  # The image then knows that the entry with the cluster's UID is committed.
     image, again = take_image(machine), take_image(machine)
-    await scene.write()
-    await scene.rest(1)
-    scene.roll_back(image)
-    await _image_is_repaired(scene, image)
-    await scene.rest(1)
+    await harness.write()
+    await harness.rest(1)
+    harness.roll_back(image)
+    await _image_is_repaired(harness, image)
+    await harness.rest(1)
     successor = machine.member
-    scene.roll_back(again)
+    harness.roll_back(again)
     machine.tenant = replace(machine.tenant, assigned=None)
-    scene.cluster.start(machine)
-    await scene.await_repair(machine, again.member)
+    harness.cluster.start(machine)
+    await harness.await_repair(machine, again.member)
     require(machine.member != successor, "the lost member is replaced", successor)
 
 
-async def late_call_of_a_dead_process(scene):
+async def late_call_of_a_dead_process(harness):
     """Check that the leader does not credit it with what its successor has acknowledged."""
-    follower, tracker = scene.followers[0], scene.leader.node.member.integrity.progress
+    follower, tracker = harness.followers[0], harness.leader.node.member.integrity.progress
     dead = follower.node.member.options
-    scene.restart(follower)
-    await scene.until(scene.is_healthy, "the follower returns")
-    await scene.write()
-    await scene.rest(0.1)
-    scene.cluster.network.divide([follower.name], [scene.leader.name])
+    harness.restart(follower)
+    await harness.until(harness.is_healthy, "the follower returns")
+    await harness.write()
+    await harness.rest(0.1)
+    harness.cluster.network.divide([follower.name], [harness.leader.name])
     tracker.on_connected(dead.member, dead.uid, dead.incarnation)
-    await scene.write(1)
-    await scene.rest(0.1)
+    await harness.write(1)
+    await harness.rest(0.1)
     tracker.on_connected(dead.member, dead.uid, follower.node.member.options.incarnation)
-    scene.cluster.network.heal()
-    await scene.rest(3)
-    require(follower.member == dead.member and scene.is_healthy(), "a healthy node is left alone")
+    harness.cluster.network.heal()
+    await harness.rest(3)
+    require(follower.member == dead.member and harness.is_healthy(), "a healthy node is left alone")
 
 
-async def idle_cluster(scene):
-    await scene.write()
-    await scene.rest(2)
-    last = scene.leader.node.core.state.log.last_index
-    await scene.rest(5)
-    require(scene.leader.node.core.state.log.last_index == last, "records cause no more records")
+async def idle_cluster(harness):
+    await harness.write()
+    await harness.rest(2)
+    last = harness.leader.node.core.state.log.last_index
+    await harness.rest(5)
+    require(harness.leader.node.core.state.log.last_index == last, "records cause no more records")
 
 
 # --- Repairs ---
 
 
-async def damage_without_a_majority(scene):
-    damaged, down = scene.followers
+async def damage_without_a_majority(harness):
+    damaged, down = harness.followers
     former = damaged.member
     down.crash(power=False)
-    scene.damage_log(damaged)
-    scene.cluster.start(damaged)
-    await scene.rest(5)
+    harness.damage_log(damaged)
+    harness.cluster.start(damaged)
+    await harness.rest(5)
     is_set_aside = damaged.disk.fs.exists(DATA / f"damaged-{former}")
     require(is_quarantined(damaged) and not is_set_aside, "a repair waits for a majority")
-    scene.cluster.start(down)
-    await scene.await_repair(damaged, former)
+    harness.cluster.start(down)
+    await harness.await_repair(damaged, former)
 
 
-async def image_with_repairs_off(scene):
-    damaged = scene.followers[0]
+async def image_with_repairs_off(harness):
+    damaged = harness.followers[0]
     image = take_image(damaged)
-    await scene.write()
-    await scene.rest(1)
-    scene.roll_back(image)
+    await harness.write()
+    await harness.rest(1)
+    harness.roll_back(image)
     damaged.tenant = replace(damaged.tenant, auto_repair=False)
-    scene.cluster.start(damaged)
-    await scene.rest(5)
-    require(damaged.name in scene.cluster.membership.voters, "a forbidden repair is not made")
-    reason = scene.leader.node.member.integrity.suspects.conditions()[damaged.name].quarantine
+    harness.cluster.start(damaged)
+    await harness.rest(5)
+    require(damaged.name in harness.cluster.membership.voters, "a forbidden repair is not made")
+    reason = harness.leader.node.member.integrity.suspects.conditions()[damaged.name].quarantine
     require("AUTO_REPAIR is off" in reason, "peers report why repair is blocked", reason)
 
 
-async def damage_of_two_members(scene):
-    damaged = {machine: machine.member for machine in scene.followers[:2]}
+async def damage_of_two_members(harness):
+    damaged = {machine: machine.member for machine in harness.followers[:2]}
 
     def one_at_a_time():
-        learners = scene.cluster.membership.learners
+        learners = harness.cluster.membership.learners
         require(len(set(map(address_of, learners))) <= 1, "one repair at a time", learners)
 
-    scene.checks.append(one_at_a_time)
+    harness.checks.append(one_at_a_time)
     for machine in damaged:
-        scene.damage_log(machine)
-        scene.cluster.start(machine)
+        harness.damage_log(machine)
+        harness.cluster.start(machine)
     for machine, former in damaged.items():
-        await scene.await_repair(machine, former)
+        await harness.await_repair(machine, former)
 
 
-async def damage_while_a_replaced_voter_is_down(scene):
-    first, second = scene.followers[:2]
+async def damage_while_a_replaced_voter_is_down(harness):
+    first, second = harness.followers[:2]
     former = second.member
-    scene.damage_log(first)
-    scene.cluster.start(first)
-    await scene.until(
-        lambda: scene.cluster.membership.learners_to_promote, "the first voter is replaced"
+    harness.damage_log(first)
+    harness.cluster.start(first)
+    await harness.until(
+        lambda: harness.cluster.membership.learners_to_promote, "the first voter is replaced"
     )
     first.crash(power=False)
-    scene.damage_log(second)
-    scene.cluster.start(second)
-    await scene.until(lambda: second.member != former, "a silent member delays no repair", 40)
+    harness.damage_log(second)
+    harness.cluster.start(second)
+    await harness.until(lambda: second.member != former, "a silent member delays no repair", 40)
 
 
-async def snapshot_that_does_not_fit_beside_the_old_state(scene):
-    follower, leader = scene.followers[0], scene.leader.node
+async def snapshot_that_does_not_fit_beside_the_old_state(harness):
+    follower, leader = harness.followers[0], harness.leader.node
     follower.crash(power=False)
-    await scene.write(NODE_OPTIONS.snapshot_keep_entries + 5)
+    await harness.write(NODE_OPTIONS.snapshot_keep_entries + 5)
     await leader.member.driver.taker.take()
-    scene.cluster.network.divide([follower.name], [each.name for each in scene.cluster.machines])
-    scene.cluster.start(follower)
-    await scene.until(lambda: follower.node, "the follower starts")
+    harness.cluster.network.divide(
+        [follower.name], [each.name for each in harness.cluster.machines]
+    )
+    harness.cluster.start(follower)
+    await harness.until(lambda: follower.node, "the follower starts")
     node, restarts = follower.node, []
     receiver = node.member.driver._receiver
     receiver._memory, receiver._restart = lambda: MemoryUse(95, 100), lambda: restarts.append(1)
-    scene.cluster.network.heal()
-    await scene.until(lambda: restarts, "the follower asks to restart")
+    harness.cluster.network.heal()
+    await harness.until(lambda: restarts, "the follower asks to restart")
     require(node.machine.revision < leader.machine.revision, "it holds only one state")
-    scene.cluster.network.divide([follower.name], [each.name for each in scene.cluster.machines])
-    scene.restart(follower)
-    await scene.until(lambda: follower.node, "the follower restarts")
+    harness.cluster.network.divide(
+        [follower.name], [each.name for each in harness.cluster.machines]
+    )
+    harness.restart(follower)
+    await harness.until(lambda: follower.node, "the follower restarts")
     require(follower.node.machine.revision == leader.machine.revision, "it has kept the snapshot")
 
 
-async def _diverge(scene, machine):
+async def _diverge(harness, machine):
     machine.is_damaged = True
     machine.node.machine._store.put(b"other", b'"a flipped bit"')
     async with asyncio.timeout(TIMEOUT_S):
         while not is_quarantined(machine):
-            await scene.write(1)
+            await harness.write(1)
 
 
-async def divergence(scene):
-    diverged = scene.followers[0]
+async def divergence(harness):
+    diverged = harness.followers[0]
     node = diverged.node
-    with patch.object(scene.cluster.invariants, "_same_state"):
-        await _diverge(scene, diverged)
+    with patch.object(harness.cluster.invariants, "_same_state"):
+        await _diverge(harness, diverged)
         last = node.core.state.log.last_index
-        await scene.write()
+        await harness.write()
         require(node.core.state.log.last_index == last, "a quarantined node stores no entries")
-        await scene.rest(8)
-        require(node.id in scene.cluster.membership.voters, "it waits for an operator")
+        await harness.rest(8)
+        require(node.id in harness.cluster.membership.voters, "it waits for an operator")
         require(diverged.node is node, "it keeps its data")
     diverged.crash(power=False)
-    diverged.wipe(scene.cluster.new_uid())
-    scene.cluster.start(diverged)
-    await scene.until(scene.is_healthy, "an empty directory replaces it")
+    diverged.wipe(harness.cluster.new_uid())
+    harness.cluster.start(diverged)
+    await harness.until(harness.is_healthy, "an empty directory replaces it")
 
     def are_equal():
         return not any(
-            each.member.integrity.state_check.mismatches for each in scene.cluster.running
+            each.member.integrity.state_check.mismatches for each in harness.cluster.running
         )
 
-    await scene.until(are_equal, "the mismatch is cleared without client writes")
+    await harness.until(are_equal, "the mismatch is cleared without client writes")
 
 
-async def divergence_that_a_restart_heals(scene):
-    diverged = scene.followers[0]
+async def divergence_that_a_restart_heals(harness):
+    diverged = harness.followers[0]
     member = diverged.member
-    with patch.object(scene.cluster.invariants, "_same_state"):
-        await _diverge(scene, diverged)
-        await scene.rest(0.05)
-    scene.restart(diverged)
-    await scene.until(scene.is_healthy, "a state check without client writes")
+    with patch.object(harness.cluster.invariants, "_same_state"):
+        await _diverge(harness, diverged)
+        await harness.rest(0.05)
+    harness.restart(diverged)
+    await harness.until(harness.is_healthy, "a state check without client writes")
     require(diverged.member == member, "intact data is kept", member)
 
 
@@ -461,7 +475,7 @@ def play(scenario, seed):
     """Run a scenario in virtual time. Raises ``InvariantBroken`` if it fails."""
     nodes = 5 if scenario in (damage_of_two_members, damage_while_a_replaced_voter_is_down) else 3
     options = ClusterOptions(nodes=nodes, node=replace(NODE_OPTIONS, snapshot_entries=1 << 40))
-    run_scene(scenario, lambda trace: Scene(SimulatedCluster(options, Random(seed), trace)))
+    run_in_harness(scenario, lambda trace: Harness(SimulatedCluster(options, Random(seed), trace)))
 
 
 def play_one(seed):
@@ -469,28 +483,28 @@ def play_one(seed):
     play(SCENARIOS[(seed - 1) % len(SCENARIOS)], seed)
 
 
-def run_scene(scenario, new_scene):
-    """Run a scenario in virtual time, on the scene that ``new_scene`` builds from a trace."""
+def run_in_harness(scenario, new_harness):
+    """Run a scenario in virtual time, on the harness that ``new_harness`` builds from a trace."""
     loop = VirtualTimeLoop()
     trace = Trace(LoopClock(loop))
     with trace.with_logs():
         try:
-            loop.run_until_complete(_play(scenario, new_scene, trace))
+            loop.run_until_complete(_play(scenario, new_harness, trace))
         finally:
             loop.run_until_complete(_cancel_all())
             loop.close()
 
 
-async def _play(scenario, new_scene, trace):
-    scene = new_scene(trace)
+async def _play(scenario, new_harness, trace):
+    harness = new_harness(trace)
     try:
-        await scene.start()
-        await scenario(scene)
-        scene.cluster.check()
+        await harness.start()
+        await scenario(harness)
+        harness.cluster.check()
     finally:
         asyncio.get_running_loop().set_exception_handler(lambda _loop, _context: None)
-        scene.cluster.close()
-        for clone in scene.clones:
+        harness.cluster.close()
+        for clone in harness.clones:
             clone.bury()
 
 

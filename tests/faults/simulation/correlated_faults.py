@@ -27,7 +27,7 @@ from kvorum.testing.memory_fs import no_fault
 from kvorum.testing.sim_boot import DATA, SNAPSHOTS, WAL
 from kvorum.testing.sim_cluster import NODE_OPTIONS, ClusterOptions, SimulatedCluster
 from kvorum.testing.workloads.copies import Clone, take_image
-from tests.faults.simulation.copy_scenarios import Scene, run_scene
+from tests.faults.simulation.copy_scenarios import Harness, run_in_harness
 
 KEEPS_THE_LAST_COPY = "no automatic action destroys the last copy of a write"
 SERVES_AGAIN = "a majority with intact data serves again"
@@ -55,8 +55,8 @@ class SupervisedCluster(SimulatedCluster):
             asyncio.get_running_loop().call_later(RESTART_S, self.start, machine)
 
 
-class Accident(Scene):
-    """A scene that remembers the acknowledged writes, and checks the three invariants."""
+class Accident(Harness):
+    """A harness that remembers the acknowledged writes, and checks the three invariants."""
 
     def __init__(self, cluster):
         super().__init__(cluster)
@@ -419,7 +419,7 @@ def play(seed):
         await accident.rest(1)
         await fault(accident)
 
-    run_scene(scenario, lambda trace: Accident(SupervisedCluster(options, random, trace)))
+    run_in_harness(scenario, lambda trace: Accident(SupervisedCluster(options, random, trace)))
 
 
 if __name__ == "__main__":
