@@ -21,8 +21,8 @@ _INTRODUCTION = f"""\
 # Metrics
 
 `GET /metrics` returns the Prometheus text format, or OpenMetrics if the client requests it. Each
-node reports its own. The dashboards say which values are normal, and the
-[runbooks](../runbooks/README.md) what to do about others.
+node reports its own metrics. The dashboards say which values are normal, and the
+[runbooks](../runbooks/README.md) say what to do about abnormal ones.
 
 A name that ends in `_total` is a counter. The others are gauges, unless they are called histograms.
 Label values come from fixed lists and the current members, so the number of series does not grow

@@ -37,6 +37,7 @@ This page lists the signatures of `kvorum.client`. See [Python client](python.md
 `help()` on any class or method for its arguments and exceptions. `AsyncClient` has the same methods
 as `Client`, for use with `await`, `async with` and `async for`. Every type can be
 imported from `kvorum.client`; those of `AsyncClient` start with `Async`, such as `AsyncMirror`.
+A [*recipe*](python.md#starting-and-stopping) is a mirror, a registration or a leader job.
 
 Signatures omit `self`, and the types that follow from a default or from this table.
 

@@ -44,8 +44,8 @@ _INTRODUCTION = """\
 # Settings
 
 A node reads its settings from environment variables, and from the file in
-`kvorum serve --env-file node.env`. A single node needs none, and a cluster member needs `SELF_ID`,
-`SELF_ADDRESS` and `OTHER_NODES`. For one of three machines:
+`kvorum serve --env-file node.env`. A cluster member needs `SELF_ID`, `SELF_ADDRESS` and
+`OTHER_NODES`. This file is for one of three machines:
 
 ```sh
 SELF_ID=node1
@@ -55,6 +55,10 @@ WAIT_FOR_ALL_NODES=true
 REST_ADDRESS=0.0.0.0:8081
 DATA_DIR=/var/lib/kvorum
 ```
+
+A single node needs an empty `OTHER_NODES=` if `SELF_ID`, `SELF_ADDRESS` or `LISTEN_ADDRESS` is set,
+and otherwise starts without any settings. The container image sets `LISTEN_ADDRESS`, so pass
+`--env OTHER_NODES=` to `docker run`.
 
 `kvorum variables` prints a file with every setting.
 
@@ -69,9 +73,10 @@ _DETAILS = """
 - The environment overrides the file, and the node logs each override. The container image sets
   `DATA_DIR`, `REST_ADDRESS` and `LISTEN_ADDRESS` in the environment, so change those with
   `docker run --env`.
-- Paths may contain `~`, `$NAME` and `${NAME}`, unless they exist as written. Relative paths are
-  resolved against the directory of the env file. `docker run --env-file` passes quotes and trailing
-  comments on, so a new path that includes them is rejected.
+- In a path, `~`, `$NAME` and `${NAME}` are expanded, unless the path exists as written. Relative
+  paths are resolved against the directory of the env file.
+- `docker run --env-file` treats quotes and trailing comments as part of the value. The node rejects
+  a path that includes them, unless that path already exists.
 - Sizes accept a unit: `KiB`, `MiB`, `GiB` and `TiB` (or `Ki`, `Mi`, …) are powers of 1024, and
   `kB`, `MB`, `GB` and `TB` (or `k`, `M`, …) are powers of 1000. Durations accept `ms`, `s`, `m`,
   `h` and `d`, as in `1h30m`. A plain number has the unit in the variable's name.
