@@ -1,7 +1,6 @@
 """Wait for a condition with a deadline. Tests use these functions instead of sleeping."""
 
 import asyncio
-import inspect
 import threading
 import time
 from collections.abc import Awaitable, Callable
@@ -28,14 +27,13 @@ def eventually(what: str, condition: Callable[[], T | None], *, within_s: float 
 
 
 async def eventually_async(
-    what: str, condition: Callable[[], Awaitable[T | None] | T | None], *, within_s: float = 40.0
+    what: str, condition: Callable[[], Awaitable[T | None]], *, within_s: float = 40.0
 ) -> T:
-    """Like :func:`eventually`, but on the event loop. ``condition`` may return an awaitable."""
+    """Like :func:`eventually`, but for a ``condition`` that must be awaited."""
     loop = asyncio.get_running_loop()
     deadline_s = loop.time() + within_s
     while True:
-        result = condition()
-        value = await result if inspect.isawaitable(result) else result
+        value = await condition()
         if value:
             return value
         if loop.time() > deadline_s:

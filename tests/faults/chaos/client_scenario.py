@@ -52,6 +52,13 @@ Meanwhile = Callable[[], AbstractAsyncContextManager[None]]
 """Further checks or faults, which are entered before a fault and left before it is healed."""
 
 
+async def until(what: str, condition: Callable[[], object]) -> None:
+    async def holds() -> bool:
+        return bool(condition())
+
+    await eventually_async(what, holds, within_s=WAIT_S)
+
+
 class Faults:
     """Each method injects a fault, waits for what must still work, and heals it."""
 
@@ -95,11 +102,7 @@ class Faults:
             for each in self._applications
             for name in names or each.activities
         ]
-        await eventually_async(
-            "progress",
-            lambda: all(each.successes[name] > n for each, name, n in before),
-            within_s=WAIT_S,
-        )
+        await until("progress", lambda: all(each.successes[name] > n for each, name, n in before))
 
     async def _hold_requests(self) -> str:
         """Hold back first attempts, and return the id of a write that followed their retries."""
@@ -141,11 +144,7 @@ class Faults:
     async def _lose_responses(self) -> None:
         for each in self._applications:
             each.proxy.loss, each.proxy.lost = 0.3, 0
-        await eventually_async(
-            "losses",
-            lambda: all(each.proxy.lost >= 20 for each in self._applications),
-            within_s=WAIT_S,
-        )
+        await until("losses", lambda: all(each.proxy.lost >= 20 for each in self._applications))
         for each in self._applications:
             each.proxy.loss = 0.0
             self.injected["lost response"] += each.proxy.lost
@@ -157,13 +156,9 @@ class Faults:
     async def _cut_off(self, holder: Application, kind: str) -> None:
         """Cut an application off while it holds, until another has taken over."""
         others = [each for each in self._applications if each is not holder]
-        await eventually_async(
-            f"{holder.name} holds the {kind}", lambda: kind in holder.holding, within_s=WAIT_S
-        )
+        await until(f"{holder.name} holds the {kind}", lambda: kind in holder.holding)
         holder.proxy.is_up.clear()
-        await eventually_async(
-            "a takeover", lambda: any(kind in each.holding for each in others), within_s=WAIT_S
-        )
+        await until("a takeover", lambda: any(kind in each.holding for each in others))
         await self._progress_of(others[0], kind)
         holder.proxy.is_up.set()
         self.injected["holder cut off"] += 1
@@ -236,22 +231,16 @@ class Faults:
                 assert not any(one.lost.is_set() for one in leases), "a lease was lost"
                 return all(time.monotonic() + one.remaining_s > renewed_s for one in leases)
 
-            await eventually_async("the leases are renewed", are_renewed, within_s=WAIT_S)
+            await until("the leases are renewed", are_renewed)
 
     async def _mirrors_follow(self) -> None:
         revision = (await self._direct.put("data/mirrored/marker", 0)).revision
         mirrors = [each.mirror for each in self._applications]
-        await eventually_async(
-            "the mirrors follow",
-            lambda: all(m.revision >= revision for m in mirrors),
-            within_s=WAIT_S,
-        )
+        await until("the mirrors follow", lambda: all(m.revision >= revision for m in mirrors))
 
     async def _progress_of(self, application: Application, name: str) -> None:
         before = application.successes[name]
-        await eventually_async(
-            f"progress of {name}", lambda: application.successes[name] > before, within_s=WAIT_S
-        )
+        await until(f"progress of {name}", lambda: application.successes[name] > before)
 
 
 async def play(
@@ -307,12 +296,8 @@ async def _all_changes(direct: AsyncClient) -> list[Change]:
 
 async def _finish_reading(application: Application, history: ClientHistory) -> None:
     last, watched = history.changes[-1], history.watches[application.name]
-    await eventually_async(
-        "the mirror is current",
-        lambda: application.mirror.revision >= last.revision,
-        within_s=WAIT_S,
-    )
-    await eventually_async("the watch is current", lambda: last in watched[-1:], within_s=WAIT_S)
+    await until("the mirror is current", lambda: application.mirror.revision >= last.revision)
+    await until("the watch is current", lambda: last in watched[-1:])
     application.record_mirror()
     await call(application.watch.close)
 
