@@ -103,6 +103,11 @@ def run_rollback(client: ToolClient, arguments: Namespace, console: Console) -> 
     plan = plan_rollback(scope, current_keys(client, scope), past)
     if not (past or plan.present):
         raise key_not_found_error(scope.name, hint=prefix_hint(arguments.key or ""))
+    if plan.leased and not scope.is_prefix:
+        raise ToolError(
+            f"{scope} has a lease, or had one at revision {target}, so it cannot be rolled back",
+            hint="Find its earlier value with `kvorum history`, and use `kvorum put` or `del`.",
+        )
     try:
         revision = _carry_out(client, plan, arguments, console)
     except DoesNotFit as error:
@@ -202,6 +207,8 @@ def _print_result(
         text += f"\nTo undo it: {undo}"
     elif plan.changes:
         text = f"would roll back {scope} to {state}: {counts}"
+    elif plan.leased:
+        text = f"nothing to change: below {scope}, only keys with a lease differ from {state}"
     else:
         text = f"nothing to change: {scope} is as it was at {state}"
     fields = {

@@ -85,6 +85,8 @@ def load(
     if (revision, time_ms) != (None, None) or arguments.chain or users is Users.LATEST:
         if isinstance(where, Path) and not where.exists():
             raise ToolError(f"{where} does not exist")
+        if _uses_to(arguments):
+            raise InvalidOption(f"{where} is not a continuous backup. To use its state, omit --to")
         raise InvalidOption(
             f"{where} is not a continuous backup (`kvorum backup --follow`), which --until, "
             "--until-revision, --chain and --latest-users require"
@@ -98,6 +100,11 @@ def load(
             "--allow-incomplete.",
         )
     return Loaded(backup, options=["--allow-incomplete"] if backup.damage else [])
+
+
+def _uses_to(arguments: Namespace) -> bool:
+    """Return whether the point was chosen with `rollback --to`, which errors must then name."""
+    return arguments.command == "rollback" and arguments.to is not None
 
 
 def _load_point(
@@ -114,7 +121,8 @@ def _load_point(
         if outdated_copy:
             lines.append(outdated_copy)
         elif error.is_later and not missing:
-            lines.append("For the newest state, omit --until and --until-revision.")
+            given = "--to" if _uses_to(arguments) else "--until and --until-revision"
+            lines.append(f"For the newest state, omit {given}.")
         text = f"{error} from {arguments.source}, which has:"
         raise ToolError(text, hint="\n  ".join(lines)) from error
     revision, time = point.backup.machine.revision, time_text(point.time_ms)

@@ -149,6 +149,18 @@ def test_keys_with_a_lease_are_left_alone(kvorum: CommandLine, client: Client, o
     client.delete(f"{own}now")
 
 
+def test_a_key_that_is_left_alone_is_not_reported_as_restored(
+    kvorum: CommandLine, client: Client, own: str
+) -> None:
+    key = f"{own}rate"
+    good = str(client.put(key, 50).revision)
+    client.put(key, "5O", ttl_s=600)
+    assert "only keys with a lease differ" in kvorum("rollback", "--prefix", own, "--to", good).out
+    assert "has a lease" in kvorum("rollback", key, "--to", good, code=1).err
+    assert client.value(key) == "5O"
+    client.delete(key)
+
+
 @pytest.mark.parametrize(("count", "size_bytes"), [(512, 1), (4, 1_000_000)])
 def test_a_rollback_that_does_not_fit_gives_another_way(
     kvorum: CommandLine, client: Client, own: str, count: int, size_bytes: int
@@ -175,6 +187,8 @@ def test_a_backup_reaches_beyond_the_history(kvorum: CommandLine, client: Client
         error = kvorum("rollback", "--prefix", own, "--to", point, code=1).err
         assert f"reaches back to revision {oldest}" in error
         assert "--from BACKUP" in error
+    error = kvorum("rollback", "--prefix", own, "--to", str(good), "--from", "saved", code=2).err
+    assert "omit --to" in error
     kvorum("rollback", f"{own}new", "--from", "saved", code=3)
     kvorum("rollback", f"{own}a", "--from", "saved")
     assert list(state(client, own)) == [f"{own}a", f"{own}new"]
