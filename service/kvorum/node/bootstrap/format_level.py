@@ -28,6 +28,7 @@ class FormatLevel:
         self._raft = context.raft
         self._machine = context.machine
         self._propose = propose
+        self._needs_all_members = False
         self._clock = context.clock
         self._freshness = context.leadership.freshness
         self._logged_level = max(context.machine.level, _highest_level_in(context.raft.log))
@@ -48,10 +49,13 @@ class FormatLevel:
         now_s = self._clock.monotonic_s()
         if now_s < self._next_attempt_s:
             return
-        common = common_level(self._context, is_new_cluster=self._leads_new_cluster())
+        is_new_cluster = not self._needs_all_members and self._leads_new_cluster()
+        common = common_level(self._context, is_new_cluster=is_new_cluster)
         if common > level:
             self._next_attempt_s = now_s + self._options.request_timeout_s
             self._propose(common)
+        elif is_new_cluster:  # A member that has kept the level down still counts when it is away.
+            self._needs_all_members = True
 
     def _leads_new_cluster(self) -> bool:
         """Return whether this node is the cluster's first leader, or no key was ever written.
