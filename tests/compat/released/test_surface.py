@@ -145,7 +145,10 @@ def test_no_variable_loses_its_range_or_default(then: Surface, now: Surface) -> 
     assert not set(lost) - RAISED_LIMITS
 
 
-RAISED_LIMITS = {"variable.KEY_BYTES_MAX had the default 1024, not 4096"}
+RAISED_LIMITS = {
+    "variable.KEY_BYTES_MAX had the default 1024, not 4096",
+    "variable.HISTORY_AGE_S_MAX had the default 3600, not 31622400",
+}
 """Changed defaults that accept every request that the old ones did."""
 
 
