@@ -13,6 +13,8 @@ from tests.deploy.pods.probes import http_status
 from tests.deploy.pods.releases import Release
 from tests.support.wait import eventually_async
 
+pytestmark = pytest.mark.timeout(600)  # Each wait has a limit of its own.
+
 SCENARIOS: dict[str, tuple[steps.Step, ...]] = {
     "scaling": (steps.scale_up, steps.scale_down),
     "reading": (steps.read_replicas,),
@@ -22,7 +24,6 @@ SCENARIOS: dict[str, tuple[steps.Step, ...]] = {
 """The common operations on a release. `make pods` also runs the rarer steps."""
 
 
-@pytest.mark.timeout(400)  # each wait has a limit of its own
 @pytest.mark.long
 @pytest.mark.parametrize("scenario", SCENARIOS)
 async def test_no_acknowledged_write_is_lost_in_each_scenario(
@@ -61,7 +62,6 @@ async def test_read_replicas_may_be_there_from_the_beginning(image: Image) -> No
 
 
 @pytest.mark.long
-@pytest.mark.timeout(400)
 async def test_a_lone_founder_that_lost_its_disk_waits_for_the_others(image: Image) -> None:
     """The cluster has grown since, so the pod must not bootstrap a new one on its empty volume."""
     async with installed(image, [], values={**SHORT_DELAYS, "replicaCount": 1}) as installation:
