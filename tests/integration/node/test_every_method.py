@@ -114,10 +114,11 @@ OF_ANY_USER = frozenset(
     )
 )
 """Methods that reveal no keys, or only the user's own data."""
-ELSEWHERE = frozenset(("previous", "txn_result", "cluster_load"))
+ELSEWHERE = frozenset(("previous", "txn_result", "cluster_load", "verdicts"))
 """``previous`` is authorized before the write, and ``txn_result`` by ``submit``.
 
-``cluster_load`` serves any user and hides keys, which ``rest/test_load.py`` checks.
+``cluster_load`` serves any user and hides keys, which ``rest/test_load.py`` checks. So does
+``verdicts``, which ``client/test_change_settings.py`` checks.
 """
 
 
