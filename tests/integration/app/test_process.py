@@ -287,6 +287,7 @@ def test_a_torn_tail_is_cut_with_a_warning(node: NodeProcess) -> None:
     assert node.request("GET", "/key/torn").status_code == 404
 
 
+@pytest.mark.provokes("cannot write the log.*File too large")
 def test_a_log_that_cannot_be_written_ends_the_process(node: NodeProcess) -> None:
     """EFBIG stands in for a full disk. Writes that are not durable are not acknowledged."""
     node.start(WAL_SEGMENT_BYTES=str(64 << 10))
