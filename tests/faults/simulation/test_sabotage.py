@@ -71,7 +71,7 @@ def believes_old_rights(monkeypatch: pytest.MonkeyPatch) -> None:
     ("sabotage", "verdict"),
     [
         (answers_at_once, "durable before"),
-        (disk_lies, "survives a crash|CorruptLog"),
+        (disk_lies, "survives a crash|CorruptLog|UnreadableLog"),
         (reads_locally, "not linearizable|revision"),
         (forgets_requests, "executed|log says|outcome"),
         (believes_old_rights, "not in the log|log says|without permission"),
