@@ -153,7 +153,7 @@ class RecordingPeers:
     def __init__(self) -> None:
         self.sent: list[Message] = []
         self.members: list[tuple[Index, tuple[NodeId, ...]]] = []
-        self.levels: dict[NodeId, int] = {}  # of connected members
+        self.levels: dict[NodeId, int] = {}  # 0 for a disconnected member
         self.releases: dict[NodeId, str] = {}  # of peers that report it
 
     def send(self, messages: Sequence[Message]) -> None:
@@ -163,7 +163,7 @@ class RecordingPeers:
         self.members.append((index, tuple(members)))
 
     def level_max_of(self, member: NodeId) -> int:
-        return self.levels.get(member, 0)
+        return self.levels.get(member, FIRST_LEVEL)
 
     def release_of(self, member: NodeId) -> str:
         return self.releases.get(member, "")
