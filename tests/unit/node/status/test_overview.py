@@ -50,7 +50,7 @@ class OverviewBench(DriverBench):
 
     def __init__(self, *, old: Sequence[NodeId] = (), away: Sequence[NodeId] = ()) -> None:
         super().__init__()
-        self.peers.levels = {peer: 4 for peer in (OTHER, THIRD) if peer not in away}
+        self.peers.levels = {peer: 0 if peer in away else 4 for peer in (OTHER, THIRD)}
         self.peers.releases = {peer: "0.3.0" for peer in (OTHER, THIRD) if peer not in old}
 
     def notes(self) -> list[StatusNote]:
