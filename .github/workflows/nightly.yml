@@ -86,6 +86,8 @@ jobs:
           # With ARGS, test-long leaves the accidents to their own jobs.
           - { target: test-long, variable: ARGS=tests/deploy }
           - { target: test-long, variable: ARGS=--ignore=tests/deploy }
+          - { target: test-compiled, variable: COMPILE_LEVEL=3 }
+          - { target: image-test, variable: COMPILED=1, packages: buildah crun debootstrap podman }
           - { target: chaos, variable: COMPILED=1 }
           - { target: upgrade, variable: COMPILED=1 }
     # These tests need root on Debian, as in ci.yml.
@@ -97,7 +99,9 @@ jobs:
         with:
           persist-credentials: false
       - run: git config --system --add safe.directory '*'
-      - run: apt-get update && apt-get install --yes --no-install-recommends nftables python3-dev python3-venv
+      - run: apt-get update && echo "$PACKAGES" | xargs apt-get install --yes --no-install-recommends
+        env:
+          PACKAGES: nftables python3-dev python3-venv ${{ matrix.packages }}
       - run: PATH="/usr/bin:$PATH" make programs "$TARGET" "$VARIABLE"
         env:
           TARGET: ${{ matrix.target }}

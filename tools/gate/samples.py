@@ -43,11 +43,28 @@ LONG_TESTS = (
     "tests/integration/client/test_guide.py",
 )
 
+# The soak, chaos, upgrade and etcd steps also run whole clusters of the compiled package.
+COMPILED_TESTS = (
+    "tests/unit/raft",
+    "tests/unit/mvcc",
+    "tests/unit/net/http2",
+    "tests/unit/transport",
+    "tests/integration/smoke",
+    "tests/integration/etcd",
+    "tests/integration/app",
+)
+
 INSTALL_FILTER = "wheel or client_alone"
 KIND_CHECKS = ("helm", "restore")
 
 ACCIDENTS = Sample("ARGS=--sample 300", "all single accidents, 300 pairs and 300 triples")
 CHAOS = Sample("TIME=120", "every scenario, with 120 of 300 seconds of faults")
+COMPILED = Sample(
+    f"ARGS=-m 'not long' {shlex.join(COMPILED_TESTS)}",
+    "the compiled modules' unit tests, the smoke tests, and the tests of the etcd API and the app",
+)
+# The full step compiles twice to compare two builds. The other image steps run a compiled image.
+IMAGE = Sample("COMPILED=0", "every check, on an image that is not compiled")
 INSTALLS = Sample(f"ARGS=-k '{INSTALL_FILTER}'", "the server's wheel, and the client alone")
 KIND = Sample(f"ARGS={' '.join(KIND_CHECKS)}", f"the checks {' and '.join(KIND_CHECKS)}")
 LONG = Sample(

@@ -88,9 +88,9 @@ STEPS = (
     Step(
         "image-test",
         Lane.BUILDS,
-        Build.COMPILED_IMAGE,
-        (root_user, programs("buildah", "debootstrap", "podman")),
+        requires=(root_user, programs("buildah", "debootstrap", "podman")),
         reads=Reads.DEPLOY,
+        sample=samples.IMAGE,
     ),
     Step(
         "soak",
@@ -107,7 +107,14 @@ STEPS = (
     Step("pods", Lane.PROCESSES, requires=(root_user,), reads=Reads.DEPLOY),
     Step("test-long", Lane.PROCESSES, requires=(root_user,), sample=samples.LONG),
     Step("installs", Lane.PROCESSES, sample=samples.INSTALLS),
-    Step("test-compiled", Lane.PROCESSES, Build.COMPILED_PACKAGE, (root_user,), reads=Reads.TESTS),
+    Step(
+        "test-compiled",
+        Lane.PROCESSES,
+        Build.COMPILED_PACKAGE,
+        (root_user,),
+        reads=Reads.TESTS,
+        sample=samples.COMPILED,
+    ),
     Step(
         "chaos",
         Lane.PROCESSES,

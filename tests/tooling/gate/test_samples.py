@@ -34,6 +34,11 @@ def test_each_part_of_the_long_sample_selects_a_long_test():
     assert [name for name in samples.LONG_TESTS if name not in tests] == []
 
 
+def test_each_folder_of_the_compiled_sample_has_tests():
+    for folder in samples.COMPILED_TESTS:
+        assert any((ROOT / folder).rglob("test_*.py")), folder
+
+
 def test_each_part_of_the_install_sample_selects_a_test():
     tests = collected("tests/compat/installs/every_way.py", "-k", samples.INSTALL_FILTER)
     assert [word for word in samples.INSTALL_FILTER.split(" or ") if word not in tests] == []
