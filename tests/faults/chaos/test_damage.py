@@ -11,8 +11,8 @@ from tests.faults.chaos.damage import KINDS, log_files, restart_damaged, snapsho
 @pytest.mark.long
 @pytest.mark.timeout(600)  # The node restarts up to 26 times. Each wait has a deadline.
 async def test_a_repaired_node_recovers_from_or_explains_each_damage(clusters, processes, rows):
-    async def lose_log(arena):
-        await restart_damaged(arena, 1, "log", log_files, "file missing")
+    async def cause_a_repair(arena):
+        await restart_damaged(arena, 1, "log", log_files, "foreign content")
         assert (processes.data(1) / "repairs.json").exists()
 
     further_damage = [
@@ -20,7 +20,7 @@ async def test_a_repaired_node_recovers_from_or_explains_each_damage(clusters, p
         for kind in KINDS
         for what, files in (("log", log_files), ("snapshot", snapshot_files))
     ]
-    scenario = Scenario("damage after a repair", (lose_log, *further_damage))
+    scenario = Scenario("damage after a repair", (cause_a_repair, *further_damage))
 
     row = await play(scenario, processes, seconds=0.0, seed=1)
 
