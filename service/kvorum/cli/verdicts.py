@@ -1,6 +1,5 @@
 """Show the applications' verdicts, after a write and in `kvorum status`."""
 
-import os
 from argparse import Namespace
 from collections.abc import Collection, Iterator
 from contextlib import suppress
@@ -14,7 +13,7 @@ from kvorum.client.errors import ClientError
 from kvorum.client.request import Query
 from kvorum.client.tool_client import ToolClient
 from kvorum.schemas.verdicts import Verdict
-from kvorum.util.text import printable
+from kvorum.util.text import common_prefix, printable
 
 WAIT_S = 2.0
 _POLL_S = 0.05
@@ -40,8 +39,7 @@ class _Write(Struct):
 
     @property
     def selection(self) -> Query:
-        shared = os.path.commonprefix(self.names)  # noqa: RUF071  # Keys are not paths.
-        return (("key" if self.only_key else "prefix", shared),)
+        return (("key" if self.only_key else "prefix", common_prefix(self.names)),)
 
     def affects(self, verdict: Verdict) -> bool:
         is_inside = self.prefix is not None and verdict.prefix.startswith(self.prefix)

@@ -1,5 +1,6 @@
 """Helpers for text in messages and files: escaping, truncation, counts and JSON."""
 
+from collections.abc import Collection
 from itertools import accumulate, takewhile
 from unicodedata import category, east_asian_width
 
@@ -77,3 +78,12 @@ def json_text(text: str) -> bytes:
     except (msgspec.DecodeError, RecursionError) as error:
         raise ValueError(str(error)) from error
     return raw
+
+
+def common_prefix(texts: Collection[str]) -> str:
+    """Return the longest text that all of ``texts`` start with."""
+    first, last = min(texts, default=""), max(texts, default="")
+    for index, character in enumerate(first):
+        if character != last[index]:
+            return first[:index]
+    return first
