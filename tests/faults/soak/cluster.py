@@ -8,6 +8,7 @@ import ssl
 from collections import Counter
 from pathlib import Path
 
+from kvorum.node.status.load.accounts import USERS_MAX
 from tests.faults.soak.clients import Endpoint, Http
 from tests.support.certificates import Authority
 from tests.support.nodes import PYTHON, NodeProcess, ProcessCluster
@@ -17,6 +18,7 @@ from tests.support.wait import soon
 ROOT = Path(__file__).resolve().parents[3]
 PASSWORD = "correct horse battery"
 RESIDENT, DESCRIPTORS, SERIES = "resident KiB", "descriptors", "metric series"
+USER_SERIES_MAX = 4 * USERS_MAX
 
 SETTINGS = {
     "TLS_MODE": "optional",
@@ -81,7 +83,7 @@ class SoakCluster(ProcessCluster):
             metrics = (await rest.send("GET", "/metrics")).body.splitlines()
         file = await _request_census(node, signal.SIGUSR1)
         counts = await asyncio.to_thread(_read_counts, file, node.process.pid)
-        counts[SERIES] = sum(not line.startswith(b"#") for line in metrics)
+        counts[SERIES] = count_series(metrics)
         return counts
 
     async def collect_garbage(self) -> Counter[str]:
@@ -118,3 +120,13 @@ def _read_counts(census: Path, pid: int) -> Counter[str]:
     counts[RESIDENT] = pages * os.sysconf("SC_PAGE_SIZE") >> 10
     counts[DESCRIPTORS] = len(list(Path(f"/proc/{pid}/fd").iterdir()))
     return counts
+
+
+def count_series(metrics: list[bytes]) -> int:
+    """Count the series in these lines, but those of users only beyond their limit.
+
+    The table of users fills and is halved in cycles of 32 rounds, which a short run sees as growth.
+    """
+    series = sum(not line.startswith(b"#") for line in metrics)
+    of_users = sum(line.startswith(b"kvorum_user_") for line in metrics)
+    return series - min(of_users, USER_SERIES_MAX)

@@ -6,7 +6,7 @@ from pathlib import Path
 
 import uvloop
 
-from tests.faults.soak.cluster import DESCRIPTORS
+from tests.faults.soak.cluster import DESCRIPTORS, USER_SERIES_MAX, count_series
 from tests.faults.soak.growth import leaks
 from tests.faults.soak.node import SNAPSHOT_ROWS
 from tests.faults.soak.run import abandon_requests
@@ -49,3 +49,11 @@ def test_tracebacks_are_found_in_both_log_formats() -> None:
 def test_abandoned_requests_have_no_effect_and_log_no_traceback(tmp_path: Path) -> None:
     """This covers every port, a node without a leader, a stop during requests, and dials."""
     uvloop.run(abandon_requests(tmp_path))
+
+
+def test_the_series_of_users_count_only_beyond_their_limit():
+    others = [b"# TYPE kvorum_term gauge", b"kvorum_term 1"]
+    users = [b'kvorum_user_requests_total{user="%d"} 1' % n for n in range(USER_SERIES_MAX + 3)]
+
+    assert count_series(others + users[:5]) == 1
+    assert count_series(others + users) == 4
