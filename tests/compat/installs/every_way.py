@@ -220,7 +220,8 @@ def test_the_client_alone(
         assert "voters healthy" in environment.kvorum("status", "--once", endpoint=endpoint)
     for command in ("serve", "dev", "check", "completion bash"):
         assert "needs the full kvorum package" in environment.refusal(*command.split())
-    environment.uv("install", "attrs", "pydantic-settings")  # for the tests of typed values
+    # For the tests of typed values and of interruptions.
+    environment.uv("install", "attrs", "pydantic-settings", "gevent")
     environment.pytest(*USE_OF_THE_CLIENT, checkout=checkout, node=newest)
 
 
