@@ -55,7 +55,7 @@ COMPILED_TESTS = (
 )
 
 INSTALL_FILTER = "wheel or client_alone"
-KIND_CHECKS = ("helm", "restore")
+KIND_CHECK = "helm"
 
 ACCIDENTS = Sample("ARGS=--sample 300", "all single accidents, 300 pairs and 300 triples")
 CHAOS = Sample("TIME=120", "every scenario, with 120 of 300 seconds of faults")
@@ -66,7 +66,7 @@ COMPILED = Sample(
 # The full step compiles twice to compare two builds. The other image steps run a compiled image.
 IMAGE = Sample("COMPILED=0", "every check, on an image that is not compiled")
 INSTALLS = Sample(f"ARGS=-k '{INSTALL_FILTER}'", "the server's wheel, and the client alone")
-KIND = Sample(f"ARGS={' '.join(KIND_CHECKS)}", f"the checks {' and '.join(KIND_CHECKS)}")
+KIND = Sample(f"ARGS={KIND_CHECK}", "installation, login, a restore and a lost machine, with Helm")
 LONG = Sample(
     f"ARGS={shlex.join(LONG_TESTS)}",
     "some tests of mixed versions, runbooks, file errors, restores and the client's guide",

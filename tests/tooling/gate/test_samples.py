@@ -26,7 +26,7 @@ def collected(*arguments: str) -> str:
 
 def test_the_sampled_mutants_and_checks_exist():
     assert set(samples.MUTANT_NAMES) <= MUTANTS.keys()
-    assert set(samples.KIND_CHECKS) <= CHECKS.keys()
+    assert samples.KIND_CHECK in CHECKS
 
 
 def test_each_part_of_the_long_sample_selects_a_long_test():
