@@ -6,6 +6,8 @@ from collections import Counter
 from pathlib import Path
 from typing import Any
 
+import pytest
+
 from tests.faults.chaos.rest_client import Access, RestClient, RestResponse
 from tests.support.nodes import ProcessCluster
 
@@ -13,6 +15,8 @@ LOGINS = 1000
 PASSWORD, ANNS = "correct horse battery", "incorrect donkey battery"
 ANSWERS_MIN = 10
 """The fewest sequential responses that every other client must get during the failed logins."""
+QUEUED_TIMEOUT_S = 300
+"""Nodes check passwords at a low priority, so a queued login can wait long on a busy machine."""
 
 
 class Place:
@@ -23,14 +27,15 @@ class Place:
         self._addresses = {0: (host, int(port))}
 
     async def ask(
-        self, method: str, path: str, body: object = None, token: str = ""
+        self, method: str, path: str, body: object = None, token: str = "", timeout_s: float = 60
     ) -> RestResponse:
         access = Access(authorization=f"Bearer {token}" if token else "")
         with RestClient(self._addresses, access) as client:
-            return await client.ask(0, method, path, body, timeout_s=60)
+            return await client.ask(0, method, path, body, timeout_s=timeout_s)
 
-    async def login(self, user: str, password: str) -> RestResponse:
-        return await self.ask("POST", "/auth/login", {"user": user, "password": password})
+    async def login(self, user: str, password: str, timeout_s: float = 60) -> RestResponse:
+        body = {"user": user, "password": password}
+        return await self.ask("POST", "/auth/login", body, timeout_s=timeout_s)
 
     async def use(self, token: str, ends: asyncio.Event) -> list[float]:
         """Write and read until ``ends`` is set, and return each request's latency in seconds."""
@@ -67,7 +72,9 @@ async def storm(places: list[Place]) -> None:
     ends = asyncio.Event()
     users = [asyncio.create_task(place.use(token, ends)) for place in places]
     wrong = [
-        asyncio.create_task(leader.login(f"user {number % 100}", f"guess {number}"))
+        asyncio.create_task(
+            leader.login(f"user {number % 100}", f"guess {number}", QUEUED_TIMEOUT_S)
+        )
         for number in range(LOGINS)
     ]
     await wrong[0]
@@ -83,6 +90,7 @@ async def storm(places: list[Place]) -> None:
     assert min(map(len, took_s)) >= ANSWERS_MIN
 
 
+@pytest.mark.timeout(2 * QUEUED_TIMEOUT_S)
 def test_failed_logins_do_not_delay_other_clients(tmp_path: Path) -> None:
     calm = {"MIN_ELECTION_TIMEOUT_MS": "1000", "MAX_ELECTION_TIMEOUT_MS": "1500"}
     nodes = ProcessCluster(tmp_path, 3, **calm)
