@@ -4,6 +4,7 @@ import asyncio
 import signal
 import time
 from collections.abc import Iterator
+from random import SystemRandom
 from typing import Any
 
 import grpc
@@ -66,6 +67,8 @@ async def test_a_new_watch_waits_for_what_was_acknowledged(monkeypatch: pytest.M
     """The acknowledged write is still unapplied in the log of a restarting node."""
     # A request waits only two election timeouts for a leader, which a busy machine can exceed.
     monkeypatch.setattr(time, "monotonic", asyncio.get_running_loop().time)
+    # The random timeouts before the node's first election can exceed it too, so use the shortest.
+    monkeypatch.setattr(SystemRandom, "randint", lambda _self, low, _high: low)
     put = encode_batch([encode_command(Put("p", b"k", b"1"))], Stamp(1, 100_000, 3600))
     log = [Entry(Term(1), Index(1), EntryKind.COMMANDS, put)]
     origin = Origin(Membership((ONE,)), StateMachine(), HardState(Term(1), ONE), log)
