@@ -44,9 +44,8 @@ from kvorum.app.repair import (
     scratch_directory,
 )
 from kvorum.app.security import (
-    AdminSocketNeed,
+    AdminSocket,
     NodeTls,
-    serve_admin_socket,
     set_up_users,
     warn_of_anonymous_access,
     warn_of_open_peers,
@@ -536,10 +535,9 @@ class _Process:
         if address := os.environ.get("NOTIFY_SOCKET"):
             yield "systemd", notify_systemd(address, lambda: web.started, node.service.is_ready)
         yield "loop lag", self._metrics.loop_lag.run()
-        protocol = partial(web.protocol, is_admin_socket=True)
-        need = AdminSocketNeed(auth, requires_certificate=requires_certificate)
-        node.member.driver.applier.add_listeners(need)
-        yield "admin socket", serve_admin_socket(settings.data_dir, protocol, need.event)
+        admin = AdminSocket(settings.data_dir, auth, requires_certificate=requires_certificate)
+        node.member.driver.applier.add_listeners(admin)
+        yield "admin socket", admin.serve(partial(web.protocol, is_admin_socket=True))
         if settings.auth_setup_dir is not None:
             yield "auth set-up", set_up_users(auth, partial(read_users, settings.auth_setup_dir))
         if self._oidc is not None:

@@ -13,6 +13,7 @@ import socket
 import ssl
 import time
 from collections.abc import Callable, Sequence
+from contextlib import ExitStack
 from http import HTTPStatus
 from pathlib import Path
 from typing import Final, Literal
@@ -242,45 +243,55 @@ def _log_set_up(auth: Authenticator, users: Sequence[NewUser]) -> None:
 # --- Admin socket ---------------------------------------------------------------------------------
 
 
-class AdminSocketNeed:
-    """An apply listener that sets ``event`` once there are users, or certificates are required.
+class AdminSocket:
+    """The admin socket, which exists once there are users or certificates are required.
 
-    Polling would let a restarted node report that it is ready before its socket exists.
+    It is an apply listener, and starts to listen as the first user is applied. One iteration of the
+    event loop later, the node may already have told a client that it is ready.
     """
 
-    def __init__(self, auth: Authenticator, *, requires_certificate: bool) -> None:
+    def __init__(self, directory: Path, auth: Authenticator, *, requires_certificate: bool) -> None:
+        self._path = directory / ADMIN_SOCKET
         self._auth = auth
-        self.event = asyncio.Event()
-        if requires_certificate or auth.has_users:
-            self.event.set()
+        self._requires_certificate = requires_certificate
+        self._cleanup = ExitStack()
+        self._listening: asyncio.Future[socket.socket | None] = asyncio.Future()
+        """The result is None if the socket cannot be created. It is cancelled with ``serve``."""
 
     def applied(self, _index: Index, _size_bytes: int, /) -> None:
-        if self._auth.has_users:
-            self.event.set()
+        self._open_if_needed()
 
     def restored(self) -> None:
-        self.applied(Index(0), 0)
+        self._open_if_needed()
 
+    async def serve(self, protocol: Callable[[], asyncio.Protocol]) -> None:
+        """Accept connections once the socket exists, and remove it when cancelled."""
+        with self._cleanup:
+            self._open_if_needed()
+            listening = await self._listening
+            if listening is not None:
+                server = await listen(protocol, listening)
+                await server.serve_forever()
 
-async def serve_admin_socket(
-    directory: Path, protocol: Callable[[], asyncio.Protocol], is_needed: asyncio.Event
-) -> None:
-    """Serve the admin socket once ``is_needed`` is set. Warn if it cannot be created."""
-    await is_needed.wait()
-    path = directory / ADMIN_SOCKET
-    try:
-        listening = _bind(path)
-    except OSError as error:
-        _log.warning("cannot create the admin socket %s: %s", path, error)
-        return
-    server = await listen(protocol, listening)
-    try:
-        await server.serve_forever()
-    finally:
+    def _open_if_needed(self) -> None:
+        is_needed = self._requires_certificate or self._auth.has_users
+        if is_needed and not self._listening.done():
+            self._listening.set_result(self._open())
+
+    def _open(self) -> socket.socket | None:
         try:
-            path.unlink(missing_ok=True)
+            listening = self._cleanup.enter_context(_bind(self._path))
+        except OSError as error:
+            _log.warning("cannot create the admin socket %s: %s", self._path, error)
+            return None
+        self._cleanup.callback(self._remove)
+        return listening
+
+    def _remove(self) -> None:
+        try:
+            self._path.unlink(missing_ok=True)
         except OSError as error:  # The next start replaces it.
-            _log.warning("cannot remove the admin socket %s: %s", path, error.strerror)
+            _log.warning("cannot remove the admin socket %s: %s", self._path, error.strerror)
 
 
 def _bind(path: Path) -> socket.socket:
@@ -291,6 +302,7 @@ def _bind(path: Path) -> socket.socket:
         os.fchmod(listening.fileno(), 0o600)  # before bind(), so it is never accessible
         listening.bind(socket_path(path))
         path.chmod(0o600)
+        listening.listen()  # Connections are queued until the server accepts them.
         listening.setblocking(False)
     except OSError:
         listening.close()
