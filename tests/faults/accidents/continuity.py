@@ -36,17 +36,8 @@ def _stores_of(machine):
             yield backup.machine
 
 
-def _serves_without(site, writes):
-    """Return whether a leader serves although it lacks some of these acknowledged writes.
-
-    It has committed other entries in their place, even if no client has written to it yet.
-    """
-    leaders = [machine.node for machine in site.serving() if machine.node.is_leader]
-    return any(not writes <= keys_of(leader.machine) for leader in leaders)
-
-
 def newest_state(site):
-    """Return the state of the store that has the writes of all others, or None after a fork.
+    """Return the state of the store that has the writes of all others, or None if none has.
 
     Its revision is the highest that a client has seen. A node with damaged memory that started
     without its volume gives no backup, and the advice only rescues the keys below that mount.
@@ -57,7 +48,7 @@ def newest_state(site):
     held = [keys_of(store) & site.revisions.keys() for store in stores]
     writes = set().union(*held, *(machine.keys_under_mount() for machine in site.machines))
     writes &= site.revisions.keys()
-    if not writes or writes not in held or writes & site.rehearsed or _serves_without(site, writes):
+    if not writes or writes not in held or writes & site.rehearsed:
         return None
     return _summary(stores[held.index(writes)], max(site.revisions[key] for key in writes))
 
