@@ -246,8 +246,8 @@ def _log_set_up(auth: Authenticator, users: Sequence[NewUser]) -> None:
 class AdminSocket:
     """The admin socket, which exists once there are users or certificates are required.
 
-    It is an apply listener, and starts to listen as the first user is applied. One iteration of the
-    event loop later, the node may already have told a client that it is ready.
+    The applier calls this object, so that the socket is created together with the first user. If a
+    task created it, the node could report that it is ready before the socket exists.
     """
 
     def __init__(self, directory: Path, auth: Authenticator, *, requires_certificate: bool) -> None:
@@ -256,7 +256,7 @@ class AdminSocket:
         self._requires_certificate = requires_certificate
         self._cleanup = ExitStack()
         self._listening: asyncio.Future[socket.socket | None] = asyncio.Future()
-        """The result is None if the socket cannot be created. It is cancelled with ``serve``."""
+        """The socket, or None if creating it failed. Cancelling ``serve`` cancels this future."""
 
     def applied(self, _index: Index, _size_bytes: int, /) -> None:
         self._open_if_needed()
