@@ -10,6 +10,7 @@ import uvloop
 
 from kvorum.app.security import AdminSocket
 from kvorum.util.addresses import ADMIN_SOCKET, socket_path
+from tests.support.wait import turns
 
 NOTIFICATIONS = {"entry": lambda admin: admin.applied(1, 0), "snapshot": AdminSocket.restored}
 
@@ -29,7 +30,7 @@ def auth():
 async def serving(directory, auth, *, requires_certificate=False):
     admin = AdminSocket(directory, auth, requires_certificate=requires_certificate)
     task = asyncio.create_task(admin.serve(Greeter))
-    await asyncio.sleep(0)  # Let the task start.
+    await turns()
     try:
         yield admin
     finally:
@@ -74,7 +75,7 @@ def test_the_socket_is_removed_however_soon_the_node_stops(tmp_path, auth, itera
             auth.has_users = True
             admin.applied(1, 0)
             for _ in range(iterations):
-                await asyncio.sleep(0)
+                await asyncio.sleep(0)  # Exactly one iteration, to cancel at each step in turn.
 
     uvloop.run(scenario())
     assert not (tmp_path / ADMIN_SOCKET).exists()
