@@ -32,6 +32,7 @@ _NAMES = r"(N\d(?:, N\d| and N\d)*)"
 HARMLESS_FIRST = "no data is replaced while a restart could bring it back"
 _WITHOUT_MEMBERS = "^(?:no working majority has called )?NAMES(?:, so it cannot| has a log that)"
 _LOOK = "look for lost writes"
+_RESTORE_COPY = "no client has written to it since, restore that copy on all nodes"
 
 
 async def status(site):
@@ -339,6 +340,19 @@ class Operator:
             if issue.kind == Kind.LOST_WRITES:
                 await self._rescue(self._named("NAMES (?:each )?holds? ", issue.text))
 
+    def _has_all_served_writes(self, holder):
+        """Check as ``kvorum export --changes`` shows it: the cluster is at the common point."""
+        backup, serving = read_directory(holder.fs), self._site.serving()
+        if backup is None or backup.damage or not serving:
+            return False
+        return all(keys_of(each.node.machine) < keys_of(backup.machine) for each in serving)
+
+    async def _restore_lost_state(self, holder):
+        """Restore a node's directory. The runbook says to look for writes in the replaced ones."""
+        site = self._site
+        await self._rescue([each for each in site.machines if each not in site.serving()])
+        self._restore(partial(read_directory, holder.fs.after_exit()))
+
     async def _rescue_forks(self, text, surviving):
         """Keep the other nodes' data. That excuses no advice to use a node that is just behind."""
         is_called_newest = "has the newest data" in text
@@ -408,7 +422,9 @@ class Operator:
         elif "against it, and only then restart it" in text:
             await self._rescue(machines, text, with_disk=False)
             self._restart(machines)
-        elif "with an empty one" in text:
+        elif _RESTORE_COPY in text and self._has_all_served_writes(machines[0]):
+            await self._restore_lost_state(machines[0])
+        elif "with an empty" in text:
             await self._rescue(machines, text)
             self._restart(machines, empty=True)
         else:

@@ -90,6 +90,9 @@ SAMPLE = {
     "damage_log:abc old_copy:bc": Outcome.OPERATOR,
     "no_wait late_mount:a old_copy:bc": Outcome.OPERATOR,
     "damage_log:b old_copy:abc": Outcome.OPERATOR,
+    "restart:ab revert:ab": Outcome.OPERATOR,
+    "no_wait old_image:bc start_unmounted:a crash:abc": Outcome.OPERATOR,
+    "grown delete:ab start_unmounted:c crash:abc": Outcome.OPERATOR,
 }
 NO_SUSPECT_LEADS = {"no_wait delete:abc restart:ab": 0.3, "grown image_before_scale_up:a": 0.75}
 """Sequences in which peers must keep empty or outdated nodes from leading, and how late they call.

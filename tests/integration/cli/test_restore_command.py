@@ -1,6 +1,7 @@
 """`kvorum rollout restore-job` and its Job, against real nodes with the chart's files."""
 
 import re
+import shutil
 import signal
 import socket
 from collections.abc import Iterator
@@ -249,6 +250,36 @@ def test_a_secured_cluster_is_recovered_from_one_volume(three: Jobs, tmp_path: P
 
     with release.client(0, **root) as client:
         assert client.value("colour") == "green"
+
+
+@pytest.mark.long
+@pytest.mark.timeout(300)
+def test_the_pod_that_holds_lost_writes_is_restored_from_a_file(
+    three: Jobs, tmp_path: Path
+) -> None:
+    release, pods = three.release, three.release.pods
+    start_with_backup(three)
+    for number in (1, 2):
+        pods[number].stop()
+        shutil.copytree(pods.data(number), tmp_path / f"image-{number}")
+    release.start(1, 2)
+    assert [colour(three, number) for number in range(3)] == ["red"] * 3
+    with release.client(0) as client:
+        client.put("colour", "blue")
+    pods[0].stop()
+    for number in (1, 2):
+        release.replace_volume(number)
+        (tmp_path / f"image-{number}").rename(pods.data(number))
+    release.start(1, 2)
+    assert colour(three, 1) == "red"
+    release.start(0)
+    await_status(three, 0, "restore that copy on all nodes")
+
+    backup = str(tmp_path / "lost.snapshot")
+    CommandLine("")("snapshot", "save", backup, "--from", str(pods.data(0)))
+    three.restore(1, "--from", backup)
+
+    assert [colour(three, number) for number in range(3)] == ["blue"] * 3
 
 
 def test_a_node_that_cannot_start_waits_for_a_command(single: Jobs) -> None:

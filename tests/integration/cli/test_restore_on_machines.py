@@ -276,3 +276,60 @@ def test_the_files_keep_their_owner_even_in_a_directory_of_root(node):
     assert {(path.stat().st_uid, path.stat().st_gid) for path in data_of(node).rglob("*")} == {
         (USER, USER)
     }
+
+
+@pytest.mark.long
+@pytest.mark.timeout(300)
+@pytest.mark.parametrize("went_back_to", ["old images", "empty directories"])
+def test_the_node_that_holds_lost_writes_is_restored_as_the_status_says(tmp_path, went_back_to):
+    with ProcessCluster(tmp_path, **SMALL) as cluster:
+        holder, *majority = cluster.nodes
+        operator, serving = Operator(cluster), CommandLine(majority[0].url)
+        cluster.start_all()
+        operator.write("shared")
+        for node in cluster.nodes:
+            node.stop()
+            shutil.copytree(data_of(node), node.directory / "image")
+        cluster.start_all()
+        operator.kvorum("user", "add", "app", stdin=b"the password of app")
+        operator.write("lost")
+        with Client(holder.url, timeout_s=60) as client:
+            lease = client.leases.grant(600).id
+            client.put("leased", 1, lease=lease)
+
+        for node in cluster.nodes:
+            node.stop()
+        for node in majority:
+            shutil.rmtree(data_of(node))
+            if went_back_to == "old images":
+                (node.directory / "image").rename(data_of(node))
+            node.launch()
+        for node in majority:
+            node.await_ready()
+        holder.launch()
+
+        def advises_a_restore():
+            status = operator.kvorum("status", "--once", code=None).out
+            return "restore that copy on all nodes" in status
+
+        eventually("the status advises a restore", advises_a_restore, within_s=60)
+        export = serving("export", "-", "--from", str(data_of(holder)), "--changes")
+        common_point = 1 if went_back_to == "old images" else 0
+        assert re.search(rf"revision {common_point}\b", serving("status", "--once", code=None).out)
+        if common_point:
+            assert f"The histories parted after revision {common_point}." in export.err
+        serving("put", "late", "1")  # A client writes after the operator has checked.
+
+        runbook = section("../runbooks/quarantined.md", "Restore the node's data")
+        [save] = re.findall(r"kvorum (snapshot .*)", runbook)
+        backup = str(tmp_path / "lost.snapshot")
+        run(save, {"/tmp/lost.snapshot": backup, "/var/lib/kvorum": str(data_of(holder))})
+        operator.restore(backup)
+        for node in majority:
+            changes = serving("export", "--from", f"{data_of(node)}/before-restore-1", "--changes")
+            if changes.json_lines:
+                serving("import", "-", stdin=changes.raw)
+
+        assert operator.write("new") == {"shared", "lost", "leased", "late", "new"}
+        assert "app" in serving("user", "list").out
+        assert lease in serving("lease", "list").out

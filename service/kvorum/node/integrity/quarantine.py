@@ -14,7 +14,7 @@ from kvorum.node.integrity.peers import PEERS_MAX, REPORT_S, Condition, SuspectP
 from kvorum.node.integrity.progress import ProgressTracker
 from kvorum.node.integrity.quarantine_rules import (
     HISTORY_CAUSES,
-    RESCUE,
+    RESTORE_OR_RESCUE,
     Assessment,
     HistoryFacts,
     RepairPlan,
@@ -234,7 +234,7 @@ class Quarantine:
                 f"{outsider} has the data of another cluster than the serving nodes, and may hold "
                 "acknowledged writes that they lack. If a restore Job was interrupted, "
                 f"`kvorum status` on {outsider} says how to finish it. {_REMOUNT}. Otherwise, "
-                f"{RESCUE}"
+                f"{RESTORE_OR_RESCUE}"
             )
         if self.has_quorum() and (other := self._node_of_second_cluster()):
             return (

@@ -203,7 +203,9 @@ def includes_majority(members: Collection[str], voters: Sequence[NodeId]) -> boo
 
 REPAIRABLE: Final = frozenset({Cause.LOG_DAMAGED, Cause.OUTDATED})
 """The causes that make a node's data useless."""
-_NEEDS_OPERATOR: Final = frozenset({Cause.LOST_WRITES, Cause.DIVERGED, Cause.UNVERIFIED})
+_DOUBTFUL_STATE: Final = frozenset({Cause.DIVERGED, Cause.UNVERIFIED})
+"""The causes under which a node's state may be wrong on its disk too."""
+_NEEDS_OPERATOR: Final = _DOUBTFUL_STATE | {Cause.LOST_WRITES}
 """The causes under which a node's data may be the only copy of something, or evidence of a bug."""
 WRONG_MEMORY: Final = frozenset({Cause.LOG_DAMAGED, Cause.DIVERGED, Cause.MEMORY_DAMAGED})
 """The causes under which the data in a node's memory is missing or incorrect."""
@@ -215,6 +217,13 @@ RESCUE: Final = (
     "keep a copy of its data directory, look for lost writes in it, and then start the node with "
     "an empty one"
 )
+RESTORE_OR_RESCUE: Final = (
+    "keep a copy of its data directory. If the cluster went back to old or empty data by accident, "
+    "and no client has written to it since, restore that copy on all nodes, which keeps its users "
+    "and leases and reuses no revision. If not, look for lost writes in the copy, and then start "
+    "the node with an empty directory"
+)
+"""For a node whose state is correct. An import of its lost writes brings back only keys."""
 _REMOUNT: Final = "If it started without one of its volumes, mount that and restart it"
 _PUT_BACK: Final = "Put the directory back if you can, and restart it"
 _SAVE: Final = "run `kvorum snapshot save FILE` against it"
@@ -275,9 +284,10 @@ def _operator_advice(causes: Collection[Cause], is_empty: bool, has_other_direct
     if Cause.DIRECTORY_LOST in causes:
         return _advice_without_directory(causes, is_empty, has_other_directory)
     if not _NEEDS_OPERATOR.isdisjoint(causes):
+        steps = RESTORE_OR_RESCUE if _DOUBTFUL_STATE.isdisjoint(causes) else RESCUE
         return (
             "Its data may be the only copy of some writes, so it is not repaired. If the other "
-            f"voters serve, {RESCUE}"
+            f"voters serve, {steps}"
         )
     if needs_restart:
         return "Restart it, so that it loads its data from disk, and test the machine's memory"

@@ -137,6 +137,21 @@ def test_a_node_with_another_directory_at_its_path_is_restarted(is_empty, advice
     assert advice in plan.advice
 
 
+@pytest.mark.parametrize(
+    ("causes", "is_offered"),
+    [
+        ([Cause.LOST_WRITES], True),
+        ([Cause.LOST_WRITES, Cause.DIVERGED], False),
+        ([Cause.LOST_WRITES, Cause.UNVERIFIED], False),
+        ([Cause.DIVERGED], False),
+    ],
+)
+def test_a_restore_of_lost_writes_is_offered_only_if_the_state_is_correct(causes, is_offered):
+    advice = plan_repair(causes, is_confirmed=True, blocked_by="").advice
+    assert ("restore that copy on all nodes" in advice) == is_offered
+    assert "look for lost writes" in advice
+
+
 def test_a_report_from_another_history_stops_a_sole_voter_but_confirms_no_old_copy():
     """The fork is not reported as such, because another peer shares this node's history."""
     reports = report(SHARED, "c"), report(OLD_AND_FORKED, is_confirmed=True)
