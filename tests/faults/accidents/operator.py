@@ -401,9 +401,19 @@ class Operator:
                 self._restart(machines, empty=True)
                 return True
             machines = self._named("^NAMES (?:stopped serving|has the data of another)", issue.text)
-            if machines and await self._follow_advice(machines, issue.text, others_serve):
+            text = self._own_advice_to_restart(issue.text, overview) or issue.text
+            if machines and await self._follow_advice(machines, text, others_serve):
                 return True
         return False
+
+    def _own_advice_to_restart(self, text, overview):
+        """Return a node's request for a restart, if the text says to follow that instead."""
+        if machines := self._named("If NAMES asks for a restart, follow its advice", text):
+            for issue in overview.issues:
+                is_own = self._named("^NAMES stopped serving", issue.text) == machines
+                if is_own and re.search("Restart it|only then restart it", issue.text):
+                    return issue.text
+        return ""
 
     def _is_alone_in_its_cluster(self, machine):
         ids = [each.node.member.options.cluster_id for each in self._site.machines if each.node]

@@ -90,6 +90,8 @@ SAMPLE = {
     "damage_log:abc old_copy:bc": Outcome.OPERATOR,
     "no_wait late_mount:a old_copy:bc": Outcome.OPERATOR,
     "damage_log:b old_copy:abc": Outcome.OPERATOR,
+    "grown start_unmounted:abc old_image:bc": Outcome.OPERATOR,
+    "grown revert:ab late_mount:abc unreadable:c": Outcome.OPERATOR,
     "restart:ab revert:ab": Outcome.OPERATOR,
     "no_wait old_image:bc start_unmounted:a crash:abc": Outcome.OPERATOR,
     "grown delete:ab start_unmounted:c crash:abc": Outcome.OPERATOR,

@@ -233,8 +233,9 @@ class Quarantine:
             return (
                 f"{outsider} has the data of another cluster than the serving nodes, and may hold "
                 "acknowledged writes that they lack. If a restore Job was interrupted, "
-                f"`kvorum status` on {outsider} says how to finish it. {_REMOUNT}. Otherwise, "
-                f"{RESTORE_OR_RESCUE}"
+                f"`kvorum status` on {outsider} says how to finish it. {_REMOUNT}. If "
+                f"{outsider} cannot read its data directory, put the directory back. If {outsider} "
+                f"asks for a restart, follow its advice. Otherwise, {RESTORE_OR_RESCUE}"
             )
         if self.has_quorum() and (other := self._node_of_second_cluster()):
             return (
