@@ -118,6 +118,20 @@ class NodeProcess:
         except httpx.TransportError:
             return False
 
+    def readiness(self) -> str:
+        """Wait for a response to ``/readyz``, and return its text.
+
+        A node that stops serving closes its idle connections, including one just accepted.
+        """
+
+        def text() -> str:
+            try:
+                return self.request("GET", "/readyz").text
+            except (httpx.ReadError, httpx.RemoteProtocolError):
+                return ""
+
+        return eventually(f"{self.url} responds", text)
+
     def await_ready(self, *, within_s: float = 60.0) -> None:
         """Wait until ``/readyz`` succeeds. Fail at once if the process exits."""
 

@@ -5,7 +5,6 @@ from collections.abc import Callable
 from contextlib import closing
 from pathlib import Path
 
-import httpx
 import pytest
 
 from kvorum.restore.load import load_backup
@@ -25,17 +24,6 @@ def make_unreadable(data: Path) -> None:
     data.symlink_to(data.name)
 
 
-def readiness(node: NodeProcess) -> str:
-    """Return the text of ``/readyz``, or "" if the node has closed the connection.
-
-    A node that stops serving closes its idle connections, including one that it has just accepted.
-    """
-    try:
-        return node.request("GET", "/readyz").text
-    except (httpx.ReadError, httpx.RemoteProtocolError):
-        return ""
-
-
 @pytest.mark.parametrize(
     ("lose", "observed"),
     [
@@ -51,7 +39,7 @@ def test_a_sole_voter_stops_acknowledging_and_still_gives_a_backup(
         node.start()
         assert node.put("kept", 1).status_code == 200
         lose(node.wal.parent.parent)
-        eventually("it says why", lambda: observed in readiness(node))
+        eventually("it says why", lambda: observed in node.readiness())
         assert not node.is_ready()
         assert node.put("lost", 1).status_code == 503
         assert node.request("GET", "/livez").status_code == 200

@@ -89,7 +89,7 @@ def test_a_clone_at_another_address_never_replaces_its_original(cluster, tmp_pat
     clone.launch()
 
     eventually("the duplicate is reported", lambda: "duplicate-member" in issues(third))
-    assert "old or cloned copy" in clone.request("GET", "/readyz").text
+    assert "old or cloned copy" in clone.readiness()
     assert 1 in (metric(leader, "duplicate_members"), metric(third, "duplicate_members"))
     status = kvorum("status", "--once", "--endpoint", third.url)
     assert status.returncode != 0
@@ -140,7 +140,7 @@ def test_a_damaged_log_is_repaired_once_a_day_and_only_with_a_majority(cluster):
     assert "its log is damaged" in status.stdout
     assert segment.name not in status.stdout
     assert segment.name in member.log
-    assert "docs/runbooks/quarantined.md" in member.request("GET", "/readyz").text
+    assert "docs/runbooks/quarantined.md" in member.readiness()
     assert member.request("GET", "/key/order-0", params={"consistency": "stale"}).status_code == 503
     assert segment.read_bytes() == damaged
 
@@ -228,7 +228,7 @@ def test_a_log_disk_that_is_not_mounted_is_neither_called_damaged_nor_repaired(c
     member.launch()
 
     eventually("it is quarantined", lambda: metric(member, "is_quarantined") == 1)
-    assert "its wal/ is empty or missing" in member.request("GET", "/readyz").text
+    assert "its wal/ is empty or missing" in member.readiness()
     assert "log is damaged" not in member.log
     assert "It is not repaired, because its own files may be on a disk" in member.log
 
