@@ -60,8 +60,8 @@ def await_agent(jobs: Jobs, number: int, text: str) -> None:
     eventually(text, lambda: text in jobs.issue(number, source, code=None).err, within_s=60)
 
 
-def colour(jobs: Jobs, number: int = 0) -> str:
-    with jobs.release.client(number) as client:
+def colour(jobs: Jobs, number: int = 0, **access: str) -> str:
+    with jobs.release.client(number, **access) as client:
         return client.value("colour")
 
 
@@ -254,32 +254,41 @@ def test_a_secured_cluster_is_recovered_from_one_volume(three: Jobs, tmp_path: P
 
 @pytest.mark.long
 @pytest.mark.timeout(300)
-def test_the_pod_that_holds_lost_writes_is_restored_from_a_file(
+def test_a_secured_pod_that_holds_lost_writes_is_restored_from_a_file(
     three: Jobs, tmp_path: Path
 ) -> None:
     release, pods = three.release, three.release.pods
-    start_with_backup(three)
+    root = {"user": "root", "password": PASSWORDS["root"]}
+    release.require_users(tmp_path / "users")
+    release.start(0, 1, 2)
+    with release.client(0, **root) as client:
+        client.put("colour", "red")
     for number in (1, 2):
         pods[number].stop()
         shutil.copytree(pods.data(number), tmp_path / f"image-{number}")
     release.start(1, 2)
-    assert [colour(three, number) for number in range(3)] == ["red"] * 3
-    with release.client(0) as client:
+    assert [colour(three, number, **root) for number in range(3)] == ["red"] * 3
+    with release.client(0, **root) as client:
         client.put("colour", "blue")
     pods[0].stop()
     for number in (1, 2):
         release.replace_volume(number)
         (tmp_path / f"image-{number}").rename(pods.data(number))
     release.start(1, 2)
-    assert colour(three, 1) == "red"
+    assert colour(three, 1, **root) == "red"
     release.start(0)
-    await_status(three, 0, "restore that copy on all nodes")
+    kvorum = CommandLine(pods.url(1))
+    kvorum.environ |= {"KVORUM_USER": "root", "KVORUM_PASSWORD_FILE": str(tmp_path / "users/root")}
+    advice = "restore that copy on all nodes"
+    eventually(advice, lambda: advice in kvorum("status", "--once", code=None).out)
+    export = kvorum("export", "-", "--from", str(pods.data(0)), "--changes")
+    assert "The histories parted after revision 1." in export.err
 
     backup = str(tmp_path / "lost.snapshot")
     CommandLine("")("snapshot", "save", backup, "--from", str(pods.data(0)))
     three.restore(1, "--from", backup)
 
-    assert [colour(three, number) for number in range(3)] == ["blue"] * 3
+    assert [colour(three, number, **root) for number in range(3)] == ["blue"] * 3
 
 
 def test_a_node_that_cannot_start_waits_for_a_command(single: Jobs) -> None:
