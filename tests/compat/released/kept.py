@@ -19,10 +19,10 @@ HERE = Path(__file__).parent
 V_0_1, V_0_3, V_0_4 = HERE / "b8f27a7", HERE / "ca64036", HERE / "6bec421e"
 V_0_5, AFTER_0_5 = HERE / "c0d5370", HERE / "f4641ce"
 V_0_6, V_0_7, AFTER_0_7 = HERE / "01887309", HERE / "b2bd5afe", HERE / "1d03bc7f"
-V_0_8, V_0_9 = HERE / "01dfb9ed", HERE / "2939afab"
-COMMITS = (V_0_1, V_0_3, V_0_4, V_0_5, AFTER_0_5, V_0_6, V_0_7, AFTER_0_7, V_0_8, V_0_9)
+V_0_8, V_0_9, V_0_10 = HERE / "01dfb9ed", HERE / "2939afab", HERE / "6eb12323"
+COMMITS = (V_0_1, V_0_3, V_0_4, V_0_5, AFTER_0_5, V_0_6, V_0_7, AFTER_0_7, V_0_8, V_0_9, V_0_10)
 """The oldest first."""
-PEERS = (V_0_8, V_0_9)
+PEERS = (V_0_8, V_0_9, V_0_10)
 """The releases that can be in one cluster with this code."""
 
 
@@ -47,6 +47,7 @@ LEVELS = {
     AFTER_0_7.name: PROGRESS_LEVEL,
     V_0_8.name: PROGRESS_LEVEL,
     V_0_9.name: PROGRESS_LEVEL,
+    V_0_10.name: PROGRESS_LEVEL,
 }
 
 

@@ -6,6 +6,7 @@ from typing import Any
 import pytest
 
 from tests.compat.released.kept import COMMITS, unpack_documents
+from tests.compat.released.tiers import in_tiers
 from tests.deploy.chart.helm import CHART, NAMESPACE, Manifest, helm, manifests
 
 pytestmark = pytest.mark.deploy
@@ -14,7 +15,7 @@ IMMUTABLE = ("podManagementPolicy", "selector", "serviceName", "volumeClaimTempl
 """The StatefulSet fields that Kubernetes does not allow an upgrade to change."""
 
 
-@pytest.fixture(scope="module", params=COMMITS, ids=lambda commit: commit.name)
+@pytest.fixture(scope="module", params=in_tiers(COMMITS, older=pytest.mark.long))
 def released(request: pytest.FixtureRequest, tmp_path_factory: pytest.TempPathFactory) -> Path:
     """Unpack the chart of a released version."""
     tree = unpack_documents(request.param, tmp_path_factory.mktemp("chart"))

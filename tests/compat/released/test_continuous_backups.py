@@ -10,13 +10,26 @@ from kvorum.backup.files import time_text
 from kvorum.cli.console import Exit
 from kvorum.client import Client
 from tests.compat.released.answers import all_keys
-from tests.compat.released.kept import AFTER_0_5, AFTER_0_7, HERE, V_0_6, V_0_8, V_0_9, read, unpack
+from tests.compat.released.kept import (
+    AFTER_0_5,
+    AFTER_0_7,
+    HERE,
+    V_0_6,
+    V_0_8,
+    V_0_9,
+    V_0_10,
+    read,
+    unpack,
+)
+from tests.compat.released.tiers import in_tiers
 from tests.support.backup.following import await_revision, exported, following, offline
 from tests.support.nodes import NodeProcess, ProcessCluster
 from tests.support.ports import shipped_ports
 
 
-@pytest.fixture(params=[AFTER_0_5, V_0_6, AFTER_0_7, V_0_8, V_0_9], ids=lambda commit: commit.name)
+@pytest.fixture(
+    params=in_tiers([AFTER_0_5, V_0_6, AFTER_0_7, V_0_8, V_0_9, V_0_10], older=pytest.mark.long)
+)
 def commit(request: pytest.FixtureRequest) -> Path:
     found: Path = request.param
     return found

@@ -19,6 +19,7 @@ from kvorum.restore.load import load_backup
 from kvorum.storage.fs import OsFileSystem
 from tests.compat.released.answers import all_keys, ask, level
 from tests.compat.released.kept import HERE, V_0_3, decompress, read, unpack
+from tests.compat.released.tiers import marks_of
 from tests.compat.released.users_in_log import TOKEN_ID
 from tests.support.backup.following import offline
 from tests.support.nodes import NodeProcess, ProcessCluster
@@ -38,6 +39,7 @@ MEMBERS = {
     "1d03bc7f": 1,
     "01dfb9ed": 1,
     "2939afab": 1,
+    "6eb12323": 1,
 }
 """The number of data directories in each data set."""
 
@@ -55,11 +57,22 @@ class Kept:
 def pytest_generate_tests(metafunc: pytest.Metafunc) -> None:
     """Parametrize the tests over each data set and, where they use a node, over each member."""
     if "node" in metafunc.fixturenames:
-        places = [(name, number) for name, size in MEMBERS.items() for number in range(size)]
-        names = [f"{name}-Node-{number + 1}" for name, number in places]
-        metafunc.parametrize(("kept", "node"), places, indirect=True, ids=names, scope="module")
+        places = [
+            pytest.param(
+                name,
+                number,
+                id=f"{name}-Node-{number + 1}",
+                marks=marks_of(name, older=pytest.mark.long),
+            )
+            for name, size in MEMBERS.items()
+            for number in range(size)
+        ]
+        metafunc.parametrize(("kept", "node"), places, indirect=True, scope="module")
     elif "kept" in metafunc.fixturenames:
-        metafunc.parametrize("kept", MEMBERS, indirect=True, scope="module")
+        names = [
+            pytest.param(name, marks=marks_of(name, older=pytest.mark.long)) for name in MEMBERS
+        ]
+        metafunc.parametrize("kept", names, indirect=True, scope="module")
 
 
 @pytest.fixture(scope="module")

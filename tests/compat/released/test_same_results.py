@@ -14,16 +14,17 @@ from uuid import uuid4
 
 import pytest
 
-from tests.compat.released.kept import COMMITS, HERE, V_0_8, V_0_9, unpack_program
+from tests.compat.released.kept import COMMITS, HERE, PEERS, V_0_8, V_0_9, Released, unpack_program
 from tests.support.nodes import NodeProcess
 
 RELEASES = COMMITS[-2:]
+PROGRAMS = sorted(HERE.glob("same_results/*.py"))
 
 KNOWN_FAULTS = {
     V_0_8: {"job_that_fails", "job_with_a_thread_pool"},
     V_0_9: {"job_that_exits", "leader_in_a_thread_pool", "nested_blocks", "shared_lock"},
 }
-"""The programs that a release gets wrong. The other release is their reference."""
+"""The programs that a release gets wrong. The other releases are their reference."""
 
 
 @pytest.fixture(scope="module")
@@ -53,9 +54,7 @@ def result_of(program: Path, node: NodeProcess, **environ: str) -> tuple[int, st
     return done.returncode, done.stdout
 
 
-@pytest.mark.parametrize(
-    "program", sorted(HERE.glob("same_results/*.py")), ids=lambda file: file.stem
-)
+@pytest.mark.parametrize("program", PROGRAMS, ids=lambda file: file.stem)
 def test_a_program_gives_the_same_result(
     program: Path, node: NodeProcess, packages: dict[Path, Path]
 ) -> None:
@@ -65,3 +64,14 @@ def test_a_program_gives_the_same_result(
         if program.stem not in KNOWN_FAULTS.get(release, ())
     }
     assert released == {result_of(program, node)}
+
+
+@pytest.mark.long
+@pytest.mark.parametrize("old_release", PEERS[:-2], ids=lambda commit: commit.name, indirect=True)
+def test_the_programs_give_the_results_of_an_older_release(
+    node: NodeProcess, old_release: Released
+) -> None:
+    for program in PROGRAMS:
+        if program.stem not in KNOWN_FAULTS.get(HERE / old_release.path.name, ()):
+            released = result_of(program, node, PYTHONPATH=str(old_release.path))
+            assert released == result_of(program, node), program.stem
