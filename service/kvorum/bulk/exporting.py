@@ -13,7 +13,7 @@ from typing import NamedTuple
 from msgspec.structs import replace
 
 from kvorum.bulk.merging import Transition
-from kvorum.bulk.readers import INTERNAL_PREFIXES, LOCK_PREFIXES, Skipped
+from kvorum.bulk.readers import INTERNAL_PREFIXES, LOCK_PREFIXES, Skipped, is_internal
 from kvorum.bulk.writers import delete_line, lines_of
 from kvorum.client import Client
 from kvorum.client.model import KeyValue
@@ -94,7 +94,7 @@ class FileExport:
 
     def _is_internal(self, item: KeyValue) -> bool:
         is_asked_for = self.prefix.startswith(INTERNAL_PREFIXES) and not is_record(item.key)
-        return item.key.startswith(INTERNAL_PREFIXES) and not is_asked_for
+        return is_internal(item.key) and not is_asked_for
 
     def _selected(self, items: Iterable[KeyValue], on_progress: Progress) -> Iterator[KeyValue]:
         for number, item in enumerate(items, 1):

@@ -7,7 +7,7 @@ from typing import NamedTuple
 from msgspec import Struct
 
 from kvorum.bulk.change_set import KeyChange
-from kvorum.bulk.readers import INTERNAL_PREFIXES, LOCK_PREFIXES
+from kvorum.bulk.readers import INTERNAL_PREFIXES, LOCK_PREFIXES, is_internal
 from kvorum.client.calls import read_call, reader
 from kvorum.client.errors import ClientError
 from kvorum.client.request import WireKeyValue
@@ -29,7 +29,8 @@ class Scope(NamedTuple):
 
     def covers(self, key: str) -> bool:
         """Return whether a key is selected. kvorum's own keys must be selected explicitly."""
-        if key.startswith(_NOT_SETTINGS) and not self.name.startswith(_NOT_SETTINGS):
+        is_own = is_internal(key) or key.startswith(LOCK_PREFIXES)
+        if is_own and not self.name.startswith(_NOT_SETTINGS):
             return False
         return key.startswith(self.name) if self.is_prefix else key == self.name
 

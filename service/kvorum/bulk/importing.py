@@ -2,7 +2,7 @@
 
 import os
 from collections import deque
-from collections.abc import Callable, Iterator, Sequence
+from collections.abc import Callable, Iterable, Iterator, Sequence
 from contextlib import AbstractContextManager
 from dataclasses import dataclass
 from functools import partial
@@ -29,7 +29,6 @@ from kvorum.bulk.replacing import (
     Replacement,
     difference,
     first_overlap,
-    preview,
 )
 from kvorum.bulk.source import Source
 from kvorum.bulk.validating import validate
@@ -67,14 +66,17 @@ class Replaced(NamedTuple):
 
 
 class ImportResult(NamedTuple):
-    """``changes`` is None unless the file was compared with the cluster."""
+    """``changes`` is None unless the file was compared with the cluster.
+
+    It can be iterated repeatedly, and is false if it is empty. A preview's may exceed the memory.
+    """
 
     imported: int
     skipped: Skipped
     failed: int = 0
     failures: Sequence[Failure] = ()
     replaced: Replaced | None = None
-    changes: Sequence[KeyChange] | None = None
+    changes: Iterable[KeyChange] | None = None
     deleted: int = 0
     why_not_compared: str = ""
     written: Sequence[str] = ()  # the first NAMED_KEYS_MAX keys that were sent
@@ -154,18 +156,24 @@ class FileImport:
 
     def _preview(self) -> ImportResult:
         """Check the file, and compare it with the cluster if that is possible."""
-        valid = list(self._valid_entries())
-        deleted = sum(entry.is_delete for entry in valid)
-        result = ImportResult(len(valid) - deleted, self._skipped, self._invalid, deleted=deleted)
-        entries = {entry.key: entry for entry in valid}
+        from kvorum.bulk.preview import Preview  # noqa: PLC0415  # Only this needs sqlite3.
+
+        preview = Preview()
+        total = deleted = 0
+        for entry in self._valid_entries():
+            preview.add(entry)
+            total += 1
+            deleted += entry.is_delete
+        result = ImportResult(total - deleted, self._skipped, self._invalid, deleted=deleted)
         try:
             with (
                 self._connect() as client,
-                self._reporter.progress("comparing", len(entries)) as on_progress,
+                self._reporter.progress("comparing", total) as on_progress,
             ):
-                return result._replace(changes=preview(client, entries, on_progress))
+                preview.compare(client, on_progress)
         except (ClientError, ToolError) as error:
             return result._replace(why_not_compared=str(error))
+        return result._replace(changes=preview)
 
     def _check_overlaps(self, client: Client) -> None:
         """Look for keys of an earlier import that a mirror would show instead of the new ones.

@@ -23,7 +23,7 @@ from msgspec import UNSET, Raw, Struct, UnsetType
 
 from kvorum.client.model import JSON_TYPE
 from kvorum.client.request import RAW_TYPE
-from kvorum.schemas.verdicts import RECORDS
+from kvorum.schemas.verdicts import RECORDS, is_record
 from kvorum.util.env_files import assignments
 from kvorum.util.reporting import ToolError
 from kvorum.util.text import json_text
@@ -32,6 +32,11 @@ LOCK_PREFIXES = ("_locks/", "_elections/")
 """Prefixes of lock and election keys. Imported without leases, they would be held forever."""
 INTERNAL_PREFIXES = ("_backups/", "_moves/", RECORDS)
 """Prefixes of backup, migration and mirror records, which are valid only in their own cluster."""
+
+
+def is_internal(key: str) -> bool:
+    """Return whether a key is one of those records. A user may have keys below ``RECORDS`` too."""
+    return is_record(key) if key.startswith(RECORDS) else key.startswith(INTERNAL_PREFIXES)
 
 
 class Entry(NamedTuple):

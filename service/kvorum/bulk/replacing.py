@@ -1,4 +1,4 @@
-"""How an import treats the keys that are already stored: previews, conflicts, ``--replace``."""
+"""How an import treats the keys that are already stored: conflicts and ``--replace``."""
 
 import re
 from collections.abc import Callable, Iterator, Mapping
@@ -11,8 +11,8 @@ from kvorum.bulk.history import Scope
 from kvorum.bulk.readers import Entry
 from kvorum.client import Client
 from kvorum.client.errors import ClientError, TooLarge
-from kvorum.client.txn import Write, delete, get, keys, put
-from kvorum.util.reporting import Progress, ToolError
+from kvorum.client.txn import Write, delete, keys, put
+from kvorum.util.reporting import ToolError
 from kvorum.util.text import counted, printable, shortened
 
 ATTEMPTS_MAX = 5
@@ -21,21 +21,6 @@ _POSITION = re.compile(r"then\[(\d+)\]\.put\.(.*)")
 
 Entries = Mapping[str, Entry]
 """The entries of a file by their keys, which include the prefix."""
-
-# --- Previews --------------------------------------------------------------------------------
-
-
-def preview(client: Client, entries: Entries, on_progress: Progress) -> list[KeyChange]:
-    """Return the changes of a plain import. It reads only the keys that the file names."""
-    changes = []
-    for batch in batches(enumerate(entries[key] for key in sorted(entries)), OPERATIONS_MAX):
-        results = client.txn(then=[get(entry.key) for entry in batch.entries]).results
-        stored = {item.key: item for result in results for item in result.items}
-        written = {entry.key: entry for entry in batch.entries if not entry.is_delete}
-        changes += changes_between(stored, written)
-        on_progress(batch.first + len(batch.entries))
-    return changes
-
 
 # --- Conflicts -------------------------------------------------------------------------------
 

@@ -24,6 +24,7 @@ from kvorum.bulk.readers import (
     content_of,
     flattened,
     format_of,
+    is_internal,
     named_format,
     read_entries,
 )
@@ -237,7 +238,7 @@ class Source:
         if key.startswith(LOCK_PREFIXES):
             reason = "lock and election keys cannot be imported, because they need their lease"
             return InvalidEntry(entry.line, reason)
-        if key.startswith(INTERNAL_PREFIXES) and not self.folder.startswith(INTERNAL_PREFIXES):
+        if is_internal(key) and not self.folder.startswith(INTERNAL_PREFIXES):
             return entry._replace(is_record=True)
         return entry._replace(key=key) if self.prefix else entry
 

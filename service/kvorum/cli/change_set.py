@@ -5,12 +5,13 @@ Values may be secrets, so they are shown only on a terminal or with --values.
 
 import shlex
 from argparse import Namespace
-from collections.abc import Iterator, Sequence
+from collections import Counter
+from collections.abc import Iterable, Iterator, Sequence
 from itertools import takewhile
 from operator import eq
 from typing import TextIO
 
-from kvorum.bulk.change_set import KINDS, KeyChange, Value, count_of
+from kvorum.bulk.change_set import KINDS, KeyChange, Value
 from kvorum.cli.output import printable, shortened, value_fields, value_text
 from kvorum.client.model import KeyValue
 from kvorum.util.text import ELLIPSIS
@@ -27,13 +28,18 @@ def shows_values(arguments: Namespace, stream: TextIO) -> bool:
     return arguments.values or stream.isatty()
 
 
-def change_lines(changes: Sequence[KeyChange], *, values: bool) -> Iterator[str]:
+def change_lines(changes: Iterable[KeyChange], *, values: bool) -> Iterator[str]:
     """Yield a bounded list of the added, changed and deleted keys."""
+    counts = Counter[str]()
+    lines: dict[str, list[str]] = {kind: [] for kind in KINDS}
+    for change in changes:
+        counts[change.kind] += 1
+        if counts[change.kind] <= LISTED_MAX:
+            lines[change.kind].append(change_line(change, values=values))
     for kind in KINDS:
-        of_kind = [change for change in changes if change.kind == kind]
-        yield from (change_line(change, values=values) for change in of_kind[:LISTED_MAX])
-        if len(of_kind) > LISTED_MAX:
-            yield f"{_SIGNS[kind]} {ELLIPSIS} {len(of_kind) - LISTED_MAX} more; -o json lists all"
+        yield from lines[kind]
+        if counts[kind] > LISTED_MAX:
+            yield f"{_SIGNS[kind]} {ELLIPSIS} {counts[kind] - LISTED_MAX} more; -o json lists all"
 
 
 def change_line(change: KeyChange, *, values: bool) -> str:
@@ -58,9 +64,10 @@ def _excerpts(texts: list[str]) -> list[str]:
     ]
 
 
-def change_counts(changes: Sequence[KeyChange]) -> str:
+def change_counts(changes: Iterable[KeyChange]) -> str:
     """Summarize a change set, as in ``1 added, 2 changed, 0 deleted``."""
-    return ", ".join(f"{count_of(kind, changes)} {kind}" for kind in KINDS)
+    counts = Counter(change.kind for change in changes)
+    return ", ".join(f"{counts[kind]} {kind}" for kind in KINDS)
 
 
 def change_fields(change: KeyChange, *, values: bool) -> dict[str, object]:

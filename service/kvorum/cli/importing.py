@@ -2,7 +2,7 @@
 
 import re
 from argparse import Namespace
-from collections.abc import Iterator
+from collections.abc import Iterable, Iterator
 from contextlib import contextmanager
 from functools import partial
 
@@ -27,15 +27,16 @@ from kvorum.cli.change_set import (
     shows_values,
 )
 from kvorum.cli.console import Console, Exit
+from kvorum.cli.credentials import password_file_of
 from kvorum.cli.errors import CommandFailed, partial_failure
-from kvorum.cli.output import counted, json_block, printable
+from kvorum.cli.output import counted, json_block, json_block_with_list, printable
 from kvorum.cli.parsers.common import load
 from kvorum.cli.progress import ConsoleReporter
 from kvorum.cli.session import options_of, reports_errors
 from kvorum.cli.signals import graceful_termination
 from kvorum.cli.verdicts import show_verdicts
 from kvorum.client.tool_client import ToolClient
-from kvorum.util.reporting import InvalidOption
+from kvorum.util.reporting import InvalidOption, ToolError
 
 
 @reports_errors
@@ -86,7 +87,8 @@ def _import_file(arguments: Namespace, console: Console) -> int:
     _print_warnings(source, arguments, ConsoleReporter(console, as_json=as_json))
     undo = _undo_command(result, source.folder, arguments)
     if as_json:
-        console.say(_as_json(result, undo, arguments))
+        for line in _json_lines(result, undo, arguments):
+            console.say(line)
     else:
         if hint := source.format_hint(all_invalid=result.failed > 0 and not result.imported):
             reporter.warn(hint)
@@ -108,6 +110,12 @@ def _show_verdicts(
 @contextmanager
 def _connect(arguments: Namespace) -> Iterator[ToolClient]:
     is_optional = arguments.dry_run and not (arguments.replace or arguments.type)
+    user = arguments.as_user
+    if is_optional and user and not (arguments.token_file or password_file_of(user, arguments)):
+        raise ToolError(
+            "a dry run does not prompt for a password; set KVORUM_PASSWORD_FILE, or run "
+            "`kvorum login` and omit the user"
+        )
     with (
         ToolClient(one_round=is_optional, **options_of(arguments)) as client,
         graceful_termination(),
@@ -147,19 +155,19 @@ def _print_warnings(source: Source, arguments: Namespace, warnings: ConsoleRepor
     warnings.finish()
 
 
-def _as_json(result: ImportResult, undo: str | None, arguments: Namespace) -> str:
+def _json_lines(result: ImportResult, undo: str | None, arguments: Namespace) -> Iterable[str]:
     fields = {"imported": result.imported, "failed": result.failed, "failures": result.failures}
     fields |= {"leftOut": result.skipped.count, "dryRun": arguments.dry_run}
     if result.replaced or result.deleted:
         fields["deleted"] = result.deleted
     if result.replaced:
         fields |= {"revision": result.replaced.revision, "undo": undo}
-    if result.changes is not None:
-        values = arguments.values
-        fields["changes"] = [change_fields(change, values=values) for change in result.changes]
     if result.why_not_compared:
         fields["notCompared"] = result.why_not_compared
-    return json_block(fields)
+    if result.changes is None:
+        return [json_block(fields)]
+    changes = (change_fields(change, values=arguments.values) for change in result.changes)
+    return json_block_with_list(fields, "changes", changes)
 
 
 def _print_result(

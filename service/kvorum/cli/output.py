@@ -4,7 +4,7 @@ Control characters in stored text are escaped before they reach a terminal.
 """
 # ruff: noqa: PLC0414  # Commands import all formatting helpers from here.
 
-from collections.abc import Iterable, Sequence
+from collections.abc import Iterable, Iterator, Mapping, Sequence
 
 import msgspec
 
@@ -42,6 +42,18 @@ def _padded(cell: str, width: int) -> str:
 def json_block(value: object) -> str:
     """Encode a value as indented JSON."""
     return msgspec.json.format(msgspec.json.encode(value), indent=2).decode()
+
+
+def json_block_with_list(
+    fields: Mapping[str, object], name: str, items: Iterable[object]
+) -> Iterator[str]:
+    """Yield the lines of ``json_block(fields | {name: list(items)})``, one item at a time."""
+    start = json_block({**fields, name: []}).removesuffix("]\n}")
+    last = None
+    for item in items:
+        yield start if last is None else f"{last},"
+        last = "    " + json_block(item).replace("\n", "\n    ")
+    yield f"{start}]\n}}" if last is None else f"{last}\n  ]\n}}"
 
 
 def as_fields(item: KeyValue) -> dict[str, object]:

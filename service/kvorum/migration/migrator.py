@@ -17,7 +17,7 @@ from uuid import uuid4
 
 from msgspec import Struct
 
-from kvorum.bulk.readers import INTERNAL_PREFIXES, LOCK_PREFIXES
+from kvorum.bulk.readers import LOCK_PREFIXES, is_internal
 from kvorum.etcd.remote import (
     Change,
     Entry,
@@ -36,7 +36,6 @@ from kvorum.util.reporting import Progress
 
 MARKER_PREFIX: Final = b"_moves/"
 """The prefix of marker keys, by which a migration recognizes its own writes."""
-LEFT_OUT: Final = tuple(name.encode() for name in LOCK_PREFIXES + INTERNAL_PREFIXES)
 BYTES_MAX: Final = 1 << 20
 """The size limit of one write, unless a single entry is larger."""
 
@@ -98,7 +97,8 @@ def is_text(key: bytes) -> bool:
 
 
 def is_left_out(entry: Entry) -> bool:
-    return entry.key.startswith(LEFT_OUT)
+    key = entry.key.decode(errors="replace")
+    return key.startswith(LOCK_PREFIXES) or is_internal(key)
 
 
 # --- Leases ----------------------------------------------------------------------------------

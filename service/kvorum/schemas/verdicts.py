@@ -20,6 +20,7 @@ RECORDS = "_mirrors/"
 COPY = "copy/"
 VERDICT = "verdict/"
 
+_RECORD_KEY = re.compile(f"{RECORDS}[^@]*@[^/]+/({COPY}|{VERDICT}).+/", re.DOTALL)
 _VERDICT_KEY = re.compile(f"{RECORDS}([^@]*)@([^/]+)/{VERDICT}(.+)/", re.DOTALL)
 
 
@@ -58,8 +59,8 @@ class Verdict(Struct, frozen=True, rename="camel"):
 
 
 def is_record(key: str) -> bool:
-    """Return whether a key is part of a record. A user may have older keys below ``RECORDS``."""
-    return key.startswith(RECORDS) and key.endswith("/")
+    """Return whether a key is part of a record. Other keys below ``RECORDS`` are the user's."""
+    return _RECORD_KEY.fullmatch(key) is not None
 
 
 def record_folder(prefix: str, application: str) -> str:

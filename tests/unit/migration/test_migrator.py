@@ -7,7 +7,7 @@ from contextlib import asynccontextmanager, nullcontext
 import pytest
 
 from kvorum.etcd.remote import Entry, Mark, Page, StoreFailed, Unreachable, WriteRejected
-from kvorum.migration.migrator import Callbacks, Migrator
+from kvorum.migration.migrator import Callbacks, Migrator, is_left_out
 from tests.support.tasks import cancel_and_join
 from tests.support.wait import soon
 from tests.unit.migration.memory_store import MemoryStore
@@ -431,3 +431,9 @@ async def test_a_target_that_rejects_everything_is_not_tried_for_each_key() -> N
     with pytest.raises(StoreFailed, match="rejected the migration's marker key"):
         await move.copy()
     assert closed.asked < 10
+
+
+def test_only_records_are_left_out_below_mirrors() -> None:
+    assert is_left_out(Entry(b"_mirrors/app/@shop/verdict/v1/", b"1"))
+    assert not is_left_out(Entry(b"_mirrors/debian/", b"1"))
+    assert not is_left_out(Entry(b"_mirrors/\xff", b"1"))

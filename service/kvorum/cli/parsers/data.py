@@ -280,7 +280,7 @@ they fit in one request. If the file has an invalid line or no keys, nothing is 
 have the prefix already, as after `kvorum export --prefix`, use --only instead of --prefix.
 
 --replace and --dry-run list the keys that are added (+), changed (~) and deleted (-). Without a
-cluster, a plain --dry-run only checks the file.
+cluster, or if it would have to prompt for a password, a plain --dry-run only checks the file.
 
 --flatten keeps a mapping in one key if one of its names contains `/`. It fails if a stored key,
 such as `cache`, conflicts with a new one, such as `cache/size`; use --replace then.
@@ -306,8 +306,9 @@ Export keys and values at one revision, as json, jsonl or env (see `kvorum impor
 replaced only when the export is complete.
 
 Keys with a lease are skipped unless you pass --leased, because they would never expire after an
-import. Lock and election keys and mirrors' records (`_mirrors/`) are always skipped. Internal keys
-(`_backups/`, `_moves/`) are skipped unless --prefix selects them.
+import. Lock and election keys and mirrors' records are always skipped, but your own keys below
+`_mirrors/` are not. Internal keys (`_backups/`, `_moves/`) are skipped unless --prefix selects
+them.
 
 Each page of 500 keys may take up to 60 s (--timeout), so an export survives a node restart. It
 fails if no node responds for that long, or if its revision is compacted. If that keeps happening,

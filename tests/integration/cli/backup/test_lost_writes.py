@@ -118,7 +118,7 @@ def test_an_export_without_keys_warns(node: NodeProcess) -> None:
     kvorum = CommandLine(node.url)
     node.start()
     assert "empty, because no key was found" in kvorum("export").err
-    write(node, **{"app/a": 1, "_mirrors/app/@shop/copy/": 1})
+    write(node, **{"app/a": 1, "_mirrors/app/@shop/verdict/v1/": 1})
     assert "empty, because no key starts with ap/" in kvorum("export", "--prefix=ap/").err
     assert "all keys were skipped" in kvorum("export", "--prefix=_mirrors/", "--leased").err
     write(node, **{"_mirrors/debian": 1})  # A user's own key is no record.

@@ -480,6 +480,19 @@ class TestExport:
         assert ran.out == "imported 1 key from -\n"
         assert kvorum("get", "_backups/last").out == "2\n"
 
+    def test_only_records_are_skipped_below_mirrors(self, kvorum: CommandLine) -> None:
+        own = ["_mirrors/debian/", "_mirrors/eu", "_mirrors/ftp@eu/copy/old", "_mirrors/ftp@eu/x/"]
+        records = ["_mirrors/app/@shop/verdict/v1/", "_mirrors/app/@shop/copy/v1/07/1/1/000000/"]
+        file = "".join(json.dumps({"key": key, "value": 1}) + "\n" for key in own + records)
+        ran = kvorum("import", "-", stdin=file.encode())
+        assert ran.out == "imported 4 keys from -; 2 skipped (internal)\n"
+        for key in records:
+            kvorum("put", key, "1")
+        for prefix in ("_m", "_mirrors/"):
+            exported = kvorum("export", "--prefix", prefix).json_lines
+            assert [line["key"] for line in exported] == own
+        kvorum("del", "--prefix", "_mirrors/")
+
     def test_no_keys_give_an_empty_object(
         self, kvorum: CommandLine, own: str, tmp_path: Path
     ) -> None:
