@@ -1,18 +1,29 @@
-"""An in-memory OTLP/gRPC trace collector."""
+"""An in-memory OTLP trace collector, for gRPC and HTTP."""
 
-from collections.abc import Iterator, Sequence
+import gzip
+import ssl
+import threading
+from collections import deque
+from collections.abc import Callable, Iterator, Mapping, Sequence
 from concurrent.futures import ThreadPoolExecutor
-from contextlib import contextmanager
+from contextlib import contextmanager, suppress
 from dataclasses import dataclass, field
+from http.server import BaseHTTPRequestHandler, ThreadingHTTPServer
+from pathlib import Path
+from typing import NamedTuple
 
 import grpc
 from opentelemetry.proto.collector.trace.v1 import trace_service_pb2, trace_service_pb2_grpc
 from opentelemetry.proto.common.v1.common_pb2 import KeyValue
 from opentelemetry.proto.trace.v1 import trace_pb2
 
+from tests.support.certificates import PairFiles
 from tests.support.wait import eventually
 
 Value = str | int | float | bool
+PROTOCOLS = ("grpc", "http/protobuf")
+DISCONNECT = 0
+"""The status of a :class:`Reply` that closes the HTTP connection without a response."""
 
 
 @dataclass
@@ -32,23 +43,67 @@ class Received:
     failed: bool
     resource: dict[str, Value] = field(repr=False)
     trace_state: str = ""
+    has_remote_parent: bool = False
+
+
+class Attempt(NamedTuple):
+    """A request as it arrived. ``path`` is "" for gRPC."""
+
+    path: str
+    headers: Mapping[str, str | bytes]
+    request: trace_service_pb2.ExportTraceServiceRequest
+
+
+class Reply(NamedTuple):
+    """A scripted response. ``headers`` are trailers in gRPC."""
+
+    status: int | grpc.StatusCode
+    headers: Mapping[str, str | bytes] = {}
+    body: bytes = b""
+
+
+class ServerTls(NamedTuple):
+    """A server's certificate, and the CA of the client certificates if it requires them."""
+
+    pair: PairFiles
+    client_ca: Path | None = None
 
 
 class OtlpReceiver(trace_service_pb2_grpc.TraceServiceServicer):
+    """Responds with its ``replies`` in order, and accepts all requests once there are none."""
+
     def __init__(self) -> None:
         self._spans: list[Received] = []
         self.exports = 0
         self.endpoint = ""
+        self.replies: deque[Reply] = deque()
+        self.attempts: deque[Attempt] = deque(maxlen=100)
 
     def Export(  # noqa: N802 - the service's name for it
         self, request: trace_service_pb2.ExportTraceServiceRequest, context: grpc.ServicerContext
     ) -> trace_service_pb2.ExportTraceServiceResponse:
-        for resource_spans in request.resource_spans:
+        attempt = Attempt("", dict(context.invocation_metadata()), request)
+        reply = self.receive(attempt) or Reply(grpc.StatusCode.OK)
+        context.set_trailing_metadata(tuple(reply.headers.items()))
+        if reply.status is not grpc.StatusCode.OK:
+            context.abort(reply.status, "scripted failure")
+        return trace_service_pb2.ExportTraceServiceResponse.FromString(reply.body)
+
+    def receive(self, attempt: Attempt) -> Reply | None:
+        """Return the next scripted response, or else store the spans."""
+        self.attempts.append(attempt)
+        if self.replies:
+            return self.replies.popleft()
+        for resource_spans in attempt.request.resource_spans:
             resource = _attributes(resource_spans.resource.attributes)
             for scope_spans in resource_spans.scope_spans:
-                self._spans += (_received(span, resource) for span in scope_spans.spans)
+                self._spans += [_received(span, resource) for span in scope_spans.spans]
         self.exports += 1
-        return trace_service_pb2.ExportTraceServiceResponse()
+        return None
+
+    def clear(self) -> None:
+        self._spans.clear()
+        self.attempts.clear()
 
     @property
     def spans(self) -> list[Received]:
@@ -76,19 +131,79 @@ class OtlpReceiver(trace_service_pb2_grpc.TraceServiceServicer):
 
 
 @contextmanager
-def otlp_receiver() -> Iterator[OtlpReceiver]:
+def otlp_receiver(protocol: str = "grpc", tls: ServerTls | None = None) -> Iterator[OtlpReceiver]:
     """Run a receiver on a free port for the duration of the block."""
     receiver = OtlpReceiver()
-    server = grpc.server(ThreadPoolExecutor(2))
-    add_to = trace_service_pb2_grpc.add_TraceServiceServicer_to_server
-    add_to(receiver, server)  # type: ignore[no-untyped-call]  # generated without types
-    port = server.add_insecure_port("127.0.0.1:0")
-    receiver.endpoint = f"http://127.0.0.1:{port}"
-    server.start()
+    serve = _serve_grpc if protocol == "grpc" else _serve_http
+    port, stop = serve(receiver, tls)
+    receiver.endpoint = f"{'https' if tls else 'http'}://127.0.0.1:{port}"
     try:
         yield receiver
     finally:
-        server.stop(None).wait()
+        stop()
+
+
+def _serve_grpc(receiver: OtlpReceiver, tls: ServerTls | None) -> tuple[int, Callable[[], object]]:
+    server = grpc.server(ThreadPoolExecutor(2))
+    trace_service_pb2_grpc.add_TraceServiceServicer_to_server(receiver, server)
+    if tls is None:
+        port = server.add_insecure_port("127.0.0.1:0")
+    else:
+        credentials = grpc.ssl_server_credentials(
+            [(tls.pair.key.read_bytes(), tls.pair.certificate.read_bytes())],
+            tls.client_ca.read_bytes() if tls.client_ca else None,
+            require_client_auth=tls.client_ca is not None,
+        )
+        port = server.add_secure_port("127.0.0.1:0", credentials)
+    server.start()
+    return port, lambda: server.stop(None).wait()
+
+
+def _serve_http(receiver: OtlpReceiver, tls: ServerTls | None) -> tuple[int, Callable[[], object]]:
+    class Handler(BaseHTTPRequestHandler):
+        protocol_version = "HTTP/1.1"
+
+        def handle(self) -> None:
+            with suppress(OSError):  # Clients disconnect, or fail the TLS handshake, on purpose.
+                super().handle()
+
+        def do_POST(self) -> None:
+            headers = {name.lower(): value for name, value in self.headers.items()}
+            body = self.rfile.read(int(headers["content-length"]))
+            if headers.get("content-encoding") == "gzip":
+                body = gzip.decompress(body)
+            request = trace_service_pb2.ExportTraceServiceRequest.FromString(body)
+            reply = receiver.receive(Attempt(self.path, headers, request)) or Reply(200)
+            if reply.status == DISCONNECT:
+                self.close_connection = True
+                return
+            self.send_response(reply.status)
+            for name, value in {"content-type": "application/x-protobuf", **reply.headers}.items():
+                self.send_header(name, value)
+            self.send_header("content-length", str(len(reply.body)))
+            self.end_headers()
+            self.wfile.write(reply.body)
+
+        def log_message(self, *_: object) -> None:
+            pass
+
+    server = ThreadingHTTPServer(("127.0.0.1", 0), Handler)
+    if tls is not None:
+        context = ssl.SSLContext(ssl.PROTOCOL_TLS_SERVER)
+        context.load_cert_chain(*tls.pair)
+        if tls.client_ca is not None:
+            context.verify_mode = ssl.CERT_REQUIRED
+            context.load_verify_locations(tls.client_ca)
+        server.socket = context.wrap_socket(
+            server.socket, server_side=True, do_handshake_on_connect=False
+        )
+    threading.Thread(target=server.serve_forever, args=(0.02,), daemon=True).start()
+
+    def stop() -> None:
+        server.shutdown()
+        server.server_close()
+
+    return server.server_port, stop
 
 
 def _received(span: trace_pb2.Span, resource: dict[str, Value]) -> Received:
@@ -106,6 +221,7 @@ def _received(span: trace_pb2.Span, resource: dict[str, Value]) -> Received:
         failed=span.status.code == trace_pb2.Status.STATUS_CODE_ERROR,
         resource=resource,
         trace_state=span.trace_state,
+        has_remote_parent=bool(span.flags & trace_pb2.SPAN_FLAGS_CONTEXT_IS_REMOTE_MASK),
     )
 
 

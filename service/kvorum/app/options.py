@@ -11,9 +11,10 @@ from kvorum.raft.types import NodeId
 from kvorum.rest.browser import BrowserRules, build_rules
 from kvorum.rest.types import RestOptions
 from kvorum.settings import Settings
+from kvorum.settings.tracing import otlp_headers, otlp_timeout_s
 from kvorum.storage.layout import Identity
 from kvorum.telemetry.metrics.process import SpanMetrics
-from kvorum.telemetry.spans import TracingOptions
+from kvorum.telemetry.spans import CollectorOptions, TracingOptions
 from kvorum.transport.options import TransportOptions
 from kvorum.util.addresses import is_loopback, is_wildcard, join_address, split_address
 
@@ -171,32 +172,58 @@ _log = logging.getLogger("kvorum.node")
 
 
 def tracing_options(settings: Settings, version: str) -> TracingOptions:
+    protocol = settings.otel_exporter_otlp_protocol
+    collector = CollectorOptions(
+        url=settings.collector_url,
+        protocol=protocol,
+        headers=otlp_headers(settings.otel_exporter_otlp_headers, protocol),
+        is_gzipped=settings.otel_exporter_otlp_compression == "gzip",
+        timeout_s=otlp_timeout_s(settings.otel_exporter_otlp_timeout),
+        ca_file=settings.otel_exporter_otlp_certificate,
+        certificate_file=settings.otel_exporter_otlp_client_certificate,
+        key_file=settings.otel_exporter_otlp_client_key,
+    )
     return TracingOptions(
-        endpoint=settings.otel_exporter_otlp_endpoint,
+        collector=collector,
         sampler=settings.otel_traces_sampler,
         ratio=settings.otel_traces_sampler_arg,
-        service_name=settings.otel_service_name,
-        service_version=version,
-        instance_id=settings.self_id,
-        attributes=settings.otel_resource_attributes,
+        resource=_resource(settings, version),
     )
+
+
+def _resource(settings: Settings, version: str) -> dict[str, str]:
+    """Return the attributes that describe this node in traces. Given ones replace the defaults."""
+    defaults = {
+        "service.name": settings.otel_service_name,
+        "service.version": version,
+        "service.instance.id": settings.self_id,
+    }
+    resource = dict(settings.otel_resource_attributes)
+    for name, default in defaults.items():
+        resource[name] = resource.get(name) or default
+    if "otel_service_name" in settings.model_fields_set:
+        resource["service.name"] = settings.otel_service_name
+    return resource
 
 
 def open_tracing(settings: Settings, version: str, metrics: SpanMetrics) -> "Tracing | None":
     """Start tracing, and add trace ids to log lines. Return None if tracing is disabled.
 
-    OpenTelemetry is imported only if it is enabled. An invalid OTEL_ variable may be meant for
-    another program, so it disables tracing and does not prevent the node from starting.
+    OpenTelemetry is imported only if it is enabled. Its variables, and its packages on PYTHONPATH,
+    may be meant for another program, so any failure only disables tracing.
     """
-    if not settings.otel_exporter_otlp_endpoint:
+    if not settings.collector_url:
         return None
-
-    from kvorum.telemetry.otel import TraceIds, Tracing  # noqa: PLC0415 - slow to import
-
     try:
+        from kvorum.telemetry.otel import TraceIds, Tracing  # noqa: PLC0415 - slow to import
+
         tracing = Tracing(tracing_options(settings, version))
-    except Exception as error:  # noqa: BLE001 - the SDK raises many types for invalid values
-        _log.warning("tracing is disabled: an OTEL_ variable has an invalid value: %s", error)
+    except Exception as error:  # noqa: BLE001 - imports and the SDK raise many types
+        _log.warning(
+            "tracing is disabled, because OpenTelemetry cannot be set up; check the OTEL_ "
+            "variables, and that PYTHONPATH has no other version of its packages",
+            extra={"why": f"{type(error).__name__}: {error}"},
+        )
         return None
     for handler in logging.getLogger().handlers:
         if not any(isinstance(known, TraceIds) for known in handler.filters):

@@ -10,6 +10,7 @@ from functools import cache
 from typing import Any
 
 from litestar import Litestar
+from litestar.config.app import AppConfig
 from litestar.di import Provide
 from litestar.exceptions import ClientException, MethodNotAllowedException, NotFoundException
 from litestar.plugins import PluginProtocol
@@ -48,7 +49,15 @@ _DISCARDED_BYTES_MAX = 16 << 20
 
 
 class _Application(Litestar):
-    """Litestar without its Pydantic and attrs plugins, which are unused and slow to import."""
+    """Litestar without its default plugins, which are unused.
+
+    Those for Pydantic and attrs are slow to import. The one for OpenTelemetry imports whichever
+    instrumentation is on PYTHONPATH, and an error in that would stop the node.
+    """
+
+    @staticmethod
+    def _patch_opentelemetry_middleware(config: AppConfig) -> AppConfig:
+        return config
 
     @staticmethod
     def _get_default_plugins(plugins: list[PluginProtocol]) -> list[PluginProtocol]:

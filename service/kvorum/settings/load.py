@@ -12,8 +12,8 @@ from pydantic import ValidationError
 
 from kvorum.errors import ConfigurationError
 from kvorum.settings.model import FIELDS, Settings
-from kvorum.settings.tracing import ENDPOINT, take_tracing
-from kvorum.util.addresses import collide
+from kvorum.settings.tracing import ENDPOINT, HEADERS, take_tracing
+from kvorum.util.addresses import collide, without_credentials
 from kvorum.util.env_files import assignments
 from kvorum.util.saved_text import decoded, expand_path
 
@@ -261,14 +261,14 @@ def load_settings(
         if environ.get(name, "").strip() or (name in environ and name in _KEPT_IF_EMPTY)
     }
     notes = [
-        f"{name} in {env_file} is overridden by the environment: {name}={value}"
+        f"{name} in {env_file} is overridden by the environment: {name}={_shown(name, value)}"
         for name, value in given.items()
         if value.strip() != values.get(name, value).strip() and name != _SET_BY_DEV
     ]
     notes += _etcd_warnings({**values, **environ})
     values = {name: value for name, value in values.items() if name in FIELDS} | given
-    notes += take_tracing(values, environ, _faults_in)
     base = env_file.parent if env_file else Path()
+    notes += take_tracing(values, environ, base, _faults_in)
     notes += _expand_paths(values, base, environ, problems)
     problems += _missing(values)
     if name_in is not None and "SELF_ID" not in values:
@@ -285,6 +285,11 @@ def load_settings(
     if settings.audit_log not in ("", "-"):
         moved["audit_log"] = str(base / settings.audit_log)
     return settings.model_copy(update=moved)
+
+
+def _shown(name: str, value: str) -> str:
+    """Return a variable's value for the log, without secrets."""
+    return "…" if name == HEADERS else without_credentials(value)
 
 
 def _missing(values: Mapping[str, str]) -> Iterator[Problem]:

@@ -13,8 +13,8 @@ from pydantic import AfterValidator, BeforeValidator, Field, ValidationInfo, fie
 from pydantic.fields import FieldInfo
 from pydantic_settings import BaseSettings, PydanticBaseSettingsSource, SettingsConfigDict
 
-from kvorum.settings.tracing import otlp_endpoint, resource_attributes
-from kvorum.telemetry.spans import SamplerName
+from kvorum.settings.tracing import otlp_endpoint, resource_attributes, traces_url
+from kvorum.telemetry.spans import OtlpProtocol, SamplerName
 from kvorum.util.addresses import (
     base_url,
     canonical_address,
@@ -112,7 +112,7 @@ OptionalPath = Annotated[Path | None, BeforeValidator(lambda value: None if valu
 TlsMode = Annotated[Literal["off", "optional", "required"], BeforeValidator(_lower_case)]
 LogLevel = Annotated[Literal["debug", "info", "warning", "error"], BeforeValidator(_level)]
 LogFormat = Annotated[Literal["auto", "human", "json"], BeforeValidator(_lower_case)]
-OtlpEndpoint = Annotated[str, AfterValidator(otlp_endpoint)]
+Compression = Annotated[Literal["none", "gzip"], BeforeValidator(_lower_case)]
 ResourceAttributes = Annotated[dict[str, str], BeforeValidator(resource_attributes)]
 
 
@@ -333,9 +333,30 @@ class Settings(BaseSettings):
     slow_request_keys: bool = True
     """Include keys and prefixes in log lines about slow requests and shared limits."""
 
-    otel_exporter_otlp_endpoint: OtlpEndpoint = Field("", examples=["http://localhost:4317"])
-    """URL of the trace collector (OTLP over gRPC). Empty: tracing is disabled. Headers,
-    certificates and the timeout come from the standard OpenTelemetry variables."""
+    otel_exporter_otlp_protocol: Annotated[OtlpProtocol, BeforeValidator(_lower_case)] = "grpc"
+    """Protocol of the trace collector. Collectors usually accept grpc on port 4317, and
+    http/protobuf on 4318."""
+    otel_exporter_otlp_endpoint: str = Field("", examples=["http://localhost:4317"])
+    """URL of the trace collector. With http/protobuf, v1/traces is added to its path. Empty:
+    tracing is disabled."""
+    otel_exporter_otlp_traces_endpoint: str = Field(
+        "", examples=["https://traces.example/v1/traces"]
+    )
+    """URL that is used instead of OTEL_EXPORTER_OTLP_ENDPOINT, without an added path."""
+    otel_exporter_otlp_headers: str = Field("", examples=["x-scope-orgid=shop"], repr=False)
+    """Headers for the trace collector, as comma-separated name=value pairs with percent-encoded
+    values."""
+    otel_exporter_otlp_compression: Compression = "none"
+    """Compression of the requests to the trace collector."""
+    otel_exporter_otlp_timeout: float = Field(10_000, ge=0, le=86_400_000, allow_inf_nan=False)
+    """Milliseconds allowed for exporting a batch of spans, including retries. A value below 100
+    is read as seconds. 0: no limit."""
+    otel_exporter_otlp_certificate: str = Field("", examples=["collector-ca.crt"])
+    """PEM file with the CAs that verify an https:// trace collector. Empty: public CAs."""
+    otel_exporter_otlp_client_certificate: str = Field("", examples=["collector-client.crt"])
+    """PEM file with the client certificate for the trace collector."""
+    otel_exporter_otlp_client_key: str = Field("", examples=["collector-client.key"])
+    """PEM file with the private key of OTEL_EXPORTER_OTLP_CLIENT_CERTIFICATE."""
     otel_traces_sampler: Annotated[SamplerName, BeforeValidator(_lower_case)] = (
         "parentbased_traceidratio"
     )
@@ -344,11 +365,12 @@ class Settings(BaseSettings):
     otel_traces_sampler_arg: float = Field(0.01, ge=0, le=1, allow_inf_nan=False)
     """Fraction of requests that the traceidratio samplers trace, from 0 to 1."""
     otel_service_name: Annotated[str, BeforeValidator(_not_blank)] = "kvorum"
-    """Service name in traces."""
+    """Service name in traces. If set, it overrides service.name in OTEL_RESOURCE_ATTRIBUTES."""
     otel_resource_attributes: ResourceAttributes = Field(
         {}, examples=["deployment.environment.name=production"]
     )
-    """Additional resource attributes for traces, as comma-separated name=value pairs."""
+    """Resource attributes for traces, as comma-separated name=value pairs. service.instance.id
+    defaults to SELF_ID."""
 
     @field_validator("*", mode="before")
     @classmethod
@@ -367,6 +389,11 @@ class Settings(BaseSettings):
         if rest:
             raise ValueError(f"{value!r} is not a multiple of 1{unit[1]}")
         return whole
+
+    @field_validator("otel_exporter_otlp_endpoint", "otel_exporter_otlp_traces_endpoint")
+    @classmethod
+    def _for_protocol(cls, value: str, info: ValidationInfo) -> str:
+        return otlp_endpoint(value, info.data.get("otel_exporter_otlp_protocol"))
 
     @field_validator("other_nodes")
     @classmethod
@@ -393,6 +420,15 @@ class Settings(BaseSettings):
     def members(self) -> tuple[str, ...]:
         """The peer addresses of all initial members, sorted to be the same on every node."""
         return tuple(sorted({self.self_address, *self.other_nodes}))
+
+    @property
+    def collector_url(self) -> str:
+        """The URL that receives spans, or "" if tracing is disabled."""
+        return traces_url(
+            self.otel_exporter_otlp_endpoint,
+            self.otel_exporter_otlp_traces_endpoint,
+            self.otel_exporter_otlp_protocol,
+        )
 
     @property
     def warnings(self) -> tuple[str, ...]:

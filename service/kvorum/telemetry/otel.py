@@ -2,7 +2,7 @@
 
 A write makes 14 spans in a cluster of three, and the SDK's tracer takes about as long for one as a
 node takes to serve a put. Spans are therefore plain records on the event loop. The export thread
-encodes them as OTLP, and OpenTelemetry's exporter sends them. Nothing global is set, and an
+encodes them as OTLP, and :mod:`kvorum.telemetry.otlp` sends them. Nothing global is set, and an
 unsampled request costs one random number or one look at its ``traceparent``.
 """
 
@@ -20,14 +20,14 @@ from typing import Any, Final, NamedTuple, Protocol
 from msgspec import Struct
 from opentelemetry import trace
 from opentelemetry.attributes import BoundedAttributes
-from opentelemetry.exporter.otlp.proto.grpc.trace_exporter import OTLPSpanExporter
 from opentelemetry.proto.collector.trace.v1.trace_service_pb2 import ExportTraceServiceRequest
 from opentelemetry.proto.trace.v1 import trace_pb2 as otlp
 from opentelemetry.sdk.trace import SpanLimits
-from opentelemetry.sdk.trace.export import SpanExportResult
 
+from kvorum.telemetry.otlp import ExportFailed, OtlpClient
 from kvorum.telemetry.spans import LINKS_MAX, Attributes, Kind, Span, SpanContext, TracingOptions
 from kvorum.util.logs import Throttle
+from kvorum.version import VERSION
 
 # --- Spans ---------------------------------------------------------------------------------
 
@@ -48,6 +48,7 @@ class SpanRecord(Struct, eq=False):
     links: tuple[SpanContext, ...] = ()
     trace_state: str = ""
     end_ns: int | None = None
+    has_remote_parent: bool = False
 
     def set(self, name: str, value: str | int) -> None:
         if self.end_ns is None:
@@ -70,7 +71,8 @@ class SpanRecord(Struct, eq=False):
 
 _ERROR_TYPE: Final = "error.type"
 _KINDS: Final = {kind: otlp.Span.SpanKind.Value(f"SPAN_KIND_{kind.name}") for kind in Kind}
-_NOT_REMOTE: Final = otlp.SPAN_FLAGS_CONTEXT_HAS_IS_REMOTE_MASK
+_LOCAL: Final = otlp.SPAN_FLAGS_CONTEXT_HAS_IS_REMOTE_MASK
+_REMOTE: Final = _LOCAL | otlp.SPAN_FLAGS_CONTEXT_IS_REMOTE_MASK
 
 
 class SpanEncoder:
@@ -80,42 +82,51 @@ class SpanEncoder:
     a limit is invalid.
     """
 
-    def __init__(self, options: TracingOptions) -> None:
+    def __init__(self, resource: Mapping[str, str]) -> None:
         self._limits = SpanLimits()
-        self._version = options.service_version
-        self._resource = {
-            **options.attributes,
-            "service.name": options.service_name,
-            "service.version": options.service_version,
-            "service.instance.id": options.instance_id,
-            "telemetry.sdk.language": "python",
-            "telemetry.sdk.name": "opentelemetry",
-        }
+        self._empty = ExportTraceServiceRequest()
+        of_node = self._empty.resource_spans.add()
+        sdk = {"telemetry.sdk.language": "python", "telemetry.sdk.name": "opentelemetry"}
+        _add_attributes(of_node.resource.attributes, {**sdk, **resource})
+        of_node.scope_spans.add(scope={"name": "kvorum", "version": VERSION})
 
     def encode(self, spans: Sequence[SpanRecord]) -> ExportTraceServiceRequest:
         request = ExportTraceServiceRequest()
-        of_node = request.resource_spans.add()
-        _add_attributes(of_node.resource.attributes, self._resource)
-        scope = of_node.scope_spans.add(scope={"name": "kvorum", "version": self._version})
+        request.CopyFrom(self._empty)
+        add_span = request.resource_spans[0].scope_spans[0].spans.add
         for span in spans:
-            self._fill(scope.spans.add(name=span.name, flags=_NOT_REMOTE), span)
+            self._fill(add_span(), span)
         return request
 
     def _fill(self, wire: otlp.Span, span: SpanRecord) -> None:
-        wire.trace_id, wire.span_id = _ids(span.context)
+        wire.name = span.name
+        wire.trace_id = span.context.trace_id.to_bytes(16)
+        wire.span_id = span.context.span_id.to_bytes(8)
+        wire.flags = _REMOTE if span.has_remote_parent else _LOCAL
         wire.kind = _KINDS[span.kind]
-        wire.start_time_unix_nano, wire.end_time_unix_nano = span.start_ns, span.end_ns or 0
+        wire.start_time_unix_nano = span.start_ns
+        wire.end_time_unix_nano = span.end_ns or 0
         if span.parent_id:
             wire.parent_span_id = span.parent_id.to_bytes(8)
         if span.trace_state:
             wire.trace_state = trace.TraceState.from_header([span.trace_state]).to_header()
         if _ERROR_TYPE in span.attributes:
             wire.status.code = otlp.Status.STATUS_CODE_ERROR
-        for trace_id, span_id in map(_ids, span.links[: self._limits.max_links]):
-            wire.links.add(trace_id=trace_id, span_id=span_id, flags=_NOT_REMOTE)
-        attributes = self._attributes(span)
-        _add_attributes(wire.attributes, attributes)
-        wire.dropped_attributes_count = len(span.attributes) - len(attributes)
+        if span.links:
+            self._add_links(wire, span.links)
+        if span.attributes:
+            attributes = self._attributes(span)
+            _add_attributes(wire.attributes, attributes)
+            wire.dropped_attributes_count = len(span.attributes) - len(attributes)
+
+    def _add_links(self, wire: otlp.Span, links: Sequence[SpanContext]) -> None:
+        for context in links[: self._limits.max_links]:
+            wire.links.add(
+                trace_id=context.trace_id.to_bytes(16),
+                span_id=context.span_id.to_bytes(8),
+                flags=_REMOTE if context.is_remote else _LOCAL,
+            )
+        wire.dropped_links_count = len(links) - len(wire.links)
 
     def _attributes(self, span: SpanRecord) -> Mapping[str, Any]:
         """Return a span's attributes. Bounding them is slow, so it is skipped where possible."""
@@ -124,10 +135,6 @@ class SpanEncoder:
         if length_max is None and (count_max is None or len(span.attributes) <= count_max):
             return span.attributes
         return BoundedAttributes(count_max, span.attributes, max_value_len=length_max)
-
-
-def _ids(context: SpanContext) -> tuple[bytes, bytes]:
-    return context.trace_id.to_bytes(16), context.span_id.to_bytes(8)
 
 
 def _add_attributes(wire: Any, attributes: Attributes) -> None:
@@ -140,76 +147,26 @@ def _add_attributes(wire: Any, attributes: Attributes) -> None:
 
 # --- Export to the collector -----------------------------------------------------------------
 
-_exporter_log = logging.getLogger("opentelemetry.exporter.otlp.proto.grpc.exporter")
-
-
-class ExportFailed(Exception):
-    """An export failed. The message contains the collector's address and the gRPC status."""
-
-
-class _Reasons(logging.Filter, threading.local):
-    """A log filter that suppresses the exporter's messages, and keeps the last one per thread.
-
-    A timeout does not replace an earlier, more specific message.
-    """
-
-    text = ""
-
-    def filter(self, record: logging.LogRecord) -> bool:
-        text = record.getMessage()
-        if not self.text or "DEADLINE_EXCEEDED" not in text:
-            self.text = text
-        return False
-
-
-_reasons = _Reasons()
-
 
 class SpanExporter(Protocol):
-    def export(self, spans: Sequence[SpanRecord]) -> SpanExportResult: ...
+    def export(self, spans: Sequence[SpanRecord]) -> None:
+        """Send spans. Raise ``ExportFailed`` unless the collector accepts all of them."""
 
     def shutdown(self) -> None: ...
 
 
-class _RecordExporter(OTLPSpanExporter):
-    """OpenTelemetry's exporter, with its retries and settings, for span records."""
-
-    def __init__(self, endpoint: str, encoder: SpanEncoder) -> None:
-        super().__init__(endpoint=endpoint)
-        self._span_encoder = encoder
-
-    def _translate_data(self, data: Sequence[Any]) -> ExportTraceServiceRequest:
-        return self._span_encoder.encode(data)
-
-    def export(self, spans: Sequence[Any]) -> SpanExportResult:
-        """Send span records. The base class passes them to ``_translate_data`` unread."""
-        return super().export(spans)
-
-
 class Exporter:
-    """An OTLP exporter that raises on failure instead of logging, so that logs can be throttled.
-
-    Headers, certificates and the timeout come from the standard OTEL_EXPORTER_OTLP variables.
-    """
+    """The exporter that sends spans to a collector by OTLP."""
 
     def __init__(self, options: TracingOptions) -> None:
-        encoder = SpanEncoder(options)
-        _exporter_log.setLevel(logging.WARNING)
-        if _reasons not in _exporter_log.filters:
-            # This must precede the exporter's own filter, which drops repeated messages.
-            _exporter_log.filters.insert(0, _reasons)
-        self._exporter = _RecordExporter(options.endpoint, encoder)
+        self._encoder = SpanEncoder(options.resource)
+        self._client = OtlpClient(options.collector)
 
-    def export(self, spans: Sequence[SpanRecord]) -> SpanExportResult:
-        """Export spans. Raise ``ExportFailed`` if that fails with a known reason."""
-        _reasons.text = ""
-        result = self._exporter.export(spans)
-        if result is not SpanExportResult.SUCCESS and _reasons.text:
-            raise ExportFailed(_reasons.text)
-        return result
+    def export(self, spans: Sequence[SpanRecord]) -> None:
+        self._client.export(self._encoder.encode(spans).SerializeToString())
 
     def shutdown(self) -> None:
-        self._exporter.shutdown()
+        self._client.close()
 
 
 # --- The export queue ------------------------------------------------------------------------
@@ -300,21 +257,26 @@ class SpanQueue:
         return taken
 
     def _send(self, batch: Sequence[SpanRecord]) -> bool:
+        """Export a batch, and return whether the collector has accepted any of it."""
+        lost = 0
+        why = ""
         try:
-            succeeded = self._exporter.export(batch) is SpanExportResult.SUCCESS
-            why = "the collector did not accept them"
+            self._exporter.export(batch)
         except Exception as error:  # noqa: BLE001 - the thread must survive any error
-            succeeded, why = False, str(error) or type(error).__name__
-        self._is_failing = not succeeded
-        self.counts["exported" if succeeded else "failed"] += len(batch)
-        if succeeded and self._warnings.reset():
+            rejected = error.rejected if isinstance(error, ExportFailed) else None
+            lost = min(rejected or len(batch), len(batch))
+            why = str(error) or type(error).__name__
+        self._is_failing = lost == len(batch)
+        self.counts["exported"] += len(batch) - lost
+        self.counts["failed"] += lost
+        if not lost and self._warnings.reset():
             _log.info("spans are exported again")
-        elif not succeeded and not self._stopping.is_set() and self._warnings.allows():
+        elif lost and not self._stopping.is_set() and self._warnings.allows():
             _log.warning(
                 "cannot export spans (OTEL_EXPORTER_OTLP_ENDPOINT); dropping them",
                 extra={"why": why, "failed": self.counts["failed"]},
             )
-        return succeeded
+        return not self._is_failing
 
 
 # --- Sampling --------------------------------------------------------------------------------
@@ -358,7 +320,7 @@ class Tracing:
         *,
         random: Random | None = None,
     ) -> None:
-        """Start the export thread. By default it exports to ``options.endpoint`` by OTLP."""
+        """Start the export thread. By default it exports to ``options.collector`` by OTLP."""
         ratios = {"always_on": 1.0, "always_off": 0.0}
         self._ratio = ratios.get(options.sampler.removeprefix("parentbased_"), options.ratio)
         self._bound = round(self._ratio * (_LOW_BITS + 1))
@@ -401,8 +363,11 @@ class Tracing:
         attributes: Attributes | None = None,
     ) -> SpanRecord:
         context = SpanContext(parent.trace_id, self._random.getrandbits(64) or 1)
-        own, on_end = {**attributes} if attributes else {}, self._queue.on_end
-        return SpanRecord(on_end, name, context, parent.span_id, kind, at_ns, own, tuple(links))
+        own = {**attributes} if attributes else {}
+        on_end = self._queue.on_end
+        span = SpanRecord(on_end, name, context, parent.span_id, kind, at_ns, own, tuple(links))
+        span.has_remote_parent = parent.is_remote
+        return span
 
     # --- Spans of client requests ------------------------------------------------------------
 
@@ -413,7 +378,7 @@ class Tracing:
         if traceparent and (found := _TRACEPARENT.fullmatch(traceparent)):
             if self._follows_parent and found[3] not in _SAMPLED:
                 return None
-            parent = SpanContext(int(found[1], 16), int(found[2], 16))
+            parent = SpanContext(int(found[1], 16), int(found[2], 16), is_remote=True)
             state = tracestate if _TRACESTATE.fullmatch(tracestate) else ""
             return _Admission(self, parent, state) if self.accepts(parent) else None
         if self._random.random() >= self._ratio:

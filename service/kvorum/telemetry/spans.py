@@ -26,10 +26,14 @@ _TRACEPARENT = re.compile(r"00-([0-9a-f]{32})-([0-9a-f]{16})-01")
 
 
 class SpanContext(Struct, frozen=True, gc=False):
-    """The identity of a span in a sampled trace. Both IDs are positive."""
+    """The identity of a span in a sampled trace. Both IDs are positive.
+
+    ``is_remote`` is true if the span belongs to another process.
+    """
 
     trace_id: int  # 128 bits
     span_id: int  # 64 bits
+    is_remote: bool = False
 
     @property
     def traceparent(self) -> str:
@@ -43,7 +47,7 @@ def parse_traceparent(text: str) -> SpanContext | None:
     if found is None:
         return None
     trace_id, span_id = int(found[1], 16), int(found[2], 16)
-    return SpanContext(trace_id, span_id) if trace_id and span_id else None
+    return SpanContext(trace_id, span_id, is_remote=True) if trace_id and span_id else None
 
 
 class Kind(Enum):
@@ -156,16 +160,34 @@ SamplerName = Literal[
 ]
 
 
+OtlpProtocol = Literal["grpc", "http/protobuf"]
+
+
+class CollectorOptions(Struct, frozen=True, kw_only=True):
+    """Where and how spans are sent.
+
+    ``url`` includes the path for HTTP. A ``timeout_s`` of 0 means no limit. The files are for TLS,
+    and are "" if they are not set.
+    """
+
+    url: str
+    protocol: OtlpProtocol = "grpc"
+    headers: Mapping[str, str] = {}
+    is_gzipped: bool = False
+    timeout_s: float = 10.0
+    ca_file: str = ""
+    certificate_file: str = ""
+    key_file: str = ""
+
+
 class TracingOptions(Struct, frozen=True, kw_only=True):
     """The tracing configuration.
 
-    ``ratio`` (0 to 1) applies to the ratio-based samplers. ``attributes`` are resource attributes.
+    ``ratio`` (0 to 1) applies to the ratio-based samplers. ``resource`` has the attributes that
+    describe this node, such as ``service.name``.
     """
 
-    endpoint: str
+    collector: CollectorOptions
     sampler: SamplerName
     ratio: float
-    service_name: str
-    service_version: str
-    instance_id: str
-    attributes: Mapping[str, str]
+    resource: Mapping[str, str]

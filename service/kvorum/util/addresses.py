@@ -146,3 +146,8 @@ def collide(first: str, second: str) -> bool:
     (host, port), (other_host, other_port) = split_address(first), split_address(second)
     same_host = host == other_host or is_wildcard(host) or is_wildcard(other_host)
     return port == other_port and same_host
+
+
+def without_credentials(url: str) -> str:
+    """Remove the user name and the password from a URL, so that it can be logged."""
+    return re.sub(r"(?<=//)[^/]*@", "", url, count=1)

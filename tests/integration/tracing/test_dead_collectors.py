@@ -7,7 +7,8 @@ from pathlib import Path
 
 import pytest
 
-from tests.support.nodes import EXIT_S_MAX, NodeProcess
+from tests.support.nodes import NodeProcess
+from tests.support.otlp_receiver import PROTOCOLS
 from tests.support.ports import free_port
 
 
@@ -24,16 +25,18 @@ def silent() -> Iterator[int]:
         yield listening.getsockname()[1]
 
 
+@pytest.mark.parametrize("protocol", PROTOCOLS)
 @pytest.mark.parametrize("collector", [closed_port, silent])
 def test_a_node_serves_and_stops_with_a_dead_collector(
-    collector: Callable[[], AbstractContextManager[int]], tmp_path: Path
+    collector: Callable[[], AbstractContextManager[int]], protocol: str, tmp_path: Path
 ) -> None:
     node = NodeProcess(tmp_path)
     with collector() as port:
         node.environ |= {
             "OTEL_EXPORTER_OTLP_ENDPOINT": f"http://localhost:{port}",
             "OTEL_TRACES_SAMPLER": "always_on",
-            "OTEL_EXPORTER_OTLP_TIMEOUT": str(20 * EXIT_S_MAX),  # The node must not wait this long.
+            "OTEL_EXPORTER_OTLP_PROTOCOL": protocol,
+            "OTEL_EXPORTER_OTLP_TIMEOUT": "0",  # The node must not wait for an export.
         }
         try:
             node.start()

@@ -190,7 +190,7 @@ class TestForeignVariables:
         ("changes", "warnings"),
         [
             ({"OTEL_EXPORTER_OTLP_ENDPOINT": "http://c:4318/otlp"}, 1),
-            ({"OTEL_EXPORTER_OTLP_PROTOCOL": "http/protobuf"}, 1),
+            ({"OTEL_EXPORTER_OTLP_PROTOCOL": "http/json"}, 1),
             ({"OTEL_SDK_DISABLED": "true"}, 0),
             ({"OTEL_TRACES_EXPORTER": "none"}, 0),
             ({"OTEL_TRACES_EXPORTER": "zipkin"}, 1),
@@ -207,7 +207,7 @@ class TestForeignVariables:
             OTEL_EXPORTER_OTLP_ENDPOINT="http://all:4317",
             OTEL_EXPORTER_OTLP_TRACES_ENDPOINT="https://otel.example",
         )
-        assert settings.otel_exporter_otlp_endpoint == "https://otel.example:443"
+        assert settings.collector_url == "https://otel.example:443"
         [warning] = load(OTEL_EXPORTER_OTLP_TRACES_ENDPOINT="http://c:4318/v1/traces").warnings
         assert warning.startswith("OTEL_EXPORTER_OTLP_TRACES_ENDPOINT 'http://c:4318/v1/traces' ")
 

@@ -1,5 +1,6 @@
 """OpenTelemetry's variables among a node's settings."""
 
+import sys
 import threading
 from pathlib import Path
 
@@ -10,6 +11,7 @@ from kvorum.app.options import open_tracing, tracing_options
 from kvorum.errors import ConfigurationError
 from kvorum.settings import Settings, load_settings
 from kvorum.telemetry.metrics.process import SpanMetrics
+from kvorum.telemetry.spans import CollectorOptions
 
 
 def load(**environ: str) -> Settings:
@@ -29,42 +31,128 @@ def test_tracing_is_off_by_default() -> None:
     assert registry.get_sample_value("kvorum_spans_total", labels) is None
 
 
-@pytest.mark.parametrize(
-    ("name", "value"),
-    [
-        ("OTEL_EXPORTER_OTLP_COMPRESSION", "zstd"),
-        ("OTEL_ATTRIBUTE_COUNT_LIMIT", "many"),
-    ],
-)
-def test_an_invalid_opentelemetry_variable_only_disables_tracing(
-    name: str, value: str, monkeypatch: pytest.MonkeyPatch, caplog: pytest.LogCaptureFixture
+def test_an_invalid_limit_only_disables_tracing(
+    monkeypatch: pytest.MonkeyPatch, caplog: pytest.LogCaptureFixture
 ) -> None:
-    monkeypatch.setenv(name, value)
+    monkeypatch.setenv("OTEL_ATTRIBUTE_COUNT_LIMIT", "many")
     threads = threading.active_count()
     settings = load(OTEL_EXPORTER_OTLP_ENDPOINT="http://localhost:1")
     assert open_tracing(settings, "1.0", SpanMetrics(CollectorRegistry())) is None
     assert "tracing is disabled" in caplog.text
-    assert value in caplog.text
+    assert "many" in caplog.records[0].why
     assert threading.active_count() == threads
 
 
-def test_an_invalid_export_timeout_is_logged(
+def test_packages_that_cannot_be_imported_only_disable_tracing(
     monkeypatch: pytest.MonkeyPatch, caplog: pytest.LogCaptureFixture
 ) -> None:
-    """OpenTelemetry 1.45 raises an error for it, and later versions use their default."""
-    monkeypatch.setenv("OTEL_EXPORTER_OTLP_TIMEOUT", "10s")
+    monkeypatch.delitem(sys.modules, "kvorum.telemetry.otel", raising=False)
+    monkeypatch.setitem(sys.modules, "opentelemetry.sdk.trace", None)
     settings = load(OTEL_EXPORTER_OTLP_ENDPOINT="http://localhost:1")
-    if tracing := open_tracing(settings, "1.0", SpanMetrics(CollectorRegistry())):
-        tracing.close()
-    assert "10s" in caplog.text
+    assert open_tracing(settings, "1.0", SpanMetrics(CollectorRegistry())) is None
+    assert "PYTHONPATH" in caplog.text
+    assert "opentelemetry.sdk.trace" in caplog.records[0].why
 
 
 def test_defaults() -> None:
     options = tracing_options(load(OTEL_EXPORTER_OTLP_ENDPOINT="http://collector:4317"), "1.0")
-    assert options.endpoint == "http://collector:4317"
+    assert options.collector == CollectorOptions(url="http://collector:4317")
     assert (options.sampler, options.ratio) == ("parentbased_traceidratio", 0.01)
-    assert (options.service_name, options.service_version) == ("kvorum", "1.0")
-    assert (options.instance_id, options.attributes) == ("Node-1", {})
+    assert options.resource == {
+        "service.name": "kvorum",
+        "service.version": "1.0",
+        "service.instance.id": "Node-1",
+    }
+
+
+@pytest.mark.parametrize(
+    ("name", "attribute", "sent"),
+    [
+        ("", "orders", "orders"),
+        ("kvorum", "orders", "kvorum"),
+        ("kv", "", "kv"),
+        ("", "", "kvorum"),
+    ],
+)
+def test_the_service_name_variable_overrides_the_attribute(
+    name: str, attribute: str, sent: str
+) -> None:
+    settings = load(OTEL_SERVICE_NAME=name, OTEL_RESOURCE_ATTRIBUTES=f"service.name={attribute}")
+    assert tracing_options(settings, "1.0").resource["service.name"] == sent
+
+
+def exporting(**variables: str) -> tuple[CollectorOptions, tuple[str, ...]]:
+    """Return the options and warnings for variables whose names lack OTEL_EXPORTER_OTLP_."""
+    variables = {"ENDPOINT": "http://c:4317", **variables}
+    settings = load(**{f"OTEL_EXPORTER_OTLP_{name}": text for name, text in variables.items()})
+    return tracing_options(settings, "1.0").collector, settings.warnings
+
+
+@pytest.mark.parametrize(
+    ("variables", "url"),
+    [
+        ({"ENDPOINT": "http://c"}, "http://c/v1/traces"),
+        ({"ENDPOINT": "https://c:4318/otlp/"}, "https://c:4318/otlp/v1/traces"),
+        ({"ENDPOINT": "http://c/otlp?tenant=a"}, "http://c/otlp/v1/traces?tenant=a"),
+        ({"ENDPOINT": "nonsense", "TRACES_ENDPOINT": "http://c:4318"}, "http://c:4318"),
+        ({"ENDPOINT": "http://c", "TRACES_PROTOCOL": "grpc"}, "http://c:4317"),
+    ],
+)
+def test_urls_for_http(variables: dict[str, str], url: str) -> None:
+    options, warnings = exporting(PROTOCOL=" HTTP/protobuf", **variables)
+    assert (options.url, warnings) == (url, ())
+
+
+@pytest.mark.parametrize(
+    ("value", "timeout_s", "warning"),
+    [
+        ("2500", 2.5, ""),
+        ("0", 0, ""),
+        ("30", 30, "is read as 30 seconds, but its unit is milliseconds: set it to 30000"),
+        ("10s", 10, "it is ignored"),
+        ("-1", 10, "it is ignored"),
+    ],
+)
+def test_timeouts(value: str, timeout_s: float, warning: str) -> None:
+    options, warnings = exporting(TIMEOUT=value)
+    assert options.timeout_s == timeout_s
+    assert [warning in text for text in warnings] == ([True] if warning else [])
+
+
+def test_an_unknown_compression_is_ignored() -> None:
+    options, [warning] = exporting(TRACES_COMPRESSION="zstd")
+    assert (options.url, options.is_gzipped) == ("http://c:4317", False)
+    assert warning.startswith("OTEL_EXPORTER_OTLP_TRACES_COMPRESSION 'zstd' is not one of")
+
+
+def test_invalid_headers_are_skipped_and_not_shown() -> None:
+    options, warnings = exporting(HEADERS="Authorization: secret,A=b%20c=,d=secret%0Ae: f")
+    assert options.headers == {"a": "b c="}
+    assert ["entry 1" in warnings[0], "entry 3" in warnings[1]] == [True, True]
+    assert "secret" not in "".join(warnings)
+
+
+def test_exporter_variables_cause_no_warning_without_an_endpoint() -> None:
+    assert exporting(ENDPOINT="", PROTOCOL="http/json", TIMEOUT="5", HEADERS="x")[1] == ()
+
+
+def test_an_env_file_configures_the_exporter(tmp_path: Path) -> None:
+    file = tmp_path / "1.env"
+    file.write_text(
+        "OTEL_EXPORTER_OTLP_PROTOCOL=http/protobuf\n"
+        "OTEL_EXPORTER_OTLP_ENDPOINT=https://ann:secret@c/otlp\n"
+        "OTEL_EXPORTER_OTLP_CERTIFICATE=ca.crt\n"
+        "OTEL_EXPORTER_OTLP_HEADERS=key=one\n"
+    )
+    environ = {"SELF_ID": "Node-1", "OTHER_NODES": "", "OTEL_EXPORTER_OTLP_HEADERS": "key=secret"}
+    options = tracing_options(load_settings(file, environ), "1.0").collector
+    assert options.url == "https://ann:secret@c/otlp/v1/traces"
+    assert (options.ca_file, options.headers) == (str(tmp_path / "ca.crt"), {"key": "secret"})
+
+    overridden = load_settings(file, environ | {"OTEL_EXPORTER_OTLP_PROTOCOL": "grpc"})
+    assert overridden.collector_url == ""
+    assert overridden.warnings[-1].endswith("tracing is disabled")
+    assert "secret" not in "".join(overridden.warnings)
 
 
 def test_attributes_of_the_resource() -> None:

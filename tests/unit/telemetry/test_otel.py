@@ -13,29 +13,26 @@ from opentelemetry import trace
 from opentelemetry.exporter.otlp.proto.common.trace_encoder import encode_spans
 from opentelemetry.sdk.resources import Resource
 from opentelemetry.sdk.trace import ReadableSpan
-from opentelemetry.sdk.trace.export import SpanExportResult
 from opentelemetry.sdk.util.instrumentation import InstrumentationScope
 
 from kvorum.telemetry.otel import (
     BATCH_MAX,
     DELAYS_MAX,
     WARNING_INTERVAL_S,
-    Exporter,
-    ExportFailed,
     SpanEncoder,
     SpanQueue,
     SpanRecord,
     Tracing,
-    _reasons,
 )
 from kvorum.telemetry.spans import (
     LINKS_MAX,
+    CollectorOptions,
     Kind,
     SamplerName,
     SpanContext,
     parse_traceparent,
 )
-from tests.support.dead_endpoint import dead_endpoint
+from kvorum.version import VERSION
 from tests.support.otlp_receiver import otlp_receiver
 from tests.support.wait import eventually
 from tests.unit.telemetry.tracers import OPTIONS, Collector, Traced, traced
@@ -43,7 +40,7 @@ from tests.unit.telemetry.tracers import OPTIONS, Collector, Traced, traced
 # --- Sampling and spans ----------------------------------------------------------------------
 
 TRACE = "4bf92f3577b34da6a3ce929d0e0e4736"
-PARENT = SpanContext(int(TRACE, 16), 0x00F067AA0BA902B7)
+PARENT = SpanContext(int(TRACE, 16), 0x00F067AA0BA902B7, is_remote=True)
 
 
 SAMPLED, UNSAMPLED = f"00-{TRACE}-00f067aa0ba902b7-01", f"00-{TRACE}-00f067aa0ba902b7-00"
@@ -137,7 +134,8 @@ def test_an_oversized_or_unprintable_trace_state_is_dropped(state: str) -> None:
 
 def test_a_collector_receives_every_field() -> None:
     with otlp_receiver() as collector:
-        tracing = Tracing(msgspec.structs.replace(OPTIONS, endpoint=collector.endpoint))
+        to_collector = CollectorOptions(url=collector.endpoint)
+        tracing = Tracing(msgspec.structs.replace(OPTIONS, collector=to_collector))
         admission, new = tracing.admit(SAMPLED, "a=1,b=2"), tracing.admit("", "")
         assert admission is not None
         assert new is not None
@@ -167,9 +165,8 @@ def test_a_collector_receives_every_field() -> None:
     assert attributes == {"kvorum.index": 3}, "the caller's mapping is not changed"
     assert root.parent_id == ""
     assert outer.resource["service.name"] == "kvorum"
-    assert outer.resource["service.version"] == "1.2.3"
     assert outer.resource["service.instance.id"] == "Node-1"
-    assert outer.resource["k8s.pod.name"] == "kvorum-0"
+    assert [span.has_remote_parent for span in (outer, inner, root)] == [True, False, False]
 
 
 def test_links_are_bounded() -> None:
@@ -230,35 +227,11 @@ def test_contexts_between_nodes() -> None:
         assert parse_traceparent(wrong) is None
 
 
-# --- Export failures -------------------------------------------------------------------------
-
-
-@pytest.fixture
-def span(monkeypatch: pytest.MonkeyPatch) -> SpanRecord:
-    """Provide a span whose export ends at the first connection error, not at a deadline."""
-    # Disable retries by allowing them only for a status that no connection error has.
-    monkeypatch.setenv("OTEL_PYTHON_EXPORTER_OTLP_GRPC_RETRYABLE_ERROR_CODES", "ABORTED")
-    monkeypatch.setenv("OTEL_EXPORTER_OTLP_TIMEOUT", "60")
-    return ended_span()
+# --- Encoding --------------------------------------------------------------------------------
 
 
 def ended_span() -> SpanRecord:
     return SpanRecord(print, "span", PARENT, 0, Kind.INTERNAL, 1, {}, end_ns=2)
-
-
-def exporter_to(endpoint: str) -> Exporter:
-    return Exporter(msgspec.structs.replace(OPTIONS, endpoint=endpoint))
-
-
-def reason(endpoint: str, span: SpanRecord) -> str:
-    exporter = exporter_to(endpoint)
-    try:
-        with pytest.raises(ExportFailed) as caught:
-            exporter.export([span])
-    finally:
-        exporter.shutdown()
-    assert endpoint.partition("//")[2] in str(caught.value)
-    return str(caught.value)
 
 
 def test_the_limits_of_opentelemetry_apply(monkeypatch: pytest.MonkeyPatch) -> None:
@@ -270,10 +243,11 @@ def test_the_limits_of_opentelemetry_apply(monkeypatch: pytest.MonkeyPatch) -> N
     wire = encoded(span)
     assert [each.value.string_value for each in wire.attributes] == ["abc"]
     assert (wire.dropped_attributes_count, len(wire.links)) == (1, 1)
+    assert wire.dropped_links_count == 1
 
 
 def encoded(span: SpanRecord):
-    return SpanEncoder(OPTIONS).encode([span]).resource_spans[0].scope_spans[0].spans[0]
+    return SpanEncoder(OPTIONS.resource).encode([span]).resource_spans[0].scope_spans[0].spans[0]
 
 
 def test_text_that_is_not_utf_8_does_not_fail_the_export() -> None:
@@ -283,15 +257,16 @@ def test_text_that_is_not_utf_8_does_not_fail_the_export() -> None:
 
 
 @pytest.mark.parametrize("kind", Kind)
-def test_spans_are_encoded_as_the_sdk_encodes_them(kind: Kind) -> None:
+@pytest.mark.parametrize("is_remote", [False, True])
+def test_spans_are_encoded_as_the_sdk_encodes_them(kind: Kind, is_remote: bool) -> None:
     def context(span_id: int, state: str = "") -> trace.SpanContext:
         parsed = trace.TraceState.from_header([state])
-        return trace.SpanContext(PARENT.trace_id, span_id, False, trace.TraceFlags(1), parsed)
+        return trace.SpanContext(PARENT.trace_id, span_id, is_remote, trace.TraceFlags(1), parsed)
 
     attributes = {"kvorum.index": 7, "kvorum.peer": "Knoten-ä", "error.type": "timeout"}
-    link, state = SpanContext(PARENT.trace_id, 9), "a=1, b=2"
-    span = SpanRecord(print, "span", PARENT, 5, kind, 1, attributes, (link,), state, 2)
-    request = SpanEncoder(OPTIONS).encode([span])
+    link, state = SpanContext(PARENT.trace_id, 9, is_remote), "a=1, b=2"
+    span = SpanRecord(print, "span", PARENT, 5, kind, 1, attributes, (link,), state, 2, is_remote)
+    request = SpanEncoder(OPTIONS.resource).encode([span])
     resource = request.resource_spans[0].resource.attributes
     expected = ReadableSpan(
         "span",
@@ -304,40 +279,9 @@ def test_spans_are_encoded_as_the_sdk_encodes_them(kind: Kind) -> None:
         status=trace.Status(trace.StatusCode.ERROR),
         start_time=1,
         end_time=2,
-        instrumentation_scope=InstrumentationScope("kvorum", OPTIONS.service_version),
+        instrumentation_scope=InstrumentationScope("kvorum", VERSION),
     )
     assert request == encode_spans([expected])
-
-
-def test_an_unreachable_collector_is_reported(
-    span: SpanRecord, caplog: pytest.LogCaptureFixture
-) -> None:
-    with dead_endpoint() as endpoint:
-        for _ in range(2):
-            why = reason(endpoint, span)
-            assert "UNAVAILABLE" in why
-            assert "Connection refused" in why
-    assert not caplog.records
-
-
-def test_a_deadline_error_does_not_hide_the_connection_error() -> None:
-    log = logging.getLogger("opentelemetry.exporter.otlp.proto.grpc.exporter")
-    exporter = exporter_to("http://127.0.0.1:1")
-    try:
-        for text in ("UNAVAILABLE: Connection refused", "DEADLINE_EXCEEDED"):
-            log.error(text)
-        assert _reasons.text == "UNAVAILABLE: Connection refused"
-    finally:
-        exporter.shutdown()
-
-
-def test_tls_where_the_collector_has_none(span: SpanRecord) -> None:
-    with otlp_receiver() as collector:
-        why = reason(collector.endpoint.replace("http:", "https:"), span)
-        assert "handshake failed" in why
-        exporter = exporter_to(collector.endpoint)
-        assert exporter.export([span]) is SpanExportResult.SUCCESS
-        exporter.shutdown()
 
 
 # --- The export queue ------------------------------------------------------------------------
@@ -440,6 +384,15 @@ def test_an_exporter_that_raises_is_a_failure_like_any_other(
         bench.end()
         eventually("the next one leaves", lambda: bench.counts["exported"] == 1)
     assert caplog.records[0].__dict__["why"] == "no such span"
+
+
+def test_a_partial_success_counts_only_the_rejected_spans_as_failed() -> None:
+    with queue_bench(delay_s=60) as bench:
+        bench.collector.works = False
+        bench.collector.rejected = 2
+        bench.end(5)
+        bench.queue.close(30)
+        assert bench.counts == {"exported": 3, "failed": 2, "dropped": 0}
 
 
 def test_closing_sends_what_waits() -> None:

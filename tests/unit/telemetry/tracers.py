@@ -6,25 +6,23 @@ from contextlib import contextmanager
 from random import Random
 
 import msgspec
-from opentelemetry.sdk.trace.export import SpanExportResult
 
 from kvorum.telemetry.otel import (
     SpanRecord,
     Tracing,
 )
+from kvorum.telemetry.otlp import ExportFailed
 from kvorum.telemetry.spans import (
+    CollectorOptions,
     SamplerName,
     TracingOptions,
 )
 
 OPTIONS = TracingOptions(
-    endpoint="http://localhost:1",
+    collector=CollectorOptions(url="http://localhost:1"),
     sampler="parentbased_always_on",
     ratio=0.25,
-    service_name="kvorum",
-    service_version="1.2.3",
-    instance_id="Node-1",
-    attributes={"k8s.pod.name": "kvorum-0"},
+    resource={"service.name": "kvorum", "service.instance.id": "Node-1"},
 )
 
 
@@ -57,20 +55,22 @@ class Collector:
         self.batches: list[int] = []
         self.spans: list[SpanRecord] = []
         self.works = True
+        self.rejected: int | None = None
         self.raises = False
         self.hangs = False
         self.freed = threading.Event()
         self.has_timed_out = False  # A hanging export ended before the shutdown.
 
-    def export(self, spans: Sequence[SpanRecord]) -> SpanExportResult:
+    def export(self, spans: Sequence[SpanRecord]) -> None:
         self.batches.append(len(spans))
         self.spans += spans
         if self.hangs:
             self.has_timed_out = not self.freed.wait(120)
-            return SpanExportResult.FAILURE
+            raise ExportFailed("timed out")
         if self.raises:
             raise ValueError("no such span")
-        return SpanExportResult.SUCCESS if self.works else SpanExportResult.FAILURE
+        if not self.works:
+            raise ExportFailed("not accepted", rejected=self.rejected)
 
     def shutdown(self) -> None:
         self.freed.set()

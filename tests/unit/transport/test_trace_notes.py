@@ -12,11 +12,11 @@ from kvorum.transport.pb import raft_pb2 as pb
 
 SENDER, TO = NodeId("localhost:8001"), NodeId("localhost:8002")
 MESSAGES = [TimeoutNow(to=TO, sender=SENDER, term=Term(1))]
-CONTEXT = SpanContext(0xABC, 0xDEF)
+CONTEXT = SpanContext(0xABC, 0xDEF, is_remote=True)
 NOTES = [
     TraceNote(Subject.ENTRY, 17, 3, CONTEXT),
     TraceNote(Subject.PROPOSAL, 1, 0, CONTEXT),
-    TraceNote(Subject.PROPOSAL, 1, 0, SpanContext(1, 2)),
+    TraceNote(Subject.PROPOSAL, 1, 0, SpanContext(1, 2, is_remote=True)),
     TraceNote(Subject.RECEIPT, NUMBER_MAX, 0, CONTEXT),
     TraceNote(Subject.READ, 2, 0, CONTEXT),
 ]
