@@ -1,7 +1,6 @@
 """Reading the history of a key or a prefix, and finding the revision at a time."""
 
 from collections.abc import Callable, Iterator
-from datetime import UTC, datetime
 from typing import NamedTuple
 
 from msgspec import Struct
@@ -12,6 +11,7 @@ from kvorum.client.calls import read_call, reader
 from kvorum.client.errors import ClientError
 from kvorum.client.request import WireKeyValue
 from kvorum.client.tool_client import ToolClient
+from kvorum.util.local_time import local_time
 from kvorum.util.reporting import ToolError
 from kvorum.util.text import printable
 
@@ -56,12 +56,6 @@ class PastChange(NamedTuple):
         if self.earliest_ms is None:
             return f"{latest} or earlier"
         return latest if self.is_exact else f"{local_time(self.earliest_ms)} to {latest}"
-
-
-def local_time(time_ms: int) -> str:
-    """Format a Unix time. It is rounded up, so that a rollback to it includes what it dates."""
-    time = datetime.fromtimestamp(-(-time_ms // 1000), UTC)
-    return time.astimezone().strftime("%Y-%m-%d %H:%M:%S")
 
 
 class _Item(Struct, rename="camel"):

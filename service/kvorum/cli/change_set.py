@@ -7,19 +7,18 @@ import shlex
 from argparse import Namespace
 from collections import Counter
 from collections.abc import Iterable, Iterator, Sequence
-from itertools import takewhile
-from operator import eq
 from typing import TextIO
 
 from kvorum.bulk.change_set import KINDS, KeyChange, Value
-from kvorum.cli.output import printable, shortened, value_fields, value_text
+from kvorum.bulk.differences import WIDTH, Difference, json_differences, text_differences
+from kvorum.cli.output import counted, printable, shortened, value_fields, value_text
 from kvorum.client.model import KeyValue
 from kvorum.util.text import ELLIPSIS
 
 LISTED_MAX = 20
 """The keys of each kind that the text form lists. Additions thus never hide a deletion."""
-_VALUE_WIDTH = 60
-_CONTEXT_WIDTH = 20
+DIFFERENCES_MAX = 20
+"""The differences within one value that the text form lists."""
 _SIGNS = {"added": "+", "changed": "~", "deleted": "-"}
 
 
@@ -35,33 +34,69 @@ def change_lines(changes: Iterable[KeyChange], *, values: bool) -> Iterator[str]
     for change in changes:
         counts[change.kind] += 1
         if counts[change.kind] <= LISTED_MAX:
-            lines[change.kind].append(change_line(change, values=values))
+            lines[change.kind] += describe(change, values=values)
     for kind in KINDS:
         yield from lines[kind]
         if counts[kind] > LISTED_MAX:
             yield f"{_SIGNS[kind]} {ELLIPSIS} {counts[kind] - LISTED_MAX} more; -o json lists all"
 
 
-def change_line(change: KeyChange, *, values: bool) -> str:
-    """Describe a change on one line, such as ``~ app/rate: 5 -> 50``."""
-    line = f"{_SIGNS[change.kind]} {printable(change.key)}"
+def describe(change: KeyChange, *, values: bool) -> list[str]:
+    """Describe a change, as in ``~ app/rate: 5 -> 50``.
+
+    For a long value, the key is followed by an indented line for each difference.
+    """
+    heading = f"{_SIGNS[change.kind]} {printable(change.key)}"
     if not values:
-        return line
-    sides = [side for side in (change.old, change.new) if side is not None]
-    texts = _excerpts([value_text(_as_item(side)) for side in sides])
-    if sides[0].content_type != sides[-1].content_type:
-        texts = [f"{text} ({side.content_type})" for text, side in zip(texts, sides, strict=True)]
-    return f"{line}: {' -> '.join(texts)}"
+        return [heading]
+    sides = [_as_item(side) for side in (change.old, change.new) if side is not None]
+    texts = [value_text(side) for side in sides]
+    is_short = all(len(text) <= WIDTH and "\n" not in text for text in texts)
+    if len(sides) == 1 or is_short:
+        texts = [_start_of(text) for text in texts]
+        if sides[0].content_type != sides[-1].content_type:
+            pairs = zip(texts, sides, strict=True)
+            texts = [f"{text} ({printable(side.content_type)})" for text, side in pairs]
+        return [f"{heading}: {' -> '.join(texts)}"]
+    found = _differences(*sides)
+    if not found:
+        return [f"{heading}: {_why_no_difference(*sides)}"]
+    lines = [_difference_line(difference) for difference in found[:DIFFERENCES_MAX]]
+    if len(found) > DIFFERENCES_MAX:
+        rest = counted(len(found) - DIFFERENCES_MAX, "more difference")
+        lines.append(f"{ELLIPSIS} {rest}; --values -o json has both values")
+    return [heading, *(f"    {line}" for line in lines)]
 
 
-def _excerpts(texts: list[str]) -> list[str]:
-    """Shorten a key's old and new value so that their first difference stays visible."""
-    if texts[0] != texts[-1] and max(map(len, texts)) > _VALUE_WIDTH:
-        start = sum(takewhile(bool, map(eq, texts[0], texts[1]))) - _CONTEXT_WIDTH
-        texts = [ELLIPSIS + text[start:] for text in texts] if start > 0 else texts
-    return [
-        shortened(printable(text[: _VALUE_WIDTH + 1]), _VALUE_WIDTH) or "(empty)" for text in texts
-    ]
+def _start_of(text: str) -> str:
+    return shortened(printable(text[: WIDTH + 1]), WIDTH) if len(text) > WIDTH else _shown(text)
+
+
+def _shown(text: str) -> str:
+    return printable(text) or "(empty)"
+
+
+def _differences(old: KeyValue, new: KeyValue) -> list[Difference]:
+    if old.is_json and new.is_json:
+        return json_differences(old.raw, new.raw)
+    found = text_differences(value_text(old), value_text(new))
+    if old.content_type != new.content_type:
+        found.insert(0, Difference("content type", old.content_type, new.content_type))
+    return found
+
+
+def _why_no_difference(old: KeyValue, new: KeyValue) -> str:
+    if old.raw == new.raw:
+        return "the same value"
+    return "only whitespace differs" if old.is_json else "other bytes"
+
+
+def _difference_line(difference: Difference) -> str:
+    place, old, new = difference
+    kind = "added" if old is None else "deleted" if new is None else "changed"
+    label = f"{printable(shortened(place, 2 * WIDTH))}: " if place else ""
+    sides = " -> ".join(_shown(side) for side in (old, new) if side is not None)
+    return f"{_SIGNS[kind]} {label}{sides}"
 
 
 def change_counts(changes: Iterable[KeyChange]) -> str:

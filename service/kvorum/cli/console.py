@@ -6,7 +6,7 @@ Commands get their streams as a :class:`Console`, so that tests can capture the 
 import json
 import os
 import sys
-from codecs import register_error
+from codecs import lookup_error, register_error
 from collections.abc import Iterator
 from contextlib import contextmanager, suppress
 from enum import IntEnum
@@ -40,7 +40,8 @@ exit codes:
 """
 
 
-_ESCAPED = "kvorum.escaped"
+_ESCAPING = {"strict": "kvorum.escaped", "surrogateescape": "kvorum.undecoded_or_escaped"}
+"""The replacement of each error handler that can raise. Python uses the second in the C locale."""
 
 
 class Unprintable(Exception):
@@ -146,10 +147,12 @@ def process_console() -> Console:
     if isinstance(sys.stdout, TextIOWrapper) and isinstance(sys.stdout.buffer, RawIOBase):
         number, form = sys.stdout.fileno(), sys.stdout.encoding
         sys.stdout = os.fdopen(number, "w", encoding=form, errors=sys.stdout.errors, closefd=False)
-    register_error(_ESCAPED, _escaped)
+    register_error(_ESCAPING["strict"], _escaped)
+    register_error(_ESCAPING["surrogateescape"], _undecoded_or_escaped)
     for stream in (sys.stdout, sys.stderr):
-        if isinstance(stream, TextIOWrapper) and stream.errors == "strict":
-            stream.reconfigure(errors=_ESCAPED)  # an encoding error must not fail a completed write
+        # An encoding error must not fail a completed write.
+        if isinstance(stream, TextIOWrapper) and stream.errors in _ESCAPING:
+            stream.reconfigure(errors=_ESCAPING[stream.errors])
     return Console(sys.stdin, sys.stdout, sys.stderr)
 
 
@@ -158,6 +161,14 @@ def _escaped(error: UnicodeError) -> tuple[str, int]:
     if not isinstance(error, UnicodeEncodeError):
         raise error
     return json.dumps(error.object[error.start : error.end])[1:-1], error.end
+
+
+def _undecoded_or_escaped(error: UnicodeError) -> tuple[str | bytes, int]:
+    """Write the undecodable bytes of a file name as they were, and escape other characters."""
+    try:
+        return lookup_error("surrogateescape")(error)
+    except UnicodeEncodeError:
+        return _escaped(error)
 
 
 def report_unprintable(error: Unprintable, console: Console) -> int:

@@ -18,8 +18,8 @@ from kvorum.bulk.rollback import (
 from kvorum.cli.change_set import (
     change_counts,
     change_fields,
-    change_line,
     change_lines,
+    describe,
     reimport_command,
     rollback_command,
     shows_values,
@@ -60,10 +60,11 @@ def run_history(client: ToolClient, arguments: Namespace, console: Console) -> N
         console.say(json_block({"changes": listed, "more": more, **reach}))
         return
     values = shows_values(arguments, console.stdout)
-    rows = [
-        (str(past.revision), past.time_text, change_line(past.change, values=values))
-        for past in changes
-    ]
+    rows = []
+    for past in changes:
+        first, *details = describe(past.change, values=values)
+        rows.append((str(past.revision), past.time_text, first))
+        rows += [("", "", line) for line in details]
     if rows:
         console.say("\n".join(columns([("REVISION", "TIME", "CHANGE"), *rows])))
     else:

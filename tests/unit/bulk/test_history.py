@@ -1,13 +1,10 @@
-"""Finding the revision at a time, and showing a change."""
+"""Finding the revision at a time."""
 
 from types import SimpleNamespace
 
 import pytest
 
-from kvorum.bulk.change_set import KeyChange
 from kvorum.bulk.history import ChangeHistory, Scope, _Item, _Page
-from kvorum.bulk.readers import Entry
-from kvorum.cli.change_set import change_line
 from kvorum.util.reporting import ToolError
 
 NOW_MS = 1_800_000_000_000
@@ -43,15 +40,3 @@ def test_a_change_from_before_a_restart_precedes_only_later_times() -> None:
 def test_a_time_is_never_guessed(age_ms: int, reason: str) -> None:
     with pytest.raises(ToolError, match=reason):
         revision_at(age_ms, AGES)
-
-
-def test_a_line_shows_where_long_values_differ() -> None:
-    old, new = (Entry(0, "", b"x" * 900 + end * 99, "text/plain") for end in (b"1\x1b", b"2\n"))
-    line = change_line(KeyChange("a", old, new), values=True)
-    assert ("x1" in line, "x2" in line, line.isprintable()) == (True, True, True)
-    assert len(line) < 140
-
-
-def test_a_line_shows_a_changed_content_type() -> None:
-    change = KeyChange("a", Entry(0, "", b"1"), Entry(0, "", b"1", "text/plain"))
-    assert change_line(change, values=True) == "~ a: 1 (application/json) -> 1 (text/plain)"

@@ -65,6 +65,17 @@ def test_unencodable_characters_are_printed_as_json_escapes() -> None:
     ]
 
 
+def test_the_c_locale_escapes_text_and_keeps_the_bytes_of_a_file_name() -> None:
+    program = (
+        "from kvorum.cli.console import process_console\n"
+        "process_console().say('caf\\xe9 \\udcff')"
+    )
+    environ = {**os.environ, "PYTHONIOENCODING": "ascii:surrogateescape"}
+    command = [sys.executable, "-c", program]
+    ran = subprocess.run(command, env=environ, capture_output=True, check=True)
+    assert ran.stdout.splitlines() == [b"caf\\u00e9 \xff"]
+
+
 @pytest.mark.parametrize("buffered", [True, False])
 def test_a_reader_that_has_gone(buffered: bool) -> None:
     ran = kvorum("variables | true", buffered=buffered)

@@ -12,7 +12,8 @@ from kvorum.cli.parsers.common import (
     number,
 )
 from kvorum.cli.parsers.keys import COUNT, REVISION, add_text_options, add_values
-from kvorum.cli.parsers.node import add_point_options, backup_source, time_ms
+from kvorum.cli.parsers.node import add_point_options, backup_source
+from kvorum.cli.parsers.times import EXAMPLES, NotATime, time_ms
 from kvorum.util.addresses import split_address
 
 
@@ -232,10 +233,9 @@ def _point(text: str) -> tuple[int, None] | tuple[None, int]:
         return number("revision", 0)(text), None
     try:
         point_ms = time_ms(text)
-    except ArgumentTypeError:
-        raise ArgumentTypeError(
-            f"{text!r} is neither a revision nor a time such as '20m ago' or 'yesterday 14:30'"
-        ) from None
+    except NotATime:
+        message = f"{text!r} is neither a revision nor a time such as {EXAMPLES}"
+        raise ArgumentTypeError(message) from None
     if point_ms > time.time() * 1000 + _ROUNDING_MS:
         raise ArgumentTypeError(f"{text!r} is in the future; add a date, or 'yesterday'")
     return None, point_ms

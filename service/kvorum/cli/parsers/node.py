@@ -2,7 +2,6 @@
 
 import re
 from argparse import ArgumentTypeError, BooleanOptionalAction
-from datetime import UTC, datetime, timedelta
 from pathlib import Path
 from typing import TYPE_CHECKING
 
@@ -11,10 +10,10 @@ from kvorum.cli.parsers.common import (
     Arguments,
     Commands,
     add_output,
-    duration_s,
     named_path,
     number,
 )
+from kvorum.cli.parsers.times import time_ms
 
 if TYPE_CHECKING:
     from kvorum.restore.load import RestoreId
@@ -283,39 +282,6 @@ def add_point_choice(parser: Arguments, *, has_until: bool = True) -> None:
         "use only this timeline (one cluster's history since its creation or restore, as `kvorum "
         "snapshot status` lists it), or only the full backups whose names start with NAME",
     )
-
-
-_AGO_PART = re.compile(r"(\d+(?:\.\d+)?) ?([smhd])(?:ec(?:ond)?s?|in(?:ute)?s?|(?:ou)?rs?|ays?)? ?")
-_CLOCK_TIME = re.compile(
-    r"(?:today |(yesterday) |(\d{4}-\d\d-\d\d) )?(\d\d?)(:[\d:.]+|(?= ?[ap]m)) ?([ap]m)? ?([+-].*)?"
-)
-
-
-def time_ms(text: str) -> int:
-    """Parse ISO 8601, ``1h 30m ago`` or ``[yesterday] 2:30pm`` to a Unix time in milliseconds."""
-    words, now = " ".join(text.lower().split()), datetime.now(UTC)
-    amounts = words.removesuffix("ago")
-    words = re.sub(r" ?(utc|z)$", "+00:00", words)
-    try:
-        if amounts != words and amounts and not _AGO_PART.sub("", amounts):
-            parts = _AGO_PART.findall(amounts)
-            time = now - timedelta(seconds=sum(duration_s(count + unit) for count, unit in parts))
-        elif found := _CLOCK_TIME.fullmatch(words):
-            yesterday, day, hour, rest, half, zone = found.groups("")
-            if half and int(hour) <= 12:
-                hour = str(int(hour) % 12 + 12 * (half == "pm"))
-            time = datetime.fromisoformat(f"{day or '2000-01-01'} {hour:0>2}{rest}{zone}")
-            if not day:
-                today = now.astimezone(time.tzinfo).date()
-                time = datetime.combine(today - timedelta(bool(yesterday)), time.timetz())
-        else:
-            time = datetime.fromisoformat("" if words.isdigit() else words.upper())
-        return (time.astimezone(UTC) - datetime.fromtimestamp(0, UTC)) // timedelta(milliseconds=1)
-    except (ValueError, OverflowError):
-        raise ArgumentTypeError(
-            f"{text!r} is not a time such as '15m ago', 14:30, 'yesterday 14:30' or "
-            "2026-11-23T14:30:00Z; for a revision, use --until-revision"
-        ) from None
 
 
 def _add_recipients(parser: Arguments) -> None:
