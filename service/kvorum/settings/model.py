@@ -339,9 +339,7 @@ class Settings(BaseSettings):
     otel_exporter_otlp_endpoint: str = Field("", examples=["http://localhost:4317"])
     """URL of the trace collector. With http/protobuf, v1/traces is added to its path. Empty:
     tracing is disabled."""
-    otel_exporter_otlp_traces_endpoint: str = Field(
-        "", examples=["https://traces.example/v1/traces"]
-    )
+    otel_exporter_otlp_traces_endpoint: str = Field("", examples=["https://traces.example"])
     """URL that is used instead of OTEL_EXPORTER_OTLP_ENDPOINT, without an added path."""
     otel_exporter_otlp_headers: str = Field("", examples=["x-scope-orgid=shop"], repr=False)
     """Headers for the trace collector, as comma-separated name=value pairs with percent-encoded

@@ -70,6 +70,8 @@ def observe(send: Send, receiver: OtlpReceiver, variables: Mapping[str, str]) ->
 def compare(monkeypatch: pytest.MonkeyPatch) -> Callable[..., None]:
     for name in [name for name in os.environ if name.startswith("OTEL_")]:
         monkeypatch.delenv(name)
+    for name in ("REQUESTS_CA_BUNDLE", "CURL_CA_BUNDLE"):  # They override the SDK's own CA file.
+        monkeypatch.delenv(name, raising=False)
 
     def run(receiver: OtlpReceiver, send: Send = send_by_tracer, **given: str) -> None:
         """Compare ``send`` with the SDK. The names in ``given`` lack OTEL_EXPORTER_OTLP_."""
