@@ -1,183 +1,193 @@
-"""Whether any test of a project requests a fixture of the pytest plugin.
+"""Whether a project uses a fixture of the pytest plugin.
 
-Only pytest's collection can decide that, since a project may have fixtures or parameters of the
-same names. But a run collects only the selected files, and imports the application, which may
-write on import. So a child process collects all tests, with this module as a plugin that keeps
-every client on the test node. A project whose tests never contain one of the names needs no child.
+A run collects only some tests, and the application may write as soon as it is imported. So the
+answer comes from syntax trees, without running any of the project's code. A name is *requested* by
+a parameter of a test or fixture, or by a string. The request is a use unless the project *supplies*
+the name where pytest would look for it. Only plain ways of supplying are recognized: a needless
+redirection is reported and can be turned off, while a missing one writes to the real cluster.
 """
 
-# ruff: noqa: PLC0415
+import ast
 import os
 import re
-import subprocess
-import sys
-from collections.abc import Iterator, Sequence
-from inspect import unwrap
+import warnings
+from collections.abc import Iterator
+from fnmatch import fnmatch
+from itertools import takewhile
 from pathlib import Path
-from types import CodeType
+from stat import S_ISREG
 from typing import Any
 
 import pytest
 
-from kvorum.util import client_hooks
-
 _PLUGIN = "kvorum.testing.pytest_plugin"
-_NAME = re.compile(r"\bkvorum_(?:session_)?(?:url|client|async_client|cluster)\b")
-_USUAL_FILES = ("conftest.py", "test*.py", "*_test.py")
-
-_FOUND = 75
-"""The child's exit code if a test requests a fixture. Pytest's own are below 10."""
-
-_COLLECTION_TIMEOUT_S = 300
-
-
-# --- Collected tests -------------------------------------------------------------------------
+_NAME = re.compile(r"\bkvorum_(?:(?:session_)?(?:url|client|cluster)|async_client)\b")
+_HELPER = re.compile(r"^[\w.]*(staticmethod|classmethod|contextmanager|cache|wraps)\b")
+"""Decorators of helper functions. Any other may make a fixture, as an alias of pytest's does."""
+_TEST_FILES = ("conftest.py", "test*.py", "*_test.py")
+_PACKAGE_FOLDERS = ("node_modules", "site-packages", "dist-packages")
 
 
 def requests_fixture(item: Any) -> bool:
-    """Return whether a test requests a fixture of the plugin, itself or through other fixtures.
-
-    Pytest has no public way to learn which definition a name resolves to.
-    """
+    """Return whether a collected test gets a fixture of the plugin. Pytest has no API for this."""
     resolved = getattr(getattr(item, "_fixtureinfo", None), "name2fixturedefs", {})
-    fixtures = (each.func for definitions in resolved.values() for each in definitions)
-    functions = (getattr(item, "function", None), *fixtures)
-    codes = (getattr(unwrap(function), "__code__", None) for function in functions if function)
-    late = (name for code in codes if code for name in _late_names(code))
-    return any(
-        _reaches_plugin(resolved.get(name) or _definitions(name, item))
-        for name in filter(_NAME.fullmatch, (*getattr(item, "fixturenames", ()), *late))
-    )
-
-
-def _definitions(name: str, item: Any) -> Sequence[Any]:
-    node = item if pytest.version_tuple[:2] >= (8, 1) else item.nodeid
-    return item.session._fixturemanager.getfixturedefs(name, node) or ()  # noqa: SLF001
-
-
-def _late_names(code: CodeType) -> Iterator[str]:
-    """Yield the literals that a function can pass to ``request.getfixturevalue``."""
-    for constant in code.co_consts:
-        if isinstance(constant, CodeType):
-            yield from _late_names(constant)
-        elif isinstance(constant, str) and "getfixturevalue" in code.co_names:
-            yield constant
-
-
-def _reaches_plugin(definitions: Sequence[Any]) -> bool:
-    """Follow the overrides of one name. Each uses the previous one only if it requests the name."""
-    for definition in reversed(definitions):
-        if getattr(definition.func, "__module__", None) == _PLUGIN:
-            return True
-        if definition.argname not in definition.argnames:
-            break
+    for name in filter(_NAME.fullmatch, resolved):
+        for definition in reversed(resolved[name]):
+            if getattr(definition.func, "__module__", None) == _PLUGIN:
+                return True
+            if name not in definition.argnames:  # This override does not use the previous one.
+                break
     return False
 
 
-# --- All tests of the project ----------------------------------------------------------------
+class _Scope:
+    """The names that a module, class or function requests and supplies."""
+
+    def __init__(self, node: ast.AST, test_names: list[str]) -> None:
+        self.requested: set[str] = set()
+        self.supplied: set[str] = set()
+        self.imported: set[tuple[str, str]] = set()  # a module's last name, and a name or "*"
+        self._test_names = test_names
+        self._classes: dict[str, set[str]] = {}  # what each supplies to its subclasses
+        waiting = list(ast.iter_child_nodes(node))
+        for child in waiting:
+            if isinstance(child, ast.ClassDef | ast.FunctionDef | ast.AsyncFunctionDef):
+                self._add_definition(child)
+            else:
+                self._add(child)
+                waiting += ast.iter_child_nodes(child)
+
+    def _add(self, node: ast.AST) -> None:
+        match node:
+            case ast.Constant(str(text)):
+                self.requested.add(text)
+            case ast.Call(ast.Attribute(attr="parametrize"), [names, *_], options):
+                is_direct = all(option.arg != "indirect" for option in options)
+                target = self.supplied if is_direct else self.requested
+                target.update(_NAME.findall(ast.unparse(names)))
+            case ast.ImportFrom(str(module), names):
+                stem = module.rpartition(".")[2]
+                self.imported |= {(stem, each.name) for each in names if not each.asname}
+            case ast.Assign([ast.Name("pytest_plugins")], value):
+                stems = re.findall(r"(\w+)'", ast.unparse(value))
+                self.imported |= {(stem, "*") for stem in stems}
+
+    def _add_definition(self, node: ast.ClassDef | ast.FunctionDef | ast.AsyncFunctionDef) -> None:
+        inner = _Scope(node, self._test_names)
+        if isinstance(node, ast.ClassDef):
+            inner.supplied.update(*(self._classes.get(ast.unparse(b), ()) for b in node.bases))
+            self._classes[node.name] = inner.supplied
+        else:
+            fixture = _fixture_name(node)
+            is_test = any(fnmatch(node.name, f"{each}*") for each in self._test_names)
+            if is_test or not all(_HELPER.search(ast.unparse(d)) for d in node.decorator_list):
+                inner.requested |= _parameters(node)
+            if fixture and fixture not in _parameters(node):
+                self.supplied.add(fixture)
+            if node.name == "pytest_generate_tests":
+                self.supplied |= inner.supplied
+        self.requested |= inner.requested - inner.supplied
 
 
-def is_name_used(config: pytest.Config) -> bool:
-    """Return whether the project's tests or plugins contain a fixture's name, in any role."""
-    plugins = (
-        Path(file)
-        for plugin in config.pluginmanager.get_plugins()
-        if (file := getattr(plugin, "__file__", None)) and plugin is not sys.modules[_PLUGIN]
-    )
-    tests = _test_files(config.rootpath, (*_USUAL_FILES, *config.getini("python_files")))
-    return any(map(_NAME.search, config.getini("usefixtures"))) or any(
-        _NAME.search(_text_of(file)) for files in (plugins, tests) for file in files
-    )
+def _fixture_name(function: ast.FunctionDef | ast.AsyncFunctionDef) -> str | None:
+    for decorator in map(ast.unparse, function.decorator_list):
+        if decorator.partition("(")[0].endswith("fixture"):
+            named = re.search(r"\bname='(\w+)'", decorator)
+            return named[1] if named else function.name
+    return None
 
 
-def _test_files(root: Path, patterns: Sequence[str]) -> Iterator[Path]:
-    """Yield the files that match a pattern, and all modules in directories of tests."""
-    for directory, folders, names in os.walk(root):
-        folders[:] = filter(_may_have_tests, folders)
-        is_for_tests = not {"test", "tests"}.isdisjoint(Path(directory).relative_to(root).parts)
-        for file in (Path(directory, name) for name in names if name.endswith(".py")):
-            if is_for_tests or any(map(file.match, patterns)):
-                yield file
+def _parameters(function: ast.FunctionDef | ast.AsyncFunctionDef) -> set[str]:
+    """Return the parameters that pytest fills: those without a default or a mock from ``patch``."""
+    given, decorators = function.args, map(ast.unparse, function.decorator_list)
+    mocks = sum(bool(re.fullmatch(r"[\w.]*patch\('[\w.]+'\)", each)) for each in decorators)
+    required = given.args[: len(given.args) - len(given.defaults)]
+    positional = [each.arg for each in required if each.arg != "self"][mocks:]
+    named = zip(given.kwonlyargs, given.kw_defaults, strict=True)
+    return {*positional, *(each.arg for each, default in named if default is None)}
 
 
-def _may_have_tests(folder: str) -> bool:
-    return not folder.startswith(".") and folder not in ("node_modules", "site-packages")
+class Project:
+    """The Python files below pytest's root directory, and the plugins that are loaded."""
 
+    def __init__(self, config: pytest.Config) -> None:
+        self._config = config
+        self._root = config.rootpath
+        loaded = (plugin for _, plugin in config.pluginmanager.list_name_plugin())
+        self._plugins = [Path(file) for each in loaded if (file := getattr(each, "__file__", ""))]
+        own = Path(__file__).with_name("pytest_plugin.py")
+        later = takewhile(lambda file: file != own, reversed(self._plugins))
+        self._overriding = [file for file in later if file.name != "conftest.py"]
+        self._files = dict.fromkeys([*_python_files(self._root), *self._plugins])
+        self._files.pop(own, None)
+        self._scopes: dict[Path, _Scope] = {}
 
-def _text_of(file: Path) -> str:
-    try:
-        return file.read_text(encoding="utf-8", errors="replace")
-    except OSError:  # Pytest reports a file that it needs and cannot read.
+    def find_use(self) -> str:
+        """Return why the project uses or may use a fixture, or "" if it does not."""
+        if any(map(_NAME.fullmatch, self._config.getini("usefixtures"))):
+            return "the option usefixtures names a kvorum fixture"
+        for file in self._files:
+            try:
+                if self._mentions_name(file) and (names := self._uses(file)):
+                    return f"{file} requests {min(names)}"
+            except (OSError, SyntaxError, ValueError, RecursionError, MemoryError) as error:
+                return f"{file} may request a kvorum fixture, and cannot be checked: {error}"
         return ""
 
+    def _mentions_name(self, file: Path) -> bool:
+        """Return whether a file contains a name, and is for tests or defines a fixture."""
+        try:
+            source = file.read_bytes() if S_ISREG(file.stat().st_mode) else b""
+        except OSError as error:
+            if isinstance(error, FileNotFoundError) or not self._is_for_tests(file):
+                return False
+            raise
+        text = source.replace(b"\0", b"").decode("latin-1")  # This finds names in UTF-16 too.
+        if "kvorum_" not in text or not _NAME.search(text):
+            return False
+        return self._is_for_tests(file) or re.search(r"@[\w.]*fixture\b", text) is not None
 
-def is_requested_in_project(config: pytest.Config) -> bool | None:
-    """Collect all tests in a child, and return whether one requests a fixture.
+    def _uses(self, file: Path) -> set[str]:
+        names = set(filter(_NAME.fullmatch, self._scope(file).requested))
+        conftests = filter(self._files.__contains__, (up / "conftest.py" for up in file.parents))
+        visible = [file, *conftests, *self._overriding]
+        return {name for name in names if not any(self._supplies(each, name) for each in visible)}
 
-    Return None if none was found, but the collection failed. KVORUM_ENDPOINT must name a test node.
-    """
-    try:
-        code = subprocess.run(  # noqa: S603  # this run's own pytest
-            [sys.executable, "-P", "-m", "pytest", *_child_options(config), *_test_paths(config)],
-            cwd=config.invocation_params.dir,
-            env=os.environ | {"PYTHONPATH": os.pathsep.join(map(str, sys.path))},
-            stdin=subprocess.DEVNULL,
-            stdout=subprocess.DEVNULL,
-            stderr=subprocess.DEVNULL,
-            timeout=_COLLECTION_TIMEOUT_S,
-            check=False,
-        ).returncode
-    except (OSError, subprocess.TimeoutExpired):
-        return None
-    is_decided = code in (_FOUND, pytest.ExitCode.OK, pytest.ExitCode.NO_TESTS_COLLECTED)
-    return code == _FOUND if is_decided else None
+    def _supplies(self, file: Path, name: str) -> bool:
+        """Return whether a file supplies a name, or imports it from a module that surely does."""
+        scope = self._scope(file)
+        for stem in {stem for stem, imported in scope.imported if imported in (name, "*")}:
+            endings = (f"{os.sep}{stem}.py", f"{os.sep}{stem}{os.sep}__init__.py")
+            modules = [each for each in self._files if str(each).endswith(endings)]
+            if modules and all(name in self._scope(each).supplied for each in modules):
+                return True
+        return name in scope.supplied
 
+    def _scope(self, file: Path) -> _Scope:
+        if file not in self._scopes:
+            with warnings.catch_warnings(action="ignore"):
+                tree = ast.parse(file.read_bytes(), file.name)
+            self._scopes[file] = _Scope(tree, ["test", *self._config.getini("python_functions")])
+        return self._scopes[file]
 
-def _child_options(config: pytest.Config) -> list[str]:
-    """Return the options of this run that decide how tests are imported, but not which."""
-    given = config.known_args_namespace
-    return [
-        *(f"-p{name}" for name in (__name__, *given.plugins)),
-        *(f"--override-ini={setting}" for setting in given.override_ini or ()),
-        *([f"-c{config.inipath}"] if config.inipath else []),
-        f"--rootdir={config.rootpath}",
-        f"--import-mode={given.importmode}",
-        "--collect-only",
-        "--maxfail=0",
-        "--kvorum-redirect=off",
-    ]
-
-
-def _test_paths(config: pytest.Config) -> list[Path]:
-    """Return what plain ``pytest`` collects, and the directories of other selected files."""
-    root = config.rootpath
-    patterns = (os.path.relpath(root / pattern, root) for pattern in config.getini("testpaths"))
-    paths = [path for each in patterns for path in ([root] if each == "." else root.glob(each))]
-    paths = paths or [root]
-    for argument in config.known_args_namespace.file_or_dir:
-        path = (config.invocation_params.dir / argument.partition("::")[0]).resolve()
-        if path.exists() and path.is_relative_to(root) and not any(map(path.is_relative_to, paths)):
-            paths.append(path if path.is_dir() else path.parent)
-    return paths
+    def _is_for_tests(self, file: Path) -> bool:
+        patterns = (*_TEST_FILES, *self._config.getini("python_files"))
+        if file in self._plugins or any(map(file.match, patterns)):
+            return True
+        return not {"test", "tests"}.isdisjoint(file.relative_to(self._root).parts)
 
 
-# --- The hooks of the child ------------------------------------------------------------------
-
-
-def pytest_addoption() -> None:
-    """Redirect every client. Pytest calls this hook before it loads further plugins."""
-    from msgspec.structs import replace
-
-    endpoints = (os.environ["KVORUM_ENDPOINT"],)
-
-    def redirect(client: Any, _is_from_env: bool) -> None:
-        client.redirect(endpoints)
-        client.is_for_tests = True
-        client.limits = replace(client.limits, unreached_s=0)  # The node may not have started.
-
-    client_hooks.on_created.append(redirect)
-
-
-def pytest_itemcollected(item: pytest.Item) -> None:
-    if requests_fixture(item):
-        pytest.exit(f"{item.nodeid} requests a fixture", returncode=_FOUND)
+def _python_files(root: Path) -> Iterator[Path]:
+    """Yield the modules, except those of hidden directories, packages and virtual environments."""
+    seen: set[str] = set()
+    unreadable: list[OSError] = []
+    for directory, folders, names in os.walk(root, onerror=unreadable.append, followlinks=True):
+        real = os.path.realpath(directory)
+        is_foreign = "pyvenv.cfg" in names or "conda-meta" in folders or root.is_relative_to(real)
+        if real in seen or (is_foreign and seen):
+            folders.clear()
+            continue
+        seen.add(real)
+        folders[:] = sorted(n for n in folders if n[0] != "." and n not in _PACKAGE_FOLDERS)
+        yield from (Path(directory, name) for name in sorted(names) if name.endswith(".py"))
+    yield from (Path(error.filename, "__init__.py") for error in unreadable)  # fails to be read

@@ -33,11 +33,6 @@ _REDIRECT_HELP = (
     "the project requests a kvorum fixture), on, or off (only for tests that request one)"
 )
 _IN_PROJECT = "a test of this project requests a kvorum fixture"
-_UNDECIDED = (
-    "kvorum: KVORUM_ENDPOINT was not replaced, although a test that cannot be collected may "
-    "request a kvorum fixture. Fix the errors of `pytest --collect-only`, or pass "
-    "--kvorum-redirect=on or off."
-)
 
 
 class _Nodes:
@@ -106,19 +101,11 @@ class _Nodes:
             return "kvorum_redirect is on" if self._mode == "on" else ""
         if self.requester:
             return f"{self.requester} requests a kvorum fixture"
-        return _IN_PROJECT if self._is_requested_in_project else ""
+        return self._use_in_project
 
     @cached_property
-    def _is_requested_in_project(self) -> bool:
-        if not fixture_search.is_name_used(self._config):
-            return False
-        with _environment_for(self._single_node()):
-            is_requested = fixture_search.is_requested_in_project(self._config)
-        if is_requested is None:
-            self.report = _UNDECIDED
-        if 1 in self._clusters:
-            self._clusters[1].reset()  # The child's imports may have written to it.
-        return bool(is_requested)
+    def _use_in_project(self) -> str:
+        return fixture_search.Project(self._config).find_use()
 
     def _single_node(self) -> tuple[str, ...]:
         """Return the endpoint of the single node, or an unused port if that cannot start."""

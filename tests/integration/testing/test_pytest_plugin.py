@@ -194,6 +194,43 @@ def test_no_test_reaches_the_real_cluster(
     assert "--kvorum-redirect=off" in printed
 
 
+@pytest.mark.parametrize(
+    ("first_line", "options"),
+    [
+        ("", "-otestpaths=unit"),
+        ("", "--ignore=integration -pxdist -n1"),
+        ("import pytest; pytest.importorskip('a_missing_driver')", ""),
+        pytest.param("import a_missing_driver", "unit", marks=pytest.mark.long),
+        pytest.param("not Python at all", "unit", marks=pytest.mark.long),
+    ],
+)
+def test_tests_that_are_not_collected_count(
+    run_pytest: RunPytest, tmp_path: Path, first_line: str, options: str
+) -> None:
+    for folder in ("unit", "integration"):
+        (tmp_path / folder).mkdir()
+    unit = VIEWS + "    kv.put('on import', 1)\n    def test(): kv.put('k', 1); kv.close()"
+    write_files(tmp_path / "unit", test_a=unit)
+    write_files(tmp_path / "integration", test_b=first_line + dedent(WITH_A_FIXTURE))
+    printed = run_pytest(*options.split())
+    assert "1 passed" in printed
+    assert f"because {tmp_path / 'integration' / 'test_b.py'} " in printed
+    assert "--kvorum-redirect=off" in printed
+
+
+def test_the_decision_runs_no_code_of_the_project(run_pytest: RunPytest, tmp_path: Path) -> None:
+    record = "import pathlib; pathlib.Path('{}').touch(exist_ok=False)\n".format
+    write_files(
+        tmp_path,
+        conftest=f"def pytest_sessionstart(): {record('started')}"
+        f"def pytest_sessionfinish(): {record('finished')}",
+        test_a="def test(): pass",
+        test_b=record("imported") + dedent(WITH_A_FIXTURE),
+    )
+    assert "test_b.py requests kvorum_client" in run_pytest("test_a.py")
+    assert not (tmp_path / "imported").exists()
+
+
 def test_options_turn_the_redirection_on_and_off(run_pytest: RunPytest, tmp_path: Path) -> None:
     write_files(
         tmp_path,
