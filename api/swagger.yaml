@@ -9314,7 +9314,7 @@ components:
       - users
     Verdict:
       title: Verdict
-      description: Whether a release of an application accepts the keys below a prefix.
+      description: Whether one type of a release of an application accepts the keys below a prefix.
       type: object
       properties:
         prefix:
@@ -9346,6 +9346,27 @@ components:
           type: array
           items:
             $ref: '#/components/schemas/Remark'
+        type:
+          description: The type's module and name. Empty for a client of kvorum 0.10.
+          type: string
+          default: ''
+        omittedProblems:
+          description: How many more problems there are.
+          type: integer
+          default: 0
+          format: int64
+        omittedWarnings:
+          description: How many more warnings there are.
+          type: integer
+          default: 0
+          format: int64
+        rollbackKeys:
+          description: The rejected keys, if rolling back just those to `validRevision` makes the settings
+            valid for this type. Otherwise empty.
+          type: array
+          items:
+            type: string
+          default: []
       required:
       - prefix
       - application

@@ -53,7 +53,7 @@ async def change(client: AsyncClient, workers: list[Worker], value: object) -> t
     """Return the number of writes that a change causes, and the seconds until its verdict."""
     for worker in workers:
         worker.writes = 0
-    async with client.watch(Record(PREFIX, APPLICATION).verdict_key) as verdicts:
+    async with client.watch(Record(PREFIX, APPLICATION, Settings).verdict_key) as verdicts:
         start_s = time.monotonic()
         await client.put(f"{PREFIX}rate_limit", value)
         await anext(verdicts)

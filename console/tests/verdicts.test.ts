@@ -5,9 +5,16 @@ import { notesOf, type Verdict, type Written } from "../src/keys/verdicts.ts";
 
 const WRITE = { prefix: "shop/rate", keys: ["shop/rate"], revision: 8 };
 
+function verdictOf(fields: Partial<Verdict>): Verdict {
+  const names = { prefix: "shop/", application: "shop", release: "v1", type: "Web" };
+  const remarks = { problems: [], warnings: [], omittedProblems: 0, omittedWarnings: 0, rollbackKeys: [] };
+  return { ...names, ...remarks, revision: 7, validRevision: 7, isAccepted: true, isCurrent: false, ...fields };
+}
+
+const remarks = (...keys: string[]) => keys.map((key) => ({ key, text: key }));
+
 function states(fields: Partial<Verdict>, written: Written | null, waitedMs = 0): string[] {
-  const verdict = { prefix: "shop/", revision: 7, isAccepted: true, isCurrent: false, ...fields } as Verdict;
-  return notesOf([verdict], "shop/db/", written, waitedMs).map(({ state }) => state);
+  return notesOf([verdictOf(fields)], "shop/db/", written, waitedMs).map(({ state }) => state);
 }
 
 test("an older verdict says nothing about a write", () => {
@@ -32,4 +39,27 @@ test("without a write, only a standing rejection of the folder is shown", () => 
   deepEqual(states({ isCurrent: true, isAccepted: false, prefix: "blog/" }, null), []);
   deepEqual(states({ isAccepted: false }, null), []);
   deepEqual(states({ isCurrent: true }, null), []);
+});
+
+test("the types of a release are named, and warn only about keys that none of them uses", () => {
+  const web = verdictOf({ isCurrent: true, warnings: remarks("batch", "typo") });
+  const job = verdictOf({ isCurrent: true, warnings: remarks("rate", "typo"), type: "Job" });
+  const notes = notesOf([web, job, { ...web, release: "v2" }], "shop/", WRITE, 0);
+  deepEqual(notes.map(({ name }) => name), ["shop v1 (Web)", "shop v1 (Job)", "shop v2"]);
+  deepEqual(notes.map((note) => note.remarks), [["typo"], ["typo"], ["batch", "typo"]]);
+});
+
+test("a long verdict is shortened", () => {
+  const problems = remarks(...Array.from({ length: 25 }, String));
+  const [note] = notesOf([verdictOf({ isCurrent: true, isAccepted: false, problems, omittedProblems: 100 })], "shop/", null, 0);
+  deepEqual(note!.remarks.slice(20), ["… 105 more"]);
+});
+
+test("a rollback is offered only for keys that are certain to fix the settings", () => {
+  const offered = (fields: Partial<Verdict>): string[] =>
+    notesOf([verdictOf({ isCurrent: true, isAccepted: false, revision: 8, ...fields })], "shop/", WRITE, 0)[0]!.rollbackKeys;
+  deepEqual(offered({ rollbackKeys: ["shop/mode"] }), ["shop/mode"]);
+  deepEqual(offered({}), []);
+  deepEqual(offered({ type: "" }), ["shop/rate"]);
+  deepEqual(offered({ type: "", validRevision: 5 }), []);
 });

@@ -23,7 +23,7 @@ import { Rows } from "./rows.tsx";
 import { Search, SearchField } from "./search.tsx";
 import { AUTOMATIC_KEYS_MAX, Sizes, usageText } from "./sizes.ts";
 import { VerdictNotes } from "./verdict_notes.tsx";
-import { followVerdicts, lastWrite, overlap, type Verdict } from "./verdicts.ts";
+import { followVerdicts, lastWrite, type Note, overlap } from "./verdicts.ts";
 
 const PREVIEW = 160;
 /** Delay before retrying a failed read. */
@@ -117,16 +117,21 @@ function Foot({ folder, sizes }: { folder: Folder; sizes: Sizes }) {
 }
 
 function Verdicts({ prefix }: { prefix: string }) {
-  const rejection = useSignal<Verdict | null>(null);
+  const rejection = useSignal<Note | null>(null);
   useEffect(() => {
     if (lastWrite.value && !overlap(lastWrite.value.prefix, prefix)) lastWrite.value = null;
   }, [prefix]);
   useEffect(() => followVerdicts(prefix, lastWrite.value), [prefix, lastWrite.value, isLive.value]);
   return (
     <>
-      <VerdictNotes onRollback={(verdict) => (rejection.value = verdict)} />
+      <VerdictNotes onRollback={(note) => (rejection.value = note)} />
       {rejection.value && (
-        <Rollback prefix={rejection.value.prefix} revision={rejection.value.validRevision} onClose={() => (rejection.value = null)} />
+        <Rollback
+          prefix={rejection.value.verdict.prefix}
+          revision={rejection.value.verdict.validRevision}
+          only={rejection.value.rollbackKeys}
+          onClose={() => (rejection.value = null)}
+        />
       )}
     </>
   );

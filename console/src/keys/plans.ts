@@ -54,7 +54,8 @@ export function writesPlanner(wanted: Wanted): Planner {
   };
 }
 
-export function rollbackPlanner(prefix: string, revision: number): Planner {
+/** Plan the rollback of a folder, or of `only` some of its keys. */
+export function rollbackPlanner(prefix: string, revision: number, only?: string[]): Planner {
   return async (signal, onRead) => {
     const readFolder = async (at?: number): Promise<FolderState> => {
       const items: Item[] = [];
@@ -72,7 +73,9 @@ export function rollbackPlanner(prefix: string, revision: number): Planner {
     };
     try {
       const then = revision ? (await readFolder(revision)).items : []; // to the API, 0 means "now"
-      return rollbackPlan(prefix, await readFolder(), then);
+      const now = await readFolder();
+      const isSelected = ({ key }: Item): boolean => only?.includes(key) ?? true;
+      return rollbackPlan(prefix, now, [...then.filter(isSelected), ...now.items.filter((item) => !isSelected(item))]);
     } catch (error) {
       if (!(error instanceof HttpError && error.isRevisionUnavailable)) throw error;
       throw new PlanError(`Revision ${count(revision)} is no longer in the history. To take it from a backup, use "kvorum rollback --from".`);

@@ -144,8 +144,17 @@ export function Review({ title, button, planner, onClose, children }: Properties
   );
 }
 
-export function Rollback({ prefix, revision, onClose }: { prefix: string; revision: number; onClose: () => void }) {
-  const planner = useMemo(() => rollbackPlanner(prefix, revision), [prefix, revision]);
-  const title = `Roll back ${folderName(prefix)} to revision ${count(revision)}`;
+interface RollbackProperties {
+  prefix: string;
+  revision: number;
+  /** The keys to roll back, instead of the whole folder. */
+  only?: string[];
+  onClose: () => void;
+}
+
+export function Rollback({ prefix, revision, only, onClose }: RollbackProperties) {
+  const planner = useMemo(() => rollbackPlanner(prefix, revision, only), [prefix, revision, only]);
+  const what = only ? `${plural(only.length, "key", "keys")} in ${folderName(prefix)}` : folderName(prefix);
+  const title = `Roll back ${what} to revision ${count(revision)}`;
   return <Review title={title} button="Roll back" planner={planner} onClose={onClose} />;
 }

@@ -2,10 +2,11 @@
 
 import { count, folderName, visible, visibleValue } from "../format.ts";
 import { below, may } from "../session.ts";
-import { type Note, report, type Verdict } from "./verdicts.ts";
+import { type Note, report } from "./verdicts.ts";
 
-function headline({ state, verdict }: Note): string {
-  const name = `${visible(verdict.application)} ${visible(verdict.release)}`;
+function headline(note: Note): string {
+  const { state, verdict } = note;
+  const name = visible(note.name);
   const settings = `${folderName(verdict.prefix)} at revision ${count(verdict.revision)}`;
   switch (state) {
     case "accepted":
@@ -20,27 +21,26 @@ function headline({ state, verdict }: Note): string {
 }
 
 interface Properties {
-  onRollback?: ((verdict: Verdict) => void) | undefined;
+  onRollback?: ((note: Note) => void) | undefined;
 }
 
 function VerdictNote({ note, onRollback }: Properties & { note: Note }) {
-  const { state, verdict } = note;
+  const { state, verdict, remarks, rollbackKeys } = note;
   const isRejected = state === "rejected";
-  const remarks = isRejected || state === "accepted" ? [...verdict.problems, ...verdict.warnings] : [];
   const isWarning = state === "silent" || remarks.length > 0;
-  const canRollBack = isRejected && verdict.validRevision > 0 && may("both", below(verdict.prefix));
+  const canRollBack = rollbackKeys.length > 0 && may("both", below(verdict.prefix));
   return (
     <div class={`note ${isRejected ? "failed" : isWarning ? "warning" : state}`} role={isRejected ? "alert" : "status"}>
       <div>
         <p>{headline(note)}</p>
-        {remarks.map(({ text }) => (
-          <p key={text} class="mono">
+        {remarks.map((text, index) => (
+          <p key={index} class="mono">
             {visibleValue(text)}
           </p>
         ))}
       </div>
       {onRollback && canRollBack && (
-        <button type="button" onClick={() => onRollback(verdict)}>
+        <button type="button" onClick={() => onRollback(note)}>
           Roll back…
         </button>
       )}

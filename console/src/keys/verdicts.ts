@@ -14,20 +14,36 @@ import { failure } from "../texts.ts";
 const WAIT_MS = 2000;
 const WAITING_POLL_MS = 150;
 const POLL_MS = 3000;
+/** The most problems, and the most warnings, that a note lists. */
+const LISTED_MAX = 20;
+
+export interface Remark {
+  key: string;
+  text: string;
+}
 
 export interface Verdict {
   prefix: string;
   application: string;
   release: string;
+  /** The module and name of the type that validated the keys. A client of 0.10 reports none. */
+  type: string;
   revision: number;
   /** The last revision that the release accepted, or 0. */
   validRevision: number;
   isAccepted: boolean;
   /** Whether the keys are still as the release saw them. */
   isCurrent: boolean;
-  problems: { text: string }[];
-  warnings: { text: string }[];
+  problems: Remark[];
+  warnings: Remark[];
+  omittedProblems: number;
+  omittedWarnings: number;
+  /** The rejected keys, if rolling back just those to `validRevision` makes the settings valid. */
+  rollbackKeys: string[];
 }
+
+/** The fields that a node of 0.10 omits. A load balancer can reach one during an upgrade. */
+const DEFAULTS = { type: "", omittedProblems: 0, omittedWarnings: 0, rollbackKeys: [] };
 
 /** A write at `revision` to `keys`, which start with `prefix`, or else to the whole prefix. */
 export interface Written {
@@ -39,6 +55,11 @@ export interface Written {
 export interface Note {
   state: "accepted" | "rejected" | "waiting" | "silent";
   verdict: Verdict;
+  /** The application and release, and the type if the release has several. */
+  name: string;
+  remarks: string[];
+  /** The keys to offer a rollback for. */
+  rollbackKeys: string[];
 }
 
 interface Report {
@@ -58,14 +79,50 @@ export function recordWrite(keys: string[], revision: number): void {
 
 export const overlap = (one: string, other: string): boolean => one.startsWith(other) || other.startsWith(one);
 
+function stateOf(verdict: Verdict, folder: string, written: Written | null, waitedMs: number): Note["state"] | null {
+  const { prefix, isCurrent, isAccepted } = verdict;
+  const isAffected = written && (written.keys?.some((key) => key.startsWith(prefix)) ?? overlap(written.prefix, prefix));
+  if (!isAffected) return isCurrent && !isAccepted && overlap(folder, prefix) ? "rejected" : null;
+  if (isCurrent || verdict.revision >= written.revision) return isAccepted ? "accepted" : "rejected";
+  return waitedMs < WAIT_MS ? "waiting" : "silent";
+}
+
+function isOfSameRelease(one: Verdict, other: Verdict): boolean {
+  return one.prefix === other.prefix && one.application === other.application && one.release === other.release;
+}
+
+function shortened(remarks: Remark[], omitted: number): string[] {
+  const texts = remarks.slice(0, LISTED_MAX).map(({ text }) => text);
+  const more = remarks.length - texts.length + omitted;
+  return texts.length && more ? [...texts, `… ${more} more`] : texts;
+}
+
+/** List a verdict's problems, and its warnings about keys that no other type of the release uses. */
+function remarksOf(verdict: Verdict, release: Verdict[]): string[] {
+  const peers = release.filter((other) => other.isCurrent || other.revision >= verdict.revision);
+  const warned = peers.map(({ warnings }) => new Set(warnings.map(({ key }) => key)));
+  const warnings = verdict.warnings.filter(({ key }) => warned.every((keys) => keys.has(key)));
+  const omitted = Math.min(...peers.map(({ omittedWarnings }) => omittedWarnings));
+  return [...shortened(verdict.problems, verdict.omittedProblems), ...shortened(warnings, omitted)];
+}
+
+/** A client of 0.10 names no keys, but undoing the only change since its last valid settings is safe. */
+function rollbackKeysOf(verdict: Verdict, written: Written | null): string[] {
+  const { type, isCurrent, revision, validRevision } = verdict;
+  const isOnlyChange = isCurrent && revision === written?.revision && revision === validRevision + 1 && validRevision > 0;
+  return !type && isOnlyChange && written.keys?.length === 1 ? written.keys : verdict.rollbackKeys;
+}
+
 /** Select the verdicts to show. They must have been read after `written` was acknowledged. */
 export function notesOf(verdicts: Verdict[], folder: string, written: Written | null, waitedMs: number): Note[] {
   return verdicts.flatMap((verdict): Note[] => {
-    const { prefix, isCurrent, isAccepted } = verdict;
-    const isAffected = written && (written.keys?.some((key) => key.startsWith(prefix)) ?? overlap(written.prefix, prefix));
-    if (!isAffected) return isCurrent && !isAccepted && overlap(folder, prefix) ? [{ state: "rejected", verdict }] : [];
-    if (isCurrent || verdict.revision >= written.revision) return [{ state: isAccepted ? "accepted" : "rejected", verdict }];
-    return [{ state: waitedMs < WAIT_MS ? "waiting" : "silent", verdict }];
+    const state = stateOf(verdict, folder, written, waitedMs);
+    if (!state) return [];
+    const release = verdicts.filter((other) => isOfSameRelease(verdict, other));
+    const type = release.length > 1 ? ` (${verdict.type || "kvorum 0.10"})` : "";
+    const name = `${verdict.application} ${verdict.release}${type}`;
+    const remarks = state === "accepted" || state === "rejected" ? remarksOf(verdict, release) : [];
+    return [{ state, verdict, name, remarks, rollbackKeys: state === "rejected" ? rollbackKeysOf(verdict, written) : [] }];
   });
 }
 
@@ -76,7 +133,8 @@ export function followVerdicts(folder: string, written: Written | null): () => v
   const query = { prefix: commonPrefix([folder, written?.prefix ?? folder]) };
   const read = async (): Promise<Report> => {
     try {
-      const { verdicts } = await json<{ verdicts: Verdict[] }>("GET", "verdicts", { query, signal: stopped.signal });
+      const response = await json<{ verdicts: Verdict[] }>("GET", "verdicts", { query, signal: stopped.signal });
+      const verdicts = response.verdicts.map((verdict) => ({ ...DEFAULTS, ...verdict }));
       return { written, notes: notesOf(verdicts, folder, written, performance.now() - startedAt), problem: "" };
     } catch (error) {
       return { written, notes: [], problem: `The verdicts of applications could not be read. ${failure(error)}` };

@@ -445,17 +445,17 @@ _TIMEOUT_S = 2.0
 def run_status(client: ToolClient, arguments: Namespace, console: Console) -> int:
     timeout_s = arguments.timeout or _TIMEOUT_S
     if console.stdout.isatty() and not arguments.once and arguments.output in (None, "table"):
-        return _show_live(client, timeout_s, arguments.interval, console)
-    overview = _with_rejections(client, Overview.of(take_sample(client, timeout_s, {})))
+        return _show_live(client, timeout_s, arguments, console)
+    overview = _with_rejections(client, Overview.of(take_sample(client, timeout_s, {})), arguments)
     console.say(json_block(fields(overview)) if arguments.output == "json" else plain(overview))
     return exit_of(overview)
 
 
-def _with_rejections(client: ToolClient, overview: Overview) -> Overview:
+def _with_rejections(client: ToolClient, overview: Overview, arguments: Namespace) -> Overview:
     """Add a note for each application that rejects its settings."""
     if overview.view is None:
         return overview
-    return replace(overview, notes=[*overview.notes, *standing_rejections(client)])
+    return replace(overview, notes=[*overview.notes, *standing_rejections(client, arguments)])
 
 
 def exit_of(overview: Overview) -> Exit:
@@ -465,16 +465,16 @@ def exit_of(overview: Overview) -> Exit:
     return Exit.CONFLICT if overview.issues else Exit.DONE
 
 
-def _show_live(client: ToolClient, timeout_s: float, interval_s: float, console: Console) -> int:
+def _show_live(client: ToolClient, timeout_s: float, arguments: Namespace, console: Console) -> int:
     """Refresh the table until the user quits, and return the exit code for the last sample."""
     endpoints = take_sample(client, timeout_s, {})
-    overview = _with_rejections(client, Overview.of(endpoints))
+    overview = _with_rejections(client, Overview.of(endpoints), arguments)
 
     def refresh() -> None:
         nonlocal overview
         names = {endpoint.url: endpoint.name for endpoint in endpoints}
         endpoints[:] = take_sample(client, timeout_s, names)
-        overview = _with_rejections(client, Overview.of(endpoints))
+        overview = _with_rejections(client, Overview.of(endpoints), arguments)
 
-    show_live(console, lambda size: screen(overview, size[0]), refresh, interval_s)
+    show_live(console, lambda size: screen(overview, size[0]), refresh, arguments.interval)
     return exit_of(overview)

@@ -1,19 +1,20 @@
 """Show the applications' verdicts, after a write and in `kvorum status`."""
 
 from argparse import Namespace
+from collections import defaultdict
 from collections.abc import Collection, Iterator
 from contextlib import suppress
 
 from msgspec import Struct
 
-from kvorum.cli.change_set import rollback_command
+from kvorum.cli.change_set import LISTED_MAX, rollback_command
 from kvorum.cli.console import Console
 from kvorum.client.calls import read_call, reader
 from kvorum.client.errors import ClientError
 from kvorum.client.request import Query
 from kvorum.client.tool_client import ToolClient
-from kvorum.schemas.verdicts import Verdict
-from kvorum.util.text import common_prefix, printable
+from kvorum.schemas.verdicts import Remark, Verdict
+from kvorum.util.text import ELLIPSIS, common_prefix, printable
 
 WAIT_S = 2.0
 _POLL_S = 0.05
@@ -67,8 +68,8 @@ def show_verdicts(
     with suppress(BrokenPipeError):  # It must not replace the command's exit code.
         console.flush()
     write = _Write(keys, prefix, revision)
-    for verdict in _wait(client, write, console):
-        for line in _describe(verdict, write, arguments):
+    for release in _by_release(_wait(client, write, console)):
+        for line in _describe_release(release, write, arguments):
             console.warn(printable(line))
 
 
@@ -88,20 +89,30 @@ def _wait(client: ToolClient, write: _Write, console: Console) -> list[Verdict]:
     return verdicts
 
 
-def standing_rejections(client: ToolClient) -> list[str]:
-    """Return a note for each release that rejects its present settings."""
+def standing_rejections(client: ToolClient, arguments: Namespace) -> list[str]:
+    """Return a note for each type that rejects its present settings, or that this is unknown."""
     try:
         verdicts = _read(client, (), _STATUS_TIMEOUT_S, stale=True)
-    except ClientError:
-        return []  # The node is too old, or the status itself shows that it is unavailable.
+    except ClientError as error:
+        if error.status == 404:  # Nodes up to 0.9 lack the route.
+            return []
+        return [printable(f"cannot read the applications' verdicts: {error}")]
     return [
-        printable(
-            f"{_name(verdict)} rejects the settings below {verdict.prefix}, and ignores changes "
-            f"until they are fixed: {_problems(verdict)}"
-        )
-        for verdict in verdicts
+        printable(_rejection_note(verdict, _name(verdict, release), arguments))
+        for release in _by_release(verdicts)
+        for verdict in release
         if verdict.is_current and not verdict.is_accepted
     ]
+
+
+def _rejection_note(verdict: Verdict, name: str, arguments: Namespace) -> str:
+    note = (
+        f"{name} rejects the settings below {verdict.prefix}, and ignores changes "
+        f"until they are fixed: {_problems(verdict)}"
+    )
+    if not verdict.rollback_keys:
+        return note
+    return f"{note}. {_advice(verdict.rollback_keys, verdict.valid_revision, arguments)}"
 
 
 def _read(
@@ -111,41 +122,95 @@ def _read(
     return client.executor.run(call, timeout_s).verdicts
 
 
-def _describe(verdict: Verdict, write: _Write, arguments: Namespace) -> Iterator[str]:
-    """Yield the lines of a verdict. The write is blamed only if the keys were valid before it."""
-    name, valid, only_key = _name(verdict), verdict.valid_revision, write.only_key
-    revision = write.revision or verdict.revision
-    if not write.is_covered_by(verdict):
-        yield f"warning: no verdict from {name} within {WAIT_S:g} s. It may have stopped."
-        return
-    for warning in verdict.warnings:
-        yield f"warning: {name}: {warning.text}"
-    if verdict.is_accepted:
-        if verdict.revision > revision:
+# --- Descriptions ----------------------------------------------------------------------------
+
+
+def _by_release(verdicts: list[Verdict]) -> list[list[Verdict]]:
+    """Group the verdicts of the types that one release has for one prefix."""
+    releases = defaultdict(list)
+    for verdict in verdicts:
+        releases[verdict.prefix, verdict.application, verdict.release].append(verdict)
+    return list(releases.values())
+
+
+def _describe_release(release: list[Verdict], write: _Write, arguments: Namespace) -> Iterator[str]:
+    """Yield the warnings of a release, and then the verdict of each of its types."""
+    covering = list(filter(write.is_covered_by, release))
+    warnings = _shared_warnings(covering)
+    title = f"{release[0].application} {release[0].release}"
+    omitted = min((verdict.omitted_warnings for verdict in covering), default=0)
+    for text in _shortened(warnings, omitted):
+        yield f"warning: {title}: {text}"
+    is_ignored = any(warning.key == printable(write.only_key or "") for warning in warnings)
+    for verdict in release:
+        name = _name(verdict, release)
+        if not write.is_covered_by(verdict):
+            yield f"warning: no verdict from {name} within {WAIT_S:g} s. It may have stopped."
+        elif not verdict.is_accepted:
+            yield from _describe_rejection(verdict, name, write, arguments)
+        elif 0 < write.revision < verdict.revision:
             yield f"{name} accepts the settings as of revision {verdict.revision}"
-        elif all(warning.key != only_key for warning in verdict.warnings):
+        elif not (write.only_key and is_ignored):
             yield f"{name} accepts this change"
-        return
-    is_cause = valid == revision - 1
-    if is_cause:
-        what, ignored = "this change", "later changes"
-    else:
-        what, ignored = f"the settings below {verdict.prefix}", "all changes"
+
+
+def _shared_warnings(verdicts: list[Verdict]) -> list[Remark]:
+    """Return the warnings about keys that no type uses. The longest may suggest a field."""
+    if not verdicts:
+        return []
+    first, *others = verdicts
+    warnings = first.warnings
+    for verdict in others:
+        by_key = {warning.key: warning for warning in verdict.warnings}
+        warnings = [
+            max(warning, by_key[warning.key], key=lambda each: len(each.text))
+            for warning in warnings
+            if warning.key in by_key
+        ]
+    return warnings
+
+
+def _describe_rejection(
+    verdict: Verdict, name: str, write: _Write, arguments: Namespace
+) -> Iterator[str]:
+    """Yield the lines of a rejection. The write is blamed only if the keys were valid before it."""
+    valid = verdict.valid_revision
+    is_cause = valid == (write.revision or verdict.revision) - 1
+    what = "this change" if is_cause else f"the settings below {verdict.prefix}"
+    ignored = "later changes" if is_cause else "all changes"
     yield (
         f"warning: {name} rejects {what}: {_problems(verdict)}. "
         f"It ignores {ignored} until this is fixed."
     )
-    if is_cause and only_key:
-        yield f"To undo it: {rollback_command(arguments, only_key, valid, is_prefix=False)}"
-    elif valid:
-        command = rollback_command(arguments, verdict.prefix, valid, is_prefix=True)
-        yield f"To return to the settings that it uses: {command}"
+    keys = verdict.rollback_keys
+    is_only_change = verdict.is_current and verdict.revision == valid + 1 and is_cause
+    if not verdict.type and is_only_change and write.only_key and valid:
+        keys = [write.only_key]  # Clients and nodes of 0.10 report neither a type nor these keys.
+    if is_cause and keys == [write.only_key]:
+        yield f"To undo it: {rollback_command(arguments, keys[0], valid, is_prefix=False)}"
+    elif keys:
+        yield _advice(keys, valid, arguments)
 
 
-def _name(verdict: Verdict) -> str:
-    return f"{verdict.application} {verdict.release}"
+def _advice(keys: list[str], revision: int, arguments: Namespace) -> str:
+    commands = (rollback_command(arguments, key, revision, is_prefix=False) for key in keys)
+    what = "key" if len(keys) == 1 else "keys"
+    return f"To roll back only the rejected {what}: {' && '.join(commands)}"
+
+
+def _name(verdict: Verdict, release: list[Verdict]) -> str:
+    """Name a verdict's release, and its type if the release has several."""
+    name = f"{verdict.application} {verdict.release}"
+    return name if len(release) == 1 else f"{name} ({verdict.type or 'kvorum 0.10'})"
 
 
 def _problems(verdict: Verdict) -> str:
-    texts = (problem.text for problem in verdict.problems)
+    texts = _shortened(verdict.problems, verdict.omitted_problems)
     return "; ".join(texts) or "the reason concerns keys that you may not read"
+
+
+def _shortened(remarks: list[Remark], omitted: int) -> list[str]:
+    """Return the first texts, and count the others along with those that a verdict omits."""
+    texts = [remark.for_display().text for remark in remarks[:LISTED_MAX]]
+    more = len(remarks) - len(texts) + omitted
+    return [*texts, f"{ELLIPSIS} {more} more"] if texts and more else texts

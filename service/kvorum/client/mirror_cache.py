@@ -3,13 +3,13 @@
 import logging
 import os
 import tempfile
-from collections.abc import Iterable
 from contextlib import suppress
 from pathlib import Path
 from typing import Protocol
 
 import msgspec
 from msgspec import Struct
+from msgspec.structs import replace
 
 from kvorum.client.model import KeyValue
 from kvorum.client.request import encode, from_json
@@ -38,12 +38,16 @@ class Reader(Protocol):
 
 
 class Saved(Struct):
-    """The keys below ``prefix`` at one revision. Release 0.6.0 wrote no ``origin``."""
+    """The keys below ``prefix`` at one revision, which a mirror read at the Unix time ``time_s``.
+
+    Release 0.6.0 wrote no ``origin``, and releases up to 0.10 no time.
+    """
 
     prefix: str
     revision: int
     items: list[KeyValue]
     origin: Origin | None = None
+    time_s: float = 0.0
 
 
 class CacheFile:
@@ -73,12 +77,12 @@ class CacheFile:
         _log.warning("ignoring the cache file %s: %s", self.path, reason)
         return None
 
-    def save(self, items: Iterable[KeyValue], revision: int) -> None:
+    def save(self, keys: Saved) -> None:
         """Replace the file atomically. Only its owner can read it, since keys may hold secrets."""
         origin = self._reader.origin()
         try:
             if not (self._reader.is_for_tests and self._may_be_another_clusters(origin)):
-                self._replace(encode(Saved(self._prefix, revision, list(items), origin)))
+                self._replace(encode(replace(keys, origin=origin)))
         except OSError as error:
             if not self._is_failing:
                 _log.warning("cannot write the cache file %s: %s", self.path, error)

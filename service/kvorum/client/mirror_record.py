@@ -1,87 +1,95 @@
-"""The record that the mirrors of one release share: their last valid keys, and a verdict. No I/O.
+"""The keys of the record that the mirrors of one release and type share. No I/O.
 
-:mod:`kvorum.schemas.verdicts` shows the keys. The verdict is replaced by compare-and-set, and only
-the worker that wins goes on to write the copy, usually in the same transaction.
+A record has a verdict on the newest settings, and a copy of the last valid ones.
+:mod:`kvorum.schemas.verdicts` shows the keys, and :mod:`.recorder_plan` decides who writes them.
 
-A copy can exceed the limits of a value and of a transaction, so it is stored in parts, below
-``copy/RELEASE/REVISION/KEYS/PARTS/``. Readers take the newest complete copy, and the write of its
-last part deletes the older ones. So an interrupted or late writer does no harm.
+A copy can exceed the limits of a value and of a transaction, so it is stored in parts, named
+``REVISION/DIGEST/PARTS/NUMBER/``. Readers take the newest complete copy, and the write of its last
+part deletes the older ones. So an interrupted or late writer does no harm.
+
+Release 0.10 kept one record for all types of a release, without the ``@TYPE/`` in its keys. Such a
+copy is read, but never written or deleted. Its workers in turn leave the newer keys alone, because
+"@" sorts after the digits.
 """
 
 import re
-from collections.abc import Iterable, Iterator
+import sys
+from collections.abc import Iterable
 from contextlib import suppress
-from typing import NamedTuple
+from hashlib import blake2b
+from pathlib import Path
+from types import UnionType
+from typing import Annotated, NamedTuple, Union, get_args, get_origin
 from urllib.parse import quote
 
 import msgspec
+from msgspec.structs import replace
 
 from kvorum.client import txn
+from kvorum.client.calls import Range
 from kvorum.client.errors import InvalidRequest
 from kvorum.client.mirror_cache import Saved
 from kvorum.client.model import KeyValue
-from kvorum.schemas.verdicts import COPY, VERDICT, Remark, StoredVerdict, record_folder
+from kvorum.schemas.verdicts import COPY, VERDICT, StoredVerdict, record_folder
+from kvorum.util.text import printable
 
 VERDICT_TTL_S = 300
 """How long writers still wait for the verdict of a release whose workers have stopped."""
 COPY_TTL_S = 30 * 86_400
-PART_BYTES = 256 << 10
 _PARTS_PER_WRITE = 2
-_REMARKS_MAX = 1000
+_TYPE_CHARACTERS_MAX = 120
+_PART = re.compile(r"(\d+)/(\d+)/(\d+)/\d+/")
 
 
-class Review(NamedTuple):
-    """The keys that a mirror validated last, its verdict on them, and the last valid keys."""
+class Version(NamedTuple):
+    """One state of the settings. Workers read it at different revisions, with the same digest."""
 
-    keys: Saved
-    verdict: StoredVerdict
-    valid: Saved | None
+    revision: int
+    digest: int
 
-    def contradicts(self, stored: StoredVerdict | None) -> bool:
-        """Return whether an earlier verdict differs, as when the type changed within a release."""
-        own = self.verdict
-        if stored is None or stored.revision > own.revision:
-            return False
-        return (stored.problems, stored.warnings) != (own.problems, own.warnings)
+    @classmethod
+    def of(cls, keys: Saved) -> "Version":
+        items = sorted((item.key, item.mod_revision, item.raw) for item in keys.items)
+        return cls(keys.revision, _digest(msgspec.msgpack.encode(items)))
+
+
+def covers(stored: Version | None, own: Version | None) -> bool:
+    """Return whether ``stored`` is the state ``own`` or a later one, or there is no ``own``."""
+    if own is None:
+        return True
+    if stored is None:
+        return False
+    return stored.digest == own.digest or stored.revision >= own.revision
+
+
+def _digest(data: bytes) -> int:
+    """Return a hash that every JSON parser reads exactly."""
+    return int.from_bytes(blake2b(data, digest_size=6).digest())
 
 
 class Copy(NamedTuple):
-    """A complete stored copy."""
+    """A complete stored copy. The revision of ``version`` is 0 if the cluster has lost it."""
 
-    revision: int
-    key_count: int
+    version: Version
     parts: list[KeyValue]
 
     def decode(self) -> Saved:
         """Return its keys. Raises ``msgspec.DecodeError`` if a part was edited."""
-        return msgspec.msgpack.decode(b"".join(part.raw for part in self.parts), type=Saved)
+        saved = msgspec.msgpack.decode(b"".join(part.raw for part in self.parts), type=Saved)
+        return replace(saved, revision=self.version.revision)
 
 
-def covers(stored: StoredVerdict | Copy | None, keys: Saved | None) -> bool:
-    """Return whether a verdict or copy is of these keys or of later ones, or there are none.
+class Batch(NamedTuple):
+    """A transaction that writes to a record."""
 
-    Workers read the same keys at different revisions. They are the same if none was written since
-    the earlier revision, and none was deleted.
-    """
-    if keys is None or stored is None:
-        return keys is None
-    return stored.revision >= keys.revision or (
-        stored.key_count == len(keys.items)
-        and all(item.mod_revision <= stored.revision for item in keys.items)
-    )
-
-
-def bounded(remarks: list[Remark], prefix: str) -> list[Remark]:
-    """Limit remarks to a number that fits into a value."""
-    if len(remarks) <= _REMARKS_MAX:
-        return remarks
-    return [*remarks[:_REMARKS_MAX], Remark(prefix, f"and {len(remarks) - _REMARKS_MAX} more")]
+    when: list[txn.Comparison]
+    then: list[txn.Write]
 
 
 def decode_verdict(item: KeyValue | None) -> StoredVerdict | None:
     """Return a stored verdict, or None if it is missing or must be replaced."""
     if item is not None:
-        with suppress(ValueError, msgspec.DecodeError):
+        with suppress(ValueError, RecursionError, msgspec.DecodeError):
             verdict = msgspec.json.decode(item.raw, type=StoredVerdict)
             return verdict if _is_plausible(verdict.revision, item) else None
     return None
@@ -93,47 +101,113 @@ def _is_plausible(revision: int, item: KeyValue) -> bool:
 
 
 class Record:
-    """The keys of one release's record."""
+    """The keys of the record of one release and type."""
 
-    def __init__(self, prefix: str, application: object) -> None:
-        match application:
-            case (str(name), str(release)) if re.fullmatch(r"[\w.-]+", name) and release:
-                self.name = f"{name} {release}"
-                self.folder = record_folder(prefix, name)
-                self.verdict_key = f"{self.folder}{VERDICT}{quote(release, safe='')}/"
-                self.copies = f"{self.folder}{COPY}{quote(release, safe='')}/"
-            case _:
-                raise InvalidRequest(
-                    'application must be a name and a release, such as ("shop", "v42"), not '
-                    f"{application!r}. A name has letters, digits, dots, underscores and dashes"
-                )
+    def __init__(self, prefix: str, application: object, kind: object) -> None:
+        name, release = _name_and_release(application)
+        release_folder = f"{quote(release, safe='')}/"
+        type_folder = f"@{quote(type_name(kind), safe='')}/"
+        self.prefix = prefix
+        self.name = printable(f"{name} {release}")
+        self.folder = record_folder(prefix, name)
+        self.verdict_key = f"{self.folder}{VERDICT}{release_folder}{type_folder}"
+        self._release_copies = f"{self.folder}{COPY}{release_folder}"
+        self.copies = f"{self._release_copies}{type_folder}"
+
+    @property
+    def copy_ranges(self) -> list[Range]:
+        """The copies that a worker can start from: its type's own, and those of release 0.10."""
+        untyped = Range(start=f"{self._release_copies}0", end=f"{self._release_copies}:")
+        return [Range(prefix=self.copies), untyped]
 
     def newest_copy(self, items: Iterable[KeyValue]) -> Copy | None:
-        """Return the newest complete copy among the keys below ``copies``, which are in order."""
-        found: dict[tuple[int, ...], list[KeyValue]] = {}
+        """Return the newest complete copy among the keys of one of ``copy_ranges``, in order."""
+        groups: dict[tuple[int, ...], list[KeyValue]] = {}
         for item in items:
-            name = re.fullmatch(r"(\d+)/(\d+)/(\d+)/\d+/", item.key.removeprefix(self.copies))
-            if name and _is_plausible(int(name[1]), item):
-                found.setdefault(tuple(map(int, name.groups())), []).append(item)
-        for (revision, key_count, part_count), parts in reversed(found.items()):
+            name = item.key.removeprefix(self.copies).removeprefix(self._release_copies)
+            if numbers := _PART.fullmatch(name):
+                groups.setdefault(tuple(map(int, numbers.groups())), []).append(item)
+        complete = []
+        for (revision, digest, part_count), parts in groups.items():
             if len(parts) == part_count:
-                return Copy(revision, key_count, parts)
-        return None
+                is_lost = not _is_plausible(revision, parts[0])
+                complete.append(Copy(Version(0 if is_lost else revision, digest), parts))
+        return max(complete, key=_recency, default=None)
 
-    def put_verdict(self, verdict: StoredVerdict) -> txn.Write:
-        return txn.put(self.verdict_key, verdict, ttl_s=VERDICT_TTL_S)
+    def put_verdict(self, verdict: StoredVerdict, replaced_revision: int) -> Batch:
+        """Return the compare-and-set of the verdict that was written at ``replaced_revision``."""
+        unchanged = txn.key(self.verdict_key).mod_revision == replaced_revision
+        return Batch([unchanged], [txn.put(self.verdict_key, verdict, ttl_s=VERDICT_TTL_S)])
 
-    def put_copy(self, keys: Saved, part_bytes: int) -> Iterator[list[txn.Write]]:
-        """Yield the transactions that store a copy. Every worker builds the same parts."""
+    def put_copy(self, keys: Saved, version: Version, part_bytes: int) -> list[Batch]:
+        """Return the transactions that store a copy.
+
+        Each requires the part before it, so that the older copies are deleted only if this one is
+        complete. Two workers may write the same parts, which then differ only in the time.
+        """
         items = sorted(keys.items, key=lambda item: item.key)
-        data = msgspec.msgpack.encode(Saved(keys.prefix, keys.revision, items))
+        data = msgspec.msgpack.encode(replace(keys, items=items, origin=None))
         starts = range(0, len(data), part_bytes)
-        folder = f"{self.copies}{keys.revision:020}/"
-        writes: list[txn.Write] = []
+        folder = f"{self.copies}{version.revision:020}/"
+        batches = [Batch([], [])]
+        previous = ""
         for number, start in enumerate(starts):
-            if len(writes) == _PARTS_PER_WRITE:
-                yield writes
-                writes = []
-            key = f"{folder}{len(items)}/{len(starts)}/{number:06}/"
-            writes.append(txn.put(key, data[start : start + part_bytes], ttl_s=COPY_TTL_S))
-        yield [*writes, txn.delete_range(start=self.copies, end=folder)]
+            if len(batches[-1].then) == _PARTS_PER_WRITE:
+                batches.append(Batch([txn.key(previous).exists], []))
+            key = f"{folder}{version.digest}/{len(starts)}/{number:06}/"
+            part = data[start : start + part_bytes]
+            batches[-1].then.append(txn.put(key, part, ttl_s=COPY_TTL_S))
+            previous = key
+        batches[-1].then.append(txn.delete_range(start=self.copies, end=folder))
+        return batches
+
+
+def _recency(copy: Copy) -> tuple[int, int]:
+    return copy.version.revision, copy.parts[-1].mod_revision
+
+
+def _name_and_release(application: object) -> tuple[str, str]:
+    match application:
+        case (str(name), str(release)) if re.fullmatch(r"[\w.-]+", name) and release:
+            return name, release
+    raise InvalidRequest(
+        'application must be a name and a release, such as ("shop", "v42"), not '
+        f"{application!r}. A name has letters, digits, dots, underscores and dashes"
+    )
+
+
+# --- The identity of a type ------------------------------------------------------------------
+
+
+def type_name(kind: object) -> str:
+    """Return a type's module and name, such as ``shop.config.Settings``, in every process alike."""
+    name = _full_name(kind)
+    if len(name) <= _TYPE_CHARACTERS_MAX:
+        return name
+    return f"{name[: _TYPE_CHARACTERS_MAX - 13]}~{_digest(name.encode()):012x}"
+
+
+def _full_name(kind: object) -> str:
+    origin = get_origin(kind)
+    arguments = get_args(kind)
+    if origin is Annotated:  # The repr of its metadata can contain memory addresses.
+        return _full_name(arguments[0])
+    if origin is Union or origin is UnionType:
+        return "|".join(map(_full_name, arguments))
+    if origin is not None:
+        return f"{_full_name(origin)}[{','.join(map(_full_name, arguments))}]"
+    name = getattr(kind, "__qualname__", None) or getattr(kind, "__name__", None)
+    if name is None:  # A value in a Literal, for example.
+        return repr(kind)
+    module = getattr(kind, "__module__", "builtins")
+    return str(name) if module == "builtins" else f"{_import_name(module)}.{name}"
+
+
+def _import_name(module: str) -> str:
+    """Name a script as if it were imported, because every script is called ``__main__``."""
+    if module not in ("__main__", "__mp_main__"):
+        return module
+    main = sys.modules.get(module)
+    if spec := getattr(main, "__spec__", None):
+        return str(spec.name)
+    return Path(getattr(main, "__file__", "__main__")).stem

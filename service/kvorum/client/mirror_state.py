@@ -2,11 +2,14 @@
 
 import logging
 import math
+import time
 from collections.abc import Callable, Iterable
 from datetime import timedelta
 from functools import partial
 from pathlib import Path
 from typing import Any, Generic, TypeVar
+
+from msgspec.structs import replace
 
 from kvorum.client.errors import (
     InvalidRequest,
@@ -17,13 +20,17 @@ from kvorum.client.feeds import WatchFeed, WatchOptions, silence_limit_s
 from kvorum.client.fields import Checked, Fields
 from kvorum.client.leasing import lease_clock
 from kvorum.client.mirror_cache import CacheFile, Reader, Saved
-from kvorum.client.mirror_record import Record, Review, bounded
+from kvorum.client.mirror_record import Record
+from kvorum.client.mirror_review import Review, changed_keys, review_of
 from kvorum.client.model import MISSING, Change, KeyValue
 from kvorum.client.request import Response, whole_seconds
-from kvorum.schemas.verdicts import Remark, StoredVerdict, is_record
+from kvorum.schemas.verdicts import Remark, is_record
+from kvorum.util.sizes import duration_text
 from kvorum.util.text import printable
 
 T = TypeVar("T")
+
+_LOGGED_KEYS_MAX = 50
 
 _log = logging.getLogger("kvorum.client")
 
@@ -92,10 +99,11 @@ class MirrorState(Generic[T]):
         self._read_revision = 0
         self._valid: Saved | None = None  # The keys of ``value``.
         self._valid_revision = 0  # The last revision at which those were the stored keys.
+        self._unlogged_source = ""  # The copy or file that ``value`` has just been taken from.
         self._warned: set[Remark] = set()
         if application is not None and kind is None:
             raise InvalidRequest("application requires a type, which validates the settings")
-        self.record = None if application is None else Record(self.prefix, application)
+        self.record = None if application is None else Record(self.prefix, application, kind)
         self.review: Review | None = None
 
     def current(self) -> T:
@@ -141,7 +149,13 @@ class MirrorState(Generic[T]):
 
     def load(self, items: Iterable[KeyValue], revision: int) -> Checked:
         """Replace all keys, and validate them for :meth:`publish`."""
-        self._fields, self._items, self._read_revision = Fields(self.prefix), {}, revision
+        self._fields = Fields(self.prefix)
+        self._items = {}
+        self._read_revision = revision
+        if self._valid is not None and self._valid_revision > revision:
+            # The cluster has lost that revision, so any copy that it has counts as newer.
+            self._valid = replace(self._valid, revision=0)
+            self._valid_revision = 0
         for item in items:
             if not is_record(item.key):
                 self._set(item.key, item)
@@ -160,11 +174,13 @@ class MirrorState(Generic[T]):
         return self.publish(self._fields.check(self._kind))
 
     def publish(
-        self, checked: Checked, copy: Saved | None = None, *, is_first: bool = False
+        self, checked: Checked, copies: Iterable[Saved] = (), *, is_first: bool = False
     ) -> list[Callback]:
-        """Take the keys if they are valid, or else a newer ``copy``. Return the callbacks."""
-        previous, previous_keys = self.value, self._valid
-        keys = Saved(self.prefix, self._read_revision, list(self._items.values()))
+        """Take the keys if they are valid, or else a newer copy. Return the callbacks."""
+        previous = self.value
+        previous_keys = self._valid
+        items = list(self._items.values())
+        keys = Saved(self.prefix, self._read_revision, items, time_s=time.time())
         self._warn(checked.warnings)
         callbacks: list[Callback] = []
         if checked.error is None:
@@ -172,12 +188,11 @@ class MirrorState(Generic[T]):
             self._accept(checked.value, keys)
             self.error = None
         else:
-            if copy is not None and (copy.revision > self.revision or not self.has_accepted):
-                self._take(copy, f"the copy of {self.prefix!r} in the cluster")
-                if self._valid is copy:
-                    self._save(copy)
+            self._take_newest(copies)
             callbacks += self._reject(checked.error)
-        self.review = Review(keys, self._verdict(checked), self._valid)
+            self._log_source(keys)
+        if self.record is not None:
+            self.review = review_of(self._kind, keys, checked, self._valid, self._valid_revision)
         if not is_first and self._valid is not previous_keys and self.value != previous:
             callbacks += (partial(callback, self.value) for callback in self.on_change)
         return callbacks
@@ -189,27 +204,43 @@ class MirrorState(Generic[T]):
         elif self._cache is not None or self.record is not None:
             self._items[key] = item
 
-    def _take(self, saved: Saved, source: str) -> None:
+    def _take_newest(self, copies: Iterable[Saved]) -> None:
+        """Take the newest valid copy, unless the mirror's own keys are at least as new."""
+        for copy in sorted(copies, key=lambda copy: -copy.revision):
+            is_newer = self._valid is None or copy.revision > self._valid.revision
+            if is_newer and self._take(copy, "the copy in the cluster"):
+                self._save(copy)
+                return
+
+    def _take(self, saved: Saved, source: str) -> bool:
+        """Take saved keys if they are valid, and return whether they are."""
         checked = Fields(self.prefix, saved.items).check(self._kind)
-        if checked.error is None:
-            self._accept(checked.value, saved)
-        else:
-            _log.warning("ignoring %s: %s", source, checked.error)
+        if checked.error is not None:
+            _log.warning("ignoring %s: %s", source, printable(str(checked.error)))
+            return False
+        self._accept(checked.value, saved)
+        self._unlogged_source = source
+        return True
 
     def _accept(self, value: T, keys: Saved) -> None:
-        self.value, self.revision = value, keys.revision
-        self._valid, self._valid_revision = keys, keys.revision
+        self.value = value
+        self.revision = keys.revision
+        self._valid = keys
+        self._valid_revision = keys.revision
+        self._unlogged_source = ""
 
     def _save(self, keys: Saved) -> None:
         if self._cache is not None:
-            self._cache.save(keys.items, keys.revision)
+            self._cache.save(keys)
 
     def _reject(self, error: TypeMismatch) -> list[Callback]:
-        is_new, self.error = str(error) != str(self.error), error
+        is_new = str(error) != str(self.error)
+        self.error = error
         if not is_new:
             return []
         kept = f"Keeping the value of revision {self.revision}"
-        _log.warning("%s. %s", error, kept if self.has_accepted else "There is no earlier value")
+        consequence = kept if self.has_accepted else "There is no earlier value"
+        _log.warning("%s. %s", printable(str(error)), consequence)
         return [partial(callback, error) for callback in self.on_error]
 
     def _warn(self, warnings: list[Remark]) -> None:
@@ -218,11 +249,27 @@ class MirrorState(Generic[T]):
                 _log.warning("below %r, %s", self.prefix, printable(warning.text))
         self._warned = set(warnings)
 
-    def _verdict(self, checked: Checked) -> StoredVerdict:
-        return StoredVerdict(
-            revision=self._read_revision,
-            key_count=len(self._items),
-            valid_revision=self._valid_revision,
-            problems=bounded(checked.problems, self.prefix),
-            warnings=bounded(checked.warnings, self.prefix),
+    def _log_source(self, keys: Saved) -> None:
+        """Log once how far the copy or file that stands in for ``keys`` is behind them."""
+        if self._valid is None or not self._unlogged_source:
+            return
+        _log.warning(
+            "the mirror of %r uses %s, %s. Keys that have changed since: %s",
+            self.prefix,
+            self._unlogged_source,
+            _age_text(self._valid, keys.time_s),
+            _listed(changed_keys(self._valid.items, keys.items)),
         )
+        self._unlogged_source = ""
+
+
+def _age_text(saved: Saved, now_s: float) -> str:
+    if not saved.time_s:
+        return "whose age is unknown because an earlier release of kvorum wrote it"
+    return f"which is {duration_text(max(now_s - saved.time_s, 0))} old"
+
+
+def _listed(keys: list[str]) -> str:
+    listed = printable(", ".join(keys[:_LOGGED_KEYS_MAX])) or "none"
+    omitted = len(keys) - _LOGGED_KEYS_MAX
+    return f"{listed} and {omitted} more" if omitted > 0 else listed

@@ -1,9 +1,9 @@
 """An application's verdict on its settings, and the keys of the record that holds it.
 
-Each release of an application has these keys::
+Each type of each release of an application has these keys, which lack ``@TYPE/`` in kvorum 0.10::
 
-    _mirrors/PREFIX@APPLICATION/copy/RELEASE/…     its last valid settings
-    _mirrors/PREFIX@APPLICATION/verdict/RELEASE/   its verdict on the newest settings
+    _mirrors/PREFIX@APPLICATION/copy/RELEASE/@TYPE/…     its last valid settings
+    _mirrors/PREFIX@APPLICATION/verdict/RELEASE/@TYPE/   its verdict on the newest settings
 
 They are outside the prefix, so deleting the settings leaves them alone, and one permission covers
 exactly one application and prefix. They have a lease and end in "/", so the exports and mirrors of
@@ -11,17 +11,20 @@ earlier releases skip them too.
 """
 
 import re
-from typing import Annotated
+from typing import Annotated, NamedTuple
 from urllib.parse import unquote
 
 from msgspec import Meta, Struct
+
+from kvorum.util.text import ELLIPSIS, printable
 
 RECORDS = "_mirrors/"
 COPY = "copy/"
 VERDICT = "verdict/"
 
 _RECORD_KEY = re.compile(f"{RECORDS}[^@]*@[^/]+/({COPY}|{VERDICT}).+/", re.DOTALL)
-_VERDICT_KEY = re.compile(f"{RECORDS}([^@]*)@([^/]+)/{VERDICT}(.+)/", re.DOTALL)
+_VERDICT_KEY = re.compile(f"{RECORDS}([^@]*)@([^/]+)/{VERDICT}([^/]+)/(?:@([^/]+)/)?")
+_TEXT_CHARACTERS_MAX = 300
 
 
 class Remark(Struct, frozen=True):
@@ -30,11 +33,21 @@ class Remark(Struct, frozen=True):
     key: str
     text: str
 
+    def for_display(self) -> "Remark":
+        """Escape control characters, and cut a long text in the middle, to keep the reason."""
+        text = printable(self.text)
+        if len(text) > _TEXT_CHARACTERS_MAX:
+            half = _TEXT_CHARACTERS_MAX // 2
+            text = f"{text[: half - 1]}{ELLIPSIS}{text[-half:]}"
+        return Remark(printable(self.key), text)
+
 
 class StoredVerdict(Struct, frozen=True, rename="camel"):
     """The value of a verdict's key.
 
     The settings are unchanged since ``revision`` if none is newer and there are ``key_count``.
+    ``digest`` identifies them among workers. ``copy_revision`` and ``copy_digest`` identify the
+    newest copy that was complete after this write. Release 0.10 wrote no field that has a default.
     """
 
     revision: int
@@ -42,10 +55,16 @@ class StoredVerdict(Struct, frozen=True, rename="camel"):
     valid_revision: int
     problems: list[Remark]
     warnings: list[Remark]
+    omitted_problems: int = 0
+    omitted_warnings: int = 0
+    rollback_keys: list[str] = []
+    digest: int = 0
+    copy_revision: int = 0
+    copy_digest: int = 0
 
 
 class Verdict(Struct, frozen=True, rename="camel"):
-    """Whether a release of an application accepts the keys below a prefix."""
+    """Whether one type of a release of an application accepts the keys below a prefix."""
 
     prefix: str
     application: str
@@ -56,6 +75,27 @@ class Verdict(Struct, frozen=True, rename="camel"):
     is_current: Annotated[bool, Meta(description="Whether the keys are still as at `revision`.")]
     problems: Annotated[list[Remark], Meta(description="The invalid fields.")]
     warnings: Annotated[list[Remark], Meta(description="The keys that have no effect.")]
+    type: Annotated[
+        str, Meta(description="The type's module and name. Empty for a client of kvorum 0.10.")
+    ] = ""
+    omitted_problems: Annotated[int, Meta(description="How many more problems there are.")] = 0
+    omitted_warnings: Annotated[int, Meta(description="How many more warnings there are.")] = 0
+    rollback_keys: Annotated[
+        list[str],
+        Meta(
+            description="The rejected keys, if rolling back just those to `validRevision` makes "
+            "the settings valid for this type. Otherwise empty."
+        ),
+    ] = []
+
+
+class RecordName(NamedTuple):
+    """What the key of a verdict says about it."""
+
+    prefix: str
+    application: str
+    release: str
+    type: str
 
 
 def is_record(key: str) -> bool:
@@ -68,7 +108,9 @@ def record_folder(prefix: str, application: str) -> str:
     return f"{RECORDS}{prefix.replace('%', '%25').replace('@', '%40')}@{application}/"
 
 
-def parse_verdict_key(key: str) -> tuple[str, str, str] | None:
-    """Return the prefix, application and release of a verdict's key, or None for another key."""
-    found = _VERDICT_KEY.fullmatch(key)
-    return None if found is None else (unquote(found[1]), found[2], unquote(found[3]))
+def parse_verdict_key(key: str) -> RecordName | None:
+    """Return the names in a verdict's key, or None for another key."""
+    if (found := _VERDICT_KEY.fullmatch(key)) is None:
+        return None
+    prefix, application, release, kind = found.groups(default="")
+    return RecordName(unquote(prefix), application, unquote(release), unquote(kind))

@@ -3,7 +3,7 @@
 import json
 from collections.abc import AsyncIterator, Callable, Iterator
 from contextlib import AsyncExitStack
-from dataclasses import dataclass
+from dataclasses import dataclass, make_dataclass
 from pathlib import Path
 from typing import Any
 from unittest.mock import Mock
@@ -13,10 +13,19 @@ import httpx
 import pytest
 
 from kvorum.cli import verdicts
-from kvorum.client import AsyncClient, Client, InvalidRequest, TypeMismatch, calls, mirror_record
+from kvorum.client import (
+    AsyncClient,
+    Client,
+    InvalidRequest,
+    TypeMismatch,
+    calls,
+    mirror_record,
+    recorder_plan,
+)
 from kvorum.client.aio import recorder as async_recorder
 from kvorum.client.mirror_cache import Saved
-from kvorum.client.mirror_record import Record, Review
+from kvorum.client.mirror_record import Record, Version
+from kvorum.client.mirror_review import Review
 from kvorum.client.sync import recorder as sync_recorder
 from kvorum.schemas.verdicts import StoredVerdict
 from tests.support.cli.command_line import CommandLine
@@ -36,10 +45,10 @@ class Settings:
 
 @pytest.fixture(autouse=True)
 def tune(monkeypatch: pytest.MonkeyPatch) -> Tune:
-    """Allow for a busy machine, and return a function that changes a name in both recorders."""
+    """Allow for a busy machine, and return a function that changes a constant of the recorders."""
 
     def change(name: str, value: object) -> None:
-        for module in (sync_recorder, async_recorder):
+        for module in (sync_recorder, async_recorder) if name == "FLUSH_S" else (recorder_plan,):
             monkeypatch.setattr(module, name, value)
 
     change("FLUSH_S", 60)
@@ -142,21 +151,25 @@ def test_the_copy_replaces_an_older_cache_file(other: Client, prefix: str, tmp_p
 
 
 def test_late_and_interrupted_writers_do_no_harm(other: Client, prefix: str, url: str) -> None:
-    record = Record(prefix, V1)
+    record = Record(prefix, V1, Settings)
 
     def saved(rate: int) -> Saved:
         revision = other.put(f"{prefix}rate", rate).revision
         return Saved(prefix, revision, list(other.range(prefix=prefix)))
 
-    older, newer = saved(1), saved(2)
+    older = saved(1)
+    newer = saved(2)
     worker(other, prefix).start(wait_s=60).stop()
     late = sync_recorder.Recorder(other._executor, record, lambda: True)
-    late.report(Review(older, StoredVerdict(older.revision, 1, older.revision, [], []), older))
+    verdict = StoredVerdict(older.revision, 1, older.revision, [], [])
+    late.report(Review(verdict, older, Version.of(older)))
     late.stop()
     assert verdict_on(url, prefix)["revision"] >= newer.revision
 
-    for batch in (*record.put_copy(older, 64), next(record.put_copy(saved(3), 64))):
-        other.batch(batch)
+    newest = saved(3)
+    interrupted = record.put_copy(newest, Version.of(newest), 64)[0]
+    for when, then in (*record.put_copy(older, Version.of(older), 64), interrupted):
+        assert other.txn(when=when, then=then)
     other.put(f"{prefix}rate", "x")
     assert worker(other, prefix).start(wait_s=60).current.rate == 2
 
@@ -171,7 +184,7 @@ async def test_many_workers_record_a_change_once(other: Client, url: str, prefix
             other.put(f"{prefix}rate", rate)
             await soon(lambda: verdict_on(url, prefix)["isCurrent"])
             await workers.pop(0).stop()  # The first of them was the writer.
-    record = Record(prefix, V1)
+    record = Record(prefix, V1, Settings)
     assert other.get(record.verdict_key).version == 4
     assert other.count(prefix=record.copies) == 1
 
@@ -181,7 +194,7 @@ async def test_a_running_worker_renews_and_repairs_the_record(
 ) -> None:
     for name in ("CHECK_S", "_VERDICT_RENEWAL_S", "_COPY_RENEWAL_S"):
         tune(name, 0.2)
-    record = Record(prefix, V1)
+    record = Record(prefix, V1, Settings)
     await call(worker(client, prefix).start, wait_s=60)
     for item in other.range(prefix=record.folder):
         left = [other.leases.show(item.lease).remaining_s]
@@ -203,7 +216,7 @@ def test_the_record_of_a_retired_release_expires(
 ) -> None:
     monkeypatch.setattr(mirror_record, "VERDICT_TTL_S", 1)
     monkeypatch.setattr(mirror_record, "COPY_TTL_S", 1)
-    folder = Record(prefix, V1).folder
+    folder = Record(prefix, V1, Settings).folder
     with other.watch(prefix=folder) as changes:
         worker(other, prefix).start(wait_s=60).stop()
         assert len(next(changes).events) == 2
@@ -238,12 +251,15 @@ def test_a_write_that_times_out_is_repeated(url: str, prefix: str, tune: Tune) -
     tune("CHECK_S", 3600)
     with Client(url) as client:
         assert not worker(client, prefix).start(wait_s=60).is_stale
-        eventually("there is a copy", lambda: client.count(prefix=Record(prefix, V1).copies))
+        copies = Record(prefix, V1, Settings).copies
+        eventually("there is a copy", lambda: client.count(prefix=copies))
 
 
 def test_a_changed_type_replaces_its_releases_verdict(other: Client, url: str, prefix: str) -> None:
     other.put(f"{prefix}later", 1)
-    for kind, warnings in ((Settings, 1), (dict[str, int], 0)):
+    changed = make_dataclass("Settings", [("rate", int), ("later", int)])
+    changed.__module__ = __name__
+    for kind, warnings in ((Settings, 1), (changed, 0)):
         worker(other, prefix, type=kind).start(wait_s=60).stop()
         assert len(verdict_on(url, prefix)["warnings"]) == warnings
 
@@ -275,7 +291,7 @@ def test_each_writing_command_shows_the_verdict(other: Client, url: str, prefix:
     assert "rejects this change: rate is not a valid integer" in cli("cas", key, "2", "x").err
     later = cli("put", f"{prefix}note", "a", "-o", "json").err
     assert f"rejects the settings below {prefix}: rate" in later
-    assert "kvorum rollback --prefix" in later
+    assert "To roll back only the rejected key: kvorum rollback" in later
     body = json.dumps({"then": [{"put": {"key": key, "value": 1}}]}).encode()
     assert cli("txn", "-", stdin=body).err == accepted
     assert "rate is missing" in cli("del", "--prefix", prefix[:-2]).err

@@ -28,6 +28,7 @@ from kvorum.client.mirror_cache import Saved
 from kvorum.client.mirror_state import Callback, MirrorState, Pulse
 from kvorum.client.model import MISSING, Duration
 from kvorum.client.recipes import Retries, current_worker, is_outage
+from kvorum.client.recorder_plan import is_outdated
 from kvorum.client.request import to_seconds
 
 T = TypeVar("T")
@@ -51,23 +52,24 @@ class _MirrorWorker(Worker):
             self._recorder = Recorder(executor, state.record, lambda: self.is_stopped)
 
     async def read(self, timeout_s: float | None = None) -> list[Callback]:
-        """Read all keys, and the release's copy if they are invalid. Return the callbacks."""
+        """Read all keys, and the record's copies if they are invalid. Return the callbacks."""
         pager = Pager(calls.Range(prefix=self._state.prefix).page)
         pages = RangeItems(self._executor, pager, timeout_s)
         items = [item async for item in pages]  # noqa: C416, RUF100  # for sync
         if self.is_stopped:
             return []
-        checked, copy = self._state.load(items, pages.revision), None
+        checked = self._state.load(items, pages.revision)
+        copies: list[Saved] = []
         if checked.error is not None and self._recorder is not None:
-            copy = await self._recorder.read_copy(timeout_s)
-        if copy is not None and copy.revision > pages.revision:  # They have just been fixed.
+            copies = await self._recorder.read_copies(timeout_s)
+        if is_outdated(pages.revision, copies):
             return await self.read(timeout_s)
-        return self._publish(checked, copy)
+        return self._publish(checked, copies)
 
-    def _publish(self, checked: Checked, copy: Saved | None) -> list[Callback]:
+    def _publish(self, checked: Checked, copies: list[Saved]) -> list[Callback]:
         is_in_caller = current_worker.get() is not self
         is_first = is_in_caller or (self.is_awaited and not self.settled.is_set())
-        return [] if self.is_stopped else self._state.publish(checked, copy, is_first=is_first)
+        return [] if self.is_stopped else self._state.publish(checked, copies, is_first=is_first)
 
     async def work(self) -> None:
         retries = Retries(f"{self.name} is disconnected", f"{self.name} is connected again")
@@ -86,7 +88,8 @@ class _MirrorWorker(Worker):
 
     async def _load(self) -> list[Callback]:
         if self.preloaded is not None:
-            callbacks, self.preloaded = self.preloaded, None
+            callbacks = self.preloaded
+            self.preloaded = None
             return callbacks
         callbacks = await self.read()
         if self._state.error is not None and not self._state.has_accepted:

@@ -1,23 +1,20 @@
-"""Keeps a release's record up to date, beside the mirror's own work.
+"""Keeps a record up to date, beside the mirror's own work.
 
-All workers of a release see each change at the same time, and only one should write. The one that
-wrote last does so at once. The others wait, and write only if the record is then still outdated.
-Few of their delays are short, so that one usually finishes before the next begins, however many
-there are.
+This module only carries out the steps that :mod:`kvorum.client.recorder_plan` decides on.
 """
 
 import asyncio
 import logging
 import math
-from collections.abc import Awaitable, Callable
+from collections.abc import Callable
 from contextlib import suppress
-from functools import partial
 from random import SystemRandom
-from typing import NamedTuple, TypeVar
+from typing import TypeVar
 
 import msgspec
 
-from kvorum.client import calls, txn
+from kvorum.client import calls
+from kvorum.client import recorder_plan as plan
 from kvorum.client.aio.background import Background, contained
 from kvorum.client.aio.executor import Executor
 from kvorum.client.aio.runtime import wait_for
@@ -27,44 +24,19 @@ from kvorum.client.feeds import Pager
 from kvorum.client.interruptions import raise_interruption
 from kvorum.client.leasing import lease_clock
 from kvorum.client.mirror_cache import Saved
-from kvorum.client.mirror_record import PART_BYTES, Copy, Record, Review, covers, decode_verdict
-from kvorum.client.model import KeyValue
+from kvorum.client.mirror_record import Copy, Record
+from kvorum.client.mirror_review import Review
 from kvorum.client.recipes import is_outage
 from kvorum.client.request import Call
-from kvorum.schemas.verdicts import StoredVerdict
+from kvorum.util.text import printable
 
 T = TypeVar("T")
 
-CHECK_S = 60.0
-"""The longest time between a worker's checks that the record exists and is not about to expire."""
-RETRY_S = 5.0
 FLUSH_S = 1.0
 """How long a start or a stop waits for the record."""
-_VERDICT_RENEWAL_S = 120
-_COPY_RENEWAL_S = 86_400
-_PART_BYTES_MIN = 1024
-_STEP_S = 0.2
-_STEP_S_MAX = 5.0
 
 _log = logging.getLogger("kvorum.client")
 _random = SystemRandom()
-
-
-def _takeover_delay_s(step_s: float) -> float:
-    """Return a delay of up to four steps. Each earlier step gets a tenth as many workers."""
-    return step_s * math.log10(_random.uniform(5, 5000))
-
-
-class _Found(NamedTuple):
-    """The stored record. ``item`` is the verdict's key, and the parts of ``copy`` have no value."""
-
-    item: KeyValue | None
-    verdict: StoredVerdict | None
-    copy: Copy | None
-
-    @property
-    def mod_revision(self) -> int:
-        return self.item.mod_revision if self.item else 0
 
 
 class Recorder:
@@ -77,27 +49,26 @@ class Recorder:
         self._background = Background()
         self._changed = asyncio.Event()
         self._latest: Review | None = None
-        self._recorded: Review | None = None
-        self._written: _Found | None = None  # What its last write left, if that succeeded.
-        self._check_s = math.inf
-        self._deadline_s = math.inf
-        self._part_bytes = PART_BYTES
+        self._memory = plan.Memory(record)
         self._logged: set[str] = set()  # The kinds of failure since the last success.
 
-    async def read_copy(self, timeout_s: float | None) -> Saved | None:
-        """Return the last keys that the release accepted. Raises ``ClientError`` in an outage."""
-        try:
-            copy = await self._newest_copy(timeout_s, keys_only=False)
-            return None if copy is None else copy.decode()
-        except (PermissionDenied, msgspec.DecodeError) as error:
-            self._failed(error)
-            return None
+    async def read_copies(self, timeout_s: float | None) -> list[Saved]:
+        """Return the copies that a worker can start from. Raises ``ClientError`` in an outage."""
+        copies = []
+        for keys in self._record.copy_ranges:
+            try:
+                if (copy := await self._newest_copy(keys, timeout_s)) is not None:
+                    copies.append(copy.decode())
+            except (PermissionDenied, msgspec.DecodeError) as error:
+                self._log_failure(error)
+        return copies
 
     async def report(self, review: Review) -> None:
         """Record a review: the first before this returns, and later ones in the background."""
-        is_first, self._latest = self._latest is None, review
+        is_first = self._latest is None
+        self._latest = review
         if is_first:
-            await self._briefly(partial(self._check, review, is_first=True))
+            await self._proceed(plan.Woken(), lease_clock() + FLUSH_S)
             self._background.start(self._work, f"kvorum: the record of {self._record.name}")
         else:
             self._changed.set()
@@ -109,153 +80,116 @@ class Recorder:
 
     async def flush(self, review: Review) -> None:
         """Record the last review if that is pending, because this may be the last worker."""
-        if self._latest is not None and review is not self._recorded and not self._logged:
-            await self._briefly(partial(self._check, review))
-
-    async def _briefly(self, step: Callable[[], Awaitable[None]]) -> None:
-        self._deadline_s = lease_clock() + FLUSH_S
-        try:
-            await step()
-        except Exception as error:  # noqa: BLE001 - the record must not disturb the mirror
-            raise_interruption(error)
-            self._failed(error)
-        finally:
-            self._deadline_s = math.inf
+        if self._latest is not None:
+            self._latest = review
+            await self._proceed(plan.Stopping(), lease_clock() + FLUSH_S)
 
     async def _work(self) -> None:
         while True:
-            is_change = await wait_for(self._changed, max(self._check_s - lease_clock(), 0))
+            await wait_for(self._changed, max(self._memory.check_s - lease_clock(), 0))
             self._changed.clear()
-            if self._is_stopped() or self._latest is None:
+            if self._has_stopped():
                 return
-            try:
-                with contained():
-                    if is_change:
-                        await self._follow(self._latest)
-                    if lease_clock() >= self._check_s and not self._is_stopped():
-                        await self._check(self._latest)
-            except Exception as error:  # noqa: BLE001 - the record must not disturb the mirror
-                if not self._is_stopped():
-                    self._failed(error)
+            await self._proceed(plan.Woken(), math.inf)
 
-    async def _follow(self, review: Review) -> None:
-        """Record a change, unless another worker does."""
-        if self._written is not None and not covers(self._written.verdict, review.keys):
-            await self._update(self._written, review)
-        elif await self._is_left_to_this_worker(review):
-            copy = await self._newest_copy(self._timeout_s(), keys_only=True)
-            item = await self._run(calls.find(self._record.verdict_key))  # Last, to lose few races.
-            if not self._is_recorded(review, verdict := decode_verdict(item)):
-                await self._update(_Found(item, verdict, copy), self._latest or review)
+    async def _proceed(self, outcome: plan.Outcome, deadline_s: float) -> None:
+        """Carry out steps until there is nothing to do. Without a deadline, a stop ends that."""
+        memory = self._memory  # In the synchronous client, a flush can overlap with the last step.
+        while self._latest is not None:
+            moment = plan.Moment(self._latest, lease_clock(), _random.random())
+            memory, step = plan.next_step(memory, outcome, moment)
+            self._memory = memory
+            if not memory.is_failing:
+                self._logged.discard("outage")
+            if isinstance(step, plan.Idle):
+                return
+            if deadline_s < math.inf:
+                outcome = await self._in_foreground(step, deadline_s)
+                continue
+            if isinstance(step, plan.Defer):
+                await self._background.pause(step.delay_s)
+            is_completing_copy = isinstance(outcome, plan.Wrote) and len(outcome.step.batches) > 1
+            if self._has_stopped() and not is_completing_copy:
+                return
+            outcome = await self._in_background(step)
 
-    async def _is_left_to_this_worker(self, review: Review) -> bool:
-        """Wait for the others. If the cluster or this process turns out to be slow, wait longer."""
-        step_s = _STEP_S
-        while True:
-            delay_s, start_s = _takeover_delay_s(step_s), lease_clock()
-            if not await self._background.pause(delay_s):
-                return False
-            item = await self._run(calls.find(self._record.verdict_key))
-            if self._is_recorded(review, decode_verdict(item)):
-                return False
-            needed_s = min(2 * (lease_clock() - start_s - delay_s), _STEP_S_MAX)
-            if needed_s <= step_s:
-                return True
-            step_s = needed_s
+    def _has_stopped(self) -> bool:
+        return self._is_stopped() or self._background.stopped.is_set()
 
-    def _is_recorded(self, review: Review, stored: StoredVerdict | None) -> bool:
-        """Return whether another worker has recorded a review, and note what it left to do."""
-        if stored is None or not covers(stored, review.keys):
-            return False
-        if stored.problems and stored.valid_revision < review.verdict.valid_revision:
-            self._check_within(RETRY_S)  # It may have missed the last valid keys.
-        else:
-            self._recorded = review
-        return True
-
-    async def _check(self, review: Review, *, is_first: bool = False) -> None:
-        """Renew the record, and write what it lacks."""
-        self._check_s = math.inf
-        self._check_within(CHECK_S)
-        found = await self._read()
-        if found.copy is not None and covers(found.copy, review.valid):
-            await self._renew(found.copy.parts, _COPY_RENEWAL_S)
-        if found.item is not None and covers(found.verdict, review.keys):
-            await self._renew([found.item], _VERDICT_RENEWAL_S)
-        if is_first and review.contradicts(found.verdict):
-            found = found._replace(verdict=None)
-        await self._update(found, review)
-        self._logged.discard("outage")
-
-    async def _renew(self, items: list[KeyValue], after_s: float) -> None:
-        with suppress(LeaseNotFound):  # The keys have just been replaced.
-            leases = [item.lease for item in items if item.lease]
-            last = await self._run(calls.show_lease(leases[-1])) if leases else None
-            if last is not None and last.ttl_s - last.remaining_s >= after_s:
-                for lease in leases:
-                    await self._run(calls.keep_alive(lease))
-
-    async def _update(self, found: _Found, review: Review) -> None:
-        newer = found.verdict if covers(found.verdict, review.keys) else None
-        keys = None if covers(found.copy, review.valid) else review.valid
-        if (newer and not keys) or await self._write(found, newer or review.verdict, keys):
-            self._recorded = review
-        else:
-            self._changed.set()  # The winner may have known less.
-
-    async def _write(self, found: _Found, verdict: StoredVerdict, keys: Saved | None) -> bool:
-        """Write a verdict and a copy. Return False if another worker came first."""
-        record, self._written = self._record, None
-        batches = iter(()) if keys is None else record.put_copy(keys, self._part_bytes)
-        first = [record.put_verdict(verdict), *next(batches, ())]
-        unchanged = txn.key(record.verdict_key).mod_revision == found.mod_revision
+    async def _in_foreground(self, step: plan.Request, deadline_s: float) -> plan.Outcome:
         try:
-            result = await self._run(calls.txn(unchanged, first, ()))
+            return await self._carry_out(step, deadline_s)
+        except Exception as error:  # noqa: BLE001 - the record must not disturb the mirror
+            raise_interruption(error)
+            self._log_failure(error)
+            return plan.Failed(is_outage(error))
+
+    async def _in_background(self, step: plan.Request) -> plan.Outcome:
+        try:
+            with contained():
+                return await self._carry_out(step, math.inf)
+        except Exception as error:  # noqa: BLE001 - the record must not disturb the mirror
+            if not self._is_stopped():
+                self._log_failure(error)
+            return plan.Failed(is_outage(error))
+
+    async def _carry_out(self, step: plan.Request, deadline_s: float) -> plan.Outcome:
+        find_verdict = calls.find(self._record.verdict_key)
+        match step:
+            case plan.Defer():
+                return plan.Polled(step, await self._run(find_verdict, deadline_s))
+            case plan.Read():
+                keys = calls.Range(prefix=self._record.copies, keys_only=True)
+                copy = await self._newest_copy(keys, self._timeout_s(deadline_s))
+                return plan.Found(step, copy, await self._run(find_verdict, deadline_s))
+            case plan.Renew():
+                for renewal in step.renewals:
+                    await self._renew(renewal, deadline_s)
+                return plan.Renewed(step)
+            case plan.Write():
+                return await self._write(step, deadline_s)
+
+    async def _renew(self, renewal: plan.Renewal, deadline_s: float) -> None:
+        with suppress(LeaseNotFound):  # The keys have just been replaced.
+            last = await self._run(calls.show_lease(renewal.leases[-1]), deadline_s)
+            if last.ttl_s - last.remaining_s >= renewal.after_s:
+                for lease in renewal.leases:
+                    await self._run(calls.keep_alive(lease), deadline_s)
+
+    async def _write(self, step: plan.Write, deadline_s: float) -> plan.Outcome:
+        when, then = step.batches[0]
+        try:
+            result = await self._run(calls.txn(when, then, ()), deadline_s)
         except TooLarge:
-            if keys is None or self._part_bytes <= _PART_BYTES_MIN:
-                raise
-            self._part_bytes //= 4  # The cluster's VALUE_BYTES_MAX is lower than usual.
-            return await self._write(found, verdict, keys)
-        if result.succeeded:
-            for batch in batches:
-                await self._run(calls.batch(batch))
-            item = KeyValue(record.verdict_key, b"", 0, result.revision, 0)
-            copy = found.copy if keys is None else Copy(keys.revision, len(keys.items), [])
-            self._written = _Found(item, verdict, copy)
+            if step.can_shrink:
+                return plan.Oversized()
+            raise
+        if not result.succeeded:
+            return plan.Lost()
+        if len(step.batches) == 1:
             self._logged.clear()
-        return result.succeeded
+        return plan.Wrote(step, result.revision)
 
-    async def _read(self) -> _Found:
-        item = await self._run(calls.find(self._record.verdict_key))
-        copy = await self._newest_copy(self._timeout_s(), keys_only=True)
-        return _Found(item, decode_verdict(item), copy)
-
-    async def _newest_copy(self, timeout_s: float | None, *, keys_only: bool) -> Copy | None:
-        pager = Pager(calls.Range(prefix=self._record.copies, keys_only=keys_only).page)
-        pages = RangeItems(self._executor, pager, timeout_s)
+    async def _newest_copy(self, keys: calls.Range, timeout_s: float | None) -> Copy | None:
+        pages = RangeItems(self._executor, Pager(keys.page), timeout_s)
         items = [item async for item in pages]  # noqa: C416, RUF100  # for sync
         return self._record.newest_copy(items)
 
-    async def _run(self, call: Call[T]) -> T:
-        return await self._executor.run(call, self._timeout_s())
+    async def _run(self, call: Call[T], deadline_s: float) -> T:
+        return await self._executor.run(call, self._timeout_s(deadline_s))
 
-    def _timeout_s(self) -> float:
-        if (left_s := self._deadline_s - lease_clock()) <= 0:
+    def _timeout_s(self, deadline_s: float) -> float:
+        if (left_s := deadline_s - lease_clock()) <= 0:
             raise DeadlineExceeded(f"it took longer than {FLUSH_S:g} s")
         return min(left_s, self._executor.limits.timeout_s)
 
-    def _check_within(self, limit_s: float) -> None:
-        self._check_s = min(self._check_s, lease_clock() + _random.uniform(limit_s / 2, limit_s))
-
-    def _failed(self, error: Exception) -> None:
+    def _log_failure(self, error: Exception) -> None:
         kind = "outage" if is_outage(error) else "rejection"
-        if kind == "outage":
-            self._check_within(RETRY_S)
         if kind not in self._logged:
             self._logged.add(kind)
             advice = f"its user needs readWrite on the prefix {self._record.folder}"
             _log.warning(
                 "cannot keep the record of %s, so invalid settings could stop new workers: %s",
                 self._record.name,
-                advice if isinstance(error, PermissionDenied) else error,
+                printable(advice if isinstance(error, PermissionDenied) else str(error)),
             )

@@ -8,6 +8,7 @@ read. It never reads the copies of the settings.
 import asyncio
 import re
 from collections.abc import AsyncIterator, Callable
+from typing import NamedTuple
 
 import msgspec
 
@@ -16,31 +17,56 @@ from kvorum.mvcc.types import KeyRange, Record, prefix_range, single_key
 from kvorum.schemas.verdicts import (
     COPY,
     RECORDS,
+    RecordName,
     Remark,
     StoredVerdict,
     Verdict,
     is_record,
     parse_verdict_key,
 )
+from kvorum.util.text import printable
 
 _STEP_KEYS = 256
 _STEP_BYTES = 1 << 20
 _COPIES = re.compile(f"{RECORDS}[^@]*@[^/]+/{COPY}".encode())
 
 
+class _Summary(NamedTuple):
+    """What shows whether the keys of a prefix have changed since a verdict."""
+
+    newest_revision: int
+    key_count: int
+
+    def is_as_in(self, verdict: StoredVerdict) -> bool:
+        return self.newest_revision <= verdict.revision and self.key_count == verdict.key_count
+
+
 async def find_verdicts(
     machine: StateMachine, keys: KeyRange, may_read: Callable[[KeyRange], bool]
 ) -> list[Verdict]:
-    """Return the verdicts on the prefixes that overlap ``keys``."""
-
-    def readable(remarks: list[Remark]) -> list[Remark]:
-        return [remark for remark in remarks if may_read(single_key(remark.key.encode()))]
-
+    """Return the verdicts on the prefixes that overlap ``keys``. Each prefix is scanned once."""
+    found = [each async for each in _stored_verdicts(machine, keys, may_read)]
+    summaries: dict[str, _Summary] = {}
     verdicts = []
+    for name, stored in found:
+        if name.prefix not in summaries:
+            summaries[name.prefix] = await _summarize(machine, name.prefix)
+        is_current = summaries[name.prefix].is_as_in(stored)
+        can_roll_back = stored.valid_revision >= machine.store.compacted_revision
+        valid_revision = stored.valid_revision if can_roll_back else 0
+        verdicts.append(_report(name, stored, valid_revision, may_read, is_current=is_current))
+        if stored.problems or stored.warnings:  # Each of them takes a permission check.
+            await asyncio.sleep(0)
+    return verdicts
+
+
+async def _stored_verdicts(
+    machine: StateMachine, keys: KeyRange, may_read: Callable[[KeyRange], bool]
+) -> AsyncIterator[tuple[RecordName, StoredVerdict]]:
     async for key, record in _scan(machine, prefix_range(RECORDS.encode())):
-        if (names := parse_verdict_key(key.decode(errors="replace"))) is None:
+        if (name := parse_verdict_key(key.decode(errors="replace"))) is None:
             continue
-        settings = prefix_range(names[0].encode())
+        settings = prefix_range(name.prefix.encode())
         overlaps = keys.start in settings or settings.start in keys
         if not (overlaps and (may_read(settings) or may_read(keys))):
             continue
@@ -48,29 +74,52 @@ async def find_verdicts(
             stored = msgspec.json.decode(record.value, type=StoredVerdict)
         except (ValueError, RecursionError, msgspec.DecodeError):
             continue  # No mirror wrote this, and a running one will replace it.
-        can_roll_back = stored.valid_revision >= machine.store.compacted_revision
-        verdicts.append(
-            Verdict(
-                *names,
-                revision=stored.revision,
-                valid_revision=stored.valid_revision if can_roll_back else 0,
-                is_accepted=not stored.problems,
-                is_current=await _is_current(machine, settings, stored),
-                problems=readable(stored.problems),
-                warnings=readable(stored.warnings),
-            )
-        )
-    return verdicts
+        yield name, stored
 
 
-async def _is_current(machine: StateMachine, settings: KeyRange, verdict: StoredVerdict) -> bool:
-    count = 0
-    async for key, record in _scan(machine, settings):
+def _report(
+    name: RecordName,
+    stored: StoredVerdict,
+    valid_revision: int,
+    may_read: Callable[[KeyRange], bool],
+    *,
+    is_current: bool,
+) -> Verdict:
+    """Return as much of a stored verdict as the caller may read, without control characters."""
+
+    def is_readable(key: str) -> bool:
+        return may_read(single_key(key.encode()))
+
+    def readable(remarks: list[Remark]) -> list[Remark]:
+        return [remark.for_display() for remark in remarks if is_readable(remark.key)]
+
+    may_read_all = may_read(prefix_range(name.prefix.encode()))
+    can_fix = is_current and valid_revision > 0 and all(map(is_readable, stored.rollback_keys))
+    return Verdict(
+        prefix=name.prefix,
+        application=printable(name.application),
+        release=printable(name.release),
+        type=printable(name.type),
+        revision=stored.revision,
+        valid_revision=valid_revision,
+        is_accepted=not stored.problems,
+        is_current=is_current,
+        problems=readable(stored.problems),
+        warnings=readable(stored.warnings),
+        omitted_problems=stored.omitted_problems if may_read_all else 0,
+        omitted_warnings=stored.omitted_warnings if may_read_all else 0,
+        rollback_keys=stored.rollback_keys if can_fix else [],
+    )
+
+
+async def _summarize(machine: StateMachine, prefix: str) -> _Summary:
+    newest_revision = 0
+    key_count = 0
+    async for key, record in _scan(machine, prefix_range(prefix.encode())):
         if not is_record(key.decode(errors="replace")):
-            if record.mod_revision > verdict.revision:
-                return False
-            count += 1
-    return count == verdict.key_count
+            newest_revision = max(newest_revision, record.mod_revision)
+            key_count += 1
+    return _Summary(newest_revision, key_count)
 
 
 async def _scan(machine: StateMachine, keys: KeyRange) -> AsyncIterator[tuple[bytes, Record]]:

@@ -1,0 +1,157 @@
+"""What a mirror concludes from a validation: its verdict, and how to fix a rejection. No I/O."""
+
+from collections.abc import Collection, Iterable
+from typing import Any, NamedTuple
+
+import msgspec
+from msgspec.structs import replace
+
+from kvorum.client.fields import Checked, Fields
+from kvorum.client.mirror_cache import Saved
+from kvorum.client.mirror_record import Version
+from kvorum.client.model import KeyValue
+from kvorum.schemas.verdicts import Remark, StoredVerdict
+
+VERDICT_BYTES_MAX = 16 << 10
+FIX_KEYS_MAX = 20
+"""Each key of a fix takes a command of its own."""
+
+
+class Review(NamedTuple):
+    """A mirror's verdict on the keys that it validated last, and its last valid keys."""
+
+    verdict: StoredVerdict
+    valid: Saved | None
+    valid_version: Version | None
+
+    @property
+    def version(self) -> Version:
+        return version_of(self.verdict)
+
+
+def version_of(verdict: StoredVerdict) -> Version:
+    return Version(verdict.revision, verdict.digest)
+
+
+def review_of(
+    kind: Any, keys: Saved, checked: Checked, valid: Saved | None, valid_revision: int
+) -> Review:
+    """Review ``keys``. The keys ``valid`` were last the stored ones at ``valid_revision``."""
+    version = Version.of(keys)
+    written_at = {item.key: item.mod_revision for item in keys.items}
+    # A long list is cut, and the writer must see the warning about the key that it has written.
+    warnings = sorted(checked.warnings, key=lambda warning: -written_at.get(warning.key, 0))
+    fix = []
+    if checked.problems and valid is not None and valid_revision:
+        fix = _fix(kind, keys, checked.problems, valid)
+    verdict = StoredVerdict(
+        revision=keys.revision,
+        key_count=len(keys.items),
+        valid_revision=valid_revision,
+        problems=checked.problems,
+        warnings=warnings,
+        rollback_keys=fix,
+        digest=version.digest,
+    )
+    verdict = bounded(verdict, keys.prefix, VERDICT_BYTES_MAX)
+    if valid is None:
+        return Review(verdict, None, None)
+    return Review(verdict, valid, version if valid is keys else Version.of(valid))
+
+
+# --- The fix ---------------------------------------------------------------------------------
+
+
+def changed_keys(old: Iterable[KeyValue], new: Iterable[KeyValue]) -> list[str]:
+    """Return the keys that were added, deleted or given another value, in order."""
+    before = {item.key: (item.raw, item.content_type) for item in old}
+    after = {item.key: (item.raw, item.content_type) for item in new}
+    return sorted(key for key in {*before, *after} if before.get(key) != after.get(key))
+
+
+def _fix(kind: Any, keys: Saved, problems: list[Remark], valid: Saved) -> list[str]:
+    """Return the rejected keys if rolling back just those makes the settings valid, or else none.
+
+    Other keys may have changed for a good reason, such as a revoked password.
+    """
+    changed = changed_keys(valid.items, keys.items)
+    rejected = changed if len(changed) == 1 else _named_by(problems, changed, keys)
+    if not 0 < len(rejected) <= FIX_KEYS_MAX:
+        return []
+    affected = (item for item in (*valid.items, *keys.items) if item.key in rejected)
+    if not all(map(_can_roll_back, affected)):
+        return []
+    if rejected == changed:
+        return rejected
+    kept = [item for item in keys.items if item.key not in rejected]
+    restored = [item for item in valid.items if item.key in rejected]
+    fixed = Fields(keys.prefix, [*kept, *restored]).check(kind)
+    return rejected if fixed.error is None else []
+
+
+def _named_by(problems: list[Remark], changed: list[str], keys: Saved) -> list[str]:
+    """Return the changed keys that are invalid, or that were deleted from an invalid section."""
+    named = {problem.key for problem in problems}
+    present = {item.key for item in keys.items}
+    return [
+        key for key in changed if key in named or (key not in present and _is_below(key, named))
+    ]
+
+
+def _is_below(key: str, sections: Collection[str]) -> bool:
+    while key := key.rpartition("/")[0]:
+        if key in sections:
+            return True
+    return False
+
+
+def _can_roll_back(item: KeyValue) -> bool:
+    """Return whether a verdict can name this key, and a rollback would not leave it alone."""
+    return item.key.isprintable() and item.key_bytes is None and not item.lease
+
+
+# --- The size of a verdict -------------------------------------------------------------------
+
+
+def bounded(verdict: StoredVerdict, prefix: str, bytes_max: int) -> StoredVerdict:
+    """Return a verdict with as many remarks as fit into ``bytes_max``, and count the others.
+
+    The fix comes first if it takes at most half of the space, then problems, and then warnings. A
+    rejection always keeps a problem, because that is what makes it a rejection.
+    """
+    has_room = _size_bytes(verdict.rollback_keys) <= bytes_max // 2
+    frame = replace(
+        verdict,
+        problems=[],
+        warnings=[],
+        rollback_keys=verdict.rollback_keys if has_room else [],
+        omitted_problems=verdict.omitted_problems + len(verdict.problems),
+        omitted_warnings=verdict.omitted_warnings + len(verdict.warnings),
+    )
+    left_bytes = bytes_max - _size_bytes(frame)
+    problems = _fitting(verdict.problems, left_bytes)
+    if verdict.problems and not problems:
+        problems = [Remark(prefix, "a key is invalid").for_display()]
+    warnings = _fitting(verdict.warnings, left_bytes - _size_bytes(problems))
+    return replace(
+        frame,
+        problems=problems,
+        warnings=warnings,
+        omitted_problems=frame.omitted_problems - len(problems),
+        omitted_warnings=frame.omitted_warnings - len(warnings),
+    )
+
+
+def _fitting(remarks: list[Remark], left_bytes: int) -> list[Remark]:
+    """Return the first remarks, as far as they fit."""
+    kept = []
+    for remark in map(Remark.for_display, remarks):
+        left_bytes -= _size_bytes(remark) + len(",")
+        if left_bytes < 0:
+            break
+        kept.append(remark)
+    return kept
+
+
+def _size_bytes(value: object) -> int:
+    return len(msgspec.json.encode(value))

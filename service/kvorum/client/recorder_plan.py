@@ -1,0 +1,377 @@
+"""The decisions of a recorder, as a function of what it remembers and what has just happened.
+
+All workers of a release and type see each change at the same time, and only one should write the
+record. The verdict is replaced by compare-and-set, and only the worker that wins goes on to write
+the copy, usually in the same transaction. To avoid lost races, the worker that wrote last writes at
+once. The others defer, and write only if the record is then still outdated. Few of their delays are
+short, so one usually finishes before the next begins, however many there are.
+
+For example, A wrote the record last, and stops before the second of two changes::
+
+    event        worker A   worker B                     worker C
+    revision 7   Write      Defer 0.7 s: it is recorded  Defer 0.6 s: it is recorded
+    revision 9   (stopped)  Defer 0.3 s: it is outdated  Defer 0.7 s: it is recorded
+                            Read, Write
+
+A verdict also says which copy was complete when it was written. That copy can be older than a
+worker's last valid keys: the writer may have missed them, or may crash between the parts of a large
+copy. The worker then checks the record within ``RETRY_S``.
+
+A check reads the whole record, renews its leases, and writes what it lacks, without deferring. Each
+worker also checks when it starts, every ``CHECK_S``, and when it stops with an unrecorded change.
+That repairs a record that was deleted, or replaced by a restore.
+"""
+
+import math
+from typing import Literal, NamedTuple, assert_never
+
+from msgspec import Struct
+from msgspec.structs import replace
+
+from kvorum.client.mirror_cache import Saved
+from kvorum.client.mirror_record import Batch, Copy, Record, Version, covers, decode_verdict
+from kvorum.client.mirror_review import Review, bounded, version_of
+from kvorum.client.model import KeyValue
+from kvorum.schemas.verdicts import StoredVerdict
+
+CHECK_S = 60.0
+"""The longest time between a worker's checks that the record exists and is not about to expire."""
+RETRY_S = 5.0
+VALUE_BYTES = 256 << 10
+_VALUE_BYTES_MIN = 256
+_VERDICT_RENEWAL_S = 120
+_COPY_RENEWAL_S = 86_400
+_SLOT_S = 0.2
+_SLOT_S_MAX = 5.0
+
+
+class Stored(NamedTuple):
+    """What the cluster holds. ``mod_revision`` is that of the verdict's key, or 0 without one."""
+
+    mod_revision: int
+    verdict: StoredVerdict | None
+    copy: Version | None
+
+
+class Memory(Struct, frozen=True):
+    """What a recorder remembers between its steps."""
+
+    record: Record
+    value_bytes: int = VALUE_BYTES
+    """The size of the largest value that the recorder writes."""
+    phase: Literal["starting", "running", "stopping"] = "starting"
+    check_s: float = -math.inf
+    """When the next check is due."""
+    attempted: Review | None = None
+    """The review that needs no further attempt before that check."""
+    recorded: Review | None = None
+    """The last review that is known to be in the record, with its valid keys."""
+    written: Stored | None = None
+    """What this worker's last write left, if that succeeded."""
+    is_failing: bool = False
+
+
+class Moment(NamedTuple):
+    """The mirror's newest review, the time, and a random number between 0 and 1."""
+
+    review: Review
+    now_s: float
+    chance: float
+
+
+# --- Steps, and their outcomes ---------------------------------------------------------------
+
+
+class Idle(Struct, frozen=True):
+    """Wait until there is a new review, or until the next check. The outcome is ``Woken``."""
+
+
+class Defer(Struct, frozen=True):
+    """Wait for other workers to record ``review``, and read the verdict's key: ``Polled``."""
+
+    review: Review
+    start_s: float
+    delay_s: float
+    slot_s: float
+
+
+class Read(Struct, frozen=True):
+    """List the copies, and read the verdict's key last, to lose few races: ``Found``.
+
+    ``deferred`` is the review that was waited for, or None in a check.
+    """
+
+    deferred: Review | None
+
+
+class Renewal(NamedTuple):
+    """Leases to renew if the last of them was granted or renewed at least ``after_s`` ago."""
+
+    leases: list[str]
+    after_s: float
+
+
+class Renew(Struct, frozen=True):
+    """Renew leases: ``Renewed``."""
+
+    renewals: list[Renewal]
+    stored: Stored
+
+
+class Write(Struct, frozen=True):
+    """Run the first of ``batches``: ``Wrote``, ``Lost``, or ``Oversized`` if ``can_shrink``.
+
+    ``result`` is the record after all of them. Its ``mod_revision`` is 0 until the first has run.
+    """
+
+    batches: list[Batch]
+    review: Review
+    result: Stored
+    can_shrink: bool
+
+
+class Woken(Struct, frozen=True):
+    """The recorder has started, or its wait has ended."""
+
+
+class Stopping(Struct, frozen=True):
+    """The mirror is stopping, and may be the last one."""
+
+
+class Polled(Struct, frozen=True):
+    step: Defer
+    verdict: KeyValue | None
+
+
+class Found(Struct, frozen=True):
+    step: Read
+    copy: Copy | None
+    verdict: KeyValue | None
+
+
+class Renewed(Struct, frozen=True):
+    step: Renew
+
+
+class Wrote(Struct, frozen=True):
+    step: Write
+    revision: int
+
+
+class Lost(Struct, frozen=True):
+    """The comparison of a write failed, because another worker came first."""
+
+
+class Oversized(Struct, frozen=True):
+    """The cluster's limit for values is lower than usual."""
+
+
+class Failed(Struct, frozen=True):
+    """A step raised an error. After an outage, a write may or may not have been applied."""
+
+    is_outage: bool
+
+
+Request = Defer | Read | Renew | Write
+Step = Idle | Request
+Outcome = Woken | Stopping | Polled | Found | Renewed | Wrote | Lost | Oversized | Failed
+Decision = tuple[Memory, Step]
+
+
+# --- Decisions -------------------------------------------------------------------------------
+
+
+def next_step(memory: Memory, outcome: Outcome, moment: Moment) -> Decision:
+    """Return what to remember and what to do next. Only a running recorder defers."""
+    match outcome:
+        case Woken():
+            decision = _begin(memory, moment)
+        case Stopping():
+            decision = _stop(memory, moment)
+        case Polled():
+            decision = _after_poll(memory, outcome, moment)
+        case Found():
+            decision = _after_read(memory, outcome, moment)
+        case Renewed():
+            decision = _update(memory, outcome.step.stored, moment)
+        case Wrote():
+            decision = _after_write(memory, outcome, moment)
+        case Lost():
+            decision = _after_lost_race(memory, moment)
+        case Oversized():
+            decision = _check(replace(memory, value_bytes=memory.value_bytes // 4), moment)
+        case Failed():
+            decision = _after_failure(memory, outcome, moment)
+        case _:
+            assert_never(outcome)
+    return decision
+
+
+def is_outdated(revision: int, copies: list[Saved]) -> bool:
+    """Return whether the invalid keys of ``revision`` were fixed before the copies were read.
+
+    The worker must then read the keys again. If it took such a copy, the changes after ``revision``
+    would move its settings backwards.
+    """
+    return any(copy.revision > revision for copy in copies)
+
+
+def _begin(memory: Memory, moment: Moment) -> Decision:
+    """Start on whatever is due: a check, or a new review."""
+    if moment.now_s >= memory.check_s:
+        return _check(memory, moment)
+    if moment.review is memory.attempted:
+        return _idle(memory)
+    memory = replace(memory, attempted=moment.review)
+    written = memory.written
+    if written is not None and not _has_verdict(written.verdict, moment.review):
+        return _update(memory, written, moment)
+    return memory, _defer(moment.review, _SLOT_S, moment)
+
+
+def _idle(memory: Memory) -> Decision:
+    return replace(memory, phase="running"), Idle()
+
+
+def _stop(memory: Memory, moment: Moment) -> Decision:
+    if moment.review is memory.recorded or memory.is_failing:
+        return _idle(memory)
+    return _check(replace(memory, phase="stopping"), moment)
+
+
+def _check(memory: Memory, moment: Moment) -> Decision:
+    check_s = _time_within(CHECK_S, moment)
+    return replace(memory, check_s=check_s, attempted=moment.review), Read(deferred=None)
+
+
+def _check_soon(memory: Memory, moment: Moment) -> Memory:
+    return replace(memory, check_s=min(memory.check_s, _time_within(RETRY_S, moment)))
+
+
+def _time_within(limit_s: float, moment: Moment) -> float:
+    """Return a time in the second half of a limit, so that the workers' checks are spread out."""
+    return moment.now_s + limit_s * (1 + moment.chance) / 2
+
+
+def _defer(review: Review, slot_s: float, moment: Moment) -> Defer:
+    """Choose a delay of up to four slots. Each earlier slot gets a tenth as many workers."""
+    delay_s = slot_s * math.log10(5 + 4995 * moment.chance)
+    return Defer(review, moment.now_s, delay_s, slot_s)
+
+
+def _after_poll(memory: Memory, polled: Polled, moment: Moment) -> Decision:
+    step = polled.step
+    verdict = decode_verdict(polled.verdict)
+    if verdict is not None and _has_verdict(verdict, step.review):
+        return _leave_to_writer(memory, verdict, step.review, moment)
+    # A write takes about as long as this poll did. Unless a slot is longer, many workers overlap.
+    latency_s = moment.now_s - step.start_s - step.delay_s
+    slot_s = min(2 * latency_s, _SLOT_S_MAX)
+    if slot_s > step.slot_s:
+        return memory, _defer(step.review, slot_s, moment)
+    return memory, Read(deferred=step.review)
+
+
+def _leave_to_writer(
+    memory: Memory, verdict: StoredVerdict, review: Review, moment: Moment
+) -> Decision:
+    """Accept that another worker has written the verdict on a review."""
+    if covers(Version(verdict.copy_revision, verdict.copy_digest), review.valid_version):
+        return _finish(memory, review, moment)
+    return _begin(_check_soon(memory, moment), moment)
+
+
+def _finish(memory: Memory, review: Review, moment: Moment) -> Decision:
+    return _begin(replace(memory, recorded=review, is_failing=False), moment)
+
+
+def _after_read(memory: Memory, found: Found, moment: Moment) -> Decision:
+    verdict = decode_verdict(found.verdict)
+    deferred = found.step.deferred
+    if deferred is not None and verdict is not None and _has_verdict(verdict, deferred):
+        return _leave_to_writer(memory, verdict, deferred, moment)
+    if memory.phase == "starting" and _contradicts(verdict, moment.review):
+        verdict = None
+    stored = Stored(
+        mod_revision=0 if found.verdict is None else found.verdict.mod_revision,
+        verdict=verdict,
+        copy=None if found.copy is None else found.copy.version,
+    )
+    if deferred is None and (renewals := _renewals(found, stored, moment.review)):
+        return memory, Renew(renewals, stored)
+    return _update(memory, stored, moment)
+
+
+def _has_verdict(stored: StoredVerdict | None, review: Review) -> bool:
+    return stored is not None and covers(version_of(stored), review.version)
+
+
+def _contradicts(stored: StoredVerdict | None, review: Review) -> bool:
+    """Return whether a verdict on the same keys differs, as when a class changed in a release."""
+    own = review.verdict
+    if stored is None or stored.digest != own.digest:
+        return False
+    return (stored.problems, stored.warnings) != (own.problems, own.warnings)
+
+
+def _renewals(found: Found, stored: Stored, review: Review) -> list[Renewal]:
+    """Return the leases of those keys of the record that are not about to be replaced."""
+    renewals = []
+    if found.copy is not None and covers(stored.copy, review.valid_version):
+        leases = [part.lease for part in found.copy.parts if part.lease]
+        renewals.append(Renewal(leases, _COPY_RENEWAL_S))
+    if found.verdict is not None and found.verdict.lease and _has_verdict(stored.verdict, review):
+        renewals.append(Renewal([found.verdict.lease], _VERDICT_RENEWAL_S))
+    return [renewal for renewal in renewals if renewal.leases]
+
+
+def _update(memory: Memory, stored: Stored, moment: Moment) -> Decision:
+    """Write what the record lacks of the newest review."""
+    review = moment.review
+    memory = replace(memory, attempted=review)
+    if _has_verdict(stored.verdict, review) and covers(stored.copy, review.valid_version):
+        return _finish(memory, review, moment)
+    return replace(memory, written=None), _write(memory, stored, review)
+
+
+def _write(memory: Memory, stored: Stored, review: Review) -> Write:
+    record = memory.record
+    copy = stored.copy
+    parts = [Batch([], [])]
+    if review.valid and review.valid_version and not covers(copy, review.valid_version):
+        copy = review.valid_version
+        parts = record.put_copy(review.valid, copy, memory.value_bytes)
+
+    verdict = review.verdict
+    if stored.verdict is not None and stored.verdict.revision > verdict.revision:
+        verdict = stored.verdict  # It is written again only to win the right to write the copy.
+    complete = (copy if len(parts) == 1 else stored.copy) or Version(0, 0)
+    verdict = replace(verdict, copy_revision=complete.revision, copy_digest=complete.digest)
+    verdict = bounded(verdict, record.prefix, memory.value_bytes)
+
+    when, then = record.put_verdict(verdict, stored.mod_revision)
+    batches = [Batch(when, [*then, *parts[0].then]), *parts[1:]]
+    can_shrink = memory.value_bytes > _VALUE_BYTES_MIN
+    return Write(batches, review, Stored(0, verdict, copy), can_shrink)
+
+
+def _after_write(memory: Memory, wrote: Wrote, moment: Moment) -> Decision:
+    step = wrote.step
+    result = step.result._replace(mod_revision=step.result.mod_revision or wrote.revision)
+    if rest := step.batches[1:]:
+        return memory, replace(step, batches=rest, result=result)
+    return _finish(replace(memory, written=result), step.review, moment)
+
+
+def _after_lost_race(memory: Memory, moment: Moment) -> Decision:
+    """Try again, because the winner may have known less."""
+    if memory.phase == "running":
+        return _begin(replace(memory, attempted=None), moment)
+    return _check(memory, moment)
+
+
+def _after_failure(memory: Memory, failed: Failed, moment: Moment) -> Decision:
+    """Retry soon after an outage. A rejection is retried with the next review or check."""
+    if failed.is_outage:
+        memory = _check_soon(memory, moment)
+    return _idle(replace(memory, is_failing=True))
