@@ -9,7 +9,7 @@ import pytest
 from kvorum.backup.files import time_text
 from kvorum.cli.console import Exit
 from kvorum.client import Client
-from tests.compat.released.answers import all_keys
+from tests.compat.released.answers import all_keys, ask
 from tests.compat.released.kept import (
     AFTER_0_5,
     AFTER_0_7,
@@ -49,6 +49,14 @@ def assert_has_keys(node: NodeProcess, expected: Any) -> None:
     found = all_keys(node)
     assert found.keys() == {item["key"] for item in expected["keys"]}
     assert all(found[item["key"]] | item == found[item["key"]] for item in expected["keys"])
+
+
+def assert_has_history(node: NodeProcess, expected: Any) -> None:
+    """Compare the changes of the settings, which are recorded from 0.10.0 on."""
+    if "history" in expected:
+        found = ask(node, "/history/changes?prefix=shop/settings/")["items"]
+        for now, then in zip(found, expected["history"], strict=True):
+            assert {name: now[name] for name in then} == then
 
 
 def ranges(target: Path) -> Any:
@@ -94,6 +102,7 @@ def test_a_released_backup_is_continued_without_a_new_full_backup(
         cluster.start_all()
         for node in cluster.nodes:
             assert_has_keys(node, expected)
+            assert_has_history(node, expected)
         with (
             Client(cluster.endpoints.split(",")) as client,
             following(tmp_path / "log", cluster.endpoints, target, "--full-every", "3650d") as job,

@@ -21,10 +21,16 @@ RELEASES = COMMITS[-2:]
 PROGRAMS = sorted(HERE.glob("same_results/*.py"))
 
 KNOWN_FAULTS = {
-    V_0_8: {"job_that_fails", "job_with_a_thread_pool"},
-    V_0_9: {"job_that_exits", "leader_in_a_thread_pool", "nested_blocks", "shared_lock"},
+    V_0_8: {"job_that_fails", "job_with_a_thread_pool", "start_from_a_copy"},
+    V_0_9: {
+        "job_that_exits",
+        "leader_in_a_thread_pool",
+        "nested_blocks",
+        "shared_lock",
+        "start_from_a_copy",
+    },
 }
-"""The programs that a release gets wrong. The other releases are their reference."""
+"""The programs that a release gets wrong or cannot run. The others are their reference."""
 
 
 @pytest.fixture(scope="module")
