@@ -25,6 +25,7 @@ MODULES = (
     "mirror",
     "recipes",
     "recorder",
+    "retention",
     "streams",
     "users",
 )

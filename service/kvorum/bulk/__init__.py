@@ -5,7 +5,10 @@
 - ``importing``: the steps of an import, which ``importer`` or ``replacing`` then writes.
 - ``exporting``: the selection of keys, and the output file.
 - ``change_set``: the keys that a bulk change adds, changes and deletes.
-- ``history``, ``rollback``: the past changes of a key or prefix, and reverting them.
+- ``differences``: the places in which two versions of one value differ.
+- ``reconciling``: making a key or prefix equal to a file or to its earlier state.
+- ``history``: the past changes and states of a key or prefix.
+- ``mirror_copies``: the mirrors' copies of a key whose history is erased.
 - ``comparing``: the keys that differ between a backup and the cluster.
 - ``merging``, ``lost_writes``: the three-way comparison that finds the writes a cluster missed.
 

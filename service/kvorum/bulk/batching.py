@@ -19,14 +19,18 @@ class Batch(NamedTuple):
     keys: frozenset[str]
 
 
+def encoded_bytes(entry: Entry) -> int:
+    """Return an upper bound on the size of an entry in a request. Base64 adds a third."""
+    return len(entry.key) * 4 + len(entry.raw) * 4 // 3 + 100
+
+
 def batches(entries: Iterable[tuple[int, Entry]], count_max: int) -> Iterator[Batch]:
     """Group entries into batches. A repeated key starts a new batch, so its last value wins."""
     waiting: list[Entry] = []
     keys: set[str] = set()
     first = size_bytes = 0
     for number, entry in entries:
-        # An upper bound on the encoded size. Base64 adds a third.
-        entry_bytes = len(entry.key) * 4 + len(entry.raw) * 4 // 3 + 100
+        entry_bytes = encoded_bytes(entry)
         is_full = len(waiting) == count_max or size_bytes + entry_bytes > BATCH_BYTES_MAX
         if waiting and (is_full or entry.key in keys):
             yield Batch(first, tuple(waiting), frozenset(keys))

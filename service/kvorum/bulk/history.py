@@ -1,15 +1,19 @@
-"""Reading the history of a key or a prefix, and finding the revision at a time."""
+"""Reading the history of a key or a prefix, and its state at a revision or a time."""
 
 from collections.abc import Callable, Iterator
+from functools import partial
+from itertools import takewhile
 from typing import NamedTuple
-
-from msgspec import Struct
 
 from kvorum.bulk.change_set import KeyChange
 from kvorum.bulk.readers import INTERNAL_PREFIXES, LOCK_PREFIXES, is_internal
-from kvorum.client.calls import read_call, reader
-from kvorum.client.errors import ClientError
-from kvorum.client.request import WireKeyValue
+from kvorum.client import history_calls
+from kvorum.client.errors import ClientError, Compacted, NotFound
+from kvorum.client.feeds import PAGE_SIZE, Pager
+from kvorum.client.history_calls import ChangesPage, WireChange
+from kvorum.client.model import Author, KeyValue
+from kvorum.client.request import Query
+from kvorum.client.sync.streams import Items
 from kvorum.client.tool_client import ToolClient
 from kvorum.util.local_time import local_time
 from kvorum.util.reporting import ToolError
@@ -17,7 +21,7 @@ from kvorum.util.text import printable
 
 EXACT_MS = 2000
 """A time counts as known if its bounds are at most this far apart."""
-OLDER_STATE_HINT = "For an older state, add --from BACKUP, which needs the full kvorum package."
+_CHOOSE_A_REVISION = "Choose a revision with `kvorum history`, and pass it to --to."
 _NOT_SETTINGS = (*INTERNAL_PREFIXES, *LOCK_PREFIXES)
 
 
@@ -34,17 +38,36 @@ class Scope(NamedTuple):
             return False
         return key.startswith(self.name) if self.is_prefix else key == self.name
 
+    @property
+    def overlaps_own_keys(self) -> bool:
+        """Whether a prefix of this name would share keys with kvorum's own prefixes."""
+        return any(own.startswith(self.name) or self.name.startswith(own) for own in _NOT_SETTINGS)
+
+    @property
+    def selection(self) -> Query:
+        return (("prefix" if self.is_prefix else "key", self.name),)
+
     def __str__(self) -> str:
         return printable(self.name) or "the store"
 
 
-class PastChange(NamedTuple):
-    """A change that was made between two Unix times. ``earliest_ms`` is None if it is unknown."""
+class BeyondHistory(ToolError):
+    """A state is older than the start of the history."""
+
+
+class DatedChange(NamedTuple):
+    """A change that was made between two Unix times. ``earliest_ms`` is None if it is unknown.
+
+    A change with an ``author`` has the leader's stamp as both times. Below format level 10 there is
+    no stamp, and the node knows only when it saw the change.
+    """
 
     revision: int
     change: KeyChange
     earliest_ms: int | None
     latest_ms: int
+    author: Author | None = None
+    user: str | None = None
 
     @property
     def is_exact(self) -> bool:
@@ -58,87 +81,140 @@ class PastChange(NamedTuple):
         return latest if self.is_exact else f"{local_time(self.earliest_ms)} to {latest}"
 
 
-class _Item(Struct, rename="camel"):
-    revision: int
-    key: str
-    old: WireKeyValue | None
-    new: WireKeyValue | None
-    age_ms: int
-    age_max_ms: int | None
-
-
-class _Page(Struct, rename="camel"):
-    items: list[_Item]
-    revision: int
-    oldest_revision: int
-    oldest_age_ms: int
-    cursor: str = ""
-
-
 class ChangeHistory:
-    """The changes of a scope, newest first. ``time_s`` returns the Unix time.
+    """A reader of the changes of a scope, newest first. ``time_s`` returns the Unix time.
 
-    Iterating sets ``oldest_revision``, after which the history is complete, and ``oldest_ms``, a
-    time at which that revision existed already.
+    ``page`` is the last page read, which says after which revision the history is complete.
+    ``oldest_ms`` is a time at which that revision existed already.
     """
 
     def __init__(self, client: ToolClient, scope: Scope, time_s: Callable[[], float]) -> None:
+        self.scope = scope
+        self.page: ChangesPage | None = None
+        self.oldest_ms = 0
         self._client = client
-        self._scope = scope
         self._time_s = time_s
-        self.oldest_revision = self.oldest_ms = self._revision = 0
+        self._first_revision = 0
 
-    def __iter__(self) -> Iterator[PastChange]:
-        cursor = ""
-        while True:
-            sent_ms = int(self._time_s() * 1000)
-            page = self._page(cursor)
-            received_ms = int(self._time_s() * 1000)
-            self._revision = self._revision or page.revision
-            self.oldest_revision = page.oldest_revision
-            self.oldest_ms = received_ms - page.oldest_age_ms
-            for item in page.items:
-                if self._scope.covers(item.key):
-                    old, new = (side.item() if side else None for side in (item.old, item.new))
-                    earliest_ms = None if item.age_max_ms is None else sent_ms - item.age_max_ms
-                    change = KeyChange(item.key, old, new)
-                    yield PastChange(item.revision, change, earliest_ms, received_ms - item.age_ms)
-            if not (cursor := page.cursor):
-                return
+    @property
+    def oldest_revision(self) -> int:
+        return 0 if self.page is None else self.page.oldest_revision
 
-    def _page(self, cursor: str) -> _Page:
-        selector = "prefix" if self._scope.is_prefix else "key"
-        query = ((selector, self._scope.name), ("limit", "500"), ("cursor", cursor))
-        call = read_call("history", "/history/changes", reader(_Page), query)
+    def read(self, limit: int | None = None, *, values: bool) -> Iterator[DatedChange]:
+        """Yield up to ``limit`` changes after those already read, and download no others."""
+        left = limit
+        while left != 0 and (self.page is None or self.page.cursor):
+            changes = self._read_page(min(left or PAGE_SIZE, PAGE_SIZE), values=values)
+            yield from changes
+            if left is not None:
+                left -= len(changes)
+
+    def has_more(self) -> bool:
+        """Return whether there are older changes than those read. This skips some of them."""
+        return any(self.read(values=False))
+
+    def _read_page(self, limit: int, *, values: bool) -> list[DatedChange]:
+        cursor = "" if self.page is None else self.page.cursor
+        call = history_calls.changes(self.scope.selection, cursor, limit, values=values)
+        sent_ms = int(self._time_s() * 1000)
         try:
-            return self._client.executor.run(call)
+            page = self._client.executor.run(call)
         except ClientError as error:
             if error.status != 404:
                 raise
             hint = "Upgrade it. Until then, `kvorum rollback --to REVISION` works."
             raise ToolError("this node's release cannot list the history", hint=hint) from error
+        received_ms = int(self._time_s() * 1000)
+        self.page = page
+        self._first_revision = self._first_revision or page.revision
+        self.oldest_ms = page.oldest_time_ms or received_ms - page.oldest_age_ms
+        selected = (item for item in page.items if self.scope.covers(item.key))
+        return [_dated(item, sent_ms, received_ms) for item in selected]
 
     @property
     def reach(self) -> str:
-        since = f"{local_time(self.oldest_ms)} or earlier"
+        is_exact = self.page is not None and self.page.oldest_time_ms is not None
+        since = local_time(self.oldest_ms) + ("" if is_exact else " or earlier")
         return f"the history reaches back to revision {self.oldest_revision} ({since})"
 
     def revision_at(self, time_ms: int) -> int:
-        """Return a revision that has the keys as they were at a time. Raises ``ToolError``."""
+        """Return a revision that lacks exactly the changes after a time. Raises ``ToolError``."""
+        changes = self.read(values=False)
         undone = 0
-        for past in self:
+        for past in changes:
             if past.latest_ms <= time_ms:
+                _check_order(past, changes, time_ms)
                 return past.revision
             if past.earliest_ms is None or past.earliest_ms <= time_ms:
                 reason = "is too close" if past.is_exact else "is uncertain because of downtime"
                 raise ToolError(
                     f"revision {past.revision} may be older or newer than that: its time, "
                     f"{past.time_text}, {reason}. Nothing was changed",
-                    hint="Choose a revision with `kvorum history`, and pass it to --to.",
+                    hint=_CHOOSE_A_REVISION,
                 )
             undone = past.revision
         if time_ms < self.oldest_ms:
             text = f"the state at that time is unknown: {self.reach}. Nothing was changed"
-            raise ToolError(text, hint=OLDER_STATE_HINT)
+            raise BeyondHistory(text)
         # Not the oldest revision, which a busy cluster compacts at any moment.
-        return undone - 1 if undone else self._revision
+        return undone - 1 if undone else self._first_revision
+
+    def keys_at(self, revision: int) -> list[KeyValue]:
+        """Read the keys at a past revision. Revision 0 precedes the first write, and has none."""
+        try:
+            items = self._keys_at(max(revision, 1))
+        except Compacted as error:
+            reach = self._reach_after(error)
+            text = f"revision {revision} has been compacted: {reach}. Nothing was changed"
+            raise BeyondHistory(text) from error
+        return items if revision else []
+
+    def _keys_at(self, revision: int) -> list[KeyValue]:
+        pager = Pager(partial(history_calls.past_keys, self.scope.selection, revision))
+        try:
+            return list(Items(self._client.executor, pager, None))
+        except ClientError as error:
+            if error.status != 404:  # Nodes up to 0.10 lack the route.
+                raise
+        if self.scope.is_prefix:
+            return list(self._client.range(prefix=self.scope.name, revision=revision))
+        try:
+            return [self._client.get(self.scope.name, revision=revision)]
+        except NotFound:
+            return []
+
+    def _reach_after(self, error: Compacted) -> str:
+        self.page = None
+        try:
+            self._read_page(1, values=False)
+        except ToolError:  # Nodes up to 0.9 cannot list the history.
+            return f"the history reaches back to revision {error.oldest_revision}"
+        return self.reach
+
+
+def _dated(item: WireChange, sent_ms: int, received_ms: int) -> DatedChange:
+    past = item.change()
+    change = KeyChange(past.key, past.old, past.new)
+    if item.time_ms is not None:
+        return DatedChange(
+            item.revision, change, item.time_ms, item.time_ms, item.author, item.user
+        )
+    earliest_ms = None if item.age_max_ms is None else sent_ms - item.age_max_ms
+    return DatedChange(item.revision, change, earliest_ms, received_ms - item.age_ms)
+
+
+def _check_order(kept: DatedChange, older: Iterator[DatedChange], time_ms: int) -> None:
+    """Raise ``ToolError`` if one of the ``older`` changes is stamped after a time.
+
+    Stamps are never corrected, so they can decrease when leaders' clocks differ.
+    """
+    if kept.author is None:
+        return
+    for past in takewhile(lambda past: past.author, older):
+        if past.latest_ms > time_ms:
+            raise ToolError(
+                f"the changes are not in the order of their times: revision {past.revision} has "
+                f"the time {past.time_text}, and the later revision {kept.revision} has "
+                f"{kept.time_text}. A leader's clock was wrong. Nothing was changed",
+                hint=_CHOOSE_A_REVISION,
+            )

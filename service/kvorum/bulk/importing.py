@@ -12,6 +12,7 @@ from typing import NamedTuple
 
 from kvorum.bulk.batching import OPERATIONS_MAX, batches
 from kvorum.bulk.change_set import KeyChange, count_of
+from kvorum.bulk.history import Scope
 from kvorum.bulk.importer import (
     SUFFIX,
     Failure,
@@ -23,13 +24,8 @@ from kvorum.bulk.importer import (
     save_state,
 )
 from kvorum.bulk.readers import Entry, InvalidEntry, Skipped
-from kvorum.bulk.replacing import (
-    Difference,
-    Entries,
-    Replacement,
-    difference,
-    first_overlap,
-)
+from kvorum.bulk.reconciling import Plan, Reconciler
+from kvorum.bulk.replacing import Entries, first_overlap, replace
 from kvorum.bulk.source import Source
 from kvorum.bulk.validating import validate
 from kvorum.client import Client
@@ -62,7 +58,7 @@ class Replaced(NamedTuple):
 
     revision: int
     writes: Sequence[int] = ()
-    was_empty: bool = False
+    undo_fits: bool = True  # one transaction
 
 
 class ImportResult(NamedTuple):
@@ -201,14 +197,17 @@ class FileImport:
         entries, prefix = _written(self._complete_entries()), self._source.folder
         check = partial(self._check_doubling, entries)
         with self._connect() as client:
+            scope = Scope(prefix, is_prefix=True)
+            reconciler = Reconciler(client, scope, entries.values(), keeps_leased=False)
             if self._options.dry_run:
-                found = difference(client, prefix, entries)
-                check(found)
-                replaced, changes = Replaced(found.revision), found.changes
+                plan = reconciler.plan()
+                check(plan)
+                replaced = Replaced(plan.revision)
+                changes = plan.changes
             else:
-                replacement = Replacement(client, prefix, entries, check)
-                replaced = Replaced(replacement.run(), replacement.revisions, replacement.was_empty)
-                changes = replacement.changes
+                revision = replace(reconciler, check)
+                replaced = Replaced(revision, reconciler.revisions, reconciler.undo_fits)
+                changes = reconciler.changes
                 self._sent = [change.key for change in changes[:NAMED_KEYS_MAX]]
         deleted = count_of("deleted", changes)
         return ImportResult(
@@ -220,7 +219,7 @@ class FileImport:
             written=self._sent,
         )
 
-    def _check_doubling(self, entries: Entries, found: Difference) -> None:
+    def _check_doubling(self, entries: Entries, found: Plan) -> None:
         """Reject a replacement that deletes the keys which the file names.
 
         A file that also has keys without the prefix may nest some on purpose. It is rejected only

@@ -47,7 +47,7 @@ def cluster_side(client: ToolClient, scope: Scope, reporter: Reporter, timeout_s
     revision = listing.revision or 0
     history = ChangeHistory(client, scope, time.time)
     try:
-        changes = list(_counting(history, "reading the history", reporter))
+        changes = list(_counting(history.read(values=True), "reading the history", reporter))
         oldest_revision = min(history.oldest_revision, revision)
     except ToolError as error:
         reporter.warn(f"{error}; comparing without it")

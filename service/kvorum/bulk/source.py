@@ -52,6 +52,10 @@ _EXPORTED = re.compile(r'\s*\{"key":.*,\s*"value|\s*\{"key":\s*"[^"]*$')
 
 _VARIABLE = re.compile(rb'\$\{[A-Za-z_][^{}"\\]{0,80}\}')
 
+_PROPERTIES_DIFFER = (
+    "--format env drops the text from a # after a space, removes quotes, and knows neither "
+    "\\uXXXX, `name: value` nor continued lines"
+)
 _FORMAT_HINT = "set the format with --format json, jsonl, env, yaml or toml"
 
 
@@ -149,6 +153,8 @@ class Source:
     def _read(self, text: TextIO) -> Iterator[Entry | InvalidEntry]:
         if self._options.document and self.form != "yaml":
             raise InvalidOption(f"--document requires YAML, but {self.name} is read as {self.form}")
+        if self.form == "env" and self.path.suffix.lower() == ".properties":
+            self._warn(1, f"a .properties file is not an env file: {_PROPERTIES_DIFFER}")
         if self.form == "json":
             return self._by_content(text.read())
         self.is_settings = self.form != "jsonl"
@@ -200,6 +206,11 @@ class Source:
         other = signed or UNSUPPORTED.get(self.path.suffix.lower())
         if self._is_guessed and _EXPORTED.match(start.decode(encoding_of(start), "ignore")):
             self.form = "jsonl" if self.form in ("yaml", "toml") else self.form
+        elif self._is_guessed and other == UNSUPPORTED[".properties"]:
+            raise ToolError(
+                f"{self.name}: the {other} format is not supported. Convert the file to JSON, "
+                f"YAML or TOML. It is not an env file: {_PROPERTIES_DIFFER}"
+            )
         elif self._is_guessed and other:
             raise ToolError(
                 f"{self.name}: the {other} format is not supported. Convert the file to JSON, "

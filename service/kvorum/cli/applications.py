@@ -1,6 +1,7 @@
 """The file that `kvorum auth apply` reads: applications, their credentials and their keys."""
 
 import re
+from argparse import ArgumentTypeError
 from collections.abc import Iterator, Mapping
 from pathlib import Path
 from typing import Any
@@ -9,6 +10,7 @@ from urllib.parse import quote
 import msgspec
 from msgspec import Struct
 
+from kvorum.cli.parsers.retention import age_s, budget_bytes
 from kvorum.client.model import Access
 from kvorum.schemas.role_names import OIDC, SUBJECT_CHARACTERS_MAX
 from kvorum.util.reporting import InvalidOption, ToolError
@@ -17,6 +19,18 @@ from kvorum.util.saved_text import decoded
 _NAME = re.compile(r"[A-Za-z0-9][A-Za-z0-9._-]{0,62}")
 _SERVICE_ACCOUNT = re.compile(r"[a-z0-9-]+/[a-z0-9.-]+")
 _FILE_NAME = re.compile(r"[A-Za-z0-9][A-Za-z0-9._-]{0,47}")  # It is part of role names.
+
+
+class RetentionLimits(Struct, frozen=True, forbid_unknown_fields=True):
+    """The limits of a retained prefix, as `kvorum retention set` takes them."""
+
+    age: str = ""
+    bytes: str | int = ""
+
+    def parse(self) -> tuple[float | None, int | None]:
+        """Return the seconds and the bytes, or None for each that is omitted."""
+        seconds = age_s(self.age) if self.age else None
+        return seconds, None if self.bytes == "" else budget_bytes(str(self.bytes))
 
 
 class Application(Struct, frozen=True, rename="camel", forbid_unknown_fields=True):
@@ -28,6 +42,7 @@ class Application(Struct, frozen=True, rename="camel", forbid_unknown_fields=Tru
     read_write: tuple[str, ...] = ()
     read: tuple[str, ...] = ()
     locks: bool = False
+    retention: dict[str, RetentionLimits] = {}
 
     @property
     def oidc_role(self) -> str:
@@ -42,7 +57,7 @@ class Application(Struct, frozen=True, rename="camel", forbid_unknown_fields=Tru
 
     def warnings(self) -> Iterator[str]:
         """Yield a warning for each prefix that probably selects other keys than intended."""
-        for prefix in self.prefixes:
+        for prefix in dict.fromkeys((*self.prefixes, *self.retention)):
             if re.search(r"[\s,;]", prefix):
                 yield f"{prefix!r} is one prefix; write a list as [a/, b/]"
             elif re.search(r"[${]", prefix):
@@ -117,8 +132,26 @@ def _problems(
         yield f"{same[0]!r} has the same service account or subject, which can be only one user"
     if application.locks and not application.read_write:
         yield "locks requires readWrite, whose prefixes select the names of the locks"
-    if patterns := [prefix for prefix in application.prefixes if prefix.endswith("*")]:
+    prefixes = (*application.prefixes, *application.retention)
+    if patterns := [prefix for prefix in prefixes if prefix.endswith("*")]:
         yield f"{patterns[0]!r} is a prefix, not a pattern; remove the *"
+    yield from _retention_problems(application, others)
+
+
+def _retention_problems(
+    application: Application, others: Mapping[str, Application]
+) -> Iterator[str]:
+    retained = [prefix for each in (application, *others.values()) for prefix in each.retention]
+    for prefix, limits in application.retention.items():
+        if not prefix:
+            yield "retention requires a prefix that is not empty"
+        for other in retained:
+            if other != prefix and (other.startswith(prefix) or prefix.startswith(other)):
+                yield f"the retained prefixes {prefix!r} and {other!r} overlap; keep only one"
+        try:
+            limits.parse()
+        except ArgumentTypeError as error:
+            yield f"retention of {prefix!r}: {error}"
 
 
 def _parse_yaml(raw: bytes, source: Path) -> object:

@@ -25,7 +25,7 @@ from kvorum.client.errors import InvalidRequest
 
 TOPICS = {
     "Keys": ("get", "put", "del", "cas", "increment", "ls", "du", "txn", "watch", "compact"),
-    "History": ("history", "rollback"),
+    "History": ("history", "rollback", "retention"),
     "Leases and locks": ("lease", "lock", "elect"),
     "Import and export": ("import", "export"),
     "Authentication": ("login", "logout", "whoami", "auth", "user", "role", "token"),
@@ -93,10 +93,15 @@ class _TopicFormatter(RawDescriptionHelpFormatter):
 
 def make_parser(kind: type[CommandParser] = CommandParser) -> ArgumentParser:
     """Build the parser for the whole command line."""
-    from kvorum.cli.parsers import cluster, data, node  # noqa: PLC0415  # key commands skip these
+    from kvorum.cli.parsers import (  # noqa: PLC0415  # key commands skip these
+        cluster,
+        data,
+        node,
+        retention,
+    )
 
     parser, commands = _top_level_parser(kind)
-    for topic in (keys, data, cluster, node):
+    for topic in (keys, data, retention, cluster, node):
         topic.add_commands(commands)
     shown = commands.local("help", "show help for a command", HELP, ".arguments:run_help")
     shown.add("COMMAND", dest="words", nargs="*")

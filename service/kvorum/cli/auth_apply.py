@@ -7,6 +7,9 @@ request, and their order lets a later run complete an interrupted one.
 
 To move a user to another file, an operator grants it that file's role. The next apply that lists
 the user deletes the other file's role. Until then, neither file removes the user.
+
+A file can also declare retained prefixes. It only adds them and raises their limits, so applying an
+older file, as a Helm rollback does, discards no history.
 """
 
 from argparse import Namespace
@@ -20,6 +23,7 @@ from kvorum.cli.auth import UNENFORCED, permission_text
 from kvorum.cli.console import Console
 from kvorum.cli.credentials import first_line
 from kvorum.cli.output import counted, json_block, printable
+from kvorum.cli.retention import Limits, retained_prefixes
 from kvorum.cli.session import with_client
 from kvorum.client import Client, Users
 from kvorum.client.errors import NotSignedIn
@@ -36,6 +40,8 @@ class Step(NamedTuple):
     text: str
     run: Callable[[], object]
     removed_user: str = ""
+    check: Callable[[], object] = lambda: None
+    """What a dry run does instead."""
 
 
 class Planner:
@@ -180,6 +186,26 @@ class Planner:
         self._api.add(name, roles=roles)
 
 
+def _retention_steps(client: Client, wanted: Mapping[str, Application]) -> list[Step]:
+    declared = [item for application in wanted.values() for item in application.retention.items()]
+    stored = retained_prefixes(client) if declared else {}
+    planned = {prefix: Limits.of(item) for prefix, item in stored.items()}
+    steps = []
+    for prefix, given in declared:
+        present = planned.get(prefix)
+        age_s, bytes_max = given.parse()
+        if present is None:
+            limits = Limits.of(None).with_given(age_s, bytes_max)
+        else:
+            limits = Limits(max(present.age_s, age_s or 0), max(present.bytes_max, bytes_max or 0))
+        if limits != present:
+            text = f"{'+' if present is None else '~'} retention {prefix}: {limits}"
+            write = partial(limits.write, client, prefix, only_raise=True)
+            steps.append(Step(text, write, check=partial(write, dry_run=True)))
+            planned[prefix] = limits
+    return steps
+
+
 @with_client
 def run_apply(client: Client, arguments: Namespace, console: Console) -> None:
     file = Path(arguments.file)
@@ -194,10 +220,13 @@ def run_apply(client: Client, arguments: Namespace, console: Console) -> None:
     }
     mode = client.users.mode().mode
     steps = Planner(client.users, file_name).plan(wanted, passwords)
+    steps += _retention_steps(client, wanted)  # last, because they need format level 10
     if console.stdin.isatty() and not (file_name or arguments.dry_run or arguments.yes):
         _confirm_removals(steps, console)
     for step in steps:
-        if not arguments.dry_run:
+        if arguments.dry_run:
+            step.check()
+        else:
             step.run()
         if arguments.output != "json":
             console.say(printable(step.text))
@@ -223,7 +252,7 @@ def _read(file: str, console: Console) -> bytes:
 def _confirm_removals(steps: list[Step], console: Console) -> None:
     removed = ", ".join(step.removed_user for step in steps if step.removed_user)
     question = f"Remove {printable(removed)}, not listed in this file, with all tokens? [y/N]"
-    if removed and console.ask(question).lower() not in ("y", "yes"):
+    if removed and not console.confirm(question):
         hint = "Give the file a `name`, so that it removes only the users that it created."
         raise ToolError("nothing was changed", hint=hint)
 

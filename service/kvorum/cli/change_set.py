@@ -105,6 +105,13 @@ def change_counts(changes: Iterable[KeyChange]) -> str:
     return ", ".join(f"{counts[kind]} {kind}" for kind in KINDS)
 
 
+def when_written(revisions: Sequence[int]) -> str:
+    """Give the revision of a single write, or the number of several."""
+    if len(revisions) == 1:
+        return f"at revision {revisions[0]}"
+    return f"in {len(revisions)} transactions"
+
+
 def change_fields(change: KeyChange, *, values: bool) -> dict[str, object]:
     """Return the JSON fields of a change."""
     fields: dict[str, object] = {"key": change.key, "change": change.kind}
@@ -123,7 +130,7 @@ def _as_item(value: Value) -> KeyValue:
 
 def command_line(arguments: Namespace, command: str, *words: str) -> str:
     """Quote a command that reaches the same cluster, as the same user, as the running one."""
-    return shell_line(["kvorum", command, *arguments.connection_words, *words])
+    return shell_line(["kvorum", *command.split(), *arguments.connection_words, *words])
 
 
 def shell_line(words: Sequence[str]) -> str:
@@ -136,24 +143,25 @@ def _escaped(word: str) -> str:
     return "$'" + raw.decode("latin-1").encode("unicode_escape").decode().replace("'", r"\'") + "'"
 
 
-def _option(name: str, value: str) -> list[str]:
+def option(name: str, value: str) -> list[str]:
     return [f"{name}={value}"] if value.startswith("-") else [name, value]
 
 
-def rollback_command(arguments: Namespace, name: str, revision: int, *, is_prefix: bool) -> str:
-    """Return the command that rolls a key or a prefix back to a revision."""
-    target = ["--to", str(revision)]
-    if is_prefix:
-        return command_line(arguments, "rollback", *_option("--prefix", name), *target)
-    words = [*target, "--", name] if name.startswith("-") else [name, *target]
+def positional(value: str, options: Sequence[str]) -> list[str]:
+    """Return a positional argument and options, in an order that the parser accepts."""
+    return [*options, "--", value] if value.startswith("-") else [value, *options]
+
+
+def rollback_command(
+    arguments: Namespace, name: str, revision: int, *, is_prefix: bool, fits: bool = True
+) -> str | None:
+    """Return the command that rolls a key or a prefix back to a revision.
+
+    ``fits`` says whether one transaction is enough. The result is None if the name has a NUL: an
+    argument ends there, so the command would select another key.
+    """
+    if "\0" in name:
+        return None
+    options = ["--to", str(revision)] if fits else ["--to", str(revision), "--batched"]
+    words = [*option("--prefix", name), *options] if is_prefix else positional(name, options)
     return command_line(arguments, "rollback", *words)
-
-
-def reimport_command(arguments: Namespace, prefix: str, revision: int, *, was_empty: bool) -> str:
-    """Return the commands that give a prefix its keys of a revision, in several transactions."""
-    selected, file = _option("--prefix", prefix), f"revision-{revision}.jsonl"
-    if was_empty:
-        return command_line(arguments, "del", *selected)
-    save = command_line(arguments, "export", file, *selected, "--revision", str(revision))
-    load = command_line(arguments, "import", file, *_option("--only", prefix), "--replace")
-    return f"{save} && {load}"

@@ -10,6 +10,7 @@ from msgspec.structs import replace
 from kvorum.client import calls
 from kvorum.client.calls import reader
 from kvorum.client.errors import ClientError, NotSignedIn, PermissionDenied
+from kvorum.client.model import RetainedPrefix
 from kvorum.client.request import Call
 from kvorum.client.retry import Cause, causes_of
 from kvorum.client.tool_client import ToolClient
@@ -30,6 +31,7 @@ class ClusterStatus(Struct, rename="camel", kw_only=True):
     members: tuple[MemberStatusItem, ...]
     findings: tuple[HealthIssue, ...] = ()
     notices: tuple[HealthIssue, ...] = ()
+    retention: tuple[RetainedPrefix, ...] = ()
     margin: int | None = None  # not reported by releases up to 0.7
     is_old: bool = False  # built by _status_of_old_node
 

@@ -114,6 +114,10 @@ class Console(NamedTuple):
         print(question, end=" ", file=self.stderr, flush=True)
         return self.stdin.readline().strip()
 
+    def confirm(self, question: str) -> bool:
+        """Prompt on stderr, and return whether the reply is yes."""
+        return self.ask(question).lower() in ("y", "yes")
+
     def settle(self) -> None:
         """Flush both streams, so that the interpreter does not report a write error at exit."""
         for stream in (self.stdout, self.stderr):
@@ -165,10 +169,10 @@ def _escaped(error: UnicodeError) -> tuple[str, int]:
 
 def _undecoded_or_escaped(error: UnicodeError) -> tuple[str | bytes, int]:
     """Write the undecodable bytes of a file name as they were, and escape other characters."""
-    try:
-        return lookup_error("surrogateescape")(error)
-    except UnicodeEncodeError:
-        return _escaped(error)
+    if isinstance(error, UnicodeEncodeError):
+        with suppress(UnicodeEncodeError):
+            return lookup_error("surrogateescape")(error)
+    return _escaped(error)
 
 
 def report_unprintable(error: Unprintable, console: Console) -> int:

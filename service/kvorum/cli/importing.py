@@ -13,18 +13,17 @@ from kvorum.bulk.importing import (
     ImportOptions,
     ImportResult,
 )
-from kvorum.bulk.replacing import PartlyApplied
-from kvorum.bulk.rollback import is_sure_to_fit
+from kvorum.bulk.reconciling import PartlyApplied
 from kvorum.bulk.source import Source, SourceOptions
 from kvorum.bulk.validating import load_type
 from kvorum.cli.change_set import (
     change_counts,
     change_fields,
     change_lines,
-    reimport_command,
     rollback_command,
     shell_line,
     shows_values,
+    when_written,
 )
 from kvorum.cli.console import Console, Exit
 from kvorum.cli.credentials import password_file_of
@@ -135,9 +134,8 @@ def _undo_command(result: ImportResult, prefix: str, arguments: Namespace) -> st
     if not (result.replaced and result.replaced.writes and result.changes):
         return None
     before = result.replaced.writes[0] - 1
-    if is_sure_to_fit([change.reverse for change in result.changes], result.imported):
-        return rollback_command(arguments, prefix, before, is_prefix=True)
-    return reimport_command(arguments, prefix, before, was_empty=result.replaced.was_empty)
+    fits = result.replaced.undo_fits
+    return rollback_command(arguments, prefix, before, is_prefix=True, fits=fits)
 
 
 def _print_warnings(source: Source, arguments: Namespace, warnings: ConsoleReporter) -> None:
@@ -194,6 +192,4 @@ def _effect(result: ImportResult, *, dry_run: bool) -> str:
     counts = f"; {change_counts(result.changes)}"
     if dry_run or result.replaced is None:
         return counts
-    writes = result.replaced.writes
-    when = f"at revision {writes[0]}" if len(writes) == 1 else f"in {len(writes)} transactions"
-    return f"{counts}, {when}"
+    return f"{counts}, {when_written(result.replaced.writes)}"

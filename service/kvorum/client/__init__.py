@@ -38,7 +38,9 @@ if TYPE_CHECKING:
     from kvorum.client.aio.mirror import Mirror as AsyncMirror
     from kvorum.client.aio.recipes import LeaderJob as AsyncLeaderJob
     from kvorum.client.aio.recipes import Registration as AsyncRegistration
+    from kvorum.client.aio.retention import Retention as AsyncRetention
     from kvorum.client.aio.streams import Items as AsyncItems
+    from kvorum.client.aio.streams import PastChanges as AsyncPastChanges
     from kvorum.client.aio.streams import RangeItems as AsyncRangeItems
     from kvorum.client.aio.streams import Stream as AsyncStream
     from kvorum.client.aio.streams import Watch as AsyncWatch
@@ -60,7 +62,8 @@ if TYPE_CHECKING:
     from kvorum.client.sync.leases import Leases
     from kvorum.client.sync.mirror import Mirror
     from kvorum.client.sync.recipes import LeaderJob, Registration
-    from kvorum.client.sync.streams import Items, RangeItems, Stream, Watch
+    from kvorum.client.sync.retention import Retention
+    from kvorum.client.sync.streams import Items, PastChanges, RangeItems, Stream, Watch
     from kvorum.client.sync.users import Roles, Tokens, Users
     from kvorum.client.txn import Comparison, Delete, Get, Operation, Put, Subject, Subjects, Write
 
@@ -80,14 +83,17 @@ __all__ = [
     "AsyncLocks",
     "AsyncLost",
     "AsyncMirror",
+    "AsyncPastChanges",
     "AsyncRangeItems",
     "AsyncRegistration",
+    "AsyncRetention",
     "AsyncRoles",
     "AsyncSemaphore",
     "AsyncStream",
     "AsyncTokens",
     "AsyncUsers",
     "AsyncWatch",
+    "Author",
     "Backup",
     "BackupHead",
     "BatchResult",
@@ -104,6 +110,7 @@ __all__ = [
     "Conflict",
     "DeadlineExceeded",
     "Delete",
+    "DiscardedChanges",
     "Duration",
     "Elections",
     "Event",
@@ -140,6 +147,8 @@ __all__ = [
     "Operation",
     "Outcome",
     "OutcomeUnknown",
+    "PastChange",
+    "PastChanges",
     "Permission",
     "PermissionDenied",
     "PreconditionFailed",
@@ -151,6 +160,9 @@ __all__ = [
     "Refused",
     "Registration",
     "RenewToken",
+    "RetainedPrefix",
+    "Retention",
+    "RetentionResult",
     "Role",
     "Roles",
     "Semaphore",

@@ -2,7 +2,7 @@
 
 import json
 from collections.abc import Mapping, Sequence
-from datetime import timedelta
+from datetime import datetime, timedelta
 from typing import Any, ClassVar, Generic, Literal, Protocol, TypeVar
 
 from msgspec import Struct, field
@@ -186,6 +186,88 @@ class Outcome(Struct, frozen=True):
     message: str
     revision: int = 0
     changed: int | None = None
+
+
+Author = Literal["user", "admin", "anonymous", "expiry"]
+"""Who made a change: a user, the admin socket, an unauthenticated client, or a lease's expiry."""
+
+
+class PastChange(Struct, frozen=True):
+    """A change in the history.
+
+    Attributes:
+        revision: The revision of the change. A transaction's changes share one.
+        key: The key.
+        old: The key before the change, or None if it was created.
+        new: The key after the change, or None if it was deleted.
+        time: The leader's clock at the change, in UTC. None below format level 10.
+        author: The kind of its author. None below format level 10.
+        user: The name of the user if ``author`` is "user", otherwise None.
+    """
+
+    revision: int
+    key: str
+    old: KeyValue | None
+    new: KeyValue | None
+    time: datetime | None = None
+    author: Author | None = None
+    user: str | None = None
+
+
+class RetainedPrefix(Struct, frozen=True, rename="camel"):
+    """A prefix that keeps its own history.
+
+    Attributes:
+        prefix: The prefix.
+        bytes_max: The budget, beyond which the oldest changes are dropped.
+        age_seconds_max: The age beyond which changes are dropped, or None without a limit.
+        size_bytes: The part of the budget that is used.
+        changes: The number of retained changes.
+        oldest_revision: The history has every change after this revision.
+        oldest_time_ms: The Unix time from which the history is complete, or None if it is unknown.
+        start_reason: What last moved the start: "declared", "age", "budget", "forget" or "restore".
+        is_short: Whether the budget has moved the start to less than a day ago.
+    """
+
+    prefix: str
+    bytes_max: int
+    age_seconds_max: int | None
+    size_bytes: int
+    changes: int
+    oldest_revision: int
+    oldest_time_ms: int | None
+    start_reason: str
+    is_short: bool
+
+
+class DiscardedChanges(Struct, frozen=True, rename="camel"):
+    """The oldest retained changes of a prefix, up to and including ``until_revision``.
+
+    ``until_revision`` and its Unix time ``until_time_ms`` are None if ``changes`` is 0.
+    """
+
+    changes: int
+    size_bytes: int
+    until_revision: int | None
+    until_time_ms: int | None
+
+
+class RetentionResult(Struct, frozen=True, rename="camel"):
+    """The result of a change to retention.
+
+    Attributes:
+        revision: The store's revision.
+        retention: The prefix's retention afterwards, or before it in a dry run. None without one.
+        discards: In a dry run, the retained changes that would be lost.
+        compacted_revision: After ``forget``, the revision to which the store is compacted.
+        discarded_revisions: In a dry run of ``forget``, how many revisions would be compacted.
+    """
+
+    revision: int
+    retention: RetainedPrefix | None = None
+    discards: DiscardedChanges | None = None
+    compacted_revision: int | None = None
+    discarded_revisions: int | None = None
 
 
 class Event(Struct, frozen=True):

@@ -10,6 +10,7 @@ from tests.faults.mutants.disks import DISKS
 from tests.faults.mutants.early_commit import EARLY_COMMIT
 from tests.faults.mutants.reconfiguration import RECONFIGURATION
 from tests.faults.mutants.requests import REQUESTS
+from tests.faults.mutants.rollbacks import ROLLBACKS
 from tests.faults.mutants.timing import TIMING
 from tests.faults.mutants.workloads import WORKLOADS
 
@@ -19,6 +20,7 @@ _ALL = (
     *EARLY_COMMIT,
     *RECONFIGURATION,
     *REQUESTS,
+    *ROLLBACKS,
     *TIMING,
     *DISKS,
     *COPIES,

@@ -18,6 +18,7 @@ from tests.faults.exploration.world import World
 from tests.faults.mutants.backup_kit import drill
 from tests.faults.mutants.corruption import corrupt
 from tests.faults.mutants.disk_kit import cut_power
+from tests.faults.mutants.rollbacks import check_rollbacks
 from tests.faults.mutants.rules_kit import EARLY_RULES, keep_to
 from tests.faults.mutants.soak_kit import abandon, find_leak
 from tests.faults.mutants.timing import TIMING_KITS
@@ -122,6 +123,7 @@ KITS: Mapping[str, Kit] = {
     "disk": cut_power,
     "twin": compare,
     "rules": keep_to,
+    "rollbacks": check_rollbacks,
     **WORKLOAD_KITS,
     **TIMING_KITS,
     "soak": find_leak,

@@ -57,6 +57,7 @@ ITS_COMMANDS = (
     "import x.json",
     "export",
     "history a",
+    "retention forget a",
     "rollback a --to 1",
     "lock a -- ls",
     "elect a -- ls",

@@ -1,6 +1,7 @@
-"""How a change to a value is shown."""
+"""How a change to a value is shown, and the command that undoes it."""
 
 import json
+from argparse import Namespace
 
 import pytest
 from hypothesis import given
@@ -9,7 +10,7 @@ from hypothesis import strategies as st
 from kvorum.bulk import differences
 from kvorum.bulk.change_set import KeyChange
 from kvorum.bulk.readers import Entry
-from kvorum.cli.change_set import DIFFERENCES_MAX, describe
+from kvorum.cli.change_set import DIFFERENCES_MAX, describe, rollback_command
 
 PADDING = {"padding": "x" * 80}
 
@@ -115,3 +116,11 @@ def test_a_comparison_reads_each_line_a_few_times() -> None:
     new = Lines(f"new {number}" if number % 7 else "same" for number in range(2000))
     assert list(differences._changed_runs(old, new))
     assert len(reads) < 10 * (len(old) + len(new))
+
+
+def test_no_command_is_given_for_a_key_that_an_argument_cannot_hold() -> None:
+    arguments = Namespace(connection_words=[])
+    assert rollback_command(arguments, "a\0b", 1, is_prefix=False) is None
+    assert (
+        rollback_command(arguments, "a\nb", 1, is_prefix=False) == r"kvorum rollback $'a\nb' --to 1"
+    )

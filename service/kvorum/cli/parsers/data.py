@@ -172,9 +172,9 @@ def _add_ttl(parser: Arguments) -> None:
 # --- History and rollback --------------------------------------------------------------------
 
 HISTORY = """\
-List the changes of a key or a prefix, newest first: + added, ~ changed, - deleted. Old and new
-values are shown on a terminal, or with --values. Times are local. If the node has been down or cut
-off, it may know only their bounds. The last line says how far back the history reaches.
+List the changes of a key or a prefix, newest first, with their local times and their users:
++ added, ~ changed, - deleted. Old and new values are shown on a terminal, or with --values. The end
+says how far back the history reaches; `kvorum retention` makes it last.
 
 examples:
   kvorum history shop/settings/rate_limit
@@ -188,7 +188,8 @@ added since. Keys with a lease, now or then, are left alone.
 
 The command shows its changes, asks on a terminal, and writes them in one transaction of at most 511
 keys. If another client has changed a selected key since the preview, nothing is written, and the
-exit code is 4. It ends with the command that undoes it.
+exit code is 4. With --batched, a larger rollback takes several transactions, so readers can see a
+part of it. The command ends with the one that undoes it.
 
 With --from, read the state from a backup, as `kvorum export --from` does. --to then selects a point
 of a continuous backup, like --until and --until-revision.
@@ -215,12 +216,13 @@ def _add_history(commands: Commands) -> None:
 
 def _add_rollback(commands: Commands) -> None:
     summary = "restore the earlier values of a key or prefix"
-    rollback = commands.client("rollback", summary, ROLLBACK, ".history:run_rollback")
+    rollback = commands.client("rollback", summary, ROLLBACK, ".rollback:run_rollback")
     rollback.add("[KEY]", type=non_empty)
     rollback.add("--prefix PREFIX", "select all keys that start with PREFIX", type=non_empty)
     summary = "a revision, or a time such as '20m ago', 'yesterday 14:30' or 2026-11-23T14:30:00Z"
     rollback.add("--to POINT", summary, type=_point)
     rollback.flag("--dry-run", "only show the changes")
+    rollback.flag("--batched", "use several transactions if the changes do not fit one")
     rollback.flag("--yes", "do not ask for confirmation")
     add_values(rollback)
     rollback.add("--from BACKUP", _BACKUP, dest="source", type=backup_source)

@@ -2,13 +2,15 @@
 
 import asyncio
 from collections.abc import AsyncIterator
+from datetime import datetime
 from typing import TYPE_CHECKING, Any, Generic, Self, TypeVar
 
 from kvorum.client.aio.executor import Executor
 from kvorum.client.errors import ClientClosed
 from kvorum.client.exclusive import Exclusive
 from kvorum.client.feeds import Feed, Pager, StreamInterrupted, WatchFeed
-from kvorum.client.model import Change, Duration, KeyValue
+from kvorum.client.history_calls import HistoryPager, utc
+from kvorum.client.model import Change, Duration, KeyValue, PastChange
 from kvorum.client.request import to_seconds
 
 if TYPE_CHECKING:
@@ -49,6 +51,26 @@ class RangeItems(Items[KeyValue]):
         The type includes Any, so that it can be used after a loop without a check for None.
         """
         return self._pager.revision
+
+
+class PastChanges(Items[PastChange]):
+    """An iterator over the changes in the history, newest first."""
+
+    _pager: HistoryPager
+
+    @property
+    def oldest_revision(self) -> int | Any:
+        """The revision after which the history is complete, or None before the first page.
+
+        Compaction can raise it between pages, so read it after the loop.
+        """
+        return self._pager.last and self._pager.last.oldest_revision
+
+    @property
+    def oldest_time(self) -> datetime | None:
+        """The time from which the history is complete, or None if it is unknown."""
+        time_ms = None if self._pager.last is None else self._pager.last.oldest_time_ms
+        return None if time_ms is None else utc(time_ms)
 
 
 class Stream(Generic[I]):

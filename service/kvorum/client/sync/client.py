@@ -14,6 +14,7 @@ from kvorum.client.calls import Range
 from kvorum.client.environment import DEFAULT_ENDPOINT, ClientOptions, Environment
 from kvorum.client.errors import NotFound, TypeMismatch
 from kvorum.client.feeds import HEARTBEAT_S, PAGE_SIZE, Pager, WatchFeed, WatchOptions
+from kvorum.client.history_calls import HistoryPager
 from kvorum.client.http import Identity, RenewToken, authorization, short_socket_path
 from kvorum.client.mirror_state import MirrorState
 from kvorum.client.model import (
@@ -29,7 +30,7 @@ from kvorum.client.model import (
 )
 from kvorum.client.old_names import OldClientNames
 from kvorum.client.recipes import AlreadyDecided, Once, Tick, Ticks, Update
-from kvorum.client.request import to_seconds, whole_seconds
+from kvorum.client.request import selector, to_seconds, whole_seconds
 from kvorum.client.retry import Limits, parse_endpoints, socket_in
 from kvorum.client.state import Config, tls_context
 from kvorum.client.sync.background import resolve
@@ -41,7 +42,8 @@ from kvorum.client.sync.lease import Lease, OnLost
 from kvorum.client.sync.leases import Leases
 from kvorum.client.sync.mirror import Mirror
 from kvorum.client.sync.recipes import Campaign, LeaderJob, Registration
-from kvorum.client.sync.streams import RangeItems, Watch
+from kvorum.client.sync.retention import Retention
+from kvorum.client.sync.streams import PastChanges, RangeItems, Watch
 from kvorum.client.sync.users import Users
 from kvorum.client.txn import Comparison, Operation, Write
 from kvorum.client.values import decode
@@ -102,6 +104,7 @@ class Client(OldClientNames):
         locks: Operations that inspect and release locks.
         elections: Operations that inspect and observe elections.
         cluster: Status, membership, compaction and backups.
+        retention: The prefixes that keep their own history.
         users: Authentication, users, roles and tokens.
     """
 
@@ -140,6 +143,7 @@ class Client(OldClientNames):
         self.locks = Locks(self._executor)
         self.elections = Elections(self._executor)
         self.cluster = Cluster(self._executor)
+        self.retention = Retention(self._executor)
         self.users = Users(self._executor)
         self._unsettled_ticks: dict[object, list[str]] = {}
 
@@ -466,6 +470,31 @@ class Client(OldClientNames):
         keys = Range(prefix, start, end, reverse, keys_only, revision, stale)
         pager = Pager(keys.page, limit=limit, page_size=page_size)
         return RangeItems(self._executor, pager, timeout_s)
+
+    def history(
+        self,
+        key: str | None = None,
+        *,
+        prefix: str | None = None,
+        start: str | None = None,
+        end: str | None = None,
+        limit: int | None = None,
+        keys_only: bool = False,
+        timeout_s: Duration | None = None,
+    ) -> PastChanges:
+        """Iterate over the past changes of a key or a range, newest first, with times and authors.
+
+        ::
+
+            for change in client.history(prefix="shop/settings/", limit=20):
+                print(change.time, change.user, change.key)
+
+        A selection inside one retained prefix gets that prefix's history. Any other reaches back to
+        the last compaction. The arguments are those of :meth:`range`.
+        """
+        selection = tuple(selector(key=key, prefix=prefix, start=start, end=end).items())
+        pager = HistoryPager(selection, limit, values=not keys_only)
+        return PastChanges(self._executor, pager, timeout_s)
 
     def count(
         self,

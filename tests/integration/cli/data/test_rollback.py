@@ -9,7 +9,8 @@ from random import Random
 import pytest
 
 from kvorum.cli.console import Console
-from kvorum.client import Client
+from kvorum.client import Client, calls
+from kvorum.client.request import Response
 from kvorum.client.tool_client import ToolClient
 from kvorum.client.txn import delete, put
 from tests.support.cli.command_line import CommandLine
@@ -42,10 +43,12 @@ def state(client: Client, prefix: str) -> dict[str, tuple[bytes, str]]:
     return {item.key: (item.raw, item.content_type) for item in client.range(prefix=prefix)}
 
 
-def follow(kvorum: CommandLine, message: str) -> None:
-    """Run the commands at the end of a message."""
-    for command in message[message.index(": kvorum ") + 2 :].split(" && "):
-        kvorum(*shlex.split(command)[1:])
+def follow(kvorum: CommandLine, message: str) -> str:
+    """Run the last line of commands in a message, and return the output of its last command."""
+    commands = message[message.rindex(": kvorum ") + 2 :].splitlines()[0]
+    for command in commands.split(" && "):
+        message = kvorum(*shlex.split(command)[1:]).out
+    return message
 
 
 def fill(client: Client, prefix: str, count: int, value: object) -> int:
@@ -141,6 +144,61 @@ def test_a_change_since_the_preview_stops_the_rollback(
     assert [item.value for item in client.range(prefix=own)] == [1] * count
 
 
+def test_the_changed_keys_are_guarded_before_the_others(
+    kvorum: CommandLine, client: Client, own: str, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    good, last = fill(client, own, 600, 1), f"{own}00599"
+    client.put(last, 2)
+    txn = ToolClient.txn
+
+    def interfere(*arguments: object, **options: object) -> object:
+        client.delete(last)
+        return txn(*arguments, **options)
+
+    monkeypatch.setattr(ToolClient, "txn", interfere)
+    kvorum("rollback", "--prefix", own, "--to", str(good), code=4)
+    assert client.value(last, None) is None
+
+
+@pytest.mark.parametrize("step", [(Console, "ask"), (ToolClient, "batch")])
+def test_batches_report_another_writer(
+    kvorum: CommandLine, client: Client, own: str, step: tuple[type, str]
+) -> None:
+    good = fill(client, own, 600, 1)
+    fill(client, own, 600, 2)
+    original = getattr(*step)
+
+    def interfere(*arguments: object, **options: object) -> object:
+        client.put(f"{own}new", 1)
+        return original(*arguments, **options)
+
+    words = ("rollback", "--prefix", own, "--to", str(good), "--batched")
+    with pytest.MonkeyPatch.context() as patch:
+        patch.setattr(*step, interfere)
+        error = kvorum(*words, typed="y\n", code=4).err
+    if step[0] is Console:
+        assert "Nothing was rolled back" in error
+        assert client.value(f"{own}00000") == 2
+    else:
+        follow(kvorum, error[: error.index("To undo it")])
+        assert [item.value for item in client.range(prefix=own)] == [1] * 600
+        follow(kvorum, error)
+        assert client.value(f"{own}00000") == 2
+
+
+def test_a_prefix_that_reaches_a_sibling_warns(
+    kvorum: CommandLine, client: Client, own: str
+) -> None:
+    good = str(client.put(f"{own}shop/rate", 1).revision)
+    client.put(f"{own}shop/rate", 2)
+    words = ("rollback", "--prefix", f"{own}shop", "--to", good, "--dry-run")
+    assert kvorum(*words).err == ""
+    client.put(f"{own}shop-admin/password", 1)
+    assert f"also selects {own}shop-admin/." in kvorum(*words).err
+    assert f"{own}shop-admin/" in kvorum(*words, "-o", "json").json["warnings"][0]
+    assert f"use --prefix {own}shop/" in kvorum("history", "--prefix", f"{own}shop").err
+
+
 def test_keys_with_a_lease_are_left_alone(kvorum: CommandLine, client: Client, own: str) -> None:
     good = client.batch([put(f"{own}then", 1, ttl_s=600), put(f"{own}plain", 1)]).revision
     client.batch([delete(f"{own}then"), delete(f"{own}plain"), put(f"{own}now", 1, ttl_s=600)])
@@ -172,8 +230,25 @@ def test_a_rollback_that_does_not_fit_gives_another_way(
     error = kvorum("rollback", "--prefix", own, "--to", str(good), code=1).err
     assert "does not fit one transaction" in error
     assert state(client, own) == {}
-    follow(kvorum, error)
+    done = follow(kvorum, error)
     assert state(client, own) == before
+    undone = follow(kvorum, done)
+    assert state(client, own) == {}
+    follow(kvorum, undone)
+    assert state(client, own) == before
+    client.delete_range(prefix=own)
+
+
+def test_the_largest_value_can_be_rolled_back(
+    kvorum: CommandLine, client: Client, own: str
+) -> None:
+    largest = bytes(1_500_000)
+    good = str(client.put(f"{own}a", largest).revision)
+    client.put(f"{own}a", 1)
+    follow(kvorum, kvorum("rollback", f"{own}a", "--to", good).out)
+    assert client.value(f"{own}a") == 1
+    kvorum("rollback", "--prefix", own, "--to", good)
+    assert client.value(f"{own}a") == largest
     client.delete_range(prefix=own)
 
 
@@ -215,11 +290,30 @@ def test_the_history_includes_deleted_keys(kvorum: CommandLine, client: Client, 
         f'~ {own}a: "secret" -> null',
         f'+ {own}a: "secret"',
     ]
-    assert "reaches back to revision" in lines[-1]
+    assert "reaches back to revision" in lines[4]
     for output in ("table", "json"):
         assert "secret" not in kvorum("history", f"{own}a", "-o", output).out
     oldest = kvorum("history", f"{own}a", "-o", "json", "--values").json["changes"][-1]
     assert (oldest["revision"], oldest["old"], oldest["new"]) == (first, None, {"value": "secret"})
+
+
+def test_the_history_downloads_only_the_values_that_it_shows(
+    kvorum: CommandLine, client: Client, own: str, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    for number in range(4):
+        client.put(own, f"{number:0100000}")
+    sizes = []
+    decoded = calls.decoded
+
+    def measured(response: Response, shape: type) -> object:
+        sizes.append(len(response.body))
+        return decoded(response, shape)
+
+    monkeypatch.setattr(calls, "decoded", measured)
+    kvorum("history", own)
+    assert 0 < sum(sizes) < 10_000
+    assert "older changes" in kvorum("history", own, "--values", "--limit", "1").out
+    assert 200_000 < sum(sizes) < 220_000
 
 
 def test_only_the_text_form_is_bounded(kvorum: CommandLine, client: Client, own: str) -> None:
@@ -254,18 +348,37 @@ def test_a_dry_run_names_the_keys(kvorum: CommandLine, client: Client, own: str)
     assert state(client, own) == before
 
 
-@pytest.mark.parametrize(("stored", "count"), [(0, 2), (3, 2), (0, 600), (3, 600)])
+@pytest.mark.parametrize(
+    ("stored", "count", "name_length"),
+    [
+        *((0, 2, 1), (3, 2, 1), (0, 511, 1), (0, 512, 1), (3, 600, 1)),
+        *((400, 401, 4000), (9_990, 10_010, 1), (10_010, 9_990, 1)),
+    ],
+)
 def test_a_replacement_can_be_undone(
-    kvorum: CommandLine, client: Client, own: str, stored: int, count: int
+    kvorum: CommandLine, client: Client, own: str, *, stored: int, count: int, name_length: int
 ) -> None:
-    for number in range(stored):
-        client.put(f"{own}{-number}", b"old")
+    def replace(count: int, first: object) -> str:
+        names = (f"{number:0{name_length}}" for number in range(count))
+        Path("a.json").write_text(json.dumps(dict.fromkeys(names, 1) | {"first": first}))
+        done = kvorum("import", "a.json", "--prefix", own, "--replace")
+        assert (client.count(prefix=own), len(done.lines) < 50) == (count + 1, True)
+        return done.out
+
+    if stored:
+        replace(stored - 1, "old")
     before = state(client, own)
-    Path("a.json").write_text(json.dumps(dict.fromkeys(range(count), 1)))
-    done = kvorum("import", "a.json", "--prefix", own, "--replace")
-    assert (len(state(client, own)), len(done.lines) < 30) == (count, True)
-    follow(kvorum, done.out)
+    client.put(f"{own}worker", 1, ttl_s=600)
+    follow(kvorum, replace(count - 1, "new"))
     assert state(client, own) == before
+    kvorum("del", "--prefix", own)
+
+
+def test_a_properties_file_is_not_read_as_env_silently(kvorum: CommandLine, own: str) -> None:
+    Path("a.properties").write_text("colour = #ff8800\n")
+    words = ("import", "a.properties", "--prefix", own)
+    assert "It is not an env file" in kvorum(*words, code=1).err
+    assert "is not an env file" in kvorum(*words, "--format", "env").err
 
 
 @pytest.mark.parametrize("exported", ["app/", ""])

@@ -6,8 +6,10 @@ from typing import Any
 
 import pytest
 
+from kvorum.bulk.history import Scope
 from kvorum.bulk.readers import Entry
-from kvorum.bulk.replacing import Replacement
+from kvorum.bulk.reconciling import Reconciler
+from kvorum.bulk.replacing import replace
 from kvorum.client import Client
 from kvorum.util.reporting import ToolError
 from tests.support.cli.command_line import CommandLine
@@ -154,10 +156,11 @@ class TestReplace:
             return txn(**parts)
 
         monkeypatch.setattr(client, "txn", interfere)
-        entries = {own + name: Entry(1, own + name, b"1") for name in ("same", "new")}
+        entries = [Entry(1, own + name, b"1") for name in ("same", "new")]
+        reconciler = Reconciler(client, Scope(own, is_prefix=True), entries, keeps_leased=False)
         if interference == "put forever":
             with pytest.raises(ToolError, match="another client keeps changing"):
-                Replacement(client, own, entries).run()
+                replace(reconciler, lambda _: None)
         else:
-            Replacement(client, own, entries).run()
+            replace(reconciler, lambda _: None)
             assert stored(client, own) == {"same": 1, "new": 1}

@@ -4,7 +4,7 @@ from collections.abc import Collection
 
 import pytest
 
-from kvorum.cli import history, importing, keys, txn
+from kvorum.cli import importing, keys, rollback, txn
 from tests.support.cli.command_line import CommandLine
 
 
@@ -36,7 +36,7 @@ def test_verdicts_are_shown_for_the_written_keys(
         asked.extend(keys if prefix is None else [*keys, prefix])
 
     with pytest.MonkeyPatch.context() as patch:
-        for module in (history, importing, keys, txn):
+        for module in (importing, keys, rollback, txn):
             patch.setattr(module, "show_verdicts", show)
         words = line.replace("@", own).replace("FIRST", first).split()
         kvorum(*words, stdin=stdin.replace("@", own).encode(), code=None)

@@ -1,0 +1,255 @@
+"""Making a key or a prefix equal to a wanted state, for `rollback` and `import --replace`.
+
+Only the keys that differ are written, in one transaction if they fit. That transaction must fail if
+a key has changed since the plan was made. One comparison of the range detects writes, but not
+deletes, so each key is also required to exist. If there are more keys than comparisons, those that
+the plan changes come first, and the keys are counted just before the transaction. A delete that
+escapes both does not overlap the plan's writes, and has the same effect as one just after them.
+
+Changes that do not fit are written in batches, without comparisons. The keys are read again
+afterwards, to detect other writers.
+"""
+
+import re
+from collections.abc import Iterable, Iterator
+from contextlib import contextmanager
+from typing import NamedTuple
+
+from kvorum.bulk.batching import BATCH_BYTES_MAX, OPERATIONS_MAX, batches, encoded_bytes
+from kvorum.bulk.change_set import KeyChange, is_same
+from kvorum.bulk.history import Scope
+from kvorum.bulk.readers import Entry
+from kvorum.client import Client
+from kvorum.client.errors import ClientError, NotFound, TooLarge
+from kvorum.client.model import KeyValue
+from kvorum.client.txn import Comparison, key, keys
+from kvorum.util.reporting import ToolError
+from kvorum.util.text import counted, printable, shortened
+
+CHANGES_MAX = OPERATIONS_MAX - 1
+"""The most keys that one transaction changes. Each needs a comparison, and so does the range."""
+KEYS_MAX = 10_000
+"""The most keys of a range that a node compares in one transaction."""
+_POSITION = re.compile(r"then\[(\d+)\]\.put\.(.*)")
+"""A node's error about one operation of a transaction."""
+
+
+class DoesNotFit(ToolError):
+    def __init__(self, reason: str) -> None:
+        super().__init__(
+            f"the rollback does not fit one transaction: {reason}. Nothing was changed"
+        )
+
+
+class PartlyApplied(ToolError):
+    """A request failed with ``error`` after others were applied. The text describes those."""
+
+    def __init__(self, text: str, error: ClientError) -> None:
+        super().__init__(text, hint="Run the same command again to finish.")
+        self.error = error
+
+
+class Plan(NamedTuple):
+    """The changes to the stored keys, of which there were ``stored`` at ``revision``.
+
+    The keys ``leased`` differ too, but are left alone.
+    """
+
+    scope: Scope
+    revision: int
+    changes: list[KeyChange]
+    leased: list[str]
+    stored: int
+    newest_revision: int  # of a stored key
+    first_keys: list[str]  # as many stored keys as can be guarded
+    longest_key: str
+
+    def check_fits(self) -> None:
+        """Raise ``DoesNotFit`` if there are too many keys for one transaction."""
+        if len(self.changes) > CHANGES_MAX:
+            raise DoesNotFit(f"it changes {len(self.changes)} keys, and the limit is {CHANGES_MAX}")
+        if self.changes and self.stored > KEYS_MAX:
+            raise DoesNotFit(f"{self.scope} has {self.stored} keys, and the limit is {KEYS_MAX}")
+
+    @property
+    def guards(self) -> list[Comparison]:
+        name, is_prefix = self.scope
+        selection = keys(prefix=name) if is_prefix else key(name)
+        changed = [change.key for change in self.changes if change.old is not None]
+        existing = list(dict.fromkeys([*changed, *self.first_keys]))[:CHANGES_MAX]
+        unwritten = selection.mod_revision < self.newest_revision + 1
+        return [unwritten, *(key(name).exists for name in existing)]
+
+
+class Reconciler:
+    """Makes the keys of ``scope`` equal to ``wanted``.
+
+    With ``keeps_leased``, a key is left alone if it has a lease or is wanted with one. Otherwise a
+    lease counts as a difference.
+    """
+
+    def __init__(
+        self,
+        client: Client,
+        scope: Scope,
+        wanted: Iterable[Entry | KeyValue],
+        *,
+        keeps_leased: bool,
+    ) -> None:
+        self._client = client
+        self.scope = scope
+        self._wanted = {_exact_key(item): item for item in wanted}
+        self._keeps_leased = keeps_leased
+        self.revisions: list[int] = []
+        """The revisions of its writes."""
+        self._written: list[Plan] = []
+
+    def plan(self) -> Plan:
+        """Compare the stored keys with the wanted ones. Raises ``ToolError``."""
+        with self._reporting_earlier_writes():
+            return self._plan()
+
+    @contextmanager
+    def _reporting_earlier_writes(self) -> Iterator[None]:
+        try:
+            yield
+        except ClientError as error:
+            if not self.revisions:
+                raise
+            writes = counted(len(self.revisions), "write")
+            raise PartlyApplied(f"{self.scope} was partly replaced, in {writes}", error) from error
+
+    def _plan(self) -> Plan:
+        missing = dict(self._wanted)
+        pairs: list[tuple[KeyValue | None, Entry | KeyValue | None]] = []
+        first_keys: list[str] = []
+        longest_key = max((item.key for item in missing.values()), key=len, default="")
+        stored = newest_revision = 0
+        items = self._stored()
+        for item in items:
+            stored += 1
+            newest_revision = max(newest_revision, item.mod_revision)
+            longest_key = max(longest_key, item.key, key=len)
+            if item.key_bytes is None and len(first_keys) < CHANGES_MAX:
+                first_keys.append(item.key)
+            wanted = missing.pop(_exact_key(item), None)
+            if self._differs(item, wanted):
+                pairs.append((item, wanted))
+        pairs += [(None, wanted) for wanted in missing.values()]
+        changes, leased = self._without_leased(pairs)
+        revision = getattr(items, "revision", newest_revision)
+        return Plan(
+            self.scope, revision, changes, leased, stored, newest_revision, first_keys, longest_key
+        )
+
+    def _stored(self) -> Iterable[KeyValue]:
+        if self.scope.is_prefix:
+            return self._client.range(prefix=self.scope.name)
+        try:
+            return [self._client.get(self.scope.name)]
+        except NotFound:
+            return []
+
+    def _differs(self, item: KeyValue, wanted: Entry | KeyValue | None) -> bool:
+        if wanted is None:
+            return self.scope.covers(item.key)
+        return not is_same(item, wanted) or (bool(item.lease) and not self._keeps_leased)
+
+    def _without_leased(
+        self, pairs: Iterable[tuple[KeyValue | None, Entry | KeyValue | None]]
+    ) -> tuple[list[KeyChange], list[str]]:
+        """Return the changes to make, and the keys that are left alone, both in key order."""
+        changes, leased = [], []
+        for old, new in pairs:
+            name = next(side.key for side in (old, new) if side is not None)
+            items = [side for side in (old, new) if isinstance(side, KeyValue)]
+            if self._keeps_leased and any(item.lease for item in items):
+                leased.append(name)
+            elif any(item.key_bytes for item in items):
+                raise ToolError(
+                    f"the key {printable(name)} is not UTF-8. Nothing was changed",
+                    hint="Restore or delete it with etcdctl, and repeat this command.",
+                )
+            else:
+                changes.append(KeyChange(name, old, new))
+        return sorted(changes, key=lambda change: change.key), sorted(leased)
+
+    def write(self, plan: Plan, *, may_split: bool) -> int | None:
+        """Write a plan. Return a revision with the wanted keys, or None if another client wrote.
+
+        Raises ``DoesNotFit`` if the plan needs several transactions, unless ``may_split`` is set.
+        """
+        # The largest value goes first, so that nothing has changed if the nodes reject it.
+        changes = sorted(plan.changes, key=lambda change: -len(_entry(change).raw))
+        with self._reporting_earlier_writes():
+            try:
+                return self._write_atomically(plan, changes)
+            except DoesNotFit:
+                if not may_split:
+                    raise
+            return self._write_batches(plan, changes)
+
+    def _write_atomically(self, plan: Plan, changes: list[KeyChange]) -> int | None:
+        plan.check_fits()
+        if plan.stored > len(plan.first_keys) and self.count() != plan.stored:
+            return None
+        try:
+            done = self._client.txn(when=plan.guards, then=[change.operation for change in changes])
+        except TooLarge as error:
+            if position := _POSITION.match(str(error)):
+                raise _rejected(changes[int(position[1])], position[2]) from error
+            raise DoesNotFit(str(error)) from error
+        if not done.succeeded:
+            return None
+        self.revisions.append(done.revision)
+        self._written.append(plan)
+        return done.revision
+
+    def count(self) -> int:
+        """Return the number of stored keys."""
+        if self.scope.is_prefix:
+            return self._client.count(prefix=self.scope.name)
+        return len(list(self._stored()))
+
+    def _write_batches(self, plan: Plan, changes: list[KeyChange]) -> int | None:
+        for batch in _batched(changes):
+            done = self._client.batch(change.operation for change in batch)
+            self.revisions.append(done.revision)
+        self._written.append(plan)
+        left = self.plan()
+        return None if left.changes else left.revision
+
+    @property
+    def changes(self) -> list[KeyChange]:
+        """The changes that it has written."""
+        return [change for plan in self._written for change in plan.changes]
+
+    @property
+    def undo_fits(self) -> bool:
+        """Whether undoing its writes is sure to fit one transaction, with the default limits."""
+        changes = [change.reverse for change in self.changes]
+        key_count = max((plan.stored for plan in self._written), default=0) + len(changes)
+        longest_key = max((plan.longest_key for plan in self._written), key=len, default="")
+        size_bytes = min(key_count, CHANGES_MAX) * encoded_bytes(Entry(0, longest_key, b""))
+        size_bytes += sum(encoded_bytes(_entry(change)) for change in changes)
+        is_few = len(changes) <= CHANGES_MAX and key_count <= KEYS_MAX
+        return is_few and size_bytes <= BATCH_BYTES_MAX
+
+
+def _exact_key(item: Entry | KeyValue) -> str | bytes:
+    return item.key_bytes if isinstance(item, KeyValue) and item.key_bytes else item.key
+
+
+def _entry(change: KeyChange) -> Entry:
+    return Entry(0, change.key, b"" if change.new is None else change.new.raw)
+
+
+def _batched(changes: list[KeyChange]) -> Iterator[list[KeyChange]]:
+    for batch in batches(enumerate(map(_entry, changes)), OPERATIONS_MAX):
+        yield changes[batch.first : batch.first + len(batch.entries)]
+
+
+def _rejected(change: KeyChange, reason: str) -> ToolError:
+    line = f"line {change.new.line}: " if isinstance(change.new, Entry) else ""
+    name = shortened(printable(change.key), 80)
+    return ToolError(f"{line}{name}: the {reason}; nothing was changed")

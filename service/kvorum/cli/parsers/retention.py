@@ -1,0 +1,105 @@
+"""Arguments and help of `kvorum retention`, whose limits `auth apply` files share."""
+
+import math
+from argparse import ArgumentTypeError
+
+from kvorum.cli.parsers.common import Arguments, Commands, non_empty
+from kvorum.util.sizes import parse_duration_ms, parse_size
+
+DEFAULT_AGE = "365d"
+DEFAULT_BYTES = "16MiB"
+UNLIMITED = "unlimited"
+_AGE_S_MAX = 36_500 * 86_400
+_BYTES_MIN = 1 << 10
+_BYTES_MAX = 1 << 40
+
+RETENTION = """\
+Manage the prefixes that keep their own history. `kvorum history` and `kvorum rollback` then reach
+back to its start, regardless of other writes and of compaction. Changes require the role root.
+
+examples:
+  kvorum retention set shop/settings/ --age 365d --bytes 16MiB
+  kvorum retention list
+  kvorum retention forget shop/settings/password
+"""
+
+SET = f"""\
+Keep the history of PREFIX from now on, or change its limits. The oldest changes are dropped beyond
+either limit. The whole budget counts towards the store's quota. Prefixes must not overlap, and
+there can be 64. If a lower limit discards changes, the command shows them, and asks on a terminal.
+
+A limit that you omit keeps its value. For a new prefix, it is {DEFAULT_AGE} or {DEFAULT_BYTES}.
+
+examples:
+  kvorum retention set shop/settings/ --age 365d --bytes 16MiB
+  kvorum retention set shop/settings/ --age {UNLIMITED}
+"""
+
+LIST = """\
+List the retained prefixes that you may read, with their limits, their size and their start.
+
+examples:
+  kvorum retention list
+"""
+
+REMOVE = """\
+Stop keeping the history of PREFIX, and discard what was kept. The keys are not changed. The command
+shows what it discards, and asks on a terminal.
+
+examples:
+  kvorum retention remove shop/settings/ --dry-run
+"""
+
+FORGET = """\
+Erase the past values of KEY from the history, after you have replaced or deleted a leaked secret.
+
+This also erases the history of other keys, and cannot be undone. It compacts the whole store to the
+present, and discards the retained changes of KEY's prefix up to KEY's last change. The command
+shows what will be lost, and asks on a terminal. It then lists the copies that it cannot reach.
+
+examples:
+  kvorum retention forget shop/secrets/password --dry-run
+  kvorum retention forget shop/secrets/password
+"""
+
+
+def age_s(text: str) -> float:
+    """Parse an age limit to seconds. It is infinite for "unlimited"."""
+    if text == UNLIMITED:
+        return math.inf
+    age_ms = parse_duration_ms(text)
+    if age_ms is None or not 1 <= age_ms / 1000 <= _AGE_S_MAX:
+        raise ArgumentTypeError(
+            f"{text!r} is not an age from 1s to 36500d, such as 12h or 365d, or {UNLIMITED}"
+        )
+    return math.ceil(age_ms / 1000)
+
+
+def budget_bytes(text: str) -> int:
+    size_bytes = parse_size(text)
+    if size_bytes is None or not _BYTES_MIN <= size_bytes <= _BYTES_MAX:
+        raise ArgumentTypeError(f"{text!r} is not a size from 1KiB to 1TiB, such as 16MiB")
+    return size_bytes
+
+
+def add_commands(commands: Commands) -> None:
+    of = commands.group("retention", "keep the history of a prefix, or erase a secret's", RETENTION)
+    declare = of.client(
+        "set", "keep a prefix's history, or change its limits", SET, ".retention:run_set"
+    )
+    declare.add("PREFIX", type=non_empty)
+    declare.add("--age TIME", f"drop older changes, such as 90d, or {UNLIMITED}", type=age_s)
+    declare.add("--bytes SIZE", "drop the oldest changes beyond this budget", type=budget_bytes)
+    _add_confirmation(declare)
+    of.client("list", "list the retained prefixes", LIST, ".retention:run_list")
+    remove = of.client("remove", "discard a prefix's history", REMOVE, ".retention:run_remove")
+    remove.add("PREFIX", type=non_empty)
+    _add_confirmation(remove)
+    forget = of.client("forget", "erase a key's past values", FORGET, ".retention:run_forget")
+    forget.add("KEY", type=non_empty)
+    _add_confirmation(forget)
+
+
+def _add_confirmation(parser: Arguments) -> None:
+    parser.flag("--dry-run", "only show what would be lost")
+    parser.flag("--yes", "do not ask for confirmation")

@@ -1,0 +1,252 @@
+"""The `retention` commands."""
+
+import math
+from argparse import Namespace
+from collections.abc import Iterator, Sequence
+from contextlib import contextmanager
+from typing import NamedTuple
+
+from kvorum.bulk.mirror_copies import ReleaseCopy, copies_of
+from kvorum.cli.change_set import command_line, option, positional
+from kvorum.cli.console import Console
+from kvorum.cli.output import columns, counted, json_block, printable
+from kvorum.cli.parsers.retention import DEFAULT_AGE, DEFAULT_BYTES, UNLIMITED, age_s, budget_bytes
+from kvorum.cli.session import with_client
+from kvorum.client import Client, txn
+from kvorum.client.errors import ClientError
+from kvorum.client.model import RetainedPrefix, RetentionResult
+from kvorum.util.local_time import local_time
+from kvorum.util.reporting import ToolError
+from kvorum.util.sizes import size_text
+
+_UNITS_S = {"d": 86_400, "h": 3600, "m": 60, "s": 1}
+_OUTSIDE_THE_STORE = (
+    "Past values can also remain in mirrors' cache files, in the nodes' logs and snapshots, in "
+    "before-restore-N directories, and in backups and exports."
+)
+
+
+class Limits(NamedTuple):
+    """The limits of a retained prefix. ``age_s`` is infinite without an age limit."""
+
+    age_s: float
+    bytes_max: int
+
+    @classmethod
+    def of(cls, present: RetainedPrefix | None) -> "Limits":
+        """Return the limits of a prefix, or the defaults if it is not retained."""
+        if present is None:
+            return cls(age_s(DEFAULT_AGE), budget_bytes(DEFAULT_BYTES))
+        return cls(present.age_seconds_max or math.inf, present.bytes_max)
+
+    def with_given(self, age_s: float | None, bytes_max: int | None) -> "Limits":
+        return Limits(age_s or self.age_s, bytes_max or self.bytes_max)
+
+    def write(
+        self, client: Client, prefix: str, *, dry_run: bool = False, only_raise: bool = False
+    ) -> RetentionResult:
+        with _requiring_retention():
+            return client.retention.set(
+                prefix,
+                bytes_max=self.bytes_max,
+                age_s=None if math.isinf(self.age_s) else self.age_s,
+                only_raise=only_raise,
+                dry_run=dry_run,
+            )
+
+    @property
+    def age_text(self) -> str:
+        if math.isinf(self.age_s):
+            return UNLIMITED
+        unit = next(unit for unit, seconds in _UNITS_S.items() if self.age_s % seconds == 0)
+        return f"{self.age_s // _UNITS_S[unit]:.0f}{unit}"
+
+    def __str__(self) -> str:
+        return f"age {self.age_text}, budget {size_text(self.bytes_max)}"
+
+
+@contextmanager
+def _requiring_retention() -> Iterator[None]:
+    try:
+        yield
+    except ClientError as error:
+        if not _is_unknown_route(error):
+            raise
+        hint = "Upgrade all nodes to 0.11 or later, and repeat this command."
+        raise ToolError("this node's release has no retention", hint=hint) from error
+
+
+def _is_unknown_route(error: ClientError) -> bool:
+    return error.problem is not None and error.problem.kind == "unknown-route"
+
+
+def retained_prefixes(client: Client) -> dict[str, RetainedPrefix]:
+    """Return the retained prefixes by name. A node of 0.10 or older has none."""
+    try:
+        return {item.prefix: item for item in client.retention.list()}
+    except ClientError as error:
+        if not _is_unknown_route(error):
+            raise
+        return {}
+
+
+def start_text(item: RetainedPrefix) -> str:
+    """Describe where a retained history starts, as in ``revision 7 (2026-11-23 14:30:00)``."""
+    return _point_text(item.oldest_revision, item.oldest_time_ms)
+
+
+def _point_text(revision: int | None, time_ms: int | None) -> str:
+    return f"revision {revision}" + ("" if time_ms is None else f" ({local_time(time_ms)})")
+
+
+# --- Previews --------------------------------------------------------------------------------
+
+
+def _discarded(preview: RetentionResult) -> list[str]:
+    """Describe the retained changes that a dry run would lose, if there are any."""
+    lost, retention = preview.discards, preview.retention
+    if lost is None or retention is None or not lost.changes:
+        return []
+    until = _point_text(lost.until_revision, lost.until_time_ms)
+    changes = f"{lost.changes} of {counted(retention.changes, 'retained change')}"
+    size = size_text(lost.size_bytes)
+    return [f"{changes} of {printable(retention.prefix)} ({size}), up to {until}"]
+
+
+def _confirm(losses: Sequence[str], arguments: Namespace, console: Console) -> None:
+    """Show what will be lost, and ask on a terminal. Raises ``ToolError`` if the reply is no."""
+    if not losses:
+        return
+    asks = console.stdin.isatty() and not (arguments.yes or arguments.dry_run)
+    if asks or arguments.output not in ("json", "raw"):
+        say = console.warn if asks else console.log
+        say("This discards, and cannot be undone:")
+        for loss in losses:
+            say(f"  - {loss}")
+    if asks and not console.confirm("Continue? [y/N]"):
+        raise ToolError("nothing was changed")
+
+
+def _fields(
+    result: RetentionResult, preview: RetentionResult, arguments: Namespace
+) -> dict[str, object]:
+    return {
+        "retention": result.retention,
+        "discards": preview.discards,
+        "revision": result.revision,
+        "dryRun": arguments.dry_run,
+    }
+
+
+# --- Commands --------------------------------------------------------------------------------
+
+
+@with_client
+def run_set(client: Client, arguments: Namespace, console: Console) -> None:
+    prefix, name = arguments.prefix, printable(arguments.prefix)
+    present = Limits.of(retained_prefixes(client).get(prefix))
+    limits = present.with_given(arguments.age, arguments.bytes)
+    preview = limits.write(client, prefix, dry_run=True)
+    if prefix[-1].isalnum() and arguments.output != "json":
+        console.warn(f"warning: {name} does not end in /, so it also covers {name}-admin/")
+    _confirm(_discarded(preview), arguments, console)
+    if arguments.dry_run:
+        result = preview
+        text = f"would keep the history of {name}: {limits}"
+    else:
+        result = limits.write(client, prefix)
+        assert result.retention is not None
+        text = f"keeping the history of {name} since {start_text(result.retention)}: {limits}"
+    fields = _fields(result, preview, arguments)
+    console.print_result(arguments.output, json=json_block(fields), raw=name, text=text)
+
+
+@with_client
+def run_list(client: Client, arguments: Namespace, console: Console) -> None:
+    with _requiring_retention():
+        items = client.retention.list()
+    rows = [("PREFIX", "AGE", "BUDGET", "USED", "CHANGES", "SINCE", "START"), *map(_row, items)]
+    text = "\n".join(columns(rows)) if items else "no prefix that you may read is retained"
+    raw = "\n".join(printable(item.prefix) for item in items)
+    console.print_result(arguments.output, json=json_block({"items": items}), raw=raw, text=text)
+
+
+def _row(item: RetainedPrefix) -> tuple[str, ...]:
+    sizes = size_text(item.bytes_max), size_text(item.size_bytes), str(item.changes)
+    return item.prefix, Limits.of(item).age_text, *sizes, start_text(item), item.start_reason
+
+
+@with_client
+def run_remove(client: Client, arguments: Namespace, console: Console) -> None:
+    prefix, name = arguments.prefix, printable(arguments.prefix)
+    with _requiring_retention():
+        preview = client.retention.remove(prefix, dry_run=True)
+    _confirm(_discarded(preview), arguments, console)
+    result = preview if arguments.dry_run else client.retention.remove(prefix)
+    text = f"{'would stop' if arguments.dry_run else 'stopped'} keeping the history of {name}"
+    fields = _fields(result, preview, arguments)
+    console.print_result(arguments.output, json=json_block(fields), raw=name, text=text)
+
+
+@with_client
+def run_forget(client: Client, arguments: Namespace, console: Console) -> None:
+    key, name = arguments.key, printable(arguments.key)
+    with _requiring_retention():
+        preview = client.retention.forget(key, dry_run=True)
+    exists = client.txn(when=txn.key(key).exists).succeeded
+    if not exists and arguments.output != "json" and _is_unknown(client, key):
+        hint = "give one key, not a prefix" if key.endswith("/") else "check its name"
+        console.warn(f"warning: {name} does not exist, and has no changes in the history; {hint}")
+    losses = _discarded(preview)
+    if preview.discarded_revisions:
+        revisions = counted(preview.discarded_revisions, "revision")
+        losses.append(f"the store's history of all keys, apart from retained prefixes: {revisions}")
+    _confirm(losses, arguments, console)
+    # The copies are read first, so that a failure cannot hide them after the history is erased.
+    copies = copies_of(client, key)
+    result = preview if arguments.dry_run else client.retention.forget(key)
+    lines = [f"{'would erase' if arguments.dry_run else 'erased'} the past values of {name}"]
+    if exists:
+        lines.append("Its current value is kept. If that has leaked, replace it and repeat this.")
+    for copy in copies:
+        lines += _copy_lines(copy, arguments)
+    fields = _fields(result, preview, arguments) | {
+        "compactedRevision": result.compacted_revision,
+        "discardedRevisions": preview.discarded_revisions,
+        "copies": [_copy_fields(copy, arguments) for copy in copies],
+    }
+    text = "\n".join([*lines, _OUTSIDE_THE_STORE])
+    console.print_result(arguments.output, json=json_block(fields), raw=name, text=text)
+
+
+def _is_unknown(client: Client, key: str) -> bool:
+    """Return whether the history has no change of a key, as when its name is misspelt."""
+    return not any(client.history(key, limit=1, keys_only=True))
+
+
+def _deletion(copy: ReleaseCopy, arguments: Namespace) -> str:
+    """Return the commands that delete a copy, and then erase it from the history."""
+    delete = command_line(arguments, "del", *option("--prefix", copy.folder))
+    forget = command_line(arguments, "retention forget", *positional(arguments.key, []))
+    return f"{delete} && {forget}"
+
+
+def _copy_lines(copy: ReleaseCopy, arguments: Namespace) -> list[str]:
+    owner = printable(f"{copy.application} {copy.release}")
+    if copy.is_current:
+        return [f"The copy of {owner} has the current value."]
+    return [
+        f"The copy of {owner} keeps a past value.",
+        "  If that release still runs, make the settings valid for it, and repeat this.",
+        f"  If it is retired, delete its copy: {_deletion(copy, arguments)}",
+    ]
+
+
+def _copy_fields(copy: ReleaseCopy, arguments: Namespace) -> dict[str, object]:
+    return {
+        "application": copy.application,
+        "release": copy.release,
+        "prefix": copy.folder,
+        "isCurrent": copy.is_current,
+        "delete": None if copy.is_current else _deletion(copy, arguments),
+    }

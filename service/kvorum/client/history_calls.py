@@ -1,0 +1,144 @@
+"""The calls that read the history, and that manage its retention. Nothing here performs I/O."""
+
+import math
+from datetime import UTC, datetime, timedelta
+
+from msgspec import UNSET, Struct, UnsetType
+
+from kvorum.client.calls import read_call, reader, write_call
+from kvorum.client.feeds import Pager
+from kvorum.client.model import (
+    Author,
+    Duration,
+    KeyValue,
+    Page,
+    PastChange,
+    RetainedPrefix,
+    RetentionResult,
+)
+from kvorum.client.request import Call, Query, Response, WireKeyValue, decoded, flag, to_seconds
+
+_EPOCH = datetime.fromtimestamp(0, UTC)
+
+
+def utc(time_ms: int) -> datetime:
+    return _EPOCH + timedelta(milliseconds=time_ms)
+
+
+# --- Reading ---------------------------------------------------------------------------------
+
+
+class WireChange(Struct, rename="camel"):
+    """An item of `GET /history/changes`. Below format level 10, it has only the ages."""
+
+    revision: int
+    key: str
+    old: WireKeyValue | None
+    new: WireKeyValue | None
+    age_ms: int
+    age_max_ms: int | None
+    time_ms: int | None = None
+    author: Author | None = None
+    user: str | None = None
+
+    def change(self) -> PastChange:
+        old, new = (side.item() if side else None for side in (self.old, self.new))
+        time = None if self.time_ms is None else utc(self.time_ms)
+        return PastChange(self.revision, self.key, old, new, time, self.author, self.user)
+
+
+class ChangesPage(Struct, rename="camel"):
+    """A response of `GET /history/changes`. Nodes up to 0.10 leave ``retention`` unset."""
+
+    items: list[WireChange]
+    revision: int
+    oldest_revision: int
+    oldest_age_ms: int
+    cursor: str = ""
+    oldest_time_ms: int | None = None
+    retention: RetainedPrefix | UnsetType | None = UNSET
+    retained_prefixes: tuple[str, ...] = ()
+
+
+def changes(selection: Query, cursor: str, limit: int, *, values: bool) -> Call[ChangesPage]:
+    """Build the read of one page of changes."""
+    query = (*selection, ("limit", str(limit)), ("cursor", cursor))
+    if not values:
+        query += (("preview", "1"),)
+    return read_call("history", "/history/changes", reader(ChangesPage), query)
+
+
+class HistoryPager(Pager[PastChange]):
+    """The state of a listing of changes, with the start of the history as of its last page."""
+
+    def __init__(self, selection: Query, limit: int | None, *, values: bool) -> None:
+        super().__init__(self._page, limit=limit)
+        self._selection = selection
+        self._values = values
+        self.last: ChangesPage | None = None
+
+    def _page(self, cursor: str, limit: int) -> Call[Page[PastChange]]:
+        call = changes(self._selection, cursor, limit, values=self._values)
+
+        def read(response: Response) -> Page[PastChange]:
+            page = self.last = call.read(response)
+            return Page(tuple(item.change() for item in page.items), page.cursor, page.revision)
+
+        return read_call(call.operation, call.path, read, call.query)
+
+
+class _KeysPage(Struct):
+    items: list[WireKeyValue]
+    revision: int
+    cursor: str = ""
+
+
+def past_keys(selection: Query, revision: int, cursor: str, limit: int) -> Call[Page[KeyValue]]:
+    """Build the read of one page of keys at a revision, which can be in a retained history."""
+
+    def read(response: Response) -> Page[KeyValue]:
+        page = decoded(response, _KeysPage)
+        return Page(tuple(item.item() for item in page.items), page.cursor, page.revision)
+
+    query = (*selection, ("limit", str(limit)))
+    if cursor:
+        query += (("cursor", cursor),)
+    return read_call("history_keys", "/history/keys", read, query, revision=revision)
+
+
+# --- Retention -------------------------------------------------------------------------------
+
+
+class _Declarations(Struct):
+    items: tuple[RetainedPrefix, ...]
+
+
+def list_retention() -> Call[tuple[RetainedPrefix, ...]]:
+    def read(response: Response) -> tuple[RetainedPrefix, ...]:
+        return decoded(response, _Declarations).items
+
+    return read_call("list_retention", "/retention", read)
+
+
+def set_retention(
+    prefix: str, bytes_max: int, age_s: Duration | None, *, only_raise: bool, dry_run: bool
+) -> Call[RetentionResult]:
+    body = {
+        "bytesMax": bytes_max,
+        "ageSecondsMax": None if age_s is None else math.ceil(to_seconds(age_s)),
+        "onlyRaise": only_raise,
+    }
+    query = (("prefix", prefix), *flag("dryRun", dry_run))
+    read = reader(RetentionResult)
+    return write_call("set_retention", "PUT", "/retention", read, body, query=query)
+
+
+def remove_retention(prefix: str, *, dry_run: bool) -> Call[RetentionResult]:
+    query = (("prefix", prefix), *flag("dryRun", dry_run))
+    read = reader(RetentionResult)
+    return write_call("remove_retention", "DELETE", "/retention", read, query=query)
+
+
+def forget(key: str, *, dry_run: bool) -> Call[RetentionResult]:
+    query = (("key", key), *flag("dryRun", dry_run))
+    return write_call("forget", "POST", "/retention/forget", reader(RetentionResult), query=query)
