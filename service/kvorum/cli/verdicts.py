@@ -186,16 +186,14 @@ def _describe_rejection(
     is_only_change = verdict.is_current and verdict.revision == valid + 1 and is_cause
     if not verdict.type and is_only_change and write.only_key and valid:
         keys = [write.only_key]  # Clients and nodes of 0.10 report neither a type nor these keys.
+    commands = [rollback_command(arguments, key, valid, is_prefix=False) for key in keys]
+    if not commands or None in commands:
+        return
+    line = " && ".join(filter(None, commands))
     if is_cause and keys == [write.only_key]:
-        yield f"To undo it: {rollback_command(arguments, keys[0], valid, is_prefix=False)}"
-    elif keys:
-        yield _advice(keys, valid, arguments)
-
-
-def _advice(keys: list[str], revision: int, arguments: Namespace) -> str:
-    commands = (rollback_command(arguments, key, revision, is_prefix=False) for key in keys)
-    what = "key" if len(keys) == 1 else "keys"
-    return f"To roll back only the rejected {what}: {' && '.join(commands)}"
+        yield f"To undo it: {line}"
+    else:
+        yield f"To roll back only the rejected {'key' if len(keys) == 1 else 'keys'}: {line}"
 
 
 def _name(verdict: Verdict, release: list[Verdict]) -> str:
