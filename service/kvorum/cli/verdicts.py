@@ -110,9 +110,8 @@ def _rejection_note(verdict: Verdict, name: str, arguments: Namespace) -> str:
         f"{name} rejects the settings below {verdict.prefix}, and ignores changes "
         f"until they are fixed: {_problems(verdict)}"
     )
-    if not verdict.rollback_keys:
-        return note
-    return f"{note}. {_advice(verdict.rollback_keys, verdict.valid_revision, arguments)}"
+    commands = _rollbacks(verdict.rollback_keys, verdict.valid_revision, arguments)
+    return f"{note}. {_advice(commands)}" if commands else note
 
 
 def _read(
@@ -186,14 +185,22 @@ def _describe_rejection(
     is_only_change = verdict.is_current and verdict.revision == valid + 1 and is_cause
     if not verdict.type and is_only_change and write.only_key and valid:
         keys = [write.only_key]  # Clients and nodes of 0.10 report neither a type nor these keys.
-    commands = [rollback_command(arguments, key, valid, is_prefix=False) for key in keys]
-    if not commands or None in commands:
-        return
-    line = " && ".join(filter(None, commands))
-    if is_cause and keys == [write.only_key]:
-        yield f"To undo it: {line}"
-    else:
-        yield f"To roll back only the rejected {'key' if len(keys) == 1 else 'keys'}: {line}"
+    commands = _rollbacks(keys, valid, arguments)
+    if commands and is_cause and keys == [write.only_key]:
+        yield f"To undo it: {commands[0]}"
+    elif commands:
+        yield _advice(commands)
+
+
+def _rollbacks(keys: list[str], revision: int, arguments: Namespace) -> list[str]:
+    """Return a command for each key, or none at all if one key cannot be named in a shell."""
+    commands = [rollback_command(arguments, key, revision, is_prefix=False) for key in keys]
+    return [] if None in commands else list(filter(None, commands))
+
+
+def _advice(commands: list[str]) -> str:
+    what = "key" if len(commands) == 1 else "keys"
+    return f"To roll back only the rejected {what}: {' && '.join(commands)}"
 
 
 def _name(verdict: Verdict, release: list[Verdict]) -> str:
