@@ -1,13 +1,14 @@
 """``import --type``: validate the settings that an import would leave, as a mirror does."""
 
 import sys
-from collections.abc import Iterable
+from collections.abc import Iterable, Iterator
 from pkgutil import resolve_name
 from typing import Any, get_origin
 
 from kvorum.bulk.readers import Entry
-from kvorum.client.fields import Fields
+from kvorum.client.fields import Checked, Fields, summary
 from kvorum.client.model import KeyValue
+from kvorum.schemas.verdicts import Remark
 from kvorum.util.reporting import InvalidOption, ToolError
 from kvorum.util.text import printable
 
@@ -44,10 +45,28 @@ def validate(
         item = KeyValue(entry.key, entry.raw, 0, 0, 0, content_type=entry.content_type)
         fields.set(entry.key, item)
     checked = fields.check(kind)
+    warnings = [*_other_sources(fields, kind, checked), *checked.warnings]
     if checked.problems:
-        reasons = "; ".join(remark.text for remark in (*checked.problems, *checked.warnings))
+        reasons = "; ".join(summary(remarks) for remarks in (checked.problems, warnings) if remarks)
         raise ToolError(
             printable(f"the settings below {prefix} would be invalid: {reasons}"),
             hint="Nothing was written.",
         )
-    return [printable(warning.text) for warning in checked.warnings]
+    return [printable(warning.text) for warning in warnings]
+
+
+def _other_sources(fields: Fields, kind: Any, checked: Checked) -> Iterator[Remark]:
+    """Name the fields that this process has from elsewhere, and that the workers may lack."""
+    if "pydantic_settings" not in sys.modules:  # Then the type has no sources.
+        return
+    from kvorum.bulk.other_sources import fields_by_origin  # noqa: PLC0415 - it is optional
+
+    try:
+        found = fields_by_origin(fields, kind, checked.value)
+    except Exception as error:  # noqa: BLE001 - an application's source can raise anything
+        if not checked.problems:
+            reason = type(error).__name__
+            yield Remark(fields.prefix, f"cannot tell which fields came from elsewhere ({reason})")
+        return
+    for origin, names in found.items():
+        yield Remark(fields.prefix, f"{', '.join(names)} came from {origin}, not from the keys")

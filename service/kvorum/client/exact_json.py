@@ -22,6 +22,11 @@ def loads(text: str | bytes) -> Any:
     )
 
 
+def text_of(value: Number | bool) -> str:
+    """Return a number or a boolean as it was written."""
+    return value.text if isinstance(value, Number) else str(value).lower()
+
+
 def plain(value: Any) -> Any:
     """Return a copy of nested values in which each :class:`Number` is an int or a float."""
     if isinstance(value, dict):

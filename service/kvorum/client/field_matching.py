@@ -7,178 +7,38 @@ values are rearranged as pydantic-settings would do it, guided by the type's ann
 - ``__`` in a name leads into a nested field.
 - Text is parsed as JSON for a list, a mapping or a nested type, and ``yes`` or ``off`` is a bool.
 - A ``Decimal`` gets all digits of a number.
+- A text field gets a number as it was written, if the type would otherwise turn ``1.10`` into
+  ``"1.1"``. Other types reject the number, and ``validation`` then tries its text.
 
 A ``BaseSettings`` class changes these rules with its ``model_config``. Nothing is validated here:
-a value that fits no rule is passed on unchanged. pydantic is recognised by attribute, so it is
-never imported.
+a value that fits no rule is passed on unchanged.
 """
 
-from collections.abc import Collection, Iterator, Mapping
+from collections.abc import Iterator
 from contextlib import suppress
-from dataclasses import is_dataclass
 from decimal import Decimal
 from difflib import get_close_matches
 from enum import Enum
-from functools import lru_cache
-from types import UnionType
-from typing import (
-    Annotated,
-    Any,
-    Final,
-    NamedTuple,
-    NotRequired,
-    Required,
-    TypeVar,
-    Union,
-    get_args,
-    get_origin,
-    get_type_hints,
-)
-
-from msgspec import Struct, inspect, structs
+from typing import Any, NamedTuple
 
 from kvorum.client import exact_json
 from kvorum.client.exact_json import Number
+from kvorum.client.type_hints import (
+    Choice,
+    Converted,
+    Field,
+    choices_of,
+    config_of,
+    fields_of,
+    is_model,
+    is_settings,
+    item_choices,
+    takes_only_text,
+    value_choices,
+)
 
 FieldPath = tuple[str | int, ...]
 """The names and list positions that lead to a nested value."""
-
-# --- Annotations -----------------------------------------------------------------------------
-
-
-class _Choice(NamedTuple):
-    """One alternative of an annotation. ``list[int]`` has the origin ``list``."""
-
-    origin: Any
-    arguments: tuple[Any, ...]
-    markers: frozenset[str]
-    """The class names of its ``Annotated`` metadata, such as ``NoDecode``."""
-    annotation: Any
-    """The whole annotation, with its other alternatives and its constraints."""
-
-    def is_a(self, kind: type | UnionType) -> bool:
-        return isinstance(self.origin, type) and issubclass(self.origin, kind)
-
-    @property
-    def is_container(self) -> bool:
-        if self.is_a(str | bytes | bytearray | Enum):
-            return False
-        return self.is_a(Collection) or _fields_of(self.origin) is not None
-
-
-class _Field(NamedTuple):
-    """A name under which a type accepts a field, which has one of these for each alias."""
-
-    attribute: str
-    name: str
-    choices: tuple[_Choice, ...]
-
-
-def _choices(annotation: Any) -> Iterator[_Choice]:
-    """Yield the alternatives of an annotation, without its unions, aliases and qualifiers."""
-    origin, arguments = get_origin(annotation) or annotation, get_args(annotation)
-    if arguments and origin in (Final, Required, NotRequired):
-        yield from _choices(arguments[0])
-        return
-    markers: frozenset[str] = frozenset()
-    if origin is Annotated:
-        parts, markers = arguments[:1], _markers(arguments[1:])
-    elif origin in (Union, UnionType):
-        parts = arguments
-    elif inner := getattr(origin, "__value__", None) or getattr(origin, "__supertype__", None):
-        parts = (inner,)  # A `type` statement or a NewType.
-    elif getattr(origin, "__pydantic_root_model__", False):
-        parts = (origin.model_fields["root"].annotation,)
-    else:
-        yield _Choice(
-            Any if isinstance(origin, TypeVar) else origin, arguments, markers, annotation
-        )
-        return
-    for part in parts:
-        for choice in _choices(part):
-            yield choice._replace(markers=choice.markers | markers, annotation=annotation)
-
-
-def _markers(metadata: Collection[object]) -> frozenset[str]:
-    return frozenset(
-        (marker if isinstance(marker, type) else type(marker)).__name__ for marker in metadata
-    )
-
-
-def _config_of(kind: Any) -> Mapping[str, Any]:
-    return getattr(kind, "model_config", None) or getattr(kind, "__pydantic_config__", {})
-
-
-@lru_cache(maxsize=256)
-def _fields_of(kind: Any) -> tuple[_Field, ...] | None:
-    """Return the fields of a model, Struct, dataclass, attrs class or TypedDict, or else None."""
-    if not isinstance(kind, type):
-        return None
-    if hasattr(kind, "__pydantic_validator__"):
-        return tuple(_pydantic_fields(kind))
-    if issubclass(kind, Struct):
-        hints = {field.encode_name: field.type for field in structs.fields(kind)}
-        if tag_field := kind.__struct_config__.tag_field:
-            hints[tag_field] = Any
-    elif is_dataclass(kind) or hasattr(kind, "__attrs_attrs__") or hasattr(kind, "__total__"):
-        try:
-            hints = get_type_hints(kind, include_extras=True)
-        except NameError:  # pydantic can also resolve names that are local to a function.
-            hints = dict.fromkeys(kind.__annotations__, Any)
-    else:
-        return None
-    return tuple(_Field(name, name, tuple(_choices(hint))) for name, hint in hints.items())
-
-
-def _pydantic_fields(kind: Any) -> Iterator[_Field]:
-    config = _config_of(kind)
-    by_name = config.get("populate_by_name") or config.get("validate_by_name")
-    for attribute, info in (
-        getattr(kind, "model_fields", None) or getattr(kind, "__pydantic_fields__", {})
-    ).items():
-        choices = tuple(
-            choice._replace(markers=choice.markers | _markers(info.metadata))
-            for choice in _choices(info.annotation)
-        )
-        alias = info.validation_alias if config.get("validate_by_alias", True) else None
-        for choice in getattr(alias, "choices", [alias]) if alias else ():
-            name, *path = getattr(choice, "path", [choice])  # An AliasPath leads into JSON.
-            yield _Field(attribute, name, tuple(_choices(dict | list)) if path else choices)
-        if by_name or not alias:
-            yield _Field(attribute, attribute, choices)
-
-
-def model_of(annotation: Any) -> Any:
-    """Return the pydantic model that an annotation stands for, or None."""
-    kinds = (annotation, *(choice.origin for choice in _choices(annotation)))
-    return next((kind for kind in kinds if hasattr(kind, "__pydantic_validator__")), None)
-
-
-def members_of(value: dict[str, Any] | list[Any], annotation: Any) -> Iterator[tuple[Any, Any]]:
-    """Yield the name and annotation of each member that a value has, or that msgspec requires."""
-    choices = tuple(_choices(annotation))
-    if isinstance(value, list):
-        for index in range(len(value)):
-            yield from ((index, item.annotation) for item in _item_choices(choices, index)[:1])
-    elif items := _value_choices(choices):
-        yield from ((name, items[0].annotation) for name in value)
-    else:
-        for choice in choices:
-            if not (fields := _fields_of(choice.origin)):
-                continue
-            info: Any = inspect.type_info(choice.origin)
-            tag = getattr(info, "tag", None)
-            if tag is None or exact_json.plain(value.get(info.tag_field, tag)) == tag:
-                names = {*value, *(field.encode_name for field in info.fields if field.required)}
-                yield from (
-                    (field.name, field.choices[0].annotation)
-                    for field in fields
-                    if field.name in names
-                )
-                return
-
-
-# --- Matching --------------------------------------------------------------------------------
 
 _BOOLEANS = dict.fromkeys(("1", "t", "true", "y", "yes", "on"), True)
 _BOOLEANS |= dict.fromkeys(("0", "f", "false", "n", "no", "off"), False)
@@ -188,7 +48,7 @@ class _Match(NamedTuple):
     """A stored value for a field. Of several for one field, the lowest ``rank`` wins."""
 
     rank: tuple[int, ...]
-    field: _Field
+    field: Field
     stored_name: str
     value: object
 
@@ -206,37 +66,49 @@ class _Place(NamedTuple):
 
     field: FieldPath = ()
     stored: FieldPath = ()
+    makes_own_text: bool = False
+    """Whether the type would accept a number for a text field here, and format it itself."""
 
     def below(self, parent: object, field: str | int, stored: str | int) -> "_Place":
         inner = self.stored if isinstance(parent, _Split) else (*self.stored, stored)
-        return _Place((*self.field, field), inner)
+        return _Place((*self.field, field), inner, self.makes_own_text)
 
 
 class Matcher:
     """Applies the rules for one type to one set of values.
 
+    With ``has_one_attempt``, the type cannot be tried again with the text of a number, so every
+    text field gets that at once.
+
     Attributes:
         sources: Where the value of each field is stored.
         conflicts: The pairs of stored names for one field. The first is used.
         unknown: The stored names that match no field, each with the nearest field if there is one.
+        declared: The stored names that are those of fields, and therefore no secrets.
+        positions: The position of each stored name in its object, starting at 1.
     """
 
-    def __init__(self, kind: Any) -> None:
+    def __init__(self, kind: Any, *, has_one_attempt: bool = False) -> None:
         self.sources: dict[FieldPath, FieldPath] = {}
         self.conflicts: list[tuple[FieldPath, FieldPath]] = []
         self.unknown: list[tuple[FieldPath, FieldPath]] = []
+        self.declared: set[FieldPath] = set()
+        self.positions: dict[FieldPath, int] = {}
         self._kind = kind
-        self._is_settings = hasattr(kind, "settings_customise_sources")
-        self._config = _config_of(kind) if self._is_settings else {"env_nested_delimiter": "__"}
+        self._has_one_attempt = has_one_attempt
+        self._is_settings = is_settings(kind)
+        self._config = config_of(kind) if self._is_settings else {"env_nested_delimiter": "__"}
         self._delimiter: str = self._config.get("env_nested_delimiter") or ""
         self._env_prefix = self._folded(self._config.get("env_prefix", ""))
 
     def match(self, values: dict[str, Any]) -> Any:
         """Return nested values with the names and the structure that the fields expect."""
         if not self._is_settings:
-            return self._value(values, tuple(_choices(self._kind)), _Place(), is_lax=False)
-        fields, is_open = _fields_of(self._kind) or (), self._config.get("extra") == "allow"
-        found = self._members(values, fields, _Place(), is_lax=True, is_open=is_open)
+            return self._value(values, tuple(choices_of(self._kind)), _Place(), is_lax=False)
+        fields = fields_of(self._kind) or ()
+        is_open = self._config.get("extra") == "allow"
+        root = _Place(makes_own_text=bool(self._config.get("coerce_numbers_to_str")))
+        found = self._members(values, fields, root, is_lax=True, is_open=is_open)
         if is_open:
             return found
         return {field.name: found[field.name] for field in fields if field.name in found}
@@ -244,20 +116,23 @@ class Matcher:
     def _folded(self, name: str) -> str:
         return name if self._config.get("case_sensitive") else name.lower()
 
-    def _value(self, value: Any, choices: tuple[_Choice, ...], at: _Place, *, is_lax: bool) -> Any:
+    def _value(self, value: Any, choices: tuple[Choice, ...], at: _Place, *, is_lax: bool) -> Any:
         """Adapt a value. ``is_lax`` is true inside a pydantic model, which converts text itself."""
         used = self.sources.setdefault(at.field, at.stored)
+        if _makes_own_text(choices):
+            at = at._replace(makes_own_text=True)
         value = self._adapted(value, choices, at, is_lax=is_lax)
         is_in_list = int in map(type, at.field)
         if used != at.stored and not (isinstance(value, dict) or is_in_list):  # Mappings merge.
             self.conflicts.append((used, at.stored))
         return value
 
-    def _adapted(
-        self, value: Any, choices: tuple[_Choice, ...], at: _Place, *, is_lax: bool
-    ) -> Any:
-        if any(choice.origin in (Any, object) or "Json" in choice.markers for choice in choices):
+    def _adapted(self, value: Any, choices: tuple[Choice, ...], at: _Place, *, is_lax: bool) -> Any:
+        if any(choice.origin in (Any, object) or choice.has_marker("Json") for choice in choices):
             return value
+        needs_text = at.makes_own_text or self._has_one_attempt
+        if needs_text and isinstance(value, Number | bool) and takes_only_text(choices):
+            return exact_json.text_of(value)
         if isinstance(value, Number):
             return _number(value, choices)
         if isinstance(value, bytes) and not any(
@@ -273,7 +148,7 @@ class Matcher:
             return [
                 self._value(
                     item,
-                    _item_choices(choices, index),
+                    item_choices(choices, index),
                     at.below(value, index, index),
                     is_lax=is_lax,
                 )
@@ -281,7 +156,7 @@ class Matcher:
             ]
         return value
 
-    def _parsed(self, text: str, choices: tuple[_Choice, ...], *, is_lax: bool) -> object:
+    def _parsed(self, text: str, choices: tuple[Choice, ...], *, is_lax: bool) -> object:
         if text == self._config.get("env_parse_none_str"):
             return None
         if any(map(self._takes_json, choices)):
@@ -301,33 +176,39 @@ class Matcher:
                     return number(text)
         return _BOOLEANS.get(text.rstrip("\r\n").lower(), text) if bool in origins else text
 
-    def _takes_json(self, choice: _Choice) -> bool:
-        is_enabled = self._config.get("enable_decoding", True) or "ForceDecode" in choice.markers
-        return is_enabled and choice.is_container and "NoDecode" not in choice.markers
+    def _takes_json(self, choice: Choice) -> bool:
+        is_enabled = self._config.get("enable_decoding", True) or choice.has_marker("ForceDecode")
+        return is_enabled and choice.is_container and not choice.has_marker("NoDecode")
 
     def _mapping(
-        self, values: dict[str, Any], choices: tuple[_Choice, ...], at: _Place, *, is_lax: bool
+        self, values: dict[str, Any], choices: tuple[Choice, ...], at: _Place, *, is_lax: bool
     ) -> dict[str, Any]:
-        if items := _value_choices(choices):
+        if not isinstance(values, _Split):
+            for position, name in enumerate(values, start=1):
+                self.positions[*at.stored, name] = position
+        if items := value_choices(choices):
             return {
                 name: self._value(stored, items, at.below(values, name, name), is_lax=is_lax)
                 for name, stored in values.items()
             }
-        fields: dict[str, _Field] = {}  # In a union of types, a name can have several annotations.
+        fields: dict[str, Field] = {}  # In a union of types, a name can have several annotations.
+        if configs := [config_of(choice.origin) for choice in choices if is_model(choice.origin)]:
+            is_lax = True
+            coerces = any(config.get("coerce_numbers_to_str") for config in configs)
+            at = at._replace(makes_own_text=coerces)
         for choice in choices:
-            is_lax = is_lax or hasattr(choice.origin, "__pydantic_validator__")
-            for field in _fields_of(choice.origin) or ():
+            for field in fields_of(choice.origin) or ():
                 earlier = fields[field.name].choices if field.name in fields else ()
                 fields[field.name] = field._replace(choices=earlier + field.choices)
         is_open = not fields or any(
-            _config_of(choice.origin).get("extra") == "allow" for choice in choices
+            config_of(choice.origin).get("extra") == "allow" for choice in choices
         )
         return self._members(values, tuple(fields.values()), at, is_lax=is_lax, is_open=is_open)
 
     def _members(
         self,
         values: dict[str, Any],
-        fields: tuple[_Field, ...],
+        fields: tuple[Field, ...],
         at: _Place,
         *,
         is_lax: bool,
@@ -352,19 +233,24 @@ class Matcher:
                 matches.setdefault(match.field.attribute, []).append(match)
             else:
                 found[name] = value
+                place = at.below(values, name, name)
+                self.sources.setdefault(place.field, place.stored)
                 if not is_open:
-                    self._note_unknown(name, fields, at.below(values, name, name))
+                    self._note_unknown(name, fields, place)
         for several in matches.values():
             several.sort(key=lambda match: match.rank)
             name = several[0].field.name
             for match in several:
                 place = at.below(values, name, match.stored_name)
+                if not isinstance(match.value, _Split) and not isinstance(values, _Split):
+                    self.declared.add(place.stored)
                 value = self._value(match.value, match.field.choices, place, is_lax=is_lax)
                 found[name] = value if match is several[0] else _merged(value, found[name])
         return found
 
-    def _note_unknown(self, name: str, fields: tuple[_Field, ...], at: _Place) -> None:
+    def _note_unknown(self, name: str, fields: tuple[Field, ...], at: _Place) -> None:
         if not self._is_settings and any(field.attribute == name for field in fields):
+            self.declared.add(at.stored)
             return  # A model also accepts the name of a field that has an alias.
         names = {field.name.lower(): field.name for field in fields}
         start = name.lower().removeprefix(self._env_prefix).split("__")[0]
@@ -372,7 +258,7 @@ class Matcher:
         self.unknown.append((at.stored, (*at.field[:-1], names[nearest[0]]) if nearest else ()))
 
     def _find(
-        self, name: str, value: object, fields: tuple[_Field, ...], spellings: dict[str, _Field]
+        self, name: str, value: object, fields: tuple[Field, ...], spellings: dict[str, Field]
     ) -> _Match | None:
         """Match a name. ``DB__HOST`` overrides that member of ``DB``, as ``db/host`` does."""
         folded = self._folded(name)
@@ -390,7 +276,7 @@ class Matcher:
         return None
 
 
-def _number(stored: Number, choices: tuple[_Choice, ...]) -> object:
+def _number(stored: Number, choices: tuple[Choice, ...]) -> object:
     """Keep a number for a ``Decimal`` field from passing through a float."""
     origins = [choice.origin for choice in choices]
     if float in origins or type(stored.value) in origins:
@@ -398,25 +284,21 @@ def _number(stored: Number, choices: tuple[_Choice, ...]) -> object:
     return Decimal(stored.text) if Decimal in origins else stored
 
 
-def _value_choices(choices: tuple[_Choice, ...]) -> tuple[_Choice, ...]:
-    """Return the types of the values in the mappings among ``choices``."""
-    found: list[_Choice] = []
-    for choice in choices:
-        if choice.is_a(Mapping) and _fields_of(choice.origin) is None:
-            for argument in choice.arguments[1:] or (Any,):
-                found += _choices(argument)
-    return tuple(found)
+def _makes_own_text(choices: tuple[Choice, ...]) -> bool:
+    """Return whether a field has an attrs converter, or pydantic's ``coerce_numbers_to_str``."""
+    return any(isinstance(marker, Converted) or _coerces(marker) for marker in _metadata(choices))
 
 
-def _item_choices(choices: tuple[_Choice, ...], at: int) -> tuple[_Choice, ...]:
-    """Return the types of the item at a position in the sequences among ``choices``."""
-    found: list[_Choice] = []
+def _metadata(choices: tuple[Choice, ...]) -> Iterator[object]:
     for choice in choices:
-        if choice.is_container and not choice.is_a(Mapping) and _fields_of(choice.origin) is None:
-            is_positional = choice.origin is tuple and ... not in choice.arguments
-            arguments = choice.arguments[at : at + 1] if is_positional else choice.arguments[:1]
-            found += _choices(arguments[0] if arguments else Any)
-    return tuple(found)
+        for marker in choice.metadata:
+            yield marker
+            if type(marker).__name__ == "FieldInfo":  # pydantic's Field(), inside another type.
+                yield from marker.metadata
+
+
+def _coerces(marker: object) -> bool:
+    return getattr(marker, "coerce_numbers_to_str", None) is True
 
 
 def _merged(weaker: object, stronger: object) -> object:

@@ -1,19 +1,24 @@
 """The keys below a prefix as settings, for ``mirror`` and ``KvorumSettingsSource``. No I/O."""
 
-import logging
-from collections.abc import Iterable, Iterator
+import threading
+from collections.abc import Iterable
 from contextlib import suppress
+from dataclasses import dataclass, field
 from typing import Any, NamedTuple
 
 from kvorum.client import exact_json
+from kvorum.client.construction import build_settings
 from kvorum.client.errors import TypeMismatch
-from kvorum.client.field_matching import FieldPath, Matcher
+from kvorum.client.field_matching import Matcher
 from kvorum.client.model import MISSING, KeyValue
 from kvorum.client.request import to_text
-from kvorum.client.validation import as_arguments, validate
+from kvorum.client.validation import validate
+from kvorum.client.wording import Wording
 from kvorum.schemas.verdicts import Remark
+from kvorum.util.text import printable
 
-_log = logging.getLogger("kvorum.client")
+_LISTED_MAX = 10
+"""The number of problems that one message lists."""
 
 
 class _Stored(NamedTuple):
@@ -40,6 +45,44 @@ class Checked(NamedTuple):
     error: TypeMismatch | None
     problems: list[Remark]
     warnings: list[Remark]
+
+
+@dataclass
+class Validation:
+    """A validation in progress. A ``KvorumSettingsSource`` reads from it instead of the cluster."""
+
+    fields: "Fields"
+    kind: Any
+    arguments: dict[str, Any] = field(default_factory=dict)
+    """The values from which ``kind`` is being built."""
+    unread_prefixes: set[str] = field(default_factory=set)
+    """The prefixes of the sources that reach beyond the keys under validation."""
+
+    def build(self, values: dict[str, Any]) -> Any:
+        """Build the type. This is the current validation while the application's code runs."""
+        self.arguments = values
+        outer = current_validation()
+        _thread.validation = self
+        try:
+            return build_settings(values, self.kind)
+        finally:
+            _thread.validation = outer
+
+
+_thread = threading.local()  # Not a ContextVar, which a task that a validator starts would inherit.
+
+
+def current_validation() -> Validation | None:
+    """Return the validation that has called the running code, if any."""
+    return getattr(_thread, "validation", None)
+
+
+def summary(remarks: list[Remark]) -> str:
+    """Join the texts of the first remarks, and count the rest."""
+    texts = [remark.text for remark in remarks[:_LISTED_MAX]]
+    if len(remarks) > _LISTED_MAX:
+        texts.append(f"and {len(remarks) - _LISTED_MAX} more")
+    return "; ".join(texts)
 
 
 class Fields:
@@ -72,49 +115,42 @@ class Fields:
             is_of_type = isinstance(other, TypeError | NameError)  # Others may quote a value.
             reason = repr(other) if is_of_type else type(other).__name__
             detail = f"the keys below {self.prefix!r} cannot be validated: {reason}"
-            error = TypeMismatch(detail, key=self.prefix)
+            error = TypeMismatch(printable(detail), key=self.prefix)
         return Checked(MISSING, error, [Remark(error.key, error.detail)], [])
 
-    def arguments(self, kind: type) -> dict[str, Any]:
-        """Return the arguments for a ``BaseSettings`` class. Raises ``TypeMismatch``."""
-        matcher = Matcher(kind)
-        found: dict[str, Any] = as_arguments(matcher.match(self._nested(is_exact=True)), kind)
-        for conflict in self._conflicts(matcher):
-            _log.warning("below %r, %s", self.prefix, conflict.text)
-        return found
+    def below(self, prefix: str) -> "Fields":
+        """Return those of the keys that are below another prefix."""
+        part = Fields(prefix)
+        for path, stored in self._values.items():
+            key = self.prefix + "/".join(path)
+            if key.startswith(part.prefix):
+                part._values[tuple(key.removeprefix(part.prefix).split("/"))] = stored
+        return part
+
+    def matched(self, kind: Any) -> tuple[dict[str, Any], list[Remark]]:
+        """Return the values for a settings source, and their conflicts. Raises ``TypeMismatch``."""
+        matcher = Matcher(kind, has_one_attempt=True)
+        values = matcher.match(self._nested(is_exact=True))
+        return values, list(Wording(self.prefix, self._values, matcher).conflicts())
 
     def _validate(self, kind: Any) -> Checked:
         matcher = Matcher(kind)
-        value, failures = validate(matcher.match(self._nested(is_exact=True)), kind)
-        warnings = [*self._conflicts(matcher), *self._unknown(matcher)]
+        values = matcher.match(self._nested(is_exact=True))
+        wording = Wording(self.prefix, self._values, matcher)
+        validation = Validation(self, kind)
+        value, failures = validate(values, kind, validation.build, wording.private_names(values))
+        warnings = [*wording.conflicts(), *wording.unknown()]
+        for prefix in sorted(validation.unread_prefixes):
+            text = f"the source for {prefix!r} is not read, only the keys below {self.prefix!r} are"
+            warnings.append(Remark(self.prefix, text))
         if not failures:
             return Checked(value, None, [], warnings)
-        name = kind.__name__ if isinstance(kind, type) else str(kind)
-        problems = []
-        for path, reason, message in failures:
-            text = f"{_dotted(path) or name} {reason}" + (f" ({message})" if message else "")
-            problems.append(Remark(self._key_of(_source_of(path, matcher)), text))
-        key, reasons = problems[0].key, "; ".join(problem.text for problem in problems)
-        detail = f"key {key!r} does not match {name}: {reasons}"
-        error = TypeMismatch(detail, key=key, field=_dotted(failures[0].path))
+        name = printable(kind.__name__ if isinstance(kind, type) else str(kind))
+        problems = [wording.problem(failure, name) for failure in failures]
+        key = problems[0].key
+        detail = f"key {key!r} does not match {name}: {summary(problems)}"
+        error = TypeMismatch(detail, key=key, field=wording.field_of(failures[0]))
         return Checked(MISSING, error, problems, warnings)
-
-    def _conflicts(self, matcher: Matcher) -> Iterator[Remark]:
-        for used, ignored in matcher.conflicts:
-            text = f"{_joined(ignored)} is ignored, because {_joined(used)} names the same field"
-            yield Remark(self._key_of(ignored), text)
-
-    def _unknown(self, matcher: Matcher) -> Iterator[Remark]:
-        """Yield a remark for each unknown name, or for each key in it if it is a folder."""
-        keys: dict[FieldPath, list[FieldPath]] = {stored: [] for stored, _ in matcher.unknown}
-        for key in sorted(self._values) if keys else ():
-            for depth in range(1, len(key) + 1):
-                if key[:depth] in keys:
-                    keys[key[:depth]].append(key)
-        for stored, nearest in matcher.unknown:
-            hint = f" (did you mean {_joined(nearest)}?)" if nearest else ""
-            for path in keys[stored] or [stored]:
-                yield Remark(self._key_of(path), f"{_joined(path)} matches no field{hint}")
 
     def _nested(self, *, is_exact: bool) -> dict[str, Any]:
         """Build new nested dictionaries. A key overrides that field of its parent's JSON object.
@@ -136,27 +172,8 @@ class Fields:
             if (folder := path[:depth]) not in folders:
                 parent = folders[folder[:-1]]
                 if not isinstance(found := parent.get(folder[-1]), dict | None):
-                    key, field = self.prefix + "/".join(path), ".".join(folder)
-                    detail = f"key {key!r} is below the field {field!r}, which is not an object"
-                    raise TypeMismatch(detail, key=key, field=field)
+                    key = self.prefix + "/".join(path)
+                    name = ".".join(folder)
+                    detail = f"key {key!r} is below the field {name!r}, which is not an object"
+                    raise TypeMismatch(detail, key=key, field=printable(name))
                 folders[folder] = parent[folder[-1]] = dict(found or {})
-
-    def _key_of(self, stored: FieldPath) -> str:
-        """Return the key that holds a nested value, or that would hold it."""
-        starts = (stored[:depth] for depth in range(len(stored), 0, -1))
-        return self.prefix + _joined(next((key for key in starts if key in self._values), stored))
-
-
-def _source_of(field: FieldPath, matcher: Matcher) -> FieldPath:
-    """Return where a field is stored. A missing one belongs into its parent."""
-    if not field or field in matcher.sources:
-        return matcher.sources.get(field, ())
-    return *_source_of(field[:-1], matcher), field[-1]
-
-
-def _joined(path: FieldPath) -> str:
-    return "/".join(map(str, path))
-
-
-def _dotted(path: FieldPath) -> str:
-    return "".join(f"[{at}]" if isinstance(at, int) else f".{at}" for at in path).removeprefix(".")

@@ -11,7 +11,7 @@ message from the application's own validator is passed on only if it quotes no v
 """
 
 import re
-from collections.abc import Callable, Iterator
+from collections.abc import Callable, Iterable, Iterator
 from copy import deepcopy
 from functools import partial
 from itertools import takewhile
@@ -20,18 +20,20 @@ from typing import Any, NamedTuple
 import msgspec
 
 from kvorum.client import exact_json
+from kvorum.client.construction import check_member
 from kvorum.client.exact_json import Number
-from kvorum.client.field_matching import ExpectedNumber, FieldPath, members_of, model_of
+from kvorum.client.field_matching import ExpectedNumber, FieldPath
 from kvorum.client.model import MISSING
-from kvorum.client.values import convert, load_model
+from kvorum.client.redaction import CHANCE_CHARACTERS, quoting, texts_of, unless_quoting
+from kvorum.client.type_hints import members_of, model_of
+from kvorum.client.values import load_model
 
 _Build = Callable[[Any], object]
 
 _IS_MISSING = "is missing"
 _IS_REJECTED = "is rejected by a validator"
 _TYPE_NAMES = {"int": "integer", "float": "number", "bool": "boolean", "str": "string"}
-_QUOTE_CHARACTERS = 6
-"""A message that shares this many consecutive characters with a value counts as quoting it."""
+_COLLECTION_ERRORS = ("list_type", "tuple_type", "set_type", "frozen_set_type", "dict_type")
 
 
 class Failure(NamedTuple):
@@ -42,14 +44,23 @@ class Failure(NamedTuple):
     message: str = ""
     """What a validator said."""
 
+    @property
+    def is_missing(self) -> bool:
+        return self.reason == _IS_MISSING
 
-def validate(values: dict[str, Any], kind: Any) -> tuple[Any, list[Failure]]:
-    """Return matched values as a ``kind``, or else ``MISSING`` and the invalid fields."""
-    build = partial(convert, kind=kind)
+
+def validate(
+    values: dict[str, Any], kind: Any, build: _Build, private_names: Iterable[str]
+) -> tuple[Any, list[Failure]]:
+    """Return what ``build`` makes of matched values, or else ``MISSING`` and the invalid fields.
+
+    No message of a failure quotes a value, or one of ``private_names``.
+    """
     value, error = _attempt(build, values)
     if error is None:
         return value, []
-    stored, values = values, deepcopy(values)
+    stored = values
+    values = deepcopy(stored)
     failures = _check_model(values, build) if model_of(kind) else _check(values, kind)[1]
     if not failures:
         if values != stored:  # Otherwise a validator failed only once, which still counts.
@@ -57,22 +68,26 @@ def validate(values: dict[str, Any], kind: Any) -> tuple[Any, list[Failure]]:
         if error is None:
             return value, []
         failures = [_raised((), error, values)]
-    texts = [text for text in _texts(values) if len(text) > 3]  # Shorter ones match by chance.
-    return MISSING, [
-        failure._replace(message=_unless_quoting(failure.message, texts)) for failure in failures
-    ]
+    return MISSING, _without_quotations(failures, texts_of([values, list(private_names)]))
 
 
-def as_arguments(values: dict[str, Any], settings: Any) -> Any:
-    """Return matched values for a ``BaseSettings`` class, whose other sources may add to them."""
+def as_arguments(values: dict[str, Any], check_types: _Build) -> dict[str, Any]:
+    """Return matched values for a ``BaseSettings`` class, without running its validators.
 
-    def build(plain: Any) -> None:  # Without an instance, pydantic would read the sources again.
-        instance = object.__new__(settings)
-        settings.__pydantic_validator__.validate_python(plain, self_instance=instance)
-
-    values = deepcopy(values)
-    _check_model(values, build)
-    return exact_json.plain(values)
+    ``check_types`` validates the types alone. A value that they reject becomes text, unless they
+    reject that too: then only a validator can accept it, which should see what is stored. Text
+    for a collection is the exception, because validators split it.
+    """
+    texts = deepcopy(values)
+    _check_model(texts, check_types)
+    for details in _pydantic_errors(_attempt(check_types, texts)[1]):
+        path = _pydantic_failure(details, texts).path
+        if _is_at(values, path) and details["type"] not in _COLLECTION_ERRORS:
+            stored = _at(values, path)
+            if isinstance(stored, Number | bool):
+                _at(texts, path[:-1])[path[-1]] = stored
+    arguments: dict[str, Any] = exact_json.plain(texts)
+    return arguments
 
 
 def _attempt(build: _Build, value: object) -> tuple[Any, Exception | None]:
@@ -84,10 +99,8 @@ def _attempt(build: _Build, value: object) -> tuple[Any, Exception | None]:
 
 def _as_text(value: object) -> object:
     """Return the second reading of a stored value, which equals it if there is none."""
-    if isinstance(value, Number):
-        return value.text
-    if isinstance(value, bool):
-        return str(value).lower()
+    if isinstance(value, Number | bool):
+        return exact_json.text_of(value)
     return value.rstrip("\r\n") if isinstance(value, str) else value
 
 
@@ -96,7 +109,7 @@ def _as_text(value: object) -> object:
 
 def _check(value: Any, annotation: Any) -> tuple[Any, list[Failure]]:
     """Return a value with its rejected parts as text, and the failures that remain."""
-    build = partial(convert, kind=annotation, is_nested=True)
+    build = partial(check_member, annotation=annotation)
     if _attempt(build, value)[1] is None:
         return value, []
     if not isinstance(value, dict | list):
@@ -119,6 +132,8 @@ def _check_members(value: Any, annotation: Any) -> Iterator[Failure]:
 
 
 def _msgspec_failure(error: Exception, value: object) -> Failure:
+    if type(error) in (TypeError, ValueError):  # msgspec also treats these as a rejection.
+        return Failure((), _IS_REJECTED, unless_quoting(str(error), value))
     if not isinstance(error, msgspec.ValidationError):
         return _raised((), error, value)
     message = str(error)
@@ -129,7 +144,7 @@ def _msgspec_failure(error: Exception, value: object) -> Failure:
             return Failure((), f"should be {message.removeprefix('Expected ')}")
         if message.startswith("Invalid enum value"):
             return Failure((), "is not one of the allowed values")
-    return Failure((), _IS_REJECTED, _unless_quoting(message, _texts(value)))
+    return Failure((), _IS_REJECTED, unless_quoting(message, value))
 
 
 # --- pydantic --------------------------------------------------------------------------------
@@ -138,9 +153,11 @@ def _msgspec_failure(error: Exception, value: object) -> Failure:
 def _check_model(values: Any, build: _Build) -> list[Failure]:
     """Replace the rejected values with their text, and return the failures that remain."""
     while True:
-        failures, is_changed = _model_failures(values, build), False
+        failures = _model_failures(values, build)
+        is_changed = False
         for failure in failures:
-            if failure.path and _has(parent := _at(values, failure.path[:-1]), failure.path[-1]):
+            if _is_at(values, failure.path):
+                parent = _at(values, failure.path[:-1])
                 stored = parent[failure.path[-1]]
                 if isinstance(stored, ExpectedNumber) and failure.reason == _IS_REJECTED:
                     continue
@@ -153,45 +170,69 @@ def _check_model(values: Any, build: _Build) -> list[Failure]:
 def _model_failures(values: Any, build: _Build) -> list[Failure]:
     """Return one failure for each invalid field.
 
-    pydantic lets an exception such as ``KeyError`` through, without a location. The field that
-    raises it is then searched for, and left out so that the others can be validated.
+    pydantic lets an exception such as ``KeyError`` through, without a location. The fields that
+    raise it are then searched for, and left out so that the others can be validated.
     """
     failures: dict[FieldPath, Failure] = {}
-    error: Any
+    left_out: set[FieldPath] = set()
     while (error := _attempt(build, values)[1]) is not None:
-        if type(error).__module__.startswith("pydantic_core") and hasattr(error, "errors"):
-            for details in error.errors():
+        if errors := _pydantic_errors(error):
+            for details in errors:
                 failure = _pydantic_failure(details, values)
-                failures.setdefault(failure.path, failure)
+                if failure.path not in left_out:
+                    failures.setdefault(failure.path, failure)
             break
-        path = _path_raising(error, values, build)
-        if not path:
+        raising = dict(_parts_raising(error, values, build))
+        if () in raising:
             return list(failures.values()) or [_raised((), error, values)]
-        field = tuple(takewhile(lambda name: isinstance(name, str), path))  # Items keep positions.
-        failures[field] = _raised(path, error, _at(values, path))
-        if not field:
+        for path, own_error in raising.items():
+            failures[path] = _raised(path, own_error, _at(values, path))
+        fields = set(map(_field_of, raising))
+        if () in fields:
             break
+        left_out |= fields
         values = deepcopy(values)
-        del _at(values, field[:-1])[field[-1]]
+        for field in fields:
+            del _at(values, field[:-1])[field[-1]]
     return list(failures.values())
 
 
-def _path_raising(error: Exception, values: Any, build: _Build) -> FieldPath:
-    """Return the innermost field that raises ``error`` on its own, or () if there is none."""
+def _pydantic_errors(error: Any) -> list[dict[str, Any]]:
+    """Return the details of pydantic's ``ValidationError``, or none for another exception."""
+    is_pydantics = type(error).__module__.startswith("pydantic_core") and hasattr(error, "errors")
+    return list(error.errors()) if is_pydantics else []
 
-    def raises(part: object) -> bool:
-        return repr(_attempt(build, part)[1]) == repr(error)
 
-    def alone(name: str | int, member: object) -> object:
-        return {name: member} if isinstance(values, dict) else [member]
+def _field_of(path: FieldPath) -> FieldPath:
+    """Return the part of a path before any list, whose items must keep their positions."""
+    return tuple(takewhile(lambda name: isinstance(name, str), path))
 
-    if not isinstance(values, dict | list) or raises(type(values)()):
-        return ()
-    members: dict[Any, Any] = values if isinstance(values, dict) else dict(enumerate(values))
-    name = next((name for name in members if raises(alone(name, members[name]))), None)
-    if name is None:
-        return ()
-    return name, *_path_raising(error, members[name], lambda part: build(alone(name, part)))
+
+def _parts_raising(
+    error: Exception, values: Any, build: _Build
+) -> Iterator[tuple[FieldPath, Exception]]:
+    """Yield the innermost parts that raise on their own, or else the whole, with the path ().
+
+    One part must raise ``error`` itself. All others that raise its type are found in the same
+    pass, because one pass for each would take quadratic time.
+    """
+
+    def build_alone(name: str | int, member: object) -> object:
+        return build({name: member} if isinstance(values, dict) else [member])
+
+    raising: dict[Any, Exception] = {}
+    if isinstance(values, dict | list):
+        of_nothing = repr(_attempt(build, type(values)())[1])
+        for name, member in values.items() if isinstance(values, dict) else enumerate(values):
+            own_error = _attempt(partial(build_alone, name), member)[1]
+            if isinstance(own_error, type(error)) and repr(own_error) != of_nothing:
+                raising[name] = own_error
+    if repr(error) not in map(repr, raising.values()):
+        yield (), error
+        return
+    for name, own_error in raising.items():
+        for path, inner in _parts_raising(own_error, values[name], partial(build_alone, name)):
+            yield (name, *path), inner
 
 
 def _pydantic_failure(details: dict[str, Any], values: Any) -> Failure:
@@ -206,7 +247,7 @@ def _pydantic_failure(details: dict[str, Any], values: Any) -> Failure:
     rule = re.fullmatch(r"[\w ]+? (should .*)", message)
     if rule is None or "url" not in details:  # Only pydantic's own errors have a URL.
         message = message.removeprefix("Value error, ")
-        return Failure(path, _IS_REJECTED, _unless_quoting(message, _texts(details["input"])))
+        return Failure(path, _IS_REJECTED, unless_quoting(message, details["input"]))
     if expected := re.match(r"should be (a valid [^,:]*)", rule[1]):
         return Failure(path, f"is not {expected[1]}")
     return Failure(path, rule[1].split(":")[0] if "error" in details.get("ctx", ()) else rule[1])
@@ -216,6 +257,10 @@ def _has(values: object, name: str | int) -> bool:
     if isinstance(values, list):
         return isinstance(name, int) and name < len(values)
     return isinstance(values, dict) and name in values
+
+
+def _is_at(values: Any, path: FieldPath) -> bool:
+    return bool(path) and _has(_at(values, path[:-1]), path[-1])
 
 
 def _at(values: Any, path: FieldPath) -> Any:
@@ -229,31 +274,14 @@ def _at(values: Any, path: FieldPath) -> Any:
 
 def _raised(path: FieldPath, error: Exception, value: object) -> Failure:
     reason = f"{_IS_REJECTED} with {type(error).__name__}"
-    return Failure(path, reason, _unless_quoting(str(error), _texts(value)))
+    return Failure(path, reason, unless_quoting(str(error), value))
 
 
-def _texts(value: object) -> list[str]:
-    """Return the text of each scalar in nested values, in lower case."""
-    if isinstance(value, dict | list):
-        members = value.values() if isinstance(value, dict) else value
-        return [text for member in members for text in _texts(member)]
-    if isinstance(value, Number):
-        return [value.text.lower(), str(value.value)]
-    text = repr(value)[2:-1] if isinstance(value, bytes) else str(value)
-    return [text.strip().lower()] if text.strip() else []
-
-
-def _unless_quoting(message: str, texts: list[str]) -> str:
-    """Return a message, or "" if it contains one of these values or a part of one."""
-    if not message:
-        return ""
-    message = message[:200]
-    folded = message.lower()
-    starts = range(len(folded) - _QUOTE_CHARACTERS + 1)
-    everything = "\0".join(texts)
-    has_part = any(folded[at : at + _QUOTE_CHARACTERS] in everything for at in starts)
-    has_whole = any(
-        text in folded and re.search(rf"(?<![a-z0-9]){re.escape(text)}(?![0-9])", folded)
-        for text in texts
-    )
-    return "" if has_part or has_whole else message
+def _without_quotations(failures: list[Failure], texts: list[str]) -> list[Failure]:
+    """Drop the messages that quote any of the settings, since a validator can see other fields."""
+    distinctive = [text for text in texts if len(text) > CHANCE_CHARACTERS]
+    dropped = quoting((failure.message for failure in failures), distinctive)
+    return [
+        failure._replace(message="") if failure.message in dropped else failure
+        for failure in failures
+    ]

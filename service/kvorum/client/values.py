@@ -21,6 +21,7 @@ import msgspec
 
 from kvorum.client.errors import TypeMismatch
 from kvorum.client.model import KeyValue
+from kvorum.util.text import printable
 
 _NOT_JSON = (bytes, bytearray, memoryview, set, frozenset)
 """Types that would be read back as something else, unless they are in a typed field."""
@@ -187,15 +188,17 @@ def _by_name() -> dict[str, bool]:
     return {"by_alias": True, "by_name": True} if version >= (2, 11) else {}
 
 
-def convert(value: object, kind: Any, *, is_nested: bool = False) -> Any:
-    """Return plain values as ``kind``. Text converts to numbers and booleans where needed.
+def convert(value: object, kind: Any) -> Any:
+    """Convert plain values with msgspec. Text converts to numbers and booleans where needed.
 
-    With ``is_nested``, a pydantic model is built as it is in the field of a dataclass. Raises the
-    validator's own exception, which may quote the values.
+    Raises the validator's own exception, which may quote the values.
     """
-    if hasattr(kind, "__pydantic_validator__") and not is_nested:
-        return kind.__pydantic_validator__.validate_python(value, strict=False, **_by_name())
     return msgspec.convert(value, kind, strict=False, str_keys=True, dec_hook=_load_other)
+
+
+def validate_model(kind: Any, values: object) -> Any:
+    """Convert plain values to a pydantic model, as :func:`convert` does for other types."""
+    return kind.__pydantic_validator__.validate_python(values, strict=False, **_by_name())
 
 
 def load_model(kind: Any, value: object) -> object:
@@ -205,6 +208,8 @@ def load_model(kind: Any, value: object) -> object:
 
 def _load_other(kind: Any, value: Any) -> object:
     """Build a path, or a pydantic model that is nested in another type such as ``list[Model]``."""
+    if type(value) is kind:
+        return value
     if isinstance(kind, type) and issubclass(kind, PurePath):
         return kind(value)
     if not hasattr(kind, "__pydantic_validator__"):
@@ -237,4 +242,5 @@ def _explain(error: Exception) -> tuple[str, str]:
 def _mismatch(key: str, kind: Any, field: str, reason: str) -> TypeMismatch:
     name = kind.__name__ if isinstance(kind, type) else kind
     where = f"field {field!r}: " if field else ""
-    return TypeMismatch(f"key {key!r} does not match {name}: {where}{reason}", key=key, field=field)
+    detail = printable(f"key {key!r} does not match {name}: {where}{reason}")
+    return TypeMismatch(detail, key=key, field=field)

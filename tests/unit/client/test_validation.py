@@ -1,9 +1,12 @@
 """What a typed mirror accepts, and how it describes the rest."""
 
+import json
+import sys
 import traceback
 from collections.abc import Callable
 from dataclasses import dataclass, make_dataclass
 from decimal import Decimal
+from ipaddress import IPv4Address
 from typing import Annotated, Any, Literal
 from uuid import UUID
 
@@ -22,6 +25,7 @@ from tests.support.client.settings_types import (
     AsTypedDict,
     Cat,
     Dog,
+    PlainDatabase,
     imported,
     read_field,
     stored,
@@ -45,7 +49,6 @@ def problems(kind: Any, items: list[KeyValue]) -> dict[str, str]:
     [
         (int | str, "false", 0),
         (float | Decimal, "2", 2.0),
-        (Annotated[str, BeforeValidator({True: "require"}.get)], "true", "require"),
         (Annotated[str, BeforeValidator(str.strip)], "1.10", "1.10"),
         (list[Annotated[str, BeforeValidator(str.strip)]], '[1, "a", 2]', ["1", "a", "2"]),
         (
@@ -59,6 +62,12 @@ def test_the_text_is_tried_only_after_the_stored_value(
     form: str, annotation: Any, text: str, expected: object
 ) -> None:
     assert repr(read_field(form, annotation, text)) == repr(expected)
+
+
+@pytest.mark.parametrize("form", ["model", "model in a dataclass"])
+def test_a_mirror_gives_a_validator_the_stored_value_first(form: str) -> None:
+    annotation = Annotated[str, BeforeValidator({True: "require"}.get)]
+    assert read_field(form, annotation, "true") == "require"
 
 
 @pytest.mark.parametrize("annotation", [int, int | str])
@@ -192,3 +201,138 @@ def test_no_error_quotes_a_value(kind: Any) -> None:
     checked = check(kind, imported(f"x={SECRET}\npet/kind={SECRET}"))
     assert checked.error.__cause__ is checked.error.__context__ is None
     assert "hunter" not in f"{traceback.format_exception(checked.error)}{checked}".lower()
+
+
+def reject_names(value: dict[str, Any]) -> None:
+    raise ValueError(f"no quota for {next(iter(value))}")
+
+
+class Closed(BaseModel, extra="forbid"):
+    port: int = 0
+
+
+class ClosedStruct(msgspec.Struct, forbid_unknown_fields=True):
+    port: int = 0
+
+
+def holder(form: str, annotation: Any) -> Any:
+    if form == "dataclass":
+        return make_dataclass("Settings", [("x", annotation)])
+    model = create_model("Settings", x=annotation)
+    return model if form == "model" else make_dataclass("Outer", [("x", model)])
+
+
+def check_field(form: str, annotation: Any, value: object) -> Checked:
+    nested = {"x": value} if form == "model in a dataclass" else value
+    return check(holder(form, annotation), stored(x=json.dumps(nested)))
+
+
+@pytest.mark.parametrize("form", ["dataclass", "model", "model in a dataclass"])
+@pytest.mark.parametrize(
+    ("annotation", "value"),
+    [
+        (dict[str, int], {SECRET: "1O"}),
+        (dict[str, int], json.dumps({SECRET: "1O"})),
+        (dict[int, int], {SECRET: 1}),
+        (list[dict[str, list[int]]], [{SECRET: ["1O"]}]),
+        (dict[str, PlainDatabase], {SECRET: {}}),
+        (dict[str, PlainDatabase], {SECRET: {"host": "a", "HOST": "b", "prot": 1}}),
+        (PlainDatabase, {"host": "a", SECRET: 1}),
+        (Closed, {SECRET: 1}),
+        (dict[str, Closed], {"a": {f"port__{SECRET}": 1}}),
+    ],
+)
+def test_no_text_names_a_member_of_a_stored_mapping(
+    form: str, annotation: Any, value: object
+) -> None:
+    checked = check_field(form, annotation, value)
+    assert checked.problems or checked.warnings
+    details = vars(checked.error) if checked.error else ""
+    assert "hunter" not in f"{checked.problems}{checked.warnings}{details}"
+
+
+@pytest.mark.parametrize(
+    "kind",
+    [
+        holder("model", Annotated[dict[str, Any], AfterValidator(reject_names)]),
+        holder("model", Annotated[Any, AfterValidator(lambda names: {}[next(iter(names))])]),
+        holder("dataclass", ClosedStruct),
+    ],
+)
+def test_no_validator_passes_on_the_name_of_a_member(kind: Any) -> None:
+    checked = check(kind, stored(x=json.dumps({SECRET: 1})))
+    assert checked.problems
+    assert "hunter" not in str(checked)
+
+
+@pytest.mark.parametrize("form", ["dataclass", "model"])
+def test_a_member_is_named_by_its_position_and_a_key_by_its_name(form: str) -> None:
+    items = stored(x='{"a": {"host": "a"}, "b": {"host": "b", "port": "5O", "prot": 1}}')
+    checked = check(holder(form, dict[str, PlainDatabase]), items + imported("x/c/port=1"))
+    assert [problem.text for problem in checked.problems] == [
+        "x.<member 2>.port is not a valid integer",
+        "x.c.host is missing",
+    ]
+    assert [warning.text for warning in checked.warnings] == [
+        "x/<member 2>/<member 3> matches no field (did you mean x/<member 2>/port?)"
+    ]
+
+
+def shout(_value: object) -> None:
+    raise ValueError("no\x1b[2J\nINFO")
+
+
+@pytest.mark.parametrize(
+    "kind",
+    [dict[str, int], AsDataclass, holder("model", Annotated[Any, AfterValidator(shout)])],
+)
+@pytest.mark.parametrize("keys", [("x", "a\x1b\nb"), ("x", "a\x1b\nb", "a\x1b\nb/c")])
+def test_no_text_has_control_characters(kind: Any, keys: tuple[str, ...]) -> None:
+    checked = check(kind, stored(**dict.fromkeys(keys, '"many"')))
+    texts = [remark.text for remark in (*checked.problems, *checked.warnings)]
+    assert "".join([*texts, str(checked.error), checked.error.field]).isprintable()
+
+
+def reject_with_own_message(value: str) -> None:
+    raise ValueError(f"wrong length {len(value)}, checksum {hash(value) % 997}")
+
+
+def calls_made(action: Callable[[], object]) -> int:
+    """Count the calls of Python and C functions, which unlike time is the same on every run."""
+    calls = 0
+
+    def count(*_event: object) -> None:
+        nonlocal calls
+        calls += 1
+
+    previous = sys.getprofile()
+    sys.setprofile(count)
+    try:
+        action()
+    finally:
+        sys.setprofile(previous)
+    return calls
+
+
+@pytest.mark.parametrize(
+    ("form", "annotation"),
+    [
+        ("model", list[IPv4Address]),
+        ("model", list[Annotated[str, AfterValidator(reject_with_own_message)]]),
+        ("model", dict[str, Annotated[str, AfterValidator({}.__getitem__)]]),
+        ("model", list[Annotated[int, BeforeValidator(abs)]]),
+        ("dataclass", list[UUID]),
+        ("dataclass", dict[str, PlainDatabase]),
+    ],
+)
+def test_the_work_to_reject_entries_is_linear(form: str, annotation: Any) -> None:
+    def work(count: int) -> int:
+        entries = [f"10.0.0.{number}/32" for number in range(count)]
+        value = dict(zip(entries, entries, strict=True)) if "dict" in str(annotation) else entries
+        results = []
+        calls = calls_made(lambda: results.append(check_field(form, annotation, value)))
+        assert len(results[0].problems) == count
+        assert str(results[0].error).endswith(f"; and {count - 10} more")
+        return calls
+
+    assert work(200) < 5 * work(50)

@@ -1,0 +1,331 @@
+"""Read the fields and annotations of an application's settings type. No I/O.
+
+pydantic and attrs are recognised by attribute, so they are never imported.
+"""
+
+import dataclasses
+from collections.abc import Collection, Iterator, Mapping
+from enum import Enum
+from functools import lru_cache
+from inspect import Parameter, signature
+from pathlib import PurePath
+from types import NoneType, UnionType
+from typing import (
+    Annotated,
+    Any,
+    ClassVar,
+    Final,
+    Literal,
+    NamedTuple,
+    NotRequired,
+    Required,
+    TypeVar,
+    Union,
+    get_args,
+    get_origin,
+    get_type_hints,
+)
+
+from msgspec import Struct, inspect, structs
+
+from kvorum.client import exact_json
+
+# --- Annotations -----------------------------------------------------------------------------
+
+
+class Choice(NamedTuple):
+    """One alternative of an annotation. ``list[int]`` has the origin ``list``."""
+
+    origin: Any
+    arguments: tuple[Any, ...]
+    metadata: tuple[Any, ...]
+    """Its ``Annotated`` metadata, such as ``NoDecode``."""
+    annotation: Any
+    """The whole annotation, with its other alternatives and its constraints."""
+
+    def is_a(self, kind: type | UnionType) -> bool:
+        return isinstance(self.origin, type) and issubclass(self.origin, kind)
+
+    def has_marker(self, name: str) -> bool:
+        """Return whether the metadata includes a class of this name, or an instance of it."""
+        kinds = (marker if isinstance(marker, type) else type(marker) for marker in self.metadata)
+        return any(kind.__name__ == name for kind in kinds)
+
+    @property
+    def is_container(self) -> bool:
+        if self.is_a(str | bytes | bytearray | Enum):
+            return False
+        return self.is_a(Collection) or fields_of(self.origin) is not None
+
+    @property
+    def is_text(self) -> bool:
+        """Whether this is a string, a path or a secret string, or has only strings as constants."""
+        if self.origin is Literal:
+            return all(isinstance(constant, str) for constant in self.arguments)
+        if hasattr(self.origin, "get_secret_value"):
+            bases = [base.__name__ for base in self.origin.__mro__]
+            return "SecretStr" in bases or self.arguments == (str,)
+        return self.is_a(str | PurePath)
+
+
+def choices_of(annotation: Any, *, keeps_roots: bool = False) -> Iterator[Choice]:
+    """Yield the alternatives of an annotation, without its unions, aliases and qualifiers.
+
+    A ``RootModel`` counts as the type of its content, unless ``keeps_roots`` is true.
+    """
+    origin = get_origin(annotation) or annotation
+    arguments = get_args(annotation)
+    if arguments and origin in (Final, Required, NotRequired):
+        yield from choices_of(arguments[0], keeps_roots=keeps_roots)
+        return
+    metadata: tuple[Any, ...] = ()
+    if origin is Annotated:
+        parts = arguments[:1]
+        metadata = arguments[1:]
+    elif origin in (Union, UnionType):
+        parts = arguments
+    elif inner := getattr(origin, "__value__", None) or getattr(origin, "__supertype__", None):
+        parts = (inner,)  # A `type` statement or a NewType.
+    elif getattr(origin, "__pydantic_root_model__", False) and not keeps_roots:
+        parts = (origin.model_fields["root"].annotation,)
+    else:
+        yield Choice(Any if isinstance(origin, TypeVar) else origin, arguments, (), annotation)
+        return
+    for part in parts:
+        for choice in choices_of(part, keeps_roots=keeps_roots):
+            yield choice._replace(metadata=choice.metadata + metadata, annotation=annotation)
+
+
+def takes_only_text(choices: tuple[Choice, ...]) -> bool:
+    """Return whether text is the only scalar, apart from None, that these alternatives accept."""
+    scalars = [one for one in choices if not (one.is_container or one.origin is NoneType)]
+    return bool(scalars) and all(choice.is_text for choice in scalars)
+
+
+def value_choices(choices: tuple[Choice, ...]) -> tuple[Choice, ...]:
+    """Return the types of the values in the mappings among ``choices``."""
+    found: list[Choice] = []
+    for choice in choices:
+        if choice.is_a(Mapping) and fields_of(choice.origin) is None:
+            for argument in choice.arguments[1:] or (Any,):
+                found += choices_of(argument)
+    return tuple(found)
+
+
+def item_choices(choices: tuple[Choice, ...], at: int) -> tuple[Choice, ...]:
+    """Return the types of the item at a position in the sequences among ``choices``."""
+    found: list[Choice] = []
+    for choice in choices:
+        if choice.is_container and not choice.is_a(Mapping) and fields_of(choice.origin) is None:
+            is_positional = choice.origin is tuple and ... not in choice.arguments
+            arguments = choice.arguments[at : at + 1] if is_positional else choice.arguments[:1]
+            found += choices_of(arguments[0] if arguments else Any)
+    return tuple(found)
+
+
+def is_model(kind: Any) -> bool:
+    """Return whether pydantic validates a class: a model, or one of pydantic's dataclasses."""
+    return hasattr(kind, "__pydantic_validator__")
+
+
+def is_settings(kind: Any) -> bool:
+    """Return whether a class derives from ``BaseSettings``."""
+    return hasattr(kind, "settings_customise_sources")
+
+
+def model_of(annotation: Any) -> Any:
+    """Return the pydantic model that an annotation stands for, or None."""
+    kinds = (annotation, *(choice.origin for choice in choices_of(annotation)))
+    return next(filter(is_model, kinds), None)
+
+
+def config_of(kind: Any) -> Mapping[str, Any]:
+    return getattr(kind, "model_config", None) or getattr(kind, "__pydantic_config__", {})
+
+
+# --- Constructors ----------------------------------------------------------------------------
+
+
+@dataclasses.dataclass(frozen=True, eq=False)
+class Converted:
+    """The metadata that marks the annotation of an attrs field with a converter."""
+
+    field: Any
+
+
+class Attribute(NamedTuple):
+    """A field of a dataclass or an attrs class, or an ``InitVar``."""
+
+    name: str
+    parameter: str | None
+    """Its name in the constructor, or None if it has ``init=False``."""
+    has_default: bool
+    is_compared: bool
+    converted: Converted | None = None
+
+    @property
+    def stored_names(self) -> tuple[str, ...]:
+        """The names that its key can have. The parameter of ``_token`` is ``token``."""
+        return tuple(dict.fromkeys((self.name, self.parameter or self.name)))
+
+
+def _attributes(kind: Any) -> Iterator[Attribute]:
+    if hasattr(kind, "__attrs_attrs__"):
+        for field in kind.__attrs_attrs__:
+            parameter = getattr(field, "alias", None) or field.name.lstrip("_")
+            yield Attribute(
+                field.name,
+                parameter if field.init else None,
+                has_default=repr(field.default) != "NOTHING",
+                is_compared=bool(field.eq),
+                converted=Converted(field) if field.converter else None,
+            )
+        return
+    hints = _hints(kind)
+    for name, field in kind.__dataclass_fields__.items():
+        if (get_origin(hints.get(name)) or hints.get(name)) is not ClassVar:
+            defaults = (field.default, field.default_factory)
+            has_default = any(default is not dataclasses.MISSING for default in defaults)
+            yield Attribute(name, name if field.init else None, has_default, field.compare)
+
+
+@lru_cache(maxsize=256)
+def attributes_of(kind: Any) -> tuple[Attribute, ...] | None:
+    """Return the attributes of a dataclass or an attrs class whose constructor takes its fields.
+
+    Return None for any other type.
+    """
+    if not (isinstance(kind, type) and _is_data_class(kind)) or is_model(kind):
+        return None
+    attributes = tuple(_attributes(kind))
+    if kind.__init__ is object.__init__:  # type: ignore[misc]  # it is the class's
+        return None
+    constructor = signature(kind.__init__)  # type: ignore[misc]  # it is the class's
+    try:
+        constructor.bind(kind, **{one.parameter: None for one in attributes if one.parameter})
+    except TypeError:
+        return None
+    parameters = constructor.parameters
+    return tuple(
+        one._replace(has_default=parameters[one.parameter].default is not Parameter.empty)
+        if one.parameter is not None and one.parameter in parameters
+        else one
+        for one in attributes
+    )
+
+
+def _is_data_class(kind: type) -> bool:
+    return dataclasses.is_dataclass(kind) or hasattr(kind, "__attrs_attrs__")
+
+
+def _is_computed(attribute: Attribute, kind: type) -> bool:
+    """Return whether the constructor sets an attribute without taking it as an argument."""
+    has_hook = hasattr(kind, "__post_init__") or hasattr(kind, "__attrs_post_init__")
+    return attribute.parameter is None and (attribute.has_default or has_hook)
+
+
+def annotation_of(attribute: Attribute, hints: Mapping[str, Any]) -> Any:
+    """Return the annotation of an attribute, which is marked if it has a converter."""
+    hint = hints.get(attribute.name, Any)
+    if hint is dataclasses.InitVar or hint is Final:
+        hint = Any
+    elif isinstance(hint, dataclasses.InitVar):
+        hint = hint.type
+    elif get_origin(hint) is Final:
+        hint = get_args(hint)[0]
+    return hint if attribute.converted is None else Annotated[hint, attribute.converted]
+
+
+def _hints(kind: type) -> dict[str, Any]:
+    try:
+        return get_type_hints(kind, include_extras=True)
+    except NameError:  # pydantic can also resolve names that are local to a function.
+        return dict.fromkeys(kind.__annotations__, Any)
+
+
+# --- Fields ----------------------------------------------------------------------------------
+
+
+class Field(NamedTuple):
+    """A name under which a type accepts a field, which has one of these for each alias."""
+
+    attribute: str
+    name: str
+    choices: tuple[Choice, ...]
+
+
+@lru_cache(maxsize=256)
+def fields_of(kind: Any) -> tuple[Field, ...] | None:
+    """Return the fields of a model, Struct, dataclass, attrs class or TypedDict, or else None."""
+    if not isinstance(kind, type):
+        return None
+    if is_model(kind):
+        return tuple(_pydantic_fields(kind))
+    if (attributes := attributes_of(kind)) is not None:
+        hints = _hints(kind)
+        return tuple(
+            Field(attribute.name, name, tuple(choices_of(annotation_of(attribute, hints))))
+            for attribute in attributes
+            if not _is_computed(attribute, kind)
+            for name in attribute.stored_names
+        )
+    if issubclass(kind, Struct):
+        hints = {field.encode_name: field.type for field in structs.fields(kind)}
+        if tag_field := kind.__struct_config__.tag_field:
+            hints[tag_field] = Any
+    elif _is_data_class(kind) or hasattr(kind, "__total__"):
+        hints = _hints(kind)
+    else:
+        return None
+    return tuple(Field(name, name, tuple(choices_of(hint))) for name, hint in hints.items())
+
+
+def _pydantic_fields(kind: Any) -> Iterator[Field]:
+    config = config_of(kind)
+    by_name = config.get("populate_by_name") or config.get("validate_by_name")
+    for attribute, info in (
+        getattr(kind, "model_fields", None) or getattr(kind, "__pydantic_fields__", {})
+    ).items():
+        choices = tuple(
+            choice._replace(metadata=(*choice.metadata, *info.metadata))
+            for choice in choices_of(info.annotation)
+        )
+        alias = info.validation_alias if config.get("validate_by_alias", True) else None
+        for choice in getattr(alias, "choices", [alias]) if alias else ():
+            name, *path = getattr(choice, "path", [choice])  # An AliasPath leads into JSON.
+            yield Field(attribute, name, tuple(choices_of(dict | list)) if path else choices)
+        if by_name or not alias:
+            yield Field(attribute, attribute, choices)
+
+
+def members_of(value: dict[str, Any] | list[Any], annotation: Any) -> Iterator[tuple[Any, Any]]:
+    """Yield the name and annotation of each member that a value has, or that its type requires."""
+    choices = tuple(choices_of(annotation))
+    if isinstance(value, list):
+        for index in range(len(value)):
+            yield from ((index, item.annotation) for item in item_choices(choices, index)[:1])
+    elif items := value_choices(choices):
+        yield from ((name, items[0].annotation) for name in value)
+    else:
+        for choice in choices:
+            fields = fields_of(choice.origin)
+            if fields and (required := _required_names(choice.origin, value)) is not None:
+                for field in fields:
+                    if field.name in value or field.name in required:
+                        yield field.name, field.choices[0].annotation
+                return
+
+
+def _required_names(kind: Any, value: dict[str, Any]) -> set[str] | None:
+    """Return the names that a value must have, or None if its tag selects another Struct."""
+    if (attributes := attributes_of(kind)) is not None:
+        return {
+            attribute.name
+            for attribute in attributes
+            if not attribute.has_default and value.keys().isdisjoint(attribute.stored_names)
+        }
+    info: Any = inspect.type_info(kind)
+    tag = getattr(info, "tag", None)
+    if tag is not None and exact_json.plain(value.get(info.tag_field, tag)) != tag:
+        return None
+    return {field.encode_name for field in info.fields if field.required}

@@ -1,0 +1,42 @@
+"""A settings field gets the same value from a key as in 0.10.0, which recorded the tables.
+
+The tables never change. A corrected result is listed here.
+"""
+
+import pytest
+
+from tests.compat.released.conversions.table import FORMS, Table, recorded, results
+
+ALTERED = ("-0", "1.10", "1E3")
+"""The numbers whose text ``coerce_numbers_to_str`` altered."""
+
+
+def as_written(name: str, template: str = "{!r}") -> Table:
+    return {(name, text): template.format(text) for text in ALTERED}
+
+
+CORRECTED: dict[str, Table] = {
+    "model": as_written("str that coerces numbers"),
+    "model-that-coerces-numbers": {
+        **as_written("str"),
+        **as_written("str | None"),
+        **as_written("str | list[str]"),
+        **as_written("Path", "PurePosixPath({!r})"),
+        **as_written("SecretStr", "SecretStr({!r})"),
+        ("str | list[str]", "[1.10, 2]"): "['1.10', '2']",
+        ("list[str]", "[1.10, 2]"): "['1.10', '2']",
+        ("tuple[str, int]", "[1.10, 2]"): "('1.10', 2)",
+        ("dict[str, str]", '{"host": 1.10}'): "{'host': '1.10'}",
+        ("dataclass", '{"host": 1.10}'): "Server(host='1.10', port=80)",
+    },
+    "settings-source": {
+        **as_written("str that coerces numbers"),
+        # A validator runs only once, so that of a text field gets text, as it did in 0.9.0.
+        ("str, True named before", "true"): "'true'",
+    },
+}
+
+
+@pytest.mark.parametrize("form", FORMS)
+def test_a_field_gets_the_recorded_value(form: str) -> None:
+    assert results(form) == recorded(form) | CORRECTED.get(form, {})

@@ -1,0 +1,302 @@
+"""What ``KvorumSettingsSource`` supplies, during a validation and outside one."""
+
+from concurrent.futures import ThreadPoolExecutor
+from dataclasses import dataclass
+from pathlib import Path
+from typing import Annotated, Any, Literal, NamedTuple, Self
+
+import pytest
+from pydantic import (
+    AfterValidator,
+    AliasPath,
+    BaseModel,
+    Field,
+    PlainValidator,
+    field_validator,
+    model_validator,
+)
+from pydantic_settings import BaseSettings
+
+from kvorum.bulk.readers import Entry
+from kvorum.bulk.validating import validate
+from kvorum.client.fields import Fields
+from kvorum.client.model import KeyValue
+from kvorum.client.settings import KvorumSettingsSource
+from kvorum.util.reporting import ToolError
+from tests.support.client.settings_types import from_source, imported, read_field, stored, value_of
+
+
+class Cluster:
+    """Stands in for a client, and records what it is asked for."""
+
+    def __init__(self, **texts: str) -> None:
+        self.reads: list[str] = []
+        self._items = stored(**texts)
+
+    def range(self, prefix: str) -> list[KeyValue]:
+        self.reads.append(prefix)
+        return [item for item in self._items if item.key.startswith(prefix)]
+
+
+def with_sources(cluster: Cluster, *order: str) -> Any:
+    """Return a base class with these sources: "init", "env", "dotenv" or a prefix."""
+
+    class Base(BaseSettings):
+        @classmethod
+        def settings_customise_sources(cls, settings_cls: Any, **defaults: Any) -> Any:
+            return tuple(
+                defaults.get(f"{name}_settings")
+                or KvorumSettingsSource(settings_cls, name, cluster)
+                for name in order
+            )
+
+    return Base
+
+
+# --- During a validation ---------------------------------------------------------------------
+
+
+@pytest.mark.parametrize("order", [("init", "env", "app/"), ("env", "app"), ("app/", "init")])
+def test_a_validation_sees_only_its_own_keys(order: tuple[str, ...]) -> None:
+    cluster = Cluster(version='"live"', rate="9")
+
+    class Settings(with_sources(cluster, *order)):
+        version: str
+        rate: int = 1
+
+    checked = Fields("app/", stored(version="1.10")).check(Settings)
+    assert checked.value.model_dump() == {"version": "1.10", "rate": 1}
+    assert not checked.warnings
+    assert Fields("app/").check(Settings).error.key == "app/version"
+    assert not cluster.reads
+    assert Settings().version == "live"
+
+
+def test_a_nested_class_gets_the_keys_below_its_own_prefix() -> None:
+    cluster = Cluster(**{"db/host": '"live"'})
+
+    class Database(with_sources(cluster, "app/db/")):
+        host: str = "localhost"
+
+    class Settings(BaseModel):
+        db: Database = Field(default_factory=Database)
+
+    assert value_of(stored(**{"db/host": "10"}), Settings).db.host == "10"
+    assert value_of([], Settings).db.host == "localhost"
+    assert not cluster.reads
+
+
+def test_a_source_for_another_prefix_is_not_read() -> None:
+    cluster = Cluster()
+
+    class Settings(with_sources(cluster, "production/")):
+        rate: int
+
+    checked = Fields("app/", stored(rate="2")).check(Settings)
+    assert checked.value.rate == 2
+    assert [warning.text for warning in checked.warnings] == [
+        "the source for 'production/' is not read, only the keys below 'app/' are"
+    ]
+    assert not cluster.reads
+
+
+def test_another_thread_reads_the_cluster_during_a_validation() -> None:
+    class Other(with_sources(Cluster(rate="9"), "app/")):
+        rate: int
+
+    @dataclass
+    class Settings:
+        rate: int
+
+        def __post_init__(self) -> None:
+            with ThreadPoolExecutor() as pool:
+                self.rate = pool.submit(Other).result().rate
+
+    assert value_of(stored(rate="2"), Settings).rate == 9
+
+
+def test_a_mirror_runs_an_after_validator_as_often_as_the_constructor() -> None:
+    class Settings(BaseSettings):
+        url: str
+
+        @model_validator(mode="after")
+        def add_path(self) -> Self:
+            self.url += "/api"
+            return self
+
+    assert value_of(imported("url=a"), Settings).url == Settings(url="a").url == "a/api"
+
+
+# --- import --type ---------------------------------------------------------------------------
+
+
+def import_warnings(kind: Any, text: str) -> list[str]:
+    return validate(kind, "app/", imported(text), list[Entry]())
+
+
+class Database(BaseModel):
+    host: str
+    password: str
+
+
+class Mail(BaseSettings, env_prefix="TEST_MAIL_"):
+    sender: str = ""
+
+
+@pytest.mark.parametrize(
+    ("order", "names"),
+    [
+        (("init", "env", "app/"), "db.password, quotas, mail.sender"),
+        (("env", "app/"), "rate, db.password, quotas, mail.sender"),
+    ],
+)
+def test_an_import_names_the_fields_from_the_environment(
+    order: tuple[str, ...], names: str, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    base = with_sources(Cluster(), *order)
+
+    class Settings(base, env_prefix="TEST_", env_nested_delimiter="__"):
+        rate: int
+        db: Database
+        quotas: dict[str, int]
+        debug: bool = False
+        mail: Mail = Field(default_factory=Mail)
+
+    monkeypatch.setenv("TEST_RATE", "1")
+    monkeypatch.setenv("TEST_DB__PASSWORD", "hunter2")
+    monkeypatch.setenv("TEST_QUOTAS", '{"hunter2": 1}')
+    monkeypatch.setenv("TEST_MAIL_SENDER", "a")
+    assert import_warnings(Settings, "rate=2\ndb/host=a") == [
+        f"{names} came from the environment, not from the keys"
+    ]
+
+
+def test_a_rejected_import_names_the_fields_from_a_dotenv_file(tmp_path: Path) -> None:
+    (tmp_path / ".env").write_text("test_rate=many")
+
+    class Settings(BaseSettings, env_file=tmp_path / ".env"):
+        test_rate: int
+
+    assert import_warnings(Settings, "test_rate=1") == []
+    with pytest.raises(ToolError, match="integer; test_rate came from the environment"):
+        import_warnings(Settings, "")
+
+
+# --- Outside a validation --------------------------------------------------------------------
+
+
+def test_the_code_of_a_class_runs_once_on_the_complete_settings() -> None:
+    calls = []
+
+    def note(name: str, value: Any = None) -> Any:
+        calls.append(name)
+        return value
+
+    @dataclass
+    class Plain:
+        name: str
+
+        def __post_init__(self) -> None:
+            note("nested __post_init__")
+
+    class Nested(BaseModel):
+        plain: Plain
+
+        @model_validator(mode="after")
+        def after(self) -> Self:
+            return note("nested after", self)
+
+    class Settings(
+        with_sources(Cluster(pin="1234", nested='{"plain": {"name": 1}}'), "init", "app/")
+    ):
+        pin: Annotated[str, AfterValidator(lambda pin: note("annotated", pin))]
+        region: str
+        nested: Nested
+        token: str = Field(default_factory=lambda: note("factory", ""))
+
+        @model_validator(mode="before")
+        @classmethod
+        def before(cls, values: Any) -> Any:
+            return note(f"before {values['region']}", values)
+
+        @field_validator("pin", mode="wrap")
+        @classmethod
+        def wrap(cls, pin: Any, handler: Any) -> Any:
+            return note("wrap", handler(pin))
+
+        def model_post_init(self, context: Any) -> None:
+            note(f"post_init {self.region}")
+
+    settings = Settings(region="eu")
+    assert (settings.pin, settings.nested.plain.name) == ("1234", "1")
+    assert calls == [
+        *("before eu", "annotated", "wrap", "nested __post_init__", "nested after"),
+        *("factory", "post_init eu"),
+    ]
+
+
+class Address(NamedTuple):
+    host: str
+    port: int
+
+
+class ByNumber(BaseModel):
+    type: Literal["number"]
+    default: int
+
+
+class ByName(BaseModel):
+    type: Literal["name"]
+    default: str
+
+
+class Tree(BaseModel):
+    address: Address
+    children: "list[Tree]" = []
+
+    @model_validator(mode="after")
+    def after(self) -> Self:
+        return self
+
+
+LEAF = Tree(address=Address("10", 1))
+
+
+@pytest.mark.parametrize(
+    ("annotation", "text", "expected"),
+    [
+        (
+            Tree,
+            '{"address": [10, 1], "children": [{"address": [10, 1]}]}',
+            Tree(address=LEAF.address, children=[LEAF]),
+        ),
+        (Address, "[10, 1]", Address("10", 1)),
+        (Annotated[str, PlainValidator(str.strip)], "1.10", "1.10"),
+        (
+            Annotated[ByNumber | ByName, Field(discriminator="type")],
+            '{"type": "name", "default": 1}',
+            ByName(type="name", default="1"),
+        ),
+    ],
+)
+def test_text_reaches_any_field_that_needs_it(annotation: Any, text: str, expected: object) -> None:
+    assert read_field("source", annotation, text) == expected
+
+
+def test_text_reaches_a_field_through_an_alias_path() -> None:
+    class Settings(BaseSettings):
+        admin: str = Field(validation_alias=AliasPath("admins", 0))
+
+    assert from_source(Settings, stored(admins="[7]")).admin == "7"
+
+
+def test_a_validator_gets_the_stored_number_that_the_type_would_reject() -> None:
+    class Settings(BaseSettings):
+        timeout_ms: Annotated[int, Field(ge=1000)]
+
+        @field_validator("timeout_ms", mode="before")
+        @classmethod
+        def from_seconds(cls, seconds: float) -> float:
+            return seconds * 1000
+
+    assert from_source(Settings, stored(timeout_ms="1.5")).timeout_ms == 1500
