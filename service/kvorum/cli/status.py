@@ -18,6 +18,7 @@ from kvorum.cli.console import Console, Exit
 from kvorum.cli.errors import endpoint_failure
 from kvorum.cli.live import BOLD, PLAIN, RED, YELLOW, Line, show_live
 from kvorum.cli.output import columns, counted, json_block, printable
+from kvorum.cli.retention import start_text
 from kvorum.cli.session import with_client
 from kvorum.cli.verdicts import standing_rejections
 from kvorum.client.retry import Cause
@@ -316,6 +317,15 @@ def store_line(overview: Overview) -> str:
     )
 
 
+def retention_lines(overview: Overview) -> list[str]:
+    """Return a line with the start and the size of each retained history."""
+    return [
+        f"history of {printable(item.prefix)}: since {start_text(item)}, "
+        f"{size_text(item.size_bytes)} of {size_text(item.bytes_max)}"
+        for item in (overview.view.retention if overview.view else ())
+    ]
+
+
 def replace_token(overview: Overview) -> str:
     """Return the value for the deprecated ``restore.replaces``, or "" if the node has no data."""
     view = overview.view
@@ -351,7 +361,8 @@ def _role(row: Row) -> str:
 def plain(overview: Overview) -> str:
     table = columns([_HEADS, *(cells(row) for row in overview.rows)])
     remarks = [text for _, text in _remarks(overview)]
-    return "\n".join([headline(overview), store_line(overview), "", *table, "", *remarks]).rstrip()
+    head = [headline(overview), store_line(overview), *retention_lines(overview)]
+    return "\n".join([*head, "", *table, "", *remarks]).rstrip()
 
 
 def _remarks(overview: Overview) -> list[Line]:
@@ -373,6 +384,7 @@ def fields(overview: Overview) -> dict[str, object]:
         "votersWell": healthy,
         "margin": overview.margin,
         "store": view.store if view else {},
+        "retention": view.retention if view else (),
         "nodes": [_row_fields(row) for row in overview.rows],
         "alarms": [
             {
@@ -430,7 +442,9 @@ def screen(overview: Overview, width: int) -> Iterator[Line]:
     styles = [BOLD, *(_STYLES.get(row.state, RED) for row in overview.rows)]
     rows = zip(styles, columns([row[at] for at in shown] for row in table), strict=True)
     head = (BOLD, printable(headline(overview))), (PLAIN, store_line(overview))
-    for style, text in (*head, (PLAIN, ""), *rows, (PLAIN, ""), *_remarks(overview)):
+    # These come last, because 64 of them would push the issues off the screen.
+    retained = ((PLAIN, line) for line in retention_lines(overview))
+    for style, text in (*head, (PLAIN, ""), *rows, (PLAIN, ""), *_remarks(overview), *retained):
         lines = wrap(text, width, subsequent_indent="  ", break_on_hyphens=False)
         yield from ((style, line) for line in lines or [""])
 
