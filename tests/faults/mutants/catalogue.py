@@ -9,6 +9,7 @@ from tests.faults.mutants.corruption import CORRUPTION
 from tests.faults.mutants.disks import DISKS
 from tests.faults.mutants.early_commit import EARLY_COMMIT
 from tests.faults.mutants.reconfiguration import RECONFIGURATION
+from tests.faults.mutants.records import RECORDS
 from tests.faults.mutants.requests import REQUESTS
 from tests.faults.mutants.rollbacks import ROLLBACKS
 from tests.faults.mutants.timing import TIMING
@@ -27,6 +28,7 @@ _ALL = (
     *CORRUPTION,
     *COORDINATION,
     *CONNECTIONS,
+    *RECORDS,
     *WORKLOADS,
 )
 

@@ -27,6 +27,7 @@ from tests.faults.mutants.workload_kits import WORKLOAD_KITS
 from tests.faults.simulation import correlated_faults
 from tests.faults.simulation.copy_scenarios import play_one
 from tests.support.raft.chaos import Chaos, long_schedule
+from tests.support.records.scenarios import play_accidents, play_slow_cluster
 
 Kit = Callable[[int], object]
 
@@ -120,6 +121,8 @@ KITS: Mapping[str, Kit] = {
     "figure": lambda _seed: search(FIGURE_BOUNDS),
     "corruption": corrupt,
     "backups": drill,
+    "records": play_accidents,
+    "slow records": play_slow_cluster,
     "disk": cut_power,
     "twin": compare,
     "rules": keep_to,

@@ -29,6 +29,10 @@ SAMPLE = (
     "lock-queue-ordered-by-key",
     "empty-node-votes",
     "directory-checked-too-early",
+    "missed-copy-not-repaired",
+    "slow-cluster-not-awaited",
+    "lost-revision-trusted",
+    "fixed-settings-not-reread",
 )
 HARMLESS = Mutant(
     "harmless",
