@@ -1,4 +1,4 @@
-"""The guide "Change settings safely" works on a secured node, with two releases of a shop."""
+"""The guide "Change settings safely" works after "Connect an application", with two releases."""
 
 import re
 import shlex
@@ -19,6 +19,7 @@ from tests.support.nodes import NodeProcess
 from tests.support.wait import eventually
 
 GUIDE = Path(__file__).resolve().parents[3] / "docs/how-to/change-settings.md"
+FIRST_GUIDE = GUIDE.with_name("connect-an-application.md")
 PREFIX = "shop/settings/"
 
 
@@ -80,10 +81,21 @@ def reader(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Iterator[Reader]:
             sys.modules.pop(module, None)
 
 
+def set_up(reader: Reader) -> None:
+    """Apply the files of both guides in order. The second only adds permissions."""
+    guide = FIRST_GUIDE.read_text("utf-8")
+    first = guide.partition("cat > shop.yaml <<EOF\n")[2].partition("EOF")[0]
+    Path("shop.yaml").write_text(first, "utf-8")
+    reader.root("auth", "apply", "shop.yaml")
+    reader.follow(reader.root)
+    lines = Path("shop.yaml").read_text("utf-8").splitlines()
+    assert not set(first.splitlines()) - set(lines)
+
+
 def test_the_guide(
     reader: Reader, monkeypatch: pytest.MonkeyPatch, caplog: pytest.LogCaptureFixture
 ) -> None:
-    reader.follow(reader.root)
+    set_up(reader)
     ops = reader.log_in("ops")
     for name, value in reader.log_in("shop").environ.items():
         monkeypatch.setenv(name, value)
@@ -91,6 +103,8 @@ def test_the_guide(
     shop: dict[str, Any] = {}
     exec(reader.blocks.pop(0), shop)
     with shop["client"] as client, ExitStack() as stack:
+        with client.lock("shop/cart"):  # The permissions of the first guide remain.
+            client.put("shop/greeting", "hello")
         old = shop["Settings"]
         shop["settings"].catch_up()
         valid = int(reader.follow(ops).split()[-1])
@@ -112,7 +126,8 @@ def test_the_guide(
         reader.follow(ops)
         assert [item.value for item in client.range(prefix=PREFIX)] == [50]
 
-        new = make_dataclass("Settings", [("currency", str)], bases=(old,), kw_only=True)
+        fields = [("currency", str), ("rate_limit", int | None, 100)]
+        new = make_dataclass("Settings", fields, bases=(old,), kw_only=True)
         v43 = client.mirror(PREFIX, type=new, application=("shop", "v43"))
         with pytest.raises(TypeMismatch, match="currency is missing"):
             v43.start(wait_s=60)
@@ -121,6 +136,18 @@ def test_the_guide(
         undo = reader.follow(ops).partition("To undo it: kvorum ")[2]
         assert v43.current.currency == "EUR"
         assert "shop v43 accepts this change" in ops(*shlex.split(undo)).err
+
+        shop["settings"].catch_up()
+        shop["settings"].stop()
+        client.delete_range(prefix=f"_mirrors/{PREFIX}@shop/verdict/v42/")  # As if it had expired.
+        reader.follow(ops)
+        v43.stop()
+        client.delete_range(prefix=f"_mirrors/{PREFIX}@shop/verdict/v43/")
+        with client.mirror(PREFIX, type=old, application=("shop", "v42")) as rolled_back:
+            assert rolled_back.current == old(50, maintenance=False)
+            assert fits(reader.blocks.pop(0), caplog.messages[-1])
+            ops(*shlex.split(reader.follow(ops).partition("rejected key: kvorum ")[2]))
+            assert rolled_back.current == old(50, maintenance=True)
     assert not reader.blocks
 
 
