@@ -8,7 +8,7 @@ These functions raise the exceptions of msgspec, pydantic and the application's 
 quote the values.
 """
 
-from collections.abc import Iterator
+from collections.abc import Iterable, Iterator
 from contextlib import suppress
 from copy import deepcopy
 from dataclasses import dataclass, is_dataclass
@@ -55,7 +55,7 @@ def _build(value: Any, annotation: Any) -> Any:
 
 
 def _build_annotated(value: Any, annotation: Any) -> Any:
-    if not _needs_constructor(annotation, set()):
+    if not _needs_constructor(annotation):
         return convert(value, annotation)
     choices = tuple(choices_of(annotation, keeps_roots=True))
     objects = [choice for choice in choices if fields_of(choice.origin) is not None]
@@ -64,7 +64,7 @@ def _build_annotated(value: Any, annotation: Any) -> Any:
     if isinstance(value, dict | list):
         value = value.copy()
         for name, member_annotation in _members(value, annotation):
-            if _needs_constructor(member_annotation, set()):
+            if _needs_constructor(member_annotation):
                 value[name] = _build(value[name], member_annotation)
     if len(objects) > 1:
         return convert(value, annotation)  # msgspec decides whether such a union is supported.
@@ -94,8 +94,19 @@ def _is_named_tuple(choice: Choice) -> bool:
     return choice.is_a(tuple) and hasattr(choice.origin, "_fields")
 
 
-def _needs_constructor(annotation: Any, seen: set[int]) -> bool:
+def _needs_constructor(annotation: Any) -> bool:
     """Return whether a value with this annotation can contain a class that is built here."""
+    if isinstance(annotation, type):  # Other annotations may not be hashable.
+        return _class_needs_constructor(annotation)
+    return _reaches_class(annotation, set())
+
+
+@lru_cache(maxsize=256)
+def _class_needs_constructor(kind: type) -> bool:
+    return _reaches_class(kind, set())
+
+
+def _reaches_class(annotation: Any, seen: set[int]) -> bool:
     if id(annotation) in seen:  # The type is recursive.
         return False
     seen.add(id(annotation))
@@ -104,7 +115,7 @@ def _needs_constructor(annotation: Any, seen: set[int]) -> bool:
             return True
         if choice.is_container and not is_model(choice.origin):
             members = (*choice.arguments, *_member_annotations(choice))
-            if any(_needs_constructor(member, seen) for member in members):
+            if any(_reaches_class(member, seen) for member in members):
                 return True
     return False
 
@@ -132,7 +143,7 @@ def _without_classes(choice: Choice) -> Any:
     if choice.arguments:
         is_plain = choice.is_container and not _member_annotations(choice)
         arguments = tuple(
-            Any if is_plain and _needs_constructor(argument, set()) else argument
+            Any if is_plain and _needs_constructor(argument) else argument
             for argument in choice.arguments
         )
         annotation = annotation[arguments]
@@ -144,18 +155,36 @@ def _resolved_hints(kind: type) -> dict[str, Any]:
     return get_type_hints(kind, include_extras=True)
 
 
-def _type_arguments(kind: type, arguments: tuple[Any, ...]) -> dict[Any, Any]:
-    """Return the argument for each type variable of a generic class and of its bases."""
-    own = dict(zip(getattr(kind, "__parameters__", ()), arguments, strict=False))
-    inherited: dict[Any, Any] = {}
+@lru_cache(maxsize=256)
+def _annotations(kind: type) -> dict[str, Any]:
+    """Return the annotation of each attribute, with the type arguments of its generic bases."""
+    hints = _resolved_hints(kind)
+    arguments = _inherited_arguments(kind, {})
+    for variable in getattr(kind, "__parameters__", ()):
+        arguments.pop(variable, None)
+    return {
+        attribute.name: _substituted(annotation_of(attribute, hints), arguments)
+        for attribute in attributes_of(kind) or ()
+    }
+
+
+def _inherited_arguments(kind: type, own: dict[Any, Any]) -> dict[Any, Any]:
+    """Return the argument for each type variable of a class's bases, given those of its own."""
+    found: dict[Any, Any] = {}
     for base in vars(kind).get("__orig_bases__", kind.__bases__):
         if isinstance(origin := get_origin(base) or base, type):
-            given = tuple(_substituted(argument, own) for argument in get_args(base))
-            inherited |= _type_arguments(origin, given)
-    return inherited | own
+            given = _bound(origin, [_substituted(argument, own) for argument in get_args(base)])
+            found |= _inherited_arguments(origin, given) | given
+    return found
+
+
+def _bound(kind: type, arguments: Iterable[Any]) -> dict[Any, Any]:
+    return dict(zip(getattr(kind, "__parameters__", ()), arguments, strict=False))
 
 
 def _substituted(annotation: Any, arguments: dict[Any, Any]) -> Any:
+    if not arguments:
+        return annotation
     if isinstance(annotation, TypeVar):
         return arguments.get(annotation, annotation)
     variables = getattr(annotation, "__parameters__", ()) if get_origin(annotation) else ()
@@ -172,10 +201,10 @@ def _construct(choice: Choice, values: dict[str, Any]) -> object:
     attributes = attributes_of(kind)
     if attributes is None:
         return load_model(kind, values)
-    type_arguments = _type_arguments(kind, choice.arguments)
+    type_arguments = _bound(kind, choice.arguments)
 
     def read(attribute: Attribute) -> object:
-        annotation = _substituted(annotation_of(attribute, _resolved_hints(kind)), type_arguments)
+        annotation = _substituted(_annotations(kind)[attribute.name], type_arguments)
         for name in attribute.stored_names:
             if name in values:
                 return _build(values[name], annotation)
@@ -204,7 +233,7 @@ def _construct(choice: Choice, values: dict[str, Any]) -> object:
 
 
 def _converter_of(annotation: Any) -> Converted | None:
-    marker = get_args(annotation)[-1] if get_origin(annotation) is Annotated else None
+    marker = getattr(annotation, "__metadata__", (None,))[-1]
     return marker if isinstance(marker, Converted) else None
 
 

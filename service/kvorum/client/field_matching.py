@@ -14,7 +14,6 @@ A ``BaseSettings`` class changes these rules with its ``model_config``. Nothing 
 a value that fits no rule is passed on unchanged.
 """
 
-from collections.abc import Iterator
 from contextlib import suppress
 from decimal import Decimal
 from difflib import get_close_matches
@@ -286,18 +285,16 @@ def _number(stored: Number, choices: tuple[Choice, ...]) -> object:
 
 def _makes_own_text(choices: tuple[Choice, ...]) -> bool:
     """Return whether a field has an attrs converter, or pydantic's ``coerce_numbers_to_str``."""
-    return any(isinstance(marker, Converted) or _coerces(marker) for marker in _metadata(choices))
-
-
-def _metadata(choices: tuple[Choice, ...]) -> Iterator[object]:
     for choice in choices:
         for marker in choice.metadata:
-            yield marker
-            if type(marker).__name__ == "FieldInfo":  # pydantic's Field(), inside another type.
-                yield from marker.metadata
+            if isinstance(marker, Converted) or _coerces(marker):
+                return True
+    return False
 
 
-def _coerces(marker: object) -> bool:
+def _coerces(marker: Any) -> bool:
+    if type(marker).__name__ == "FieldInfo":  # pydantic's Field(), inside another type.
+        return any(map(_coerces, marker.metadata))
     return getattr(marker, "coerce_numbers_to_str", None) is True
 
 

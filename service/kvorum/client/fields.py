@@ -141,7 +141,7 @@ class Fields:
         value, failures = validate(values, kind, validation.build, wording.private_names(values))
         warnings = [*wording.conflicts(), *wording.unknown()]
         for prefix in sorted(validation.unread_prefixes):
-            text = f"the source for {prefix!r} is not read, only the keys below {self.prefix!r} are"
+            text = f"the source for {prefix!r} is skipped, because it is not below {self.prefix!r}"
             warnings.append(Remark(self.prefix, text))
         if not failures:
             return Checked(value, None, [], warnings)

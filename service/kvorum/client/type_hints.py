@@ -48,8 +48,11 @@ class Choice(NamedTuple):
 
     def has_marker(self, name: str) -> bool:
         """Return whether the metadata includes a class of this name, or an instance of it."""
-        kinds = (marker if isinstance(marker, type) else type(marker) for marker in self.metadata)
-        return any(kind.__name__ == name for kind in kinds)
+        for marker in self.metadata:
+            kind = marker if isinstance(marker, type) else type(marker)
+            if kind.__name__ == name:
+                return True
+        return False
 
     @property
     def is_container(self) -> bool:
@@ -166,7 +169,9 @@ class Attribute(NamedTuple):
     @property
     def stored_names(self) -> tuple[str, ...]:
         """The names that its key can have. The parameter of ``_token`` is ``token``."""
-        return tuple(dict.fromkeys((self.name, self.parameter or self.name)))
+        if self.parameter is None or self.parameter == self.name:
+            return (self.name,)
+        return self.name, self.parameter
 
 
 def _attributes(kind: Any) -> Iterator[Attribute]:

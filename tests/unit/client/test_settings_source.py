@@ -95,7 +95,7 @@ def test_a_source_for_another_prefix_is_not_read() -> None:
     checked = Fields("app/", stored(rate="2")).check(Settings)
     assert checked.value.rate == 2
     assert [warning.text for warning in checked.warnings] == [
-        "the source for 'production/' is not read, only the keys below 'app/' are"
+        "the source for 'production/' is skipped, because it is not below 'app/'"
     ]
     assert not cluster.reads
 
