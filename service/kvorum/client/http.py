@@ -17,6 +17,7 @@ import time
 from base64 import b64encode, urlsafe_b64decode
 from collections.abc import Callable, Iterator
 from contextlib import AbstractContextManager, contextmanager, nullcontext, suppress
+from contextvars import ContextVar
 from functools import lru_cache, partial
 from math import inf
 from pathlib import Path
@@ -40,6 +41,7 @@ from kvorum.util.saved_text import with_home
 
 if TYPE_CHECKING:
     import httpx
+    from opentelemetry.context import Context
     from opentelemetry.trace import Tracer, TracerProvider
 
 _log = logging.getLogger("kvorum.client")
@@ -152,6 +154,7 @@ def _span(tracer: "Tracer", call: Call[Any]) -> Iterator[OnSend]:
     attributes = {"db.system.name": "kvorum", "db.operation.name": call.operation}
     with tracer.start_as_current_span(
         call.operation,
+        context=_parent_context(),
         kind=SpanKind.CLIENT,
         attributes=attributes,
         record_exception=False,  # The message may contain a key.
@@ -179,8 +182,45 @@ def context_headers() -> tuple[tuple[str, str], ...]:
     from opentelemetry.trace.propagation.tracecontext import TraceContextTextMapPropagator  # noqa: PLC0415  # optional
 
     carrier: dict[str, str] = {}
-    TraceContextTextMapPropagator().inject(carrier)
+    TraceContextTextMapPropagator().inject(carrier, _parent_context())
     return tuple(carrier.items())
+
+
+class WaitingCaller:
+    """The trace context of a caller that waits for the first result of background work.
+
+    The work's requests belong to the caller's trace only for as long as ``is_waiting`` holds.
+    """
+
+    def __init__(self, is_waiting: Callable[[], bool]) -> None:
+        self.is_waiting = is_waiting
+        self.context: Context | None = None
+        if "opentelemetry.trace" in sys.modules:
+            from opentelemetry.context import get_current  # noqa: PLC0415  # optional
+
+            self.context = get_current()
+
+
+_waiting_caller: ContextVar[WaitingCaller | None] = ContextVar("waiting_caller", default=None)
+
+
+def leave_trace(caller: WaitingCaller | None) -> None:
+    """Drop the span that a new background task or thread has inherited, and would outlive."""
+    _waiting_caller.set(caller)
+    if "opentelemetry.trace" in sys.modules:
+        from opentelemetry import context, trace  # noqa: PLC0415  # optional
+
+        context.attach(trace.set_span_in_context(trace.INVALID_SPAN))
+
+
+def _parent_context() -> "Context | None":
+    """Return the trace context of a waiting caller, or None if the current one applies."""
+    caller = _waiting_caller.get()
+    if caller is None or not caller.is_waiting():
+        return None
+    from opentelemetry.trace import get_current_span  # noqa: PLC0415  # optional
+
+    return None if get_current_span().get_span_context().is_valid else caller.context
 
 
 # --- HTTP/1.1 --------------------------------------------------------------------------------

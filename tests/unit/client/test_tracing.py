@@ -12,8 +12,10 @@ from opentelemetry.sdk.trace.export.in_memory_span_exporter import InMemorySpanE
 from opentelemetry.trace import SpanKind, StatusCode
 
 from kvorum.client.errors import NotFound, Unavailable
+from tests.support.client.fake_cluster import FakeCluster
 from tests.support.client.scripted import (
     Handler,
+    call,
     entered,
     first_of,
     frame,
@@ -23,6 +25,7 @@ from tests.support.client.scripted import (
     streamed,
     written,
 )
+from tests.support.wait import eventually_async
 
 pytestmark = pytest.mark.usefixtures("virtual_clock")
 
@@ -140,6 +143,35 @@ async def test_a_watch_propagates_the_trace_context(kind: str, traced: Traced) -
         pass
     assert reported
     assert all("traceparent" in headers for headers in reported)
+
+
+@pytest.mark.parametrize("has_provider", [False, True])
+async def test_background_work_is_in_the_callers_trace_only_while_the_caller_waits(
+    kind: str, traced: Traced, has_provider: bool
+) -> None:
+    cluster = FakeCluster()
+    requests: list[tuple[str, str]] = []
+
+    def node(request: httpx.Request) -> httpx.Response:
+        requests.append((request.url.path, request.headers.get("traceparent", "")))
+        return cluster(request) if request.url.path.startswith("/leases") else written()
+
+    def renewals() -> list[str]:
+        return [parent for path, parent in requests if path.endswith("/keepalive")]
+
+    async def both_are_renewed() -> bool:
+        return len(cluster.leases) == 2 and all(cluster.leases.values())
+
+    provider = traced.provider if has_provider else None
+    async with entered(make_client(kind, node, tracer_provider=provider)) as client:
+        registration = client.register("workers/1", "here", ttl_s=3)
+        with traced.provider.get_tracer("caller").start_as_current_span("start-up") as span:
+            await call(registration.start)
+            await call(client.lease(3).grant)
+        await eventually_async("both leases are renewed", both_are_renewed)
+    trace_id = f"{span.get_span_context().trace_id:032x}"
+    assert trace_id in requests[0][1]
+    assert not [parent for parent in renewals() if trace_id in parent]
 
 
 def test_opentelemetry_is_not_imported_without_a_provider() -> None:

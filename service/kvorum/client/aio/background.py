@@ -21,6 +21,7 @@ from typing import Any, TypeVar, cast
 
 from kvorum.client.aio.runtime import wait_for
 from kvorum.client.errors import ClientError, Refused
+from kvorum.client.http import WaitingCaller, leave_trace
 from kvorum.client.interruptions import Aborted, clean_exit_returns
 from kvorum.client.leasing import sleep_intervals
 
@@ -156,8 +157,11 @@ class Background:
         self._is_notifying = False
         self._task: asyncio.Task[None] | None = None
 
-    def start(self, work: Work[None], name: str) -> None:
+    def start(self, work: Work[None], name: str, caller: WaitingCaller | None = None) -> None:
+        """Start the task outside the current trace, except while ``caller`` waits for it."""
+
         async def run() -> None:
+            leave_trace(caller)
             _current.set(self)
             if not self.stopped.is_set():
                 await work()

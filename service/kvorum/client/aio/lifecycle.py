@@ -31,6 +31,7 @@ from kvorum.client.aio.runtime import (
     started,
     wait_for,
 )
+from kvorum.client.http import WaitingCaller
 from kvorum.client.leasing import lease_clock
 from kvorum.client.model import Duration
 from kvorum.client.recipes import current_worker
@@ -248,7 +249,8 @@ class Runner(Generic[W]):
     def launch(self, worker: W) -> None:
         """Run ``worker`` in the background."""
         self.executor.adopt(worker)
-        worker.background.start(partial(self._run, worker), f"kvorum: {worker.name}")
+        caller = WaitingCaller(lambda: worker.is_awaited and not worker.settled.is_set())
+        worker.background.start(partial(self._run, worker), f"kvorum: {worker.name}", caller)
         worker.is_launched = True
 
     async def _run(self, worker: W) -> None:

@@ -24,6 +24,7 @@ from typing import Any, TypeVar
 from weakref import WeakSet
 
 from kvorum.client.errors import ClientError, Refused
+from kvorum.client.http import WaitingCaller, leave_trace
 from kvorum.client.interruptions import (
     Aborted,
     clean_exit_returns,
@@ -125,12 +126,16 @@ class Background:
     def __init__(self) -> None:
         self.stopped = threading.Event()
 
-    def start(self, work: Work[None], name: str) -> None:
-        """Start the thread. If that raises, ``stopped`` is set, since it may have started."""
+    def start(self, work: Work[None], name: str, caller: WaitingCaller | None = None) -> None:
+        """Start the thread outside the current trace, except while ``caller`` waits for it.
+
+        If that raises, ``stopped`` is set, since the thread may have started.
+        """
         pid = os.getpid()
 
         def run() -> None:
             try:
+                leave_trace(caller)
                 work()
             except BaseException:
                 if pid == os.getpid() and not self.stopped.is_set():

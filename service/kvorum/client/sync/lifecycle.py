@@ -21,6 +21,7 @@ from collections.abc import Callable
 from functools import partial
 from typing import Generic, Self, TypeVar
 
+from kvorum.client.http import WaitingCaller
 from kvorum.client.leasing import lease_clock
 from kvorum.client.model import Duration
 from kvorum.client.recipes import current_worker
@@ -249,7 +250,8 @@ class Runner(Generic[W]):
     def launch(self, worker: W) -> None:
         """Run ``worker`` in the background."""
         self.executor.adopt(worker)
-        worker.background.start(partial(self._run, worker), f"kvorum: {worker.name}")
+        caller = WaitingCaller(lambda: worker.is_awaited and not worker.settled.is_set())
+        worker.background.start(partial(self._run, worker), f"kvorum: {worker.name}", caller)
         worker.is_launched = True
 
     def _run(self, worker: W) -> None:
