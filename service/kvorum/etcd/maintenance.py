@@ -19,6 +19,7 @@ from kvorum.errors import (
     Stopped,
 )
 from kvorum.etcd.api import (
+    METHODS,
     Headers,
     Messages,
     async_unary,
@@ -270,8 +271,22 @@ class Maintenance:
 # --- Health service -------------------------------------------------------------------------------
 
 
+_HEALTH_SERVICE: Final = "grpc.health.v1.Health"
+_CHECKED_SERVICES: Final = frozenset(
+    {
+        "",
+        _HEALTH_SERVICE,
+        *(method.path.split("/")[1] for method in METHODS.values()),
+        "raft_protocol.RaftService",  # With this name, one readiness probe suits both gRPC ports.
+    }
+)
+
+
 class Health:
-    """The gRPC health service. It reports the node's readiness for every service name."""
+    """The gRPC health service. It reports the node's readiness for every service that it knows.
+
+    That includes ``""``, which gRPC's load balancers check before they use a node.
+    """
 
     def __init__(self, node: KvService, *, interval_s: float = 0.5) -> None:
         self._node = node
@@ -279,27 +294,31 @@ class Health:
 
     def handlers(self) -> Handlers:
         return service(
-            "grpc.health.v1.Health",
+            _HEALTH_SERVICE,
             unary={"Check": unary(pb.HealthCheckRequest, self._check)},
             stream={"Watch": stream(pb.HealthCheckRequest, self._watch)},
         )
 
-    def _check(self, call: UnaryCall, _request: pb.HealthCheckRequest) -> None:
-        call.respond(_health_response(self._node).SerializeToString())
+    def _check(self, call: UnaryCall, request: pb.HealthCheckRequest) -> None:
+        if request.service not in _CHECKED_SERVICES:
+            raise CallFailed(Status.NOT_FOUND, "unknown service")
+        call.respond(_health_response(self._node, request.service).SerializeToString())
 
     async def _watch(self, messages: Messages[pb.HealthCheckRequest]) -> None:
-        """Stream the current status, and then every change."""
-        await messages.receive()
+        """Stream the current status, and then every change. An unknown service is no error."""
+        request = await messages.receive_only()
         last_sent = None
         while True:
-            now = _health_response(self._node)
+            now = _health_response(self._node, request.service)
             if now != last_sent:
                 last_sent = now
                 await messages.send(now)
             await asyncio.sleep(self._interval_s)  # readiness changes have no notification
 
 
-def _health_response(node: KvService) -> pb.HealthCheckResponse:
+def _health_response(node: KvService, service_name: str) -> pb.HealthCheckResponse:
+    if service_name not in _CHECKED_SERVICES:
+        return pb.HealthCheckResponse(status=pb.HealthCheckResponse.SERVICE_UNKNOWN)
     is_ready, _reason = node.is_ready()
     status = pb.HealthCheckResponse.SERVING if is_ready else pb.HealthCheckResponse.NOT_SERVING
     return pb.HealthCheckResponse(status=status)

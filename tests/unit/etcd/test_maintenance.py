@@ -159,13 +159,14 @@ async def test_the_hash_of_a_revision_that_is_still_to_come_asks_no_other_member
         await hash_keys(node, 2)
 
 
-async def test_a_node_serves_while_it_is_ready(node: FakeService) -> None:
+@pytest.mark.parametrize("name", ["", "etcdserverpb.KV", "raft_protocol.RaftService"])
+async def test_a_node_serves_while_it_is_ready(node: FakeService, name: str) -> None:
 
     async def status() -> pb.HealthCheckResponse.ServingStatus.ValueType:
         response = await ask(
             Health(node).handlers(),
             "/grpc.health.v1.Health/Check",
-            pb.HealthCheckRequest(service="any"),
+            pb.HealthCheckRequest(service=name),
             pb.HealthCheckResponse,
         )
         return response.status
@@ -173,6 +174,24 @@ async def test_a_node_serves_while_it_is_ready(node: FakeService) -> None:
     assert await status() == pb.HealthCheckResponse.SERVING
     node.ready = (False, "no leader is known")
     assert await status() == pb.HealthCheckResponse.NOT_SERVING
+
+
+async def test_the_health_of_an_unknown_service_is_not_found(node: FakeService) -> None:
+    handlers = Health(node, interval_s=0).handlers()
+    request = pb.HealthCheckRequest(service="etcdserverpb.Typo")
+    with pytest.raises(CallFailed) as caught:
+        await ask(handlers, "/grpc.health.v1.Health/Check", request, pb.HealthCheckResponse)
+    assert caught.value.status is Status.NOT_FOUND
+
+    call = FakeStreamCall()
+    call.request(request)
+    watching = asyncio.ensure_future(handlers.stream["/grpc.health.v1.Health/Watch"](call))
+    try:
+        response = await call.next_response(pb.HealthCheckResponse)
+        assert not watching.done(), "the protocol keeps the stream open"
+    finally:
+        watching.cancel()
+    assert response.status == pb.HealthCheckResponse.SERVICE_UNKNOWN
 
 
 async def test_a_health_watch_reports_only_changes() -> None:
