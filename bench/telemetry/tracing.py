@@ -2,12 +2,13 @@
 
     python -m bench.telemetry.tracing [--ratio 0.01] [--clients 16 64] [--puts 3000] [--rounds 5]
 
-Two three-node clusters run side by side, and one of them exports to a collector that discards the
-spans. They take turns at serving one put from each client, so background load affects both equally.
+Three-node clusters run side by side: one without tracing, and one for each of ``--protocols``,
+which exports to a collector that discards the spans. They take turns at serving one put from each
+client, so background load affects all equally.
 The CPU time covers all threads of all three nodes. ``--ratio 0`` shows the cost of not sampling.
 
 With "traceparent", the caller makes the sampling decision and sends a new trace context with every
-request, as kube-apiserver does. Both clusters get the same requests.
+request, as kube-apiserver does. All clusters get the same requests.
 """
 
 import argparse
@@ -21,6 +22,7 @@ from itertools import count, cycle, product
 from pathlib import Path
 from random import Random
 from statistics import median
+from typing import get_args
 
 import hpack
 
@@ -29,6 +31,7 @@ from bench.cost.request_cost import SLOW_CLOCK, VALUE
 from bench.load.generators import grpc_frame, put_request
 from kvorum.net.http2 import frames
 from kvorum.net.http2.server_calls import SUCCESS
+from kvorum.telemetry.spans import OtlpProtocol
 
 REQUESTS = 2000
 """The number of distinct requests, which is more than any cache of headers holds."""
@@ -172,8 +175,8 @@ def compare(clusters: Sequence[BenchCluster], options: argparse.Namespace) -> No
 
 
 @contextmanager
-def null_collector() -> Iterator[str]:
-    command = [sys.executable, str(Path(__file__).with_name("null_collector.py"))]
+def null_collector(protocol: str) -> Iterator[str]:
+    command = [sys.executable, str(Path(__file__).with_name("null_collector.py")), protocol]
     with subprocess.Popen(command, stdout=subprocess.PIPE, text=True) as collector:
         assert collector.stdout is not None
         try:
@@ -185,6 +188,8 @@ def null_collector() -> Iterator[str]:
 def parse_options() -> argparse.Namespace:
     parser = argparse.ArgumentParser(description=__doc__.partition("\n")[0])
     parser.add_argument("--ratio", type=float, default=0.01, help="fraction of puts to trace")
+    protocols = get_args(OtlpProtocol)
+    parser.add_argument("--protocols", nargs="+", choices=protocols, default=protocols)
     parser.add_argument("--apis", nargs="+", choices=APIS, default=APIS)
     parser.add_argument("--clients", nargs="+", type=int, default=(16, 64))
     parser.add_argument("--puts", type=int, default=3000, help="puts per round")
@@ -194,16 +199,18 @@ def parse_options() -> argparse.Namespace:
 
 def main() -> None:
     options = parse_options()
-    with null_collector() as endpoint:
-        traced = {
-            "OTEL_EXPORTER_OTLP_ENDPOINT": endpoint,
-            "OTEL_TRACES_SAMPLER_ARG": str(options.ratio),
-        }
-        with (
-            local_cluster(3, SETTINGS, offset=300) as off,
-            local_cluster(3, SETTINGS | traced, offset=400) as on,
-        ):
-            compare((off, on), options)
+    with ExitStack() as stack:
+        clusters = [stack.enter_context(local_cluster(3, SETTINGS, offset=300))]
+        for number, protocol in enumerate(options.protocols):
+            traced = SETTINGS | {
+                "OTEL_EXPORTER_OTLP_ENDPOINT": stack.enter_context(null_collector(protocol)),
+                "OTEL_EXPORTER_OTLP_PROTOCOL": protocol,
+                "OTEL_TRACES_SAMPLER_ARG": str(options.ratio),
+            }
+            cluster = local_cluster(3, traced, offset=400 + 100 * number)
+            clusters.append(stack.enter_context(cluster))
+        print(f"Columns: tracing disabled | {' | '.join(options.protocols)}")
+        compare(clusters, options)
 
 
 if __name__ == "__main__":

@@ -106,7 +106,8 @@ resources:
     memory: 1Gi
   limits:
     memory: 6Gi
-# -- Annotations for the kvorum pods.
+# -- Annotations for the kvorum pods. All pods of the chart also opt out of the OpenTelemetry
+# Operator's Python injection.
 podAnnotations: {}
 # -- Labels for the kvorum pods.
 podLabels: {}
@@ -295,8 +296,9 @@ networkPolicy:
     # -- Allow egress only to the other pods, DNS, the trace collector, the OIDC issuer and the
     # object store.
     enabled: true
-    # -- Destinations of the trace collector. Empty allows any address. Port 4317 and the port in
-    # the collector's URL are allowed.
+    # -- Destinations of the trace collector. Empty allows any address. The port in the collector's
+    # URL is allowed, and 4317 for gRPC or 4318 for HTTP. Set this if the URL is not in config, which
+    # allows both of these ports.
     otlpTo: []
     # -- Destinations of the object store. Empty lets backups and restores connect to any address.
     s3To: []

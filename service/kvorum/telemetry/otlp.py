@@ -74,6 +74,7 @@ class _Connection(Protocol):
 # --- OTLP/gRPC -------------------------------------------------------------------------------
 
 _EXPORT: Final = "/opentelemetry.proto.collector.trace.v1.TraceService/Export"
+_RETRY_INFO: Final = "google.rpc.RetryInfo"
 _PYTHON_RETRY_INFO: Final = "google.rpc.retryinfo-bin"
 """The trailer in which the Python SDK expects ``RetryInfo``, instead of the status details."""
 _TRANSIENT_CODES: Final = frozenset(
@@ -137,7 +138,7 @@ def _retry_delay_s(error: grpc.RpcError) -> float | None:
     by_name = dict(trailers)
     with suppress(DecodeError):  # Details are optional, so malformed ones count as absent.
         details = Status.FromString(by_name.get("grpc-status-details-bin", b"")).details
-        found = [detail.value for detail in details if detail.Is(RetryInfo.DESCRIPTOR)]
+        found = [detail.value for detail in details if detail.TypeName() == _RETRY_INFO]
         encoded = found[0] if found else by_name.get(_PYTHON_RETRY_INFO)
         if encoded is not None:
             return max(0.0, RetryInfo.FromString(encoded).retry_delay.ToNanoseconds() / 1e9)

@@ -209,11 +209,22 @@ def test_backups_reach_the_store_whatever_port_is_behind_its_service(peers: list
     assert policy["spec"]["egress"] == [{"to": peers} if peers else {}]
 
 
+def _otlp(**variables: str) -> dict[str, object]:
+    return {"config": {f"OTEL_EXPORTER_OTLP_{name}": text for name, text in variables.items()}}
+
+
 @pytest.mark.parametrize(
-    ("endpoint", "ports"),
-    [("https://otel:443/", [443, 4317]), ("http://otel:4317", [4317])],
+    ("values", "ports"),
+    [
+        (_otlp(ENDPOINT="https://otel:443/"), [443, 4317]),
+        (_otlp(ENDPOINT="http://otel:4317"), [4317]),
+        (_otlp(ENDPOINT="http://otel2/otlp", PROTOCOL="http/protobuf"), [80, 4318]),
+        (_otlp(TRACES_ENDPOINT="https://otel/v1/traces", PROTOCOL="http/protobuf"), [443, 4318]),
+        ({"networkPolicy.egress.otlpTo": [{"podSelector": {}}]}, [4317, 4318]),
+    ],
 )
-def test_traces_reach_a_collector_behind_a_service(endpoint: str, ports: list[int]) -> None:
-    made = render({"config": {"OTEL_EXPORTER_OTLP_ENDPOINT": endpoint}})
-    *_, collector = one(made, "NetworkPolicy", "prod-kvorum")["spec"]["egress"]
+def test_traces_reach_a_collector_behind_a_service(
+    values: dict[str, object], ports: list[int]
+) -> None:
+    *_, collector = one(render(values), "NetworkPolicy", "prod-kvorum")["spec"]["egress"]
     assert [each["port"] for each in collector["ports"]] == ports

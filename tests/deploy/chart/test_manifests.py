@@ -310,6 +310,12 @@ def test_volumes_and_mounts_agree(manifests: list[Manifest]) -> None:
         assert mounted == volumes, name
 
 
+def test_every_pod_opts_out_of_python_injection(manifests: list[Manifest]) -> None:
+    for name, pod in pod_templates(manifests):
+        annotations = pod["metadata"]["annotations"]
+        assert annotations["instrumentation.opentelemetry.io/inject-python"] == "false", name
+
+
 def test_accounts_secrets_and_maps_are_made_or_named_by_the_values(
     manifests: list[Manifest],
 ) -> None:

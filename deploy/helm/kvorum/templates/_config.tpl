@@ -94,3 +94,31 @@ k8s.namespace.name=$(POD_NAMESPACE),k8s.pod.name=$(POD_NAME),k8s.node.name=$(NOD
 {{- printf ",k8s.statefulset.name=%s,k8s.container.name=kvorum" (include "kvorum.fullname" .) }}
 {{- with get (.Values.config | default dict) "OTEL_RESOURCE_ATTRIBUTES" }},{{ . }}{{ end -}}
 {{- end -}}
+
+{{/* The URL of the trace collector in config, or nothing. */}}
+{{- define "kvorum.otlpEndpoint" -}}
+{{- $config := .Values.config | default dict -}}
+{{- get $config "OTEL_EXPORTER_OTLP_TRACES_ENDPOINT" | default (get $config "OTEL_EXPORTER_OTLP_ENDPOINT") | default "" | trim -}}
+{{- end -}}
+
+{{/* "true" if config or extraEnv selects OTLP over HTTP. */}}
+{{- define "kvorum.isOtlpHttp" -}}
+{{- $given := merge (dict) (.Values.config | default dict) -}}
+{{- range .Values.extraEnv }}{{ $_ := set $given .name .value }}{{ end -}}
+{{- $protocol := get $given "OTEL_EXPORTER_OTLP_TRACES_PROTOCOL" | default (get $given "OTEL_EXPORTER_OTLP_PROTOCOL") -}}
+{{- if eq ($protocol | toString | trim | lower) "http/protobuf" }}true{{ end -}}
+{{- end -}}
+
+{{/*
+The ports of the trace collector, separated by spaces: the one in its URL, and the protocol's default
+port, which the collector's Service may target. If the URL is unknown, both default ports.
+*/}}
+{{- define "kvorum.otlpPorts" -}}
+{{- with include "kvorum.otlpEndpoint" . -}}
+{{- $url := urlParse . -}}
+{{- $port := regexFind ":[0-9]+$" $url.host | trimPrefix ":" | default (eq $url.scheme "https" | ternary "443" "80") -}}
+{{- list $port (include "kvorum.isOtlpHttp" $ | empty | ternary "4317" "4318") | uniq | join " " -}}
+{{- else -}}
+4317 4318
+{{- end -}}
+{{- end -}}

@@ -52,10 +52,8 @@ spec:
       labels:
         {{- include "kvorum.jobPodLabels" (list $root .component) | nindent 8 }}
         {{- toYaml $labels | nindent 8 }}
-      {{- with .podAnnotations | default $root.Values.jobPodAnnotations }}
       annotations:
-        {{- toYaml . | nindent 8 }}
-      {{- end }}
+        {{- include "kvorum.podAnnotations" (list .podAnnotations $root.Values.jobPodAnnotations) | nindent 8 }}
     spec:
       {{- if .spec }}
       {{- toYaml .spec | nindent 6 }}

@@ -110,6 +110,18 @@ app.kubernetes.io/component: {{ index . 1 }}
 {{- end -}}
 
 {{/*
+The annotations of a pod, as YAML. Takes a list of dicts, of which earlier ones take precedence.
+
+Every pod opts out of the OpenTelemetry Operator's Python injection, which a namespace can enable.
+That would put its own versions of kvorum's dependencies first on PYTHONPATH.
+*/}}
+{{- define "kvorum.podAnnotations" -}}
+{{- $all := dict -}}
+{{- range . }}{{ $all = merge $all (. | default dict) }}{{ end -}}
+{{- merge $all (dict "instrumentation.opentelemetry.io/inject-python" "false") | toYaml -}}
+{{- end -}}
+
+{{/*
 The annotations field of a resource, or nothing if it has none. Takes (list $ annotations).
 */}}
 {{- define "kvorum.annotations" -}}

@@ -134,9 +134,8 @@ kvorum.sourceValues), args, and optionally env and isForCommand, if the backup i
 {{- $_ := set $container "volumeMounts" $mounts -}}
 {{- $_ := set $spec "volumes" (uniq $volumes) -}}
 {{- $metadata := dict "labels" (include "kvorum.jobPodLabels" (list $root "restore") | fromYaml) -}}
-{{- with merge (dict) ($backup.podAnnotations | default dict) ($root.Values.jobPodAnnotations | default dict) -}}
-{{- $_ := set $metadata "annotations" . -}}
-{{- end -}}
+{{- $annotations := include "kvorum.podAnnotations" (list $backup.podAnnotations $root.Values.jobPodAnnotations) -}}
+{{- $_ := set $metadata "annotations" (fromYaml $annotations) -}}
 {{- toYaml (dict "metadata" $metadata "spec" $spec) -}}
 {{- end -}}
 

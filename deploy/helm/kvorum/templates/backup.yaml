@@ -60,10 +60,8 @@ spec:
     metadata:
       labels:
         {{- include "kvorum.jobPodLabels" (list $ "backup") | nindent 8 }}
-      {{- with merge (dict) (.podAnnotations | default dict) ($.Values.jobPodAnnotations | default dict) }}
       annotations:
-        {{- toYaml . | nindent 8 }}
-      {{- end }}
+        {{- include "kvorum.podAnnotations" (list .podAnnotations $.Values.jobPodAnnotations) | nindent 8 }}
     spec:
       {{- include "kvorum.commandPod" $pod | nindent 6 }}
 {{- else }}
@@ -97,10 +95,8 @@ spec:
         metadata:
           labels:
             {{- include "kvorum.jobPodLabels" (list $ "backup") | nindent 12 }}
-          {{- with merge (dict) (.podAnnotations | default dict) ($.Values.jobPodAnnotations | default dict) }}
           annotations:
-            {{- toYaml . | nindent 12 }}
-          {{- end }}
+            {{- include "kvorum.podAnnotations" (list .podAnnotations $.Values.jobPodAnnotations) | nindent 12 }}
         spec:
           {{- include "kvorum.commandPod" $pod | nindent 10 }}
 {{- end }}

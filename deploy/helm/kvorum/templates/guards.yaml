@@ -134,12 +134,20 @@ not a rename, but another aliased dependency of a parent chart.
   "or one late heartbeat starts an election. Typical values are %d to %d")
   $low $heartbeat (mul 5 $heartbeat) (mul 10 $heartbeat)) }}
 {{- end }}
-{{- with get $config "OTEL_EXPORTER_OTLP_ENDPOINT" }}
-{{- if not (regexMatch "^https?://[^/]+:[0-9]+/?$" .) }}
+{{- with include "kvorum.otlpEndpoint" $ }}
+{{- $name := get $config "OTEL_EXPORTER_OTLP_TRACES_ENDPOINT" | empty | ternary "OTEL_EXPORTER_OTLP_ENDPOINT" "OTEL_EXPORTER_OTLP_TRACES_ENDPOINT" }}
+{{- if include "kvorum.isOtlpHttp" $ }}
+{{- if not (regexMatch "^https?://[^/]" .) }}
+{{- $problems = append $problems (printf
+  "config.%s is %q, but it must be a URL, such as http://otel-collector.observability:4318"
+  $name .) }}
+{{- end }}
+{{- else if not (regexMatch "^https?://[^/]+:[0-9]+/?$" .) }}
 {{- $problems = append $problems (printf (cat
-  "config.OTEL_EXPORTER_OTLP_ENDPOINT is %q, but it must be a URL with a port,"
-  "such as http://otel-collector.observability:4317")
-  .) }}
+  "config.%s is %q, but it must be a URL with a port and without a path,"
+  "such as http://otel-collector.observability:4317. For HTTP, set"
+  "config.OTEL_EXPORTER_OTLP_PROTOCOL to http/protobuf")
+  $name .) }}
 {{- end }}
 {{- end }}
 

@@ -72,11 +72,10 @@ spec:
         {{- toYaml . | nindent 8 }}
       {{- end }}
     {{- end }}
-    {{- with get (.Values.config | default dict) "OTEL_EXPORTER_OTLP_ENDPOINT" }}
+    {{- if or (include "kvorum.otlpEndpoint" .) $policy.egress.otlpTo }}
     # The trace collector.
     - ports:
-        # The port in the URL, and the default port, which the collector's Service may target.
-        {{- range list (regexFind "[0-9]+$" (urlParse .).host) "4317" | uniq }}
+        {{- range include "kvorum.otlpPorts" . | splitList " " }}
         - port: {{ . }}
           protocol: TCP
         {{- end }}

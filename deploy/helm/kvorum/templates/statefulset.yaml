@@ -55,9 +55,7 @@ spec:
       annotations:
         # A changed setting restarts the pods, one at a time.
         checksum/config: {{ include "kvorum.configData" . | sha256sum }}
-        {{- with .Values.podAnnotations }}
-        {{- toYaml . | nindent 8 }}
-        {{- end }}
+        {{- include "kvorum.podAnnotations" (list .Values.podAnnotations) | nindent 8 }}
     spec:
       serviceAccountName: {{ include "kvorum.serviceAccountName" . }}
       {{- include "kvorum.podBasics" . | nindent 6 }}

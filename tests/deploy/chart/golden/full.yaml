@@ -80,7 +80,6 @@ spec:
               app.kubernetes.io/component: node
     # The trace collector.
     - ports:
-        # The port in the URL, and the default port, which the collector's Service may target.
         - port: 4317
           protocol: TCP
       to:
@@ -349,7 +348,7 @@ metadata:
     example.com/owner: storage
 data:
   restore: ""
-  restore-job: "{\"apiVersion\":\"batch/v1\",\"kind\":\"Job\",\"metadata\":{\"annotations\":{\"kvorum/backup-claim\":\"\"},\"labels\":{\"app.kubernetes.io/component\":\"restore\",\"app.kubernetes.io/name\":\"kvorum\",\"team\":\"storage\"},\"name\":\"prod-kvorum-restore\",\"namespace\":\"data\"},\"spec\":{\"backoffLimit\":6,\"podFailurePolicy\":{\"rules\":[{\"action\":\"FailJob\",\"onExitCodes\":{\"operator\":\"In\",\"values\":[1,2]},\"onPodConditions\":[]}]},\"template\":{\"metadata\":{\"labels\":{\"app.kubernetes.io/component\":\"restore\",\"app.kubernetes.io/instance\":\"prod\",\"app.kubernetes.io/name\":\"kvorum\",\"team\":\"storage\"}},\"spec\":{\"affinity\":{\"podAffinity\":{\"preferredDuringSchedulingIgnoredDuringExecution\":[{\"podAffinityTerm\":{\"labelSelector\":{\"matchExpressions\":[{\"key\":\"app.kubernetes.io/component\",\"operator\":\"In\",\"values\":[\"backup\",\"restore\"]}],\"matchLabels\":{\"app.kubernetes.io/instance\":\"prod\",\"app.kubernetes.io/name\":\"kvorum\"}},\"topologyKey\":\"kubernetes.io/hostname\"},\"weight\":100}]}},\"automountServiceAccountToken\":false,\"containers\":[{\"args\":[\"rollout\",\"restore\",\"--timeout\",\"3600s\",\"--replicas\",\"5\",\"--members\",\"prod-kvorum-{}.prod-kvorum-headless.data.svc.k8s.example:8001\"],\"env\":[{\"name\":\"POD_NAME\",\"valueFrom\":{\"fieldRef\":{\"fieldPath\":\"metadata.name\"}}},{\"name\":\"POD_NAMESPACE\",\"valueFrom\":{\"fieldRef\":{\"fieldPath\":\"metadata.namespace\"}}},{\"name\":\"NODE_NAME\",\"valueFrom\":{\"fieldRef\":{\"fieldPath\":\"spec.nodeName\"}}},{\"name\":\"SELF_ID\",\"value\":\"$(POD_NAME)\"},{\"name\":\"SELF_ADDRESS\",\"value\":\"$(POD_NAME).prod-kvorum-headless.$(POD_NAMESPACE).svc.k8s.example:8001\"},{\"name\":\"SELF_MACHINE\",\"value\":\"$(NODE_NAME)\"},{\"name\":\"SELF_ZONE\",\"valueFrom\":{\"fieldRef\":{\"fieldPath\":\"metadata.labels['topology.kubernetes.io/zone']\"}}},{\"name\":\"RESTORE_REQUEST_FILE\",\"value\":\"/etc/kvorum/desired/restore\"},{\"name\":\"OTEL_RESOURCE_ATTRIBUTES\",\"value\":\"k8s.namespace.name=$(POD_NAMESPACE),k8s.pod.name=$(POD_NAME),k8s.node.name=$(NODE_NAME),k8s.statefulset.name=prod-kvorum,k8s.container.name=kvorum,deployment.environment.name=production\"},{\"name\":\"TZ\",\"value\":\"UTC\"},{\"name\":\"AWS_REGION\",\"value\":\"eu-central-1\"},{\"name\":\"S3_ENDPOINT\",\"value\":\"https://minio.example:9000\"},{\"name\":\"AWS_ACCESS_KEY_ID\",\"valueFrom\":{\"secretKeyRef\":{\"key\":\"AWS_ACCESS_KEY_ID\",\"name\":\"kvorum-backup\",\"optional\":true}}},{\"name\":\"AWS_SECRET_ACCESS_KEY\",\"valueFrom\":{\"secretKeyRef\":{\"key\":\"AWS_SECRET_ACCESS_KEY\",\"name\":\"kvorum-backup\",\"optional\":true}}},{\"name\":\"KVORUM_RESTORE_JOB\",\"valueFrom\":{\"fieldRef\":{\"fieldPath\":\"metadata.labels['batch.kubernetes.io/controller-uid']\"}}},{\"name\":\"SSL_CERT_FILE\",\"value\":\"/etc/authorities/ca.crt\"}],\"envFrom\":[{\"configMapRef\":{\"name\":\"prod-kvorum\"}},{\"secretRef\":{\"name\":\"kvorum-settings\"}},{\"configMapRef\":{\"name\":\"more-settings\",\"optional\":true}}],\"image\":\"registry.example/data/kvorum@sha256:0123456789abcdef0123456789abcdef0123456789abcdef0123456789abcdef\",\"imagePullPolicy\":\"IfNotPresent\",\"name\":\"restore\",\"resources\":{\"limits\":{\"memory\":\"5Gi\"},\"requests\":{\"cpu\":\"100m\",\"memory\":\"256Mi\"}},\"securityContext\":{\"allowPrivilegeEscalation\":false,\"capabilities\":{\"drop\":[\"ALL\"]},\"readOnlyRootFilesystem\":true},\"volumeMounts\":[{\"mountPath\":\"/etc/authorities\",\"name\":\"authorities\",\"readOnly\":true},{\"mountPath\":\"/etc/kvorum/desired\",\"name\":\"node-kvorum-desired\",\"readOnly\":true},{\"mountPath\":\"/etc/kvorum/tls\",\"name\":\"node-tls\",\"readOnly\":true},{\"mountPath\":\"/tmp\",\"name\":\"node-tmp\"},{\"mountPath\":\"/var/lib/kvorum\",\"name\":\"node-data\"}]}],\"dnsConfig\":{\"options\":[{\"name\":\"ndots\",\"value\":\"3\"}]},\"dnsPolicy\":\"ClusterFirst\",\"enableServiceLinks\":false,\"hostAliases\":[{\"hostnames\":[\"minio.example\"],\"ip\":\"10.0.0.7\"}],\"imagePullSecrets\":[{\"name\":\"registry\"}],\"nodeSelector\":{\"kubernetes.io/os\":\"linux\"},\"restartPolicy\":\"Never\",\"runtimeClassName\":\"gvisor\",\"securityContext\":{\"fsGroup\":10001,\"fsGroupChangePolicy\":\"OnRootMismatch\",\"runAsGroup\":10001,\"runAsNonRoot\":true,\"runAsUser\":10001,\"seccompProfile\":{\"type\":\"RuntimeDefault\"}},\"serviceAccountName\":\"prod-kvorum\",\"terminationGracePeriodSeconds\":300,\"tolerations\":[{\"effect\":\"NoSchedule\",\"key\":\"data\",\"operator\":\"Exists\"}],\"volumes\":[{\"configMap\":{\"name\":\"authorities\"},\"name\":\"authorities\"},{\"configMap\":{\"name\":\"prod-kvorum-desired\"},\"name\":\"node-kvorum-desired\"},{\"name\":\"node-tls\",\"secret\":{\"defaultMode\":288,\"secretName\":\"prod-kvorum-tls\"}},{\"emptyDir\":{\"sizeLimit\":\"64Mi\"},\"name\":\"node-tmp\"},{\"emptyDir\":{},\"name\":\"node-data\"}]}},\"ttlSecondsAfterFinished\":604800}}"
+  restore-job: "{\"apiVersion\":\"batch/v1\",\"kind\":\"Job\",\"metadata\":{\"annotations\":{\"kvorum/backup-claim\":\"\"},\"labels\":{\"app.kubernetes.io/component\":\"restore\",\"app.kubernetes.io/name\":\"kvorum\",\"team\":\"storage\"},\"name\":\"prod-kvorum-restore\",\"namespace\":\"data\"},\"spec\":{\"backoffLimit\":6,\"podFailurePolicy\":{\"rules\":[{\"action\":\"FailJob\",\"onExitCodes\":{\"operator\":\"In\",\"values\":[1,2]},\"onPodConditions\":[]}]},\"template\":{\"metadata\":{\"annotations\":{\"instrumentation.opentelemetry.io/inject-python\":\"false\"},\"labels\":{\"app.kubernetes.io/component\":\"restore\",\"app.kubernetes.io/instance\":\"prod\",\"app.kubernetes.io/name\":\"kvorum\",\"team\":\"storage\"}},\"spec\":{\"affinity\":{\"podAffinity\":{\"preferredDuringSchedulingIgnoredDuringExecution\":[{\"podAffinityTerm\":{\"labelSelector\":{\"matchExpressions\":[{\"key\":\"app.kubernetes.io/component\",\"operator\":\"In\",\"values\":[\"backup\",\"restore\"]}],\"matchLabels\":{\"app.kubernetes.io/instance\":\"prod\",\"app.kubernetes.io/name\":\"kvorum\"}},\"topologyKey\":\"kubernetes.io/hostname\"},\"weight\":100}]}},\"automountServiceAccountToken\":false,\"containers\":[{\"args\":[\"rollout\",\"restore\",\"--timeout\",\"3600s\",\"--replicas\",\"5\",\"--members\",\"prod-kvorum-{}.prod-kvorum-headless.data.svc.k8s.example:8001\"],\"env\":[{\"name\":\"POD_NAME\",\"valueFrom\":{\"fieldRef\":{\"fieldPath\":\"metadata.name\"}}},{\"name\":\"POD_NAMESPACE\",\"valueFrom\":{\"fieldRef\":{\"fieldPath\":\"metadata.namespace\"}}},{\"name\":\"NODE_NAME\",\"valueFrom\":{\"fieldRef\":{\"fieldPath\":\"spec.nodeName\"}}},{\"name\":\"SELF_ID\",\"value\":\"$(POD_NAME)\"},{\"name\":\"SELF_ADDRESS\",\"value\":\"$(POD_NAME).prod-kvorum-headless.$(POD_NAMESPACE).svc.k8s.example:8001\"},{\"name\":\"SELF_MACHINE\",\"value\":\"$(NODE_NAME)\"},{\"name\":\"SELF_ZONE\",\"valueFrom\":{\"fieldRef\":{\"fieldPath\":\"metadata.labels['topology.kubernetes.io/zone']\"}}},{\"name\":\"RESTORE_REQUEST_FILE\",\"value\":\"/etc/kvorum/desired/restore\"},{\"name\":\"OTEL_RESOURCE_ATTRIBUTES\",\"value\":\"k8s.namespace.name=$(POD_NAMESPACE),k8s.pod.name=$(POD_NAME),k8s.node.name=$(NODE_NAME),k8s.statefulset.name=prod-kvorum,k8s.container.name=kvorum,deployment.environment.name=production\"},{\"name\":\"TZ\",\"value\":\"UTC\"},{\"name\":\"AWS_REGION\",\"value\":\"eu-central-1\"},{\"name\":\"S3_ENDPOINT\",\"value\":\"https://minio.example:9000\"},{\"name\":\"AWS_ACCESS_KEY_ID\",\"valueFrom\":{\"secretKeyRef\":{\"key\":\"AWS_ACCESS_KEY_ID\",\"name\":\"kvorum-backup\",\"optional\":true}}},{\"name\":\"AWS_SECRET_ACCESS_KEY\",\"valueFrom\":{\"secretKeyRef\":{\"key\":\"AWS_SECRET_ACCESS_KEY\",\"name\":\"kvorum-backup\",\"optional\":true}}},{\"name\":\"KVORUM_RESTORE_JOB\",\"valueFrom\":{\"fieldRef\":{\"fieldPath\":\"metadata.labels['batch.kubernetes.io/controller-uid']\"}}},{\"name\":\"SSL_CERT_FILE\",\"value\":\"/etc/authorities/ca.crt\"}],\"envFrom\":[{\"configMapRef\":{\"name\":\"prod-kvorum\"}},{\"secretRef\":{\"name\":\"kvorum-settings\"}},{\"configMapRef\":{\"name\":\"more-settings\",\"optional\":true}}],\"image\":\"registry.example/data/kvorum@sha256:0123456789abcdef0123456789abcdef0123456789abcdef0123456789abcdef\",\"imagePullPolicy\":\"IfNotPresent\",\"name\":\"restore\",\"resources\":{\"limits\":{\"memory\":\"5Gi\"},\"requests\":{\"cpu\":\"100m\",\"memory\":\"256Mi\"}},\"securityContext\":{\"allowPrivilegeEscalation\":false,\"capabilities\":{\"drop\":[\"ALL\"]},\"readOnlyRootFilesystem\":true},\"volumeMounts\":[{\"mountPath\":\"/etc/authorities\",\"name\":\"authorities\",\"readOnly\":true},{\"mountPath\":\"/etc/kvorum/desired\",\"name\":\"node-kvorum-desired\",\"readOnly\":true},{\"mountPath\":\"/etc/kvorum/tls\",\"name\":\"node-tls\",\"readOnly\":true},{\"mountPath\":\"/tmp\",\"name\":\"node-tmp\"},{\"mountPath\":\"/var/lib/kvorum\",\"name\":\"node-data\"}]}],\"dnsConfig\":{\"options\":[{\"name\":\"ndots\",\"value\":\"3\"}]},\"dnsPolicy\":\"ClusterFirst\",\"enableServiceLinks\":false,\"hostAliases\":[{\"hostnames\":[\"minio.example\"],\"ip\":\"10.0.0.7\"}],\"imagePullSecrets\":[{\"name\":\"registry\"}],\"nodeSelector\":{\"kubernetes.io/os\":\"linux\"},\"restartPolicy\":\"Never\",\"runtimeClassName\":\"gvisor\",\"securityContext\":{\"fsGroup\":10001,\"fsGroupChangePolicy\":\"OnRootMismatch\",\"runAsGroup\":10001,\"runAsNonRoot\":true,\"runAsUser\":10001,\"seccompProfile\":{\"type\":\"RuntimeDefault\"}},\"serviceAccountName\":\"prod-kvorum\",\"terminationGracePeriodSeconds\":300,\"tolerations\":[{\"effect\":\"NoSchedule\",\"key\":\"data\",\"operator\":\"Exists\"}],\"volumes\":[{\"configMap\":{\"name\":\"authorities\"},\"name\":\"authorities\"},{\"configMap\":{\"name\":\"prod-kvorum-desired\"},\"name\":\"node-kvorum-desired\"},{\"name\":\"node-tls\",\"secret\":{\"defaultMode\":288,\"secretName\":\"prod-kvorum-tls\"}},{\"emptyDir\":{\"sizeLimit\":\"64Mi\"},\"name\":\"node-tmp\"},{\"emptyDir\":{},\"name\":\"node-data\"}]}},\"ttlSecondsAfterFinished\":604800}}"
   pods: "CHECKSUM"
 ---
 # Source: kvorum/templates/configmap.yaml
@@ -681,6 +680,7 @@ spec:
         # A changed setting restarts the pods, one at a time.
         checksum/config: e30838596125eabbadb82afa8e1af7c8a56844eb90bb8870a05bbb96453a3239
         example.com/sidecar: "false"
+        instrumentation.opentelemetry.io/inject-python: "false"
     spec:
       serviceAccountName: prod-kvorum
       automountServiceAccountToken: false
@@ -947,6 +947,8 @@ spec:
             app.kubernetes.io/name: kvorum
             app.kubernetes.io/instance: prod
             app.kubernetes.io/component: backup
+          annotations:
+            instrumentation.opentelemetry.io/inject-python: "false"
         spec:
           restartPolicy: Never
           serviceAccountName: prod-kvorum
@@ -1242,6 +1244,7 @@ metadata:
     example.com/owner: storage
     helm.sh/hook: test
     helm.sh/hook-delete-policy: before-hook-creation
+    instrumentation.opentelemetry.io/inject-python: "false"
 spec:
   activeDeadlineSeconds: 60
   restartPolicy: Never
@@ -1335,6 +1338,8 @@ spec:
         app.kubernetes.io/instance: prod
         app.kubernetes.io/component: rollout
         kvorum/hook: pre-upgrade
+      annotations:
+        instrumentation.opentelemetry.io/inject-python: "false"
     spec:
       restartPolicy: Never
       automountServiceAccountToken: false
@@ -1441,6 +1446,8 @@ spec:
         app.kubernetes.io/instance: prod
         app.kubernetes.io/component: rollout
         kvorum/hook: pre-rollback
+      annotations:
+        instrumentation.opentelemetry.io/inject-python: "false"
     spec:
       restartPolicy: Never
       automountServiceAccountToken: false
@@ -1548,6 +1555,8 @@ spec:
         app.kubernetes.io/instance: prod
         app.kubernetes.io/component: rollout
         kvorum/hook: post-upgrade
+      annotations:
+        instrumentation.opentelemetry.io/inject-python: "false"
     spec:
       restartPolicy: Never
       serviceAccountName: prod-kvorum
