@@ -869,10 +869,7 @@ paths:
           content:
             application/json:
               schema:
-                anyOf:
-                - $ref: '#/components/schemas/KeysAnswer'
-                - $ref: '#/components/schemas/LevelAnswer'
-                - $ref: '#/components/schemas/CountAnswer'
+                $ref: '#/components/schemas/ListKeysAnswer'
               example:
                 isLeader: true
                 leaderId: Node-1
@@ -5732,15 +5729,9 @@ components:
           - exists
           type: string
         op:
+          $ref: '#/components/schemas/CompareOp'
           description: JSON values are equal as in compare-and-set. `<` and `>` can be true only for two
             numbers or two strings. `lease` and `exists` support only `=` and `!=`.
-          enum:
-          - '='
-          - '!='
-          - <
-          - '>'
-          type: string
-          default: '='
         value:
           description: Any JSON for target `value`, an integer for `version` and revisions, an id or an
             empty string for `lease`, and true (the default) or false for `exists`.
@@ -5751,6 +5742,16 @@ components:
       required:
       - target
       additionalProperties: false
+    CompareOp:
+      description: JSON values are equal as in compare-and-set. `<` and `>` can be true only for two numbers
+        or two strings. `lease` and `exists` support only `=` and `!=`.
+      enum:
+      - '='
+      - '!='
+      - <
+      - '>'
+      type: string
+      default: '='
     CountAnswer:
       title: CountAnswer
       description: 'With `countOnly`: the size of a range.'
@@ -6042,14 +6043,17 @@ components:
           description: End of the range, exclusive.
           type: string
         limit:
+          $ref: '#/components/schemas/GetOperationLimit'
           description: Return at most this many keys. The limits of one branch may add up to 10,000.
-          minimum: 1
-          maximum: 10000
-          default: 100
-          type: integer
-          format: int64
       required: []
       additionalProperties: false
+    GetOperationLimit:
+      description: Return at most this many keys. The limits of one branch may add up to 10,000.
+      minimum: 1
+      maximum: 10000
+      default: 100
+      type: integer
+      format: int64
     GrantBody:
       title: GrantBody
       description: A new lease. Without `id`, the node generates one.
@@ -6946,6 +6950,103 @@ components:
       - count
       - more
       - revision
+    ListKeysAnswer:
+      title: ListKeysAnswer
+      description: 'One of these, depending on the parameters:
+
+
+        - A page of keys in order, as of `revision`. Always has `isLeader`, `leaderId`, `requestId`, `items`,
+        `more`, `revision`.
+
+        - With `delimiter`: a page of the keys and folders directly below a prefix. Always has `isLeader`,
+        `leaderId`, `requestId`, `folders`, `count`, `more`, `revision`.
+
+        - With `countOnly`: the size of a range. Always has `isLeader`, `leaderId`, `requestId`, `count`,
+        `revision`.'
+      type: object
+      properties:
+        isLeader:
+          description: Whether the responding node is the leader.
+          type: boolean
+        leaderId:
+          description: SELF_ID of the leader, or empty if none is known.
+          examples:
+          - Node-1
+          type: string
+        requestId:
+          description: Id of this request. Look it up at `/command/{id}`, or use it as the `Idempotency-Key`
+            of a retry.
+          examples:
+          - 2a599fd1f6949ec5-1
+          type: string
+        items:
+          type: array
+          items:
+            $ref: '#/components/schemas/KeyValue'
+        more:
+          description: Whether more items follow this page.
+          type: boolean
+        cursor:
+          description: Pass this as `cursor` to get the next page.
+          examples:
+          - lQEqksQGdXNlcnPCxAE
+          type: string
+        count:
+          examples:
+          - 1200
+          type: integer
+          format: int64
+        revision:
+          description: Store revision that the write created or the read observed.
+          examples:
+          - 42
+          type: integer
+          format: int64
+        lastContactMs:
+          description: 'Stale reads: milliseconds since this node last heard from a leader. 0 on the leader,
+            and null if there has been no contact since the node started.'
+          examples:
+          - 12
+          anyOf:
+          - type: integer
+            format: int64
+          - type: 'null'
+        behindMs:
+          description: 'Stale reads: the response includes every write acknowledged at least this many
+            milliseconds ago. On a leader with a quorum this is about one heartbeat at most. Null if the
+            node has not caught up since it started.'
+          examples:
+          - 15
+          anyOf:
+          - type: integer
+            format: int64
+          - type: 'null'
+        appliedIndex:
+          description: 'Stale reads: last log index applied on this node.'
+          examples:
+          - 118
+          type: integer
+          format: int64
+        commitIndex:
+          description: 'Stale reads: last log index known to be committed.'
+          examples:
+          - 118
+          type: integer
+          format: int64
+        folders:
+          description: The folders, in order.
+          type: array
+          items:
+            $ref: '#/components/schemas/FolderItem'
+      required:
+      - isLeader
+      - leaderId
+      - requestId
+      - revision
+      x-variants:
+      - $ref: '#/components/schemas/KeysAnswer'
+      - $ref: '#/components/schemas/LevelAnswer'
+      - $ref: '#/components/schemas/CountAnswer'
     LoadItem:
       title: LoadItem
       description: 'The load of a client, prefix or key.
@@ -7011,11 +7112,8 @@ components:
           type: number
           format: double
         shareOf:
+          $ref: '#/components/schemas/LoadItemShareOf'
           description: The field that `share` refers to.
-          examples:
-          - watches
-          type: string
-          default: ''
         isEstimate:
           description: Whether the figures come from a sample.
           examples:
@@ -7061,6 +7159,12 @@ components:
       - address
       - prefix
       - key
+    LoadItemShareOf:
+      description: The field that `share` refers to.
+      examples:
+      - watches
+      type: string
+      default: ''
     LoadMemberItem:
       title: LoadMemberItem
       description: A member's part in the figures.
@@ -7145,11 +7249,8 @@ components:
           type: number
           format: double
         shareOf:
+          $ref: '#/components/schemas/LoadRatesShareOf'
           description: The field that `share` refers to.
-          examples:
-          - watches
-          type: string
-          default: ''
         isEstimate:
           description: Whether the figures come from a sample.
           examples:
@@ -7166,6 +7267,12 @@ components:
       - leases
       - share
       - isEstimate
+    LoadRatesShareOf:
+      description: The field that `share` refers to.
+      examples:
+      - watches
+      type: string
+      default: ''
     LockBody:
       title: LockBody
       description: A lock or campaign request. Give an existing `lease`, or `ttlSeconds` to create one.
@@ -7190,20 +7297,28 @@ components:
           examples:
           - colour: green
         waitSeconds:
+          $ref: '#/components/schemas/LockBodyWaitSeconds'
           description: How long to wait to become the holder. After that, the waiter stays queued while
             its lease lives, and repeating the request with that lease keeps its position. A new lease
             is renewed during the wait.
-          minimum: 0
-          maximum: 60
-          type: number
-          default: 0
-          format: double
         queue:
+          $ref: '#/components/schemas/LockBodyQueue'
           description: If false, return 409 instead of joining the queue.
-          type: boolean
-          default: true
       required: []
       additionalProperties: false
+    LockBodyQueue:
+      description: If false, return 409 instead of joining the queue.
+      type: boolean
+      default: true
+    LockBodyWaitSeconds:
+      description: How long to wait to become the holder. After that, the waiter stays queued while its
+        lease lives, and repeating the request with that lease keeps its position. A new lease is renewed
+        during the wait.
+      minimum: 0
+      maximum: 60
+      type: number
+      default: 0
+      format: double
     LockAnswer:
       title: LockAnswer
       description: The holder of a lock, and its waiters in order.
@@ -7263,11 +7378,8 @@ components:
           - colour
           type: string
         subKey:
+          $ref: '#/components/schemas/LogCommandSubKey'
           description: Always empty.
-          examples:
-          - ''
-          type: string
-          default: ''
         oldValue:
           description: Any JSON value.
           examples:
@@ -7291,6 +7403,12 @@ components:
       - oldValue
       - newValue
       - type
+    LogCommandSubKey:
+      description: Always empty.
+      examples:
+      - ''
+      type: string
+      default: ''
     LogItem:
       title: LogItem
       description: A command and its log entry. An entry can contain many commands.
@@ -7366,19 +7484,25 @@ components:
           - correct horse battery
           type: string
         name:
+          $ref: '#/components/schemas/LoginBodyName'
           description: A label that says what the token is for.
-          examples:
-          - nightly backup
-          type: string
-          default: ''
         cookie:
+          $ref: '#/components/schemas/LoginBodyCookie'
           description: 'For web pages: return the token as an HttpOnly cookie.'
-          type: boolean
-          default: false
       required:
       - user
       - password
       additionalProperties: false
+    LoginBodyCookie:
+      description: 'For web pages: return the token as an HttpOnly cookie.'
+      type: boolean
+      default: false
+    LoginBodyName:
+      description: A label that says what the token is for.
+      examples:
+      - nightly backup
+      type: string
+      default: ''
     LoginAnswer:
       title: LoginAnswer
       description: A login token. `token` is absent if it was set as a cookie.
@@ -8366,12 +8490,8 @@ components:
           pattern: ^([A-Za-z0-9+/]{4})*([A-Za-z0-9+/]{2}==|[A-Za-z0-9+/]{3}=)?$
           type: string
         contentType:
+          $ref: '#/components/schemas/PutBodyContentType'
           description: Media type of `valueBase64`. With `value`, only the default is accepted.
-          pattern: ^[A-Za-z0-9.+-]{1,60}/[A-Za-z0-9.+-]{1,60}$
-          default: application/octet-stream
-          not:
-            pattern: ^(application/json|application/x-www-form-urlencoded|multipart/form-data)$
-          type: string
         lease:
           description: Lease to attach the key to. A write without it detaches the key from its lease.
           pattern: ^[A-Za-z0-9._-]{1,64}$
@@ -8384,6 +8504,13 @@ components:
           format: double
       required: []
       additionalProperties: false
+    PutBodyContentType:
+      description: Media type of `valueBase64`. With `value`, only the default is accepted.
+      pattern: ^[A-Za-z0-9.+-]{1,60}/[A-Za-z0-9.+-]{1,60}$
+      default: application/octet-stream
+      not:
+        pattern: ^(application/json|application/x-www-form-urlencoded|multipart/form-data)$
+      type: string
     PutOperation:
       title: PutOperation
       description: 'Set a key.
@@ -8401,12 +8528,8 @@ components:
           pattern: ^([A-Za-z0-9+/]{4})*([A-Za-z0-9+/]{2}==|[A-Za-z0-9+/]{3}=)?$
           type: string
         contentType:
+          $ref: '#/components/schemas/PutOperationContentType'
           description: Media type of `valueBase64`. With `value`, only the default is accepted.
-          pattern: ^[A-Za-z0-9.+-]{1,60}/[A-Za-z0-9.+-]{1,60}$
-          default: application/octet-stream
-          not:
-            pattern: ^(application/json|application/x-www-form-urlencoded|multipart/form-data)$
-          type: string
         lease:
           description: Lease to attach the key to. A write without it detaches the key from its lease.
           pattern: ^[A-Za-z0-9._-]{1,64}$
@@ -8426,6 +8549,13 @@ components:
       required:
       - key
       additionalProperties: false
+    PutOperationContentType:
+      description: Media type of `valueBase64`. With `value`, only the default is accepted.
+      pattern: ^[A-Za-z0-9.+-]{1,60}/[A-Za-z0-9.+-]{1,60}$
+      default: application/octet-stream
+      not:
+        pattern: ^(application/json|application/x-www-form-urlencoded|multipart/form-data)$
+      type: string
     ReadAnswer:
       title: ReadAnswer
       description: The value of a key and its revisions.
@@ -8739,21 +8869,27 @@ components:
       type: object
       properties:
         overlapSeconds:
+          $ref: '#/components/schemas/RotateBodyOverlapSeconds'
           description: How long the old secret stays valid.
-          examples:
-          - 86400
-          type: integer
-          default: 0
-          format: int64
         lastsSeconds:
+          $ref: '#/components/schemas/RotateBodyLastsSeconds'
           description: New lifetime from now, or 0 to keep the expiry.
-          examples:
-          - 7776000
-          type: integer
-          default: 0
-          format: int64
       required: []
       additionalProperties: false
+    RotateBodyLastsSeconds:
+      description: New lifetime from now, or 0 to keep the expiry.
+      examples:
+      - 7776000
+      type: integer
+      default: 0
+      format: int64
+    RotateBodyOverlapSeconds:
+      description: How long the old secret stays valid.
+      examples:
+      - 86400
+      type: integer
+      default: 0
+      format: int64
     StoreItem:
       title: StoreItem
       description: Statistics of the responding node's store.
@@ -8911,15 +9047,18 @@ components:
           - ann
           type: string
         lastsSeconds:
+          $ref: '#/components/schemas/TokenBodyLastsSeconds'
           description: Lifetime, or 0 for no expiry.
-          examples:
-          - 7776000
-          type: integer
-          default: 7776000
-          format: int64
       required:
       - name
       additionalProperties: false
+    TokenBodyLastsSeconds:
+      description: Lifetime, or 0 for no expiry.
+      examples:
+      - 7776000
+      type: integer
+      default: 7776000
+      format: int64
     TokenItem:
       title: TokenItem
       description: A token without its secret.
@@ -8960,17 +9099,20 @@ components:
           type: number
           format: double
         hasTwoSecrets:
+          $ref: '#/components/schemas/TokenItemHasTwoSecrets'
           description: Whether an old secret is still valid.
-          examples:
-          - false
-          type: boolean
-          default: false
       required:
       - id
       - user
       - name
       - isLogin
       - ageSeconds
+    TokenItemHasTwoSecrets:
+      description: Whether an old secret is still valid.
+      examples:
+      - false
+      type: boolean
+      default: false
     TokensAnswer:
       title: TokensAnswer
       description: The tokens, oldest first.
@@ -9005,14 +9147,17 @@ components:
       type: object
       properties:
         target:
+          $ref: '#/components/schemas/TransferBodyTarget'
           description: Id, address or name of a voter. If null, the leader chooses.
-          examples:
-          - Node-2
-          anyOf:
-          - type: string
-          - type: 'null'
-          default: null
       required: []
+    TransferBodyTarget:
+      description: Id, address or name of a voter. If null, the leader chooses.
+      examples:
+      - Node-2
+      anyOf:
+      - type: string
+      - type: 'null'
+      default: null
     TxnBody:
       title: TxnBody
       description: 'A transaction: run `then` if every comparison is true, otherwise `else`, at one revision.
@@ -9022,29 +9167,38 @@ components:
       type: object
       properties:
         compare:
+          $ref: '#/components/schemas/TxnBodyCompare'
           description: If empty, `then` always runs.
-          maxItems: 512
-          type: array
-          items:
-            $ref: '#/components/schemas/Compare'
-          default: []
         then:
+          $ref: '#/components/schemas/TxnBodyThen'
           description: No two operations may write the same key.
-          maxItems: 512
-          type: array
-          items:
-            $ref: '#/components/schemas/Operation'
-          default: []
         else:
+          $ref: '#/components/schemas/TxnBodyElse'
           description: No two operations may write the same key.
-          maxItems: 512
-          type: array
-          items:
-            $ref: '#/components/schemas/Operation'
-          default: []
       required: []
       additionalProperties: false
       minProperties: 1
+    TxnBodyCompare:
+      description: If empty, `then` always runs.
+      maxItems: 512
+      type: array
+      items:
+        $ref: '#/components/schemas/Compare'
+      default: []
+    TxnBodyElse:
+      description: No two operations may write the same key.
+      maxItems: 512
+      type: array
+      items:
+        $ref: '#/components/schemas/Operation'
+      default: []
+    TxnBodyThen:
+      description: No two operations may write the same key.
+      maxItems: 512
+      type: array
+      items:
+        $ref: '#/components/schemas/Operation'
+      default: []
     TxnDeleted:
       title: TxnDeleted
       description: The result of a delete.

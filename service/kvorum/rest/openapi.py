@@ -227,10 +227,11 @@ def build_document(app: Litestar) -> Json:
                 body = operation["requestBody"]
                 body["required"] = not declared.is_body_optional
                 body["content"]["application/json"]["example"] = declared.body_type.example
+    _move_defaults(schemas)
     used = set(re.findall(rf'{_RESPONSES}(\w+)"', json.dumps(document["paths"])))
     responses = _shared_responses(schemas)
     document["components"] = {
-        "schemas": schemas,
+        "schemas": dict(sorted(schemas.items())),
         "responses": {name: responses[name] for name in responses if name in used},
         "securitySchemes": _SECURITY_SCHEMES,
     }
@@ -260,7 +261,58 @@ def _schemas(structs: set[type[Struct]]) -> Json:
     status["required"] = list(status["properties"])
     for field in status["properties"].values():
         field.pop("default", None)
-    return dict(sorted(schemas.items()))
+    return schemas
+
+
+def _move_defaults(schemas: Json) -> None:
+    """Give each field that has a default a named schema, and refer to that from the field.
+
+    openapi-typescript treats a field with an inline default as required, also in requests.
+    """
+    for owner, schema in list(schemas.items()):
+        fields = schema.get("properties", {})
+        for name, field in fields.items():
+            if "default" in field:
+                moved = f"{owner}{name[0].upper()}{name[1:]}"
+                assert moved not in schemas, moved
+                schemas[moved] = field
+                fields[name] = {"$ref": _SCHEMAS + moved}
+                if "description" in field:
+                    fields[name]["description"] = field["description"]
+
+
+def _merge_variants(operation: Json, response: Json, schemas: Json) -> None:
+    """Replace the overlapping alternatives of a JSON response by one schema with all their fields.
+
+    Client generators cannot distinguish such alternatives. They take the first that fits and drop
+    the other fields, or require the fields of all. ``x-variants`` keeps the exact alternatives.
+    """
+    media = response["content"].get("application/json", {"schema": {}})
+    references = media["schema"].get("anyOf")
+    if references is None:
+        return
+    variants = [schemas[reference["$ref"].removeprefix(_SCHEMAS)] for reference in references]
+    fields: Json = {}
+    for variant in variants:
+        for name, field in variant["properties"].items():
+            # What describes a field in one variant can be wrong for another.
+            if fields.setdefault(name, field) != field:
+                fields[name] = {key: field[key] for key in field if key != "description"}
+    operation_id = operation["operationId"]
+    title = f"{operation_id[0].upper()}{operation_id[1:]}Response"
+    forms = "\n".join(
+        f"- {variant['description']} Always has `{'`, `'.join(variant['required'])}`."
+        for variant in variants
+    )
+    schemas[title] = {
+        "title": title,
+        "description": f"One of these, depending on the parameters:\n\n{forms}",
+        "type": "object",
+        "properties": fields,
+        "required": [name for name in fields if all(name in one["required"] for one in variants)],
+        "x-variants": references,
+    }
+    media["schema"] = {"$ref": _SCHEMAS + title}
 
 
 def _finish_operation(operation: Json, schemas: Json) -> None:
@@ -290,6 +342,7 @@ def _finish_operation(operation: Json, schemas: Json) -> None:
         struct = next(iter(response["content"].values()))["schema"].get("$ref", "")
         if struct:
             response["description"] = schemas[struct.removeprefix(_SCHEMAS)]["description"]
+        _merge_variants(operation, response, schemas)
         if headers := response.pop("headers", None):
             response["headers"] = {
                 name: _header(header["description"], header["example"])

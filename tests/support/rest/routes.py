@@ -42,5 +42,5 @@ def assert_documented(method: str, target: bytes, reply: Reply) -> None:
     operation = DOCUMENT["paths"][find_route(target.partition(b"?")[0].decode())][method.lower()]
     content = resolved(operation["responses"][str(reply.status)])["content"]
     schema = content[reply.headers[b"content-type"].decode()]["schema"]
-    forms = map(resolved, schema.get("anyOf", [schema]))
+    forms = map(resolved, resolved(schema).get("x-variants", [schema]))
     assert any(set(one["required"]) <= set(reply.json) <= set(one["properties"]) for one in forms)

@@ -182,9 +182,8 @@ def with_defaults(schema: dict[str, Any], value: Any) -> Any:
     if not isinstance(value, dict):
         return value
     members = schema.get("properties", {})
-    defaults = {
-        name: resolved(each)["default"] for name, each in members.items() if "default" in each
-    }
+    fields = {name: resolved(each) for name, each in members.items()}
+    defaults = {name: field["default"] for name, field in fields.items() if "default" in field}
     return defaults | {
         name: with_defaults(members.get(name, {}), each) for name, each in value.items()
     }
@@ -286,6 +285,19 @@ def test_no_object_hides_its_members_from_generators() -> None:
     for name, schema in DOCUMENT["components"]["schemas"].items():
         if "properties" in schema:
             assert not {"oneOf", "anyOf", "allOf", "not"} & set(schema), name
+
+
+def test_no_field_has_an_inline_default() -> None:
+    """openapi-typescript would require such a field."""
+    for name, schema in DOCUMENT["components"]["schemas"].items():
+        assert not [one for one in schema.get("properties", {}).values() if "default" in one], name
+
+
+def test_no_response_has_overlapping_alternatives() -> None:
+    for path, method, operation in OPERATIONS:
+        for response in map(resolved, operation["responses"].values()):
+            for content in response.get("content", {}).values():
+                assert not {"oneOf", "anyOf"} & set(resolved(content["schema"])), (method, path)
 
 
 # --- Duplicate fields -----------------------------------------------------------------

@@ -19,7 +19,8 @@ NOTHING: dict[str, Any] = {"not": {}}
 
 LOWEST = ("minimum", "minLength", "minItems", "minProperties", "exclusiveMinimum")
 HIGHEST = ("maximum", "maxLength", "maxItems", "maxProperties", "exclusiveMaximum")
-ALTERNATIVES = ("anyOf", "oneOf")
+ALTERNATIVES = ("anyOf", "oneOf", "x-variants")
+"""``x-variants`` has the alternatives of a response that is merged for client generators."""
 
 
 class Document:
