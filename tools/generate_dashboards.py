@@ -1,4 +1,6 @@
-"""Generate the chart's Grafana dashboards. With --check, only report outdated files.
+"""Generate the chart's Grafana dashboards, and the list of routes in its alert rules.
+
+With --check, only report outdated files.
 
 Usage: python -m tools.generate_dashboards [--check]
 """
@@ -10,10 +12,12 @@ from tools.dashboards.api import API
 from tools.dashboards.overview import OVERVIEW
 from tools.dashboards.raft import RAFT
 from tools.dashboards.render import render
+from tools.dashboards.routes import with_current_routes
 from tools.dashboards.storage import STORAGE
 from tools.generated_files import ROOT, bring_up_to_date
 
 DIRECTORY = ROOT / "deploy" / "helm" / "kvorum" / "dashboards"
+RULES = DIRECTORY.parent / "rules" / "kvorum.rules.yaml"
 DASHBOARDS = (OVERVIEW, RAFT, STORAGE, API)
 
 
@@ -24,4 +28,5 @@ def rendered() -> dict[Path, str]:
 
 
 if __name__ == "__main__":
-    sys.exit(bring_up_to_date(rendered(), sys.argv[1:]))
+    rules = with_current_routes(RULES.read_text(encoding="utf-8"))
+    sys.exit(bring_up_to_date(rendered() | {RULES: rules}, sys.argv[1:]))

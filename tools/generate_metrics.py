@@ -14,8 +14,11 @@ from tools.generated_files import ROOT, bring_up_to_date
 
 DOCUMENT = ROOT / "docs" / "reference" / "metrics.md"
 
-SERIES_MAX = 700
+SERIES_MAX = 750
 """The series limit per node in a five-node cluster under load, which a test enforces."""
+REQUEST_SERIES = 30
+ETCD_REQUEST_SERIES = 112
+"""The request counters that start at 0, and those that the etcd port adds. A test counts them."""
 
 _INTRODUCTION = f"""\
 # Metrics
@@ -29,11 +32,15 @@ Label values come from fixed lists and the current members, so the number of ser
 with keys, clients or former members.
 
 In a five-node cluster with reads, writes and watches, a node has fewer than {SERIES_MAX} series:
-about 550 on the leader and 400 on a follower. Each additional route and method in use adds
-about 20. Leader-only metrics are absent on other nodes. A labelled series may be absent until its
+about 650 on the leader and 500 on a follower. Each additional route and method in use adds
+about 20. Leader-only metrics are absent on other nodes.
+
+A rate misses the events that create a series. The counters behind alerts and failure panels
+therefore start at 0. For requests, these are {REQUEST_SERIES} series, and
+{ETCD_REQUEST_SERIES} more with `ETCD_ADDRESS`. Other labelled series may be absent until their
 first event.
 
-Setting `ETCD_ADDRESS` adds about 160 `etcd_*` and `grpc_server_*` series, with the [names that
+Setting `ETCD_ADDRESS` also adds about 160 `etcd_*` and `grpc_server_*` series, with the [names that
 etcd's dashboards use](../how-to/migrate-from-etcd.md#dashboards-and-alerts).
 
 The Prometheus client library adds its usual `process_*` and `python_*` metrics.

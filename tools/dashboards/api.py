@@ -1,11 +1,12 @@
 """The API dashboard: HTTP and gRPC requests, watches, TLS and process resources."""
 
-from tools.dashboards.promql import CLIENTS, KEYS, increase, quantile, rate
+from tools.dashboards.promql import RESPONSES, increase, occurring, quantile, rate, ratio
+from tools.dashboards.routes import KEYS
 from tools.dashboards.spec import GREEN, RED, YELLOW, Dashboard, Kind, Panel, Row, above, by
 
 _TENTH = 'le="0.1"'
-_TOTAL = rate("kvorum_http_requests_total", "instance", CLIENTS)
-_FAILED = rate("kvorum_http_requests_total", "instance", f'status=~"5..", {CLIENTS}')
+_TOTAL = rate(RESPONSES, "instance")
+_FAILED = rate(RESPONSES, "instance", 'status=~"5.."')
 
 _REST = (
     Panel(
@@ -18,7 +19,7 @@ _REST = (
         "Requests by status",
         "Normally 2xx. 404, 409 and 412 are ordinary client errors. 429: overloaded. 503: no "
         "leader. 504: outcome unknown. 507: quota exceeded.",
-        by("status", rate("kvorum_http_requests_total", "status", CLIENTS)),
+        by("status", occurring(rate(RESPONSES, "status"))),
         Kind.STACK,
         "reqps",
     ),
@@ -27,7 +28,7 @@ _REST = (
         "Fraction of requests that return 5xx, excluding probes and scrapes. If one node fails, "
         "it is partitioned or not serving. If all fail, there is no leader. See "
         "docs/runbooks/failing-requests.md.",
-        by("instance", f"({_FAILED} or 0 * {_TOTAL}) / {_TOTAL}"),
+        by("instance", ratio(_FAILED, _TOTAL)),
         unit="percentunit",
         steps=above((0.01, YELLOW), (0.05, RED)),
     ),
@@ -64,19 +65,31 @@ _GRPC = (
         "Calls by method and code",
         "Completed gRPC calls per second. Peer streams complete only when a connection closes, so "
         "CANCELLED and UNAVAILABLE on them indicate restarts.",
-        by("method, code", rate("kvorum_grpc_requests_total", "method, code")),
+        by("method, code", occurring(rate("kvorum_grpc_requests_total", "method, code"))),
         unit="reqps",
+        width=6,
+    ),
+    Panel(
+        "Server errors by method",
+        "gRPC calls per second that failed on the server. Normally none, except for a few during "
+        "an election. See docs/runbooks/failing-requests.md.",
+        by("method", occurring(rate("kvorum_grpc_server_errors_total", "method"))),
+        unit="reqps",
+        width=6,
+        no_data_text="none",
     ),
     Panel(
         "Open streams",
         "Open gRPC streams of peers and watches. Normally constant.",
         by("instance, method", "sum by (instance, method) (kvorum_grpc_streams{@node})"),
+        width=6,
     ),
     Panel(
         "Unary calls (p99)",
         "Time from request to response, for non-streaming gRPC calls.",
         by("method", quantile(0.99, "kvorum_grpc_request_duration_seconds", "method")),
         unit="s",
+        width=6,
         no_data_text="no calls",
     ),
 )

@@ -3,15 +3,17 @@
 from functools import partial
 
 from tools.dashboards.promql import (
-    CLIENTS,
     ETCD,
     ETCD_FAILED,
+    RESPONSES,
+    occurring,
     or_named,
     or_while_scraped,
     quantiles,
     rates,
     ratio,
 )
+from tools.dashboards.routes import READS, WRITES
 from tools.dashboards.spec import (
     BLUE,
     GREEN,
@@ -38,8 +40,6 @@ ROLES = {
 ROLE = "kvorum_is_leader{@} + 2 * kvorum_is_learner{@} + 4 * (kvorum_has_leader{@} == bool 0)"
 """The role of each node as a key of ``ROLES``. A learner without a leader is 6."""
 
-_WRITES = 'method!="GET", route=~"/key/{key}|/txn|/batch"'
-_READS = 'method="GET", route=~"/key/{key}|/keys"'
 _ETCD_WRITES = 'method=~"etcdserverpb.KV/(Put|DeleteRange|Txn)"'
 _ETCD_READS = 'method="etcdserverpb.KV/Range"'
 
@@ -98,9 +98,8 @@ _HEALTH = (
         [
             Query(
                 ratio(
-                    rates("", {_REST: f'status=~"5..", {CLIENTS}', _ETCD: ETCD_FAILED})
-                    + " or vector(0)",
-                    rates("", {_REST: CLIENTS, _ETCD: ETCD}),
+                    rates("", {RESPONSES: 'status=~"5.."', _ETCD: ETCD_FAILED}),
+                    rates("", {RESPONSES: "", _ETCD: ETCD}),
                 )
             )
         ],
@@ -189,8 +188,8 @@ _CLIENTS = (
         "Completed key-value requests per second on the REST and etcd APIs, including failures. A "
         "gap of about 0.5 s during an election is normal.",
         [
-            Query(rates("", {_REST: _WRITES, _ETCD: _ETCD_WRITES}), "writes"),
-            Query(rates("", {_REST: _READS, _ETCD: _ETCD_READS}), "reads"),
+            Query(rates("", {_REST: WRITES, _ETCD: _ETCD_WRITES}), "writes"),
+            Query(rates("", {_REST: READS, _ETCD: _ETCD_READS}), "reads"),
         ],
         unit="reqps",
     ),
@@ -212,8 +211,8 @@ _CLIENTS = (
                 f"{name} p{round(q * 100)}",
             )
             for name, rest, etcd in (
-                ("writes", _WRITES, _ETCD_WRITES),
-                ("reads", _READS, _ETCD_READS),
+                ("writes", WRITES, _ETCD_WRITES),
+                ("reads", READS, _ETCD_READS),
             )
             for q in (0.5, 0.99)
         ],
@@ -226,7 +225,9 @@ _CLIENTS = (
         "except for a few 503 and UNAVAILABLE during an election.",
         [
             Query(
-                rates("status, code", {_REST: f'status=~"429|5..", {CLIENTS}', _ETCD: ETCD_FAILED}),
+                occurring(
+                    rates("status, code", {RESPONSES: 'status=~"429|5.."', _ETCD: ETCD_FAILED})
+                ),
                 "{{status}}{{code}}",
             )
         ],

@@ -6,17 +6,17 @@ enough for the scrape interval.
 
 from collections.abc import Mapping
 
+from kvorum.telemetry.metrics.requests import DATA_METHODS, FAILURE_CODES
+
 CLUSTER = 'namespace=~"$namespace", job="$job"'
 NODE = f'{CLUSTER}, instance=~"$node"'
 
 WINDOW = "$__rate_interval"
-KEYS = 'route=~"/key/{key}|/keys|/txn|/batch"'
-"""The key-value routes, which neither stream nor wait for a lock."""
-CLIENTS = 'route!~"/livez|/readyz|/metrics"'
-"""All routes except probes and scrapes."""
-ETCD = 'method=~"etcdserverpb.KV/.+"'
-"""The etcd API methods that read or write keys."""
-ETCD_FAILED = f'code=~"UNAVAILABLE|INTERNAL|UNKNOWN|DATA_LOSS|RESOURCE_EXHAUSTED", {ETCD}'
+RESPONSES = "kvorum_http_responses_total"
+"""The counter of REST requests whose failures start at 0. It excludes probes and scrapes."""
+ETCD = f'method=~"{DATA_METHODS}"'
+"""The etcd API's requests on keys and leases."""
+ETCD_FAILED = f'code=~"{"|".join(FAILURE_CODES)}", {ETCD}'
 
 
 def expand_selectors(expr: str) -> str:
@@ -59,6 +59,16 @@ def quantiles(q: float, by: str, histograms: Mapping[str, str], *, scope: str = 
     labels = f"{by}, le" if by else "le"
     buckets = {f"{name}_bucket": where for name, where in histograms.items()}
     return f"histogram_quantile({q}, {rates(labels, buckets, scope=scope)})"
+
+
+def count_quantile(q: float, histogram: str) -> str:
+    """Build a quantile of whole numbers. Interpolation would place a count of 1 between 0 and 1."""
+    return f"ceil({quantile(q, histogram)})"
+
+
+def occurring(expr: str) -> str:
+    """Hide the series that are 0, which would fill the legend."""
+    return f"{expr} > 0"
 
 
 def ratio(part: str, whole: str) -> str:

@@ -1,7 +1,7 @@
 """The Raft dashboard: leadership, elections, log replication and follower lag."""
 
 from tools.dashboards.overview import ROLE, ROLES
-from tools.dashboards.promql import increase, quantile, rate
+from tools.dashboards.promql import count_quantile, increase, occurring, quantile, rate
 from tools.dashboards.spec import RED, YELLOW, Dashboard, Kind, Panel, Query, Row, above, by
 
 
@@ -78,7 +78,10 @@ _WRITES = (
         "Commands in a batch",
         "Commands per log entry. All waiting commands share one entry, so batches and throughput "
         "grow with load. About 1 on an idle cluster, and at most 1,024.",
-        _quantiles("kvorum_proposal_batch_commands"),
+        [
+            Query(count_quantile(q, "kvorum_proposal_batch_commands"), f"p{round(q * 100)}")
+            for q in (0.5, 0.99)
+        ],
     ),
     Panel(
         "Pending",
@@ -166,7 +169,7 @@ _FOLLOWERS = (
         "was full. Raft retransmits them. Sustained drops indicate overload or a broken link.",
         [
             Query(
-                rate("kvorum_peer_dropped_messages_total", "instance, reason"),
+                occurring(rate("kvorum_peer_dropped_messages_total", "instance, reason")),
                 "{{instance}} {{reason}}",
             ),
             Query(
@@ -186,7 +189,7 @@ _FOLLOWERS = (
         "Rejected peer calls",
         "Peer calls that were rejected or closed, for example from other clusters, removed "
         "members or members that lost their data. Normally none. The node's log names the caller.",
-        by("instance, kind", rate("kvorum_peer_refused_calls_total", "instance, kind")),
+        by("instance, kind", occurring(rate("kvorum_peer_refused_calls_total", "instance, kind"))),
         unit="ops",
         no_data_text="none",
     ),

@@ -1,6 +1,6 @@
 """The Storage dashboard: the write-ahead log, snapshots, backups and store contents."""
 
-from tools.dashboards.promql import increase, quantile, rate
+from tools.dashboards.promql import count_quantile, increase, quantile, rate
 from tools.dashboards.spec import (
     GREEN,
     ORANGE,
@@ -56,7 +56,10 @@ _LOG = (
     Panel(
         "Entries in a sync",
         "Log entries per fsync. Each entry is a batch of commands.",
-        [Query(quantile(q, "kvorum_wal_batch_entries"), f"p{round(q * 100)}") for q in (0.5, 0.99)],
+        [
+            Query(count_quantile(q, "kvorum_wal_batch_entries"), f"p{round(q * 100)}")
+            for q in (0.5, 0.99)
+        ],
     ),
     Panel(
         "WAL size",

@@ -85,6 +85,8 @@ class EtcdServer:
             limits=RequestLimits(settings.etcd_max_txn_ops, settings.etcd_max_request_bytes),
         )
         self._calls = CallCounts(durations, CallLoad(auth))
+        self.methods = [path.removeprefix("/") for path in (*handlers.unary, *handlers.stream)]
+        """The gRPC methods of this port, as ``package.Service/Method``."""
         handlers = self._calls.counted(handlers)
         if spans is not None:
             handlers = traced(handlers, spans)

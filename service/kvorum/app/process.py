@@ -471,6 +471,7 @@ class _Process:
             self._metrics.clients.sample_from("etcd", etcd.sample)
             node.member.limits.add(etcd.shares.limit)
             self._metrics.grpc.add_call_source(etcd.ended)
+            self._metrics.grpc.expect(etcd.methods)
         pauses = self._metrics.gc_pauses
         pauses.start()
         _tune_gc()

@@ -33,10 +33,13 @@ from kvorum.net.http2.calls import (
     UnaryCall,
     UnaryHandler,
 )
+from kvorum.net.http2.server_calls import read_timeout
 from kvorum.telemetry.metrics.distribution import Distribution
 
 _METHOD = ("grpc_type", "grpc_service", "grpc_method")
 _REQUESTS = {"range": "Range", "put": "Put", "delete": "DeleteRange", "txn": "Txn"}
+_TIMEOUT_SHARE = 0.9
+"""A client cancels a call at its deadline, which comes slightly before the server's."""
 
 
 class _MethodStats:
@@ -200,12 +203,19 @@ class _CountedCall(CallWrapper[UnaryCall]):
         self._call.fail(status, text)
 
     def failed(self, status: Status) -> None:
-        self._counts.failed[status] += 1
         now_s = perf_counter()
         seconds = now_s - self._started_s
+        if status is Status.CANCELLED and self._has_timed_out(seconds):
+            status = Status.DEADLINE_EXCEEDED
+        self._counts.failed[status] += 1
         self._counts.durations.observe(seconds)
         if weight := self._load.sampler.request(len(self._request), seconds, now_s):
             self._load.unary(self._call, self._request, status, seconds, weight)
+
+    def _has_timed_out(self, seconds: float) -> bool:
+        """Return whether a call that was cancelled after ``seconds`` had reached its deadline."""
+        timeout = self._call.metadata.get("grpc-timeout")
+        return timeout is not None and seconds >= _TIMEOUT_SHARE * read_timeout(timeout)
 
 
 class _CountedStream(CallWrapper[StreamCall]):

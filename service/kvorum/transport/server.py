@@ -562,6 +562,10 @@ class PeerServer:
         self._server.add_generic_rpc_handlers(
             tuple(map(grpc.method_handlers_generic_handler, _SERVICES, (raft, watch)))
         )
+        calls.expect(f"{RAFT_SERVICE}/{method}" for method in raft)
+        calls.expect(f"{WATCH_SERVICE}/{method}" for method in watch)
+        calls.expect(f"{health.SERVICE_NAME}/{method}" for method in ("Check", "Watch"))
+        calls.expect([f"{reflection.SERVICE_NAME}/ServerReflectionInfo"])
         health_pb2_grpc.add_HealthServicer_to_server(self._health, self._server)
         reflection.enable_server_reflection(
             (*_SERVICES, health.SERVICE_NAME, reflection.SERVICE_NAME), self._server

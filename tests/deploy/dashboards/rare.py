@@ -78,13 +78,19 @@ RARE = (
         "Overview: Failures by status A",
         "no request has failed yet",
         {
-            _node("kvorum_http_requests_total", 'route="/key/{key}", status="503"'): "0+60x9",
-            _node("kvorum_http_requests_total", 'route="/readyz", status="503"'): "0+60x9",
-            _node("kvorum_http_requests_total", 'route="/key/{key}", status="200"'): "0+60x9",
+            _node("kvorum_http_responses_total", 'status="503"'): "0+60x9",
+            _node("kvorum_http_responses_total", 'status="504"'): "0x9",
+            _node("kvorum_http_responses_total", 'status="200"'): "0+60x9",
             _node("kvorum_grpc_requests_total", f'{_PUT}, code="UNAVAILABLE"'): "0+60x9",
             _node("kvorum_grpc_requests_total", f'{_PUT}, code="OK"'): "0+60x9",
         },
         {'{status="503"}': 1, '{code="UNAVAILABLE"}': 1},
+    ),
+    Rare(
+        "API: Server errors by method A",
+        "no call has failed yet",
+        {_node("kvorum_grpc_server_errors_total", _PUT): "0+60x9"},
+        {f"{{{_PUT}}}": 1},
     ),
     Rare(
         "Raft: Rejected peer calls A",

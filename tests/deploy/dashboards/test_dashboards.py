@@ -66,6 +66,27 @@ def test_the_overview_shows_programs_that_use_etcds_api_alone(tmp_path: Path) ->
         show(Rare(f"Overview: {query}", "", series, {"{}": expected}), tmp_path)
 
 
+@pytest.mark.parametrize(
+    "route",
+    ['"PUT", route="/key/{key}"', '"POST", route="/increment/{key}"', '"DELETE", route="/keys"'],
+)
+def test_the_overview_counts_every_kind_of_write(route: str, tmp_path: Path) -> None:
+    series = {f'kvorum_http_requests_total{{job="kvorum", method={route}}}': "0+60x9"}
+    show(Rare("Overview: Writes and reads A", "", series, {"{}": 1}), tmp_path)
+
+
+@pytest.mark.parametrize(
+    ("query", "histogram"),
+    [
+        ("Raft: Commands in a batch A", "kvorum_proposal_batch_commands"),
+        ("Storage: Entries in a sync A", "kvorum_wal_batch_entries"),
+    ],
+)
+def test_a_batch_of_one_is_shown_as_one(query: str, histogram: str, tmp_path: Path) -> None:
+    series = {f'{histogram}_bucket{{job="kvorum", le="{le}"}}': "0+60x9" for le in ("1", "+Inf")}
+    show(Rare(query, "", series, {"{}": 1}), tmp_path)
+
+
 @pytest.mark.parametrize("rare", RARE, ids=lambda rare: rare.query)
 def test_queries_for_rare_events_return_data_once_they_occur(rare: Rare, tmp_path: Path) -> None:
     show(rare, tmp_path)

@@ -2,15 +2,13 @@ rule_files: [../../../deploy/helm/kvorum/rules/kvorum.rules.yaml]
 evaluation_interval: 1m
 
 tests:
-  - name: "KvorumHttpErrors: 2% fail; failing probes and scrapes do not count"
+  - name: "KvorumHttpErrors: 2% fail"
     interval: 1m
     input_series:
-      - series: 'kvorum_http_requests_total{job="kv", instance="n1", method="GET", route="/key/{key}", status="200"}'
+      - series: 'kvorum_http_responses_total{job="kv", instance="n1", status="200"}'
         values: 0+98x60
-      - series: 'kvorum_http_requests_total{job="kv", instance="n1", method="GET", route="/key/{key}", status="503"}'
+      - series: 'kvorum_http_responses_total{job="kv", instance="n1", status="503"}'
         values: 0+2x60
-      - series: 'kvorum_http_requests_total{job="kv", instance="n2", method="GET", route="/readyz", status="503"}'
-        values: 0+500x60
     alert_rule_test:
       - alertname: KvorumHttpErrors
         eval_time: 10m30s
@@ -27,9 +25,9 @@ tests:
   - name: "KvorumHttpErrors: 6% fail"
     interval: 1m
     input_series:
-      - series: 'kvorum_http_requests_total{job="kv", instance="n1", method="GET", route="/key/{key}", status="200"}'
+      - series: 'kvorum_http_responses_total{job="kv", instance="n1", status="200"}'
         values: 0+94x60
-      - series: 'kvorum_http_requests_total{job="kv", instance="n1", method="GET", route="/key/{key}", status="503"}'
+      - series: 'kvorum_http_responses_total{job="kv", instance="n1", status="503"}'
         values: 0+6x60
     alert_rule_test:
       - alertname: KvorumHttpErrors
@@ -47,6 +45,8 @@ tests:
   - name: "KvorumGrpcErrors: 6% fail; calls cancelled by the client do not count"
     interval: 1m
     input_series:
+      - series: 'kvorum_grpc_server_errors_total{job="kv", instance="n1", method="kvorum.v1.Watch/Watch"}'
+        values: 0+6x60
       - series: 'kvorum_grpc_requests_total{job="kv", instance="n1", method="kvorum.v1.Watch/Watch", code="INTERNAL"}'
         values: 0+6x60
       - series: 'kvorum_grpc_requests_total{job="kv", instance="n1", method="kvorum.v1.Watch/Watch", code="CANCELLED"}'
@@ -69,6 +69,8 @@ tests:
   - name: "KvorumGrpcErrors: programs that use etcd's API; an election without a leader is not an error"
     interval: 1m
     input_series:
+      - series: 'kvorum_grpc_server_errors_total{job="kv", instance="n1", method="etcdserverpb.KV/Put"}'
+        values: 0+10x60
       - series: 'kvorum_grpc_requests_total{job="kv", instance="n1", method="etcdserverpb.KV/Put", code="RESOURCE_EXHAUSTED"}'
         values: 0+5x60
       - series: 'kvorum_grpc_requests_total{job="kv", instance="n1", method="etcdserverpb.KV/Put", code="UNKNOWN"}'
@@ -93,6 +95,8 @@ tests:
   - name: "KvorumGrpcErrors: programs that use etcd's API find no leader; a failed watch does not count"
     interval: 1m
     input_series:
+      - series: 'kvorum_grpc_server_errors_total{job="kv", instance="n1", method="etcdserverpb.KV/Txn"}'
+        values: 0+6x60
       - series: 'kvorum_grpc_requests_total{job="kv", instance="n1", method="etcdserverpb.KV/Txn", code="UNAVAILABLE"}'
         values: 0+6x60
       - series: 'kvorum_grpc_requests_total{job="kv", instance="n1", method="etcdserverpb.KV/Txn", code="OK"}'
@@ -115,9 +119,9 @@ tests:
   - name: "KvorumOverloaded: 2% are rejected"
     interval: 1m
     input_series:
-      - series: 'kvorum_http_requests_total{job="kv", instance="n1", method="GET", route="/key/{key}", status="200"}'
+      - series: 'kvorum_http_responses_total{job="kv", instance="n1", status="200"}'
         values: 0+98x60
-      - series: 'kvorum_http_requests_total{job="kv", instance="n1", method="GET", route="/key/{key}", status="429"}'
+      - series: 'kvorum_http_responses_total{job="kv", instance="n1", status="429"}'
         values: 0+2x60
     alert_rule_test:
       - alertname: KvorumOverloaded

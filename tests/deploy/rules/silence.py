@@ -18,9 +18,8 @@ class Scenario(Struct, frozen=True):
 
 
 _COUNTERS = {  # Increase per 15 s on each node under load.
-    'kvorum_http_requests_total{status="200", method="PUT", route="/key/{key}"}': 15_000,
-    'kvorum_http_requests_total{status="404", method="GET", route="/key/{key}"}': 3_000,
-    'kvorum_http_requests_total{status="503", method="GET", route="/readyz"}': 3,
+    'kvorum_http_responses_total{status="200"}': 15_000,
+    'kvorum_http_responses_total{status="404"}': 3_000,
     "kvorum_proposals_committed_total": 15_000,
     'kvorum_grpc_requests_total{method="grpc.health.v1.Health/Check", code="OK"}': 3,
     'kvorum_watches_ended_total{reason="closed"}': 100,

@@ -66,7 +66,7 @@ def _work(cluster: ProcessCluster) -> None:
     _call_over_grpc(leader)
     assert leader.request("POST", "/cluster/transfer", json={}).status_code == 200
     cluster.kill(_bystander(cluster, leader))
-    eventually("a message was dropped", lambda: _shown(cluster, "kvorum_peer_dropped_messages"))
+    eventually("a message was dropped", lambda: _has_dropped(cluster))
     cluster.start_all()
     eventually("a snapshot was taken", lambda: _shown(cluster, "kvorum_snapshot_last_index"))
 
@@ -126,6 +126,12 @@ def _with_series(text: str) -> set[str]:
 def _shown(cluster: ProcessCluster, name: str) -> bool:
     running = [node for node in cluster.nodes if node.process.poll() is None]
     return any(f"\n{name}" in _scrape(node) for node in running)
+
+
+def _has_dropped(cluster: ProcessCluster) -> bool:
+    running = [node for node in cluster.nodes if node.process.poll() is None]
+    dropped = re.compile(r"^kvorum_peer_dropped_messages_total\{.*\} [1-9]", re.MULTILINE)
+    return any(dropped.search(_scrape(node)) for node in running)
 
 
 def _value(text: str, name: str, **labels: str) -> float | None:

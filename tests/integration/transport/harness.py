@@ -3,7 +3,7 @@
 import asyncio
 import logging
 from collections import Counter
-from collections.abc import Callable, Sequence
+from collections.abc import Callable, Iterable, Sequence
 from random import Random
 
 import msgspec
@@ -113,6 +113,9 @@ class Recorder:
 
     def unknown(self) -> None:
         self.calls["other", "UNIMPLEMENTED"] += 1
+
+    def expect(self, methods: Iterable[str]) -> None:
+        pass
 
     def opened(self, method: str) -> None:
         self.open_streams[method] += 1

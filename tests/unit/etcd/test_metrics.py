@@ -65,6 +65,30 @@ async def test_unary_calls() -> None:
     assert durations["p.S/Ask"].buckets()[-1] == ("+Inf", 4)
 
 
+@pytest.mark.parametrize(
+    ("metadata", "code"),
+    [
+        ({"grpc-timeout": "2S"}, "DeadlineExceeded"),
+        ({"grpc-timeout": "5S"}, "Canceled"),
+        ({}, "Canceled"),
+    ],
+)
+async def test_a_call_that_is_cancelled_at_its_deadline_has_timed_out(
+    metadata: dict[str, str], code: str, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    """This is how clients with deadlines experience an outage."""
+    monkeypatch.setattr("kvorum.etcd.metrics.perf_counter", iter([0.0, 1.99]).__next__)
+
+    def ask(call: UnaryCall, _: bytes) -> None:
+        call.fail(Status.CANCELLED, "the call was cancelled")
+
+    counts = CallCounts(GrpcMetrics(CollectorRegistry()).durations, call_load())
+    call = FakeUnaryCall(UNARY, metadata)
+    counts.counted(Handlers({UNARY: ask}, {})).unary[UNARY](call, b"")
+    assert isinstance(call.result.exception(), CallFailed)
+    assert series(counts, "grpc_server_handled") == {("Ask", "OK"): 0, ("Ask", code): 1}
+
+
 async def test_methods_are_shown_before_they_are_called() -> None:
     """Dashboards compute open streams as started minus handled calls."""
 

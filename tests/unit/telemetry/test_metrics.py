@@ -360,6 +360,45 @@ def test_grpc_calls_of_two_servers(registry: CollectorRegistry) -> None:
     assert value(registry, requests, method="e.F/G", code="INTERNAL") == 3
 
 
+@pytest.mark.parametrize(
+    ("method", "code", "errors"),
+    [
+        ("kvorum.v1.Watch/Watch", "INTERNAL", 1),
+        ("etcdserverpb.KV/Put", "UNKNOWN", 1),
+        ("etcdserverpb.KV/Txn", "DEADLINE_EXCEEDED", 1),
+        ("etcdserverpb.Lease/LeaseGrant", "UNAVAILABLE", 1),
+        ("etcdserverpb.KV/Range", "OUT_OF_RANGE", 0),
+        ("etcdserverpb.Lease/LeaseKeepAlive", "UNAVAILABLE", 0),
+        ("raft_protocol.RaftService/Stream", "UNAVAILABLE", 0),
+        ("v3electionpb.Election/Leader", "UNKNOWN", 0),
+        ("v3lockpb.Lock/Lock", "DEADLINE_EXCEEDED", 0),
+    ],
+)
+def test_grpc_server_errors_exclude_normal_endings(
+    registry: CollectorRegistry, method: str, code: str, errors: int
+) -> None:
+    metrics = GrpcMetrics(registry)
+    metrics.expect([method])
+    assert value(registry, "kvorum_grpc_server_errors_total", method=method) == 0
+    metrics.add_call_source(lambda: Counter({(method, code): 1}))
+    assert value(registry, "kvorum_grpc_server_errors_total", method=method) == errors
+
+
+def test_http_responses_add_up_all_routes_except_probes(registry: CollectorRegistry) -> None:
+    metrics = RestMetrics(registry)
+    for route in ("/txn", "/leases", "/readyz"):
+        metrics.request(route, "POST", 503, 0.1)
+    assert value(registry, "kvorum_http_responses_total", status="503") == 2
+
+
+def test_the_dropped_messages_of_a_link_start_at_zero(registry: CollectorRegistry) -> None:
+    PeerMetrics(registry).dialled("a:1")
+    name = "kvorum_peer_dropped_messages_total"
+    for reason in DropReason:
+        peer = "" if reason in (DropReason.DISOWNED, DropReason.UNKNOWN_PEER) else "a:1"
+        assert value(registry, name, peer=peer, reason=reason) == 0
+
+
 def labels_of(metrics: ServiceMetrics, name: str, label: str) -> set[str]:
     """Return the values that a label's description lists."""
     [family] = [one for topic in metrics.topics for one in topic.families if one.name == name]

@@ -449,12 +449,8 @@ groups:
     rules:
       - alert: KvorumHttpErrors
         expr: |
-          sum by (namespace, job) (rate(
-            kvorum_http_requests_total{status=~"5..", route!~"/livez|/readyz|/metrics"}[5m]
-          ))
-            / sum by (namespace, job) (rate(
-              kvorum_http_requests_total{route!~"/livez|/readyz|/metrics"}[5m]
-            )) > 0.01
+          sum by (namespace, job) (rate(kvorum_http_responses_total{status=~"5.."}[5m]))
+            / sum by (namespace, job) (rate(kvorum_http_responses_total[5m])) > 0.01
         for: 10m
         labels:
           severity: warning
@@ -468,12 +464,8 @@ groups:
 
       - alert: KvorumHttpErrors
         expr: |
-          sum by (namespace, job) (rate(
-            kvorum_http_requests_total{status=~"5..", route!~"/livez|/readyz|/metrics"}[5m]
-          ))
-            / sum by (namespace, job) (rate(
-              kvorum_http_requests_total{route!~"/livez|/readyz|/metrics"}[5m]
-            )) > 0.05
+          sum by (namespace, job) (rate(kvorum_http_responses_total{status=~"5.."}[5m]))
+            / sum by (namespace, job) (rate(kvorum_http_responses_total[5m])) > 0.05
         for: 5m
         labels:
           severity: critical
@@ -485,15 +477,9 @@ groups:
             that the quota is exceeded.
           runbook_url: docs/runbooks/failing-requests.md
 
-      # Ignores normal results: CANCELLED, UNAVAILABLE of closed streams, and UNKNOWN from etcd's locks and
-      # elections ("election: no leader").
       - alert: KvorumGrpcErrors
         expr: |
-          sum by (namespace, job, method) (
-            rate(kvorum_grpc_requests_total{code=~"INTERNAL|DATA_LOSS|RESOURCE_EXHAUSTED"}[5m])
-            or rate(kvorum_grpc_requests_total{code="UNKNOWN", method!~"v3(lock|election)pb.+"}[5m])
-            or rate(kvorum_grpc_requests_total{code="UNAVAILABLE", method=~"etcdserverpb.KV/.+"}[5m])
-          )
+          sum by (namespace, job, method) (rate(kvorum_grpc_server_errors_total[5m]))
             / sum by (namespace, job, method) (rate(kvorum_grpc_requests_total[5m])) > 0.05
         for: 10m
         labels:
@@ -507,8 +493,8 @@ groups:
 
       - alert: KvorumOverloaded
         expr: |
-          sum by (namespace, job, instance) (rate(kvorum_http_requests_total{status="429"}[5m]))
-            / sum by (namespace, job, instance) (rate(kvorum_http_requests_total[5m])) > 0.01
+          sum by (namespace, job, instance) (rate(kvorum_http_responses_total{status="429"}[5m]))
+            / sum by (namespace, job, instance) (rate(kvorum_http_responses_total[5m])) > 0.01
         for: 10m
         labels:
           severity: warning
@@ -533,11 +519,12 @@ groups:
             largest holder.
           runbook_url: docs/runbooks/shared-limit.md
 
+      # `make generate` derives the routes from the API.
       - alert: KvorumRequestsSlow
         expr: |
           histogram_quantile(0.99,
             sum by (namespace, job, route, method, le) (rate(
-              kvorum_http_request_duration_seconds_bucket{route=~"/key/{key}|/keys|/txn|/batch"}[5m]
+              kvorum_http_request_duration_seconds_bucket{route=~"/batch|/increment/{key}|/key/{key}|/keys|/txn"}[5m]
             ) or rate(
               kvorum_grpc_request_duration_seconds_bucket{method=~"etcdserverpb.KV/.+"}[5m]
             ))

@@ -282,12 +282,14 @@ class _Link:
 
 
 _REJECTION_KINDS = (
-    "`malformed`, `protocol-version`, `bad-identity`, `other-cluster`, `not-ready`, "
-    "`wrong-receiver`, `stranger`, `removed`, `assigned`, `renamed`, `lost-disk`, `disowned`, "
-    "`other-data`, `quarantined`, `caller-quarantined`, `forked`, `second-process`, "
-    "`too-many-guests`, `other-executed-key`, `duplicate-id`, `bad-certificate`, `bad-secret`"
+    *("malformed", "protocol-version", "bad-identity", "other-cluster", "not-ready"),
+    *("wrong-receiver", "stranger", "removed", "assigned", "renamed", "lost-disk", "disowned"),
+    *("other-data", "quarantined", "caller-quarantined", "forked", "second-process"),
+    *("too-many-guests", "other-executed-key", "duplicate-id", "bad-certificate", "bad-secret"),
 )
-_DROPS = "`disconnected`, `queue-full`, `too-large`, `unknown-peer`, `disowned`"
+_LINK_DROPS = ("disconnected", "queue-full", "too-large")
+_OTHER_DROPS = ("unknown-peer", "disowned")
+"""The reasons for dropping messages that are not counted by peer."""
 
 LabelsOf = Callable[[Collection[str]], Mapping[str, str]]
 """A function that maps member IDs to distinct label values."""
@@ -324,12 +326,13 @@ class PeerMetrics(Topic):
             "slowly.",
             self._drop_series,
             Label("peer", f"{PEER.values}; empty if not counted by peer"),
-            Label("reason", _DROPS),
+            Label("reason", ", ".join(f"`{name}`" for name in (*_LINK_DROPS, *_OTHER_DROPS))),
         )
-        self._refused = self.counters(
+        self._refused = self.counters_by(
             "kvorum_peer_refused_calls_total",
             "Calls from other nodes that were rejected or terminated; the log has details.",
-            Label("kind", _REJECTION_KINDS),
+            "kind",
+            _REJECTION_KINDS,
         )
 
     def name_by(self, labels_of: LabelsOf) -> None:
@@ -341,8 +344,11 @@ class PeerMetrics(Topic):
         return [((labels[peer],), getattr(link, name)) for peer, link in self._links.items()]
 
     def _drop_series(self) -> Series:
-        labels = self._labels_of({peer for peer, _ in self._dropped})
-        return [((labels[peer], reason), count) for (peer, reason), count in self._dropped.items()]
+        counts = {("", reason): 0 for reason in _OTHER_DROPS}
+        counts |= {(peer, reason): 0 for peer in self._links for reason in _LINK_DROPS}
+        counts |= self._dropped
+        labels = {"": "", **self._labels_of({peer for peer, _ in counts if peer})}
+        return [((labels[peer], reason), count) for (peer, reason), count in counts.items()]
 
     def sent(self, peer: str, messages: int, size_bytes: int) -> None:
         link = self._links[peer]

@@ -1,9 +1,10 @@
 """Metrics of client traffic: HTTP requests, gRPC calls, connections and per-user limits."""
 
+import re
 from collections import Counter, defaultdict
-from collections.abc import Callable, Sequence
+from collections.abc import Callable, Iterable, Sequence
 from functools import partial
-from typing import NamedTuple
+from typing import Final, NamedTuple
 
 from kvorum.schemas.expiring_credentials import Credential, ExpiringCredential
 from kvorum.telemetry.metrics.distribution import LATENCY_BUCKETS_S, Distribution
@@ -16,6 +17,13 @@ _METHOD = Label(
     "method", "`GET`, `HEAD`, `POST`, `PUT`, `PATCH`, `DELETE`, `OPTIONS`, else `other`"
 )
 _STATUS = Label("status", "the HTTP status code, or 499 if the client disconnected first")
+STATUSES: Final = (
+    *(200, 201, 202, 204, 304),
+    *(400, 401, 403, 404, 405, 409, 410, 412, 413, 415, 421, 429, 499),
+    *(500, 501, 503, 504, 507),
+)
+"""The statuses of the API. A test compares them with its problem types."""
+_PROBES: Final = frozenset({"/livez", "/readyz", "/metrics"})
 
 
 class _Requests:
@@ -46,6 +54,14 @@ class RestMetrics(Topic):
             _STATUS,
         )
         self.add(
+            "counter",
+            "kvorum_http_responses_total",
+            "The same requests by status only, without probes and scrapes. Every status starts at "
+            "0, so use this one for error rates.",
+            self._responses,
+            _STATUS,
+        )
+        self.add(
             "histogram",
             "kvorum_http_request_duration_seconds",
             "Time from receiving an HTTP request to sending its response. Watches and other "
@@ -70,11 +86,43 @@ class RestMetrics(Topic):
             for (route, method, status), requests in self._requests.items()
         ]
 
+    def _responses(self) -> Series:
+        counts = dict.fromkeys(STATUSES, 0)
+        for (route, _, status), requests in self._requests.items():
+            if route not in _PROBES:
+                counts[status] = counts.get(status, 0) + requests.count
+        return [((str(status),), count) for status, count in counts.items()]
+
 
 # --- gRPC ------------------------------------------------------------------------------------
 
 _GRPC_METHOD = Label("method", "`package.Service/Method` if the server implements it, else `other`")
 _CODE = Label("code", "name of the gRPC status: `OK`, `CANCELLED`, `UNAVAILABLE`, …")
+
+DATA_METHODS: Final = "etcdserverpb.KV/.+|etcdserverpb.Lease/Lease(Grant|Revoke|TimeToLive)"
+"""A regular expression for the etcd API's requests on keys and leases, which end promptly."""
+FAILURE_CODES: Final = (
+    "UNAVAILABLE",
+    "DEADLINE_EXCEEDED",
+    "INTERNAL",
+    "UNKNOWN",
+    "DATA_LOSS",
+    "RESOURCE_EXHAUSTED",
+)
+"""The codes with which a call of one of the ``DATA_METHODS`` has failed on the server."""
+
+
+def _is_server_error(method: str, code: str) -> bool:
+    """Return whether a call has failed on the server, rather than ended in a normal way.
+
+    Streams and waits normally end with UNAVAILABLE or DEADLINE_EXCEEDED. The locks and elections of
+    etcd use UNKNOWN for ordinary results, such as "election: no leader".
+    """
+    if code in ("UNAVAILABLE", "DEADLINE_EXCEEDED"):
+        return re.fullmatch(DATA_METHODS, method) is not None
+    if code == "UNKNOWN":
+        return not method.startswith(("v3lockpb.", "v3electionpb."))
+    return code in FAILURE_CODES
 
 
 class GrpcMetrics(Topic):
@@ -89,16 +137,27 @@ class GrpcMetrics(Topic):
         self.durations = defaultdict[str, Distribution](partial(Distribution, LATENCY_BUCKETS_S))
         self._open = Counter[str]()
         self._requests = Counts(())
+        self._methods: list[str] = []
         self._call_sources: list[Callable[[], Counter[tuple[str, ...]]]] = []
         self.add(
             "counter",
             "kvorum_grpc_requests_total",
             "Completed gRPC calls, including the etcd API. A stream is counted when it ends: peer "
             "streams with UNAVAILABLE or CANCELLED when a node stops, and watches with CANCELLED "
-            "when the client closes them.",
-            self._all_requests,
+            "when the client closes them. For etcd's requests on keys and leases, OK and the "
+            "server errors start at 0.",
+            lambda: self._all_requests().items(),
             _GRPC_METHOD,
             _CODE,
+        )
+        self.add(
+            "counter",
+            "kvorum_grpc_server_errors_total",
+            "Calls that ended with INTERNAL, DATA_LOSS or RESOURCE_EXHAUSTED; with UNKNOWN, except "
+            "in etcd's locks and elections; or with UNAVAILABLE or DEADLINE_EXCEEDED, in etcd's "
+            "requests on keys and leases. Every method starts at 0.",
+            self._server_errors,
+            _GRPC_METHOD,
         )
         self.add(
             "gauge",
@@ -120,11 +179,26 @@ class GrpcMetrics(Topic):
         """Also count the calls of a second server, which ``ended`` returns by method and code."""
         self._call_sources.append(ended)
 
-    def _all_requests(self) -> Series:
+    def expect(self, methods: Iterable[str]) -> None:
+        """Export the failures of these methods from now on, so that a rate shows the first one."""
+        for method in methods:
+            self._methods.append(method)
+            if re.fullmatch(DATA_METHODS, method):
+                for code in ("OK", *FAILURE_CODES):
+                    self._requests.inc(method, code, by=0)
+
+    def _all_requests(self) -> Counter[tuple[str, ...]]:
         counts = Counter(self._requests.values)
         for ended in self._call_sources:
-            counts += ended()
-        return counts.items()
+            counts.update(ended())  # Unlike +=, this keeps the counts of 0.
+        return counts
+
+    def _server_errors(self) -> Series:
+        errors = dict.fromkeys(self._methods, 0)
+        for (method, code), count in self._all_requests().items():
+            if _is_server_error(method, code):
+                errors[method] = errors.get(method, 0) + count
+        return [((method,), count) for method, count in errors.items()]
 
     def completed(self, method: str, code: str, seconds: float) -> None:
         self._requests.inc(method, code)
