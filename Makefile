@@ -23,7 +23,7 @@ UNCOMPILED_BY_DEFAULT = $(if $(COMPILED),,--build-arg COMPILED=0)
 
 .DEFAULT_GOAL := help
 .PHONY: compiled-package programs runtime run-tiers types rules
-.PHONY: image image-test kind kind-down kind-test compose-test systemd-test dist installs wheels test-compiled soak object-stores
+.PHONY: image image-test kind kind-down kind-test compose-test systemd-test dist installs wheels test-compiled soak object-stores generated-clients
 .PHONY: gate ci check-workflows release release-image release-image-test site publish pypi github-release audit
 .PHONY: console console-scale help setup cluster test test-system test-deploy test-long etcd sim sim-coverage chaos upgrade coverage check fix generate lock clean accidents explore mutants pods bench
 
@@ -98,6 +98,9 @@ upgrade: setup $(SELECTED_PACKAGE) ## upgrade clusters of the latest release to 
 
 installs: setup ## test every installation method (minutes; PYTHONS="python3.12 python3.13")
 	@PYTHONS="$(PYTHONS)" $(BIN)/pytest --timeout=1800 tests/compat/installs/every_way.py $(ARGS)
+
+generated-clients: setup ## generate Python and TypeScript clients from api/swagger.yaml, and run them (minutes; needs npm)
+	@$(BIN)/pytest --timeout=900 tests/compat/openapi/try_generated_clients.py $(ARGS)
 
 object-stores: setup ## test backups against MinIO and SeaweedFS, which it downloads (two minutes; needs zstd)
 	@$(BIN)/pytest --timeout=900 tests/integration/cli/backup/try_real_stores.py $(ARGS)

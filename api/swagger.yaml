@@ -9501,26 +9501,18 @@ components:
           items:
             $ref: '#/components/schemas/Remark'
         type:
+          $ref: '#/components/schemas/VerdictType'
           description: The type's module and name. Empty for a client of kvorum 0.10.
-          type: string
-          default: ''
         omittedProblems:
+          $ref: '#/components/schemas/VerdictOmittedProblems'
           description: How many more problems there are.
-          type: integer
-          default: 0
-          format: int64
         omittedWarnings:
+          $ref: '#/components/schemas/VerdictOmittedWarnings'
           description: How many more warnings there are.
-          type: integer
-          default: 0
-          format: int64
         rollbackKeys:
+          $ref: '#/components/schemas/VerdictRollbackKeys'
           description: The rejected keys, if rolling back just those to `validRevision` makes the settings
             valid for this type. Otherwise empty.
-          type: array
-          items:
-            type: string
-          default: []
       required:
       - prefix
       - application
@@ -9531,6 +9523,27 @@ components:
       - isCurrent
       - problems
       - warnings
+    VerdictOmittedProblems:
+      description: How many more problems there are.
+      type: integer
+      default: 0
+      format: int64
+    VerdictOmittedWarnings:
+      description: How many more warnings there are.
+      type: integer
+      default: 0
+      format: int64
+    VerdictRollbackKeys:
+      description: The rejected keys, if rolling back just those to `validRevision` makes the settings
+        valid for this type. Otherwise empty.
+      type: array
+      items:
+        type: string
+      default: []
+    VerdictType:
+      description: The type's module and name. Empty for a client of kvorum 0.10.
+      type: string
+      default: ''
     VerdictsAnswer:
       title: VerdictsAnswer
       description: The verdicts of the running releases of applications.
