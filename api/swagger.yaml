@@ -1004,8 +1004,8 @@ paths:
       tags:
       - keys
       summary: List the changes of a key
-      description: Returns writes and deletions, newest first, back to the last compaction. The list is
-        empty if the key never existed.
+      description: Returns writes and deletions, newest first, back to `oldestRevision`. The list is empty
+        if the key has not existed since then.
       operationId: keyHistory
       parameters:
       - name: key
@@ -1077,14 +1077,31 @@ paths:
                 isLeader: true
                 leaderId: Node-1
                 requestId: 2a599fd1f6949ec5-1
+                revision: 42
+                oldestRevision: 7
+                oldestTimeMs: 1795357869000
+                retention:
+                  prefix: shop/settings/
+                  bytesMax: 16777216
+                  ageSecondsMax: 31536000
+                  sizeBytes: 8123
+                  changes: 17
+                  oldestRevision: 12
+                  oldestTimeMs: 1795444269000
+                  startReason: declared
+                  isShort: false
+                retainedPrefixes:
+                - text
                 items:
                 - revision: 42
                   deleted: true
+                  timeMs: 1795444269000
+                  author: user
+                  user: ann
                   ageMs: 120000
                   value:
                     colour: green
                 more: true
-                revision: 42
         '400':
           $ref: '#/components/responses/InvalidRequest'
         '401':
@@ -1106,8 +1123,8 @@ paths:
       tags:
       - keys
       summary: List the changes of a range, with old and new values
-      description: Returns writes and deletions, newest first, back to the last compaction. A page scans
-        5,000 changes of the whole store, so it may be empty and still have a `cursor`.
+      description: Returns writes and deletions, newest first, back to the last page's `oldestRevision`.
+        A page examines 5,000 changes, also of other keys, so it may be empty and still have a `cursor`.
       operationId: listChanges
       parameters:
       - name: key
@@ -1194,6 +1211,21 @@ paths:
                 isLeader: true
                 leaderId: Node-1
                 requestId: 2a599fd1f6949ec5-1
+                revision: 42
+                oldestRevision: 7
+                oldestTimeMs: 1795357869000
+                retention:
+                  prefix: shop/settings/
+                  bytesMax: 16777216
+                  ageSecondsMax: 31536000
+                  sizeBytes: 8123
+                  changes: 17
+                  oldestRevision: 12
+                  oldestTimeMs: 1795444269000
+                  startReason: declared
+                  isShort: false
+                retainedPrefixes:
+                - text
                 items:
                 - revision: 42
                   key: colour
@@ -1211,10 +1243,11 @@ paths:
                     createRevision: 7
                     modRevision: 42
                     version: 3
+                  timeMs: 1795444269000
+                  author: user
+                  user: ann
                   ageMs: 120000
-                  ageMaxMs: 120060
-                revision: 42
-                oldestRevision: 7
+                  ageMaxMs: 120000
                 oldestAgeMs: 86400000
         '400':
           $ref: '#/components/responses/InvalidRequest'
@@ -1222,6 +1255,134 @@ paths:
           $ref: '#/components/responses/Unauthenticated'
         '403':
           $ref: '#/components/responses/PermissionDenied'
+        '413':
+          $ref: '#/components/responses/TooLarge'
+        '429':
+          $ref: '#/components/responses/Overloaded'
+        '500':
+          $ref: '#/components/responses/InternalError'
+        '503':
+          $ref: '#/components/responses/NoLeader'
+  /history/keys:
+    get:
+      tags:
+      - keys
+      summary: List keys as they were at a past revision
+      description: Unlike `GET /keys`, this also reads retained history, so it reaches as far back as
+        `/history/changes`. A page examines 5,000 keys, so it may be empty and have a `cursor`.
+      operationId: listPastKeys
+      parameters:
+      - name: revision
+        in: query
+        required: true
+        description: List the keys as of this revision.
+        example: 42
+        schema:
+          type: integer
+          maximum: 9223372036854775807
+          minimum: 1
+          format: int64
+      - name: key
+        in: query
+        required: false
+        description: Select only this key.
+        schema:
+          type: string
+          minLength: 1
+      - name: prefix
+        in: query
+        required: false
+        description: Select keys with this prefix, or all if empty.
+        example: config/
+        schema:
+          type: string
+      - name: start
+        in: query
+        required: false
+        description: First key of the range, inclusive.
+        schema:
+          type: string
+      - name: end
+        in: query
+        required: false
+        description: End of the range, exclusive.
+        schema:
+          type: string
+      - name: limit
+        in: query
+        required: false
+        description: Maximum number of items to return.
+        schema:
+          type: integer
+          maximum: 1000
+          minimum: 1
+          default: 100
+          format: int64
+      - name: cursor
+        in: query
+        required: false
+        description: The `cursor` of the previous page. Select the same keys again.
+        schema:
+          type: string
+      - name: preview
+        in: query
+        required: false
+        description: Return only this many characters of each value, as `preview`, and its `sizeBytes`.
+        schema:
+          type: integer
+          maximum: 1000
+          minimum: 1
+          format: int64
+      - name: consistency
+        in: query
+        required: false
+        description: '`linearizable` includes every write acknowledged before the request, at the cost
+          of a round trip to a quorum. `stale` uses this node''s local state, and works without a leader.'
+        schema:
+          type: string
+          enum:
+          - linearizable
+          - stale
+          default: linearizable
+      - name: Idempotency-Key
+        in: header
+        required: false
+        description: 'The request id: 1 to 128 visible ASCII characters, quoted or bare. A write with
+          an id that was already used is not applied again. Any node returns the first outcome instead,
+          for as long as outcomes are kept (OUTCOMES_COUNT_MAX, OUTCOMES_AGE_S_MAX). That response has
+          `Idempotent-Replayed: true`, unless the node accepted the retry before it learned of the outcome.'
+        schema:
+          type: string
+          maxLength: 130
+          minLength: 1
+      responses:
+        '200':
+          description: A page of keys in order, as of `revision`.
+          content:
+            application/json:
+              schema:
+                $ref: '#/components/schemas/KeysAnswer'
+              example:
+                isLeader: true
+                leaderId: Node-1
+                requestId: 2a599fd1f6949ec5-1
+                items:
+                - key: colour
+                  value:
+                    colour: green
+                  createRevision: 7
+                  modRevision: 42
+                  version: 3
+                more: true
+                revision: 42
+        '400':
+          $ref: '#/components/responses/InvalidRequest'
+        '401':
+          $ref: '#/components/responses/Unauthenticated'
+        '403':
+          $ref: '#/components/responses/PermissionDenied'
+        '410':
+          $ref: '#/components/responses/Compacted'
         '413':
           $ref: '#/components/responses/TooLarge'
         '429':
@@ -4484,6 +4645,16 @@ paths:
                   watchers: 5
                   formatLevel: 4
                   formatLevelMax: 4
+                retention:
+                - prefix: shop/settings/
+                  bytesMax: 16777216
+                  ageSecondsMax: 31536000
+                  sizeBytes: 8123
+                  changes: 17
+                  oldestRevision: 12
+                  oldestTimeMs: 1795444269000
+                  startReason: declared
+                  isShort: false
                 members:
                 - id: localhost:8006#1f
                   name: Node-6
@@ -5097,6 +5268,331 @@ paths:
           $ref: '#/components/responses/InternalError'
         '503':
           $ref: '#/components/responses/NoLeader'
+  /retention/forget:
+    post:
+      tags:
+      - operations
+      summary: Erase the past values of a key
+      description: Discards the retained history of the key's prefix up to the key's last change, and
+        compacts the history of the whole store to the present. It does not reach the current value, copies
+        in other keys, logs, snapshots or backups.
+      operationId: forgetKey
+      parameters:
+      - name: key
+        in: query
+        required: true
+        description: The key.
+        example: shop/secrets/db
+        schema:
+          type: string
+          minLength: 1
+      - name: dryRun
+        in: query
+        required: false
+        description: Change nothing, and return what the request would discard.
+        allowEmptyValue: true
+        schema:
+          type: boolean
+          default: false
+      - name: Idempotency-Key
+        in: header
+        required: false
+        description: 'The request id: 1 to 128 visible ASCII characters, quoted or bare. A write with
+          an id that was already used is not applied again. Any node returns the first outcome instead,
+          for as long as outcomes are kept (OUTCOMES_COUNT_MAX, OUTCOMES_AGE_S_MAX). That response has
+          `Idempotent-Replayed: true`, unless the node accepted the retry before it learned of the outcome.'
+        schema:
+          type: string
+          maxLength: 130
+          minLength: 1
+      responses:
+        '200':
+          description: The declaration that has the key, if any. Only a dry run says what would be discarded.
+          content:
+            application/json:
+              schema:
+                $ref: '#/components/schemas/ForgetAnswer'
+              example:
+                isLeader: true
+                leaderId: Node-1
+                requestId: 2a599fd1f6949ec5-1
+                retention:
+                  prefix: shop/settings/
+                  bytesMax: 16777216
+                  ageSecondsMax: 31536000
+                  sizeBytes: 8123
+                  changes: 17
+                  oldestRevision: 12
+                  oldestTimeMs: 1795444269000
+                  startReason: declared
+                  isShort: false
+                revision: 42
+                compactedRevision: 9000
+          headers:
+            Idempotent-Replayed:
+              description: Present if this is the outcome of an earlier attempt with the same `Idempotency-Key`.
+              schema:
+                type: string
+              example: 'true'
+        '400':
+          $ref: '#/components/responses/InvalidRequest'
+        '401':
+          $ref: '#/components/responses/Unauthenticated'
+        '403':
+          $ref: '#/components/responses/PermissionDenied'
+        '409':
+          $ref: '#/components/responses/Conflict'
+        '413':
+          $ref: '#/components/responses/TooLarge'
+        '429':
+          $ref: '#/components/responses/Overloaded'
+        '500':
+          $ref: '#/components/responses/InternalError'
+        '503':
+          $ref: '#/components/responses/NoLeader'
+        '504':
+          $ref: '#/components/responses/OutcomeUnknown'
+  /retention:
+    get:
+      tags:
+      - operations
+      summary: List the prefixes that retain their history
+      description: Returns only those that the caller may read.
+      operationId: listRetention
+      parameters:
+      - name: consistency
+        in: query
+        required: false
+        description: '`linearizable` includes every write acknowledged before the request, at the cost
+          of a round trip to a quorum. `stale` uses this node''s local state, and works without a leader.'
+        schema:
+          type: string
+          enum:
+          - linearizable
+          - stale
+          default: linearizable
+      - name: Idempotency-Key
+        in: header
+        required: false
+        description: 'The request id: 1 to 128 visible ASCII characters, quoted or bare. A write with
+          an id that was already used is not applied again. Any node returns the first outcome instead,
+          for as long as outcomes are kept (OUTCOMES_COUNT_MAX, OUTCOMES_AGE_S_MAX). That response has
+          `Idempotent-Replayed: true`, unless the node accepted the retry before it learned of the outcome.'
+        schema:
+          type: string
+          maxLength: 130
+          minLength: 1
+      responses:
+        '200':
+          description: The declared prefixes that the caller may read, in order.
+          content:
+            application/json:
+              schema:
+                $ref: '#/components/schemas/RetentionListAnswer'
+              example:
+                isLeader: true
+                leaderId: Node-1
+                requestId: 2a599fd1f6949ec5-1
+                items:
+                - prefix: shop/settings/
+                  bytesMax: 16777216
+                  ageSecondsMax: 31536000
+                  sizeBytes: 8123
+                  changes: 17
+                  oldestRevision: 12
+                  oldestTimeMs: 1795444269000
+                  startReason: declared
+                  isShort: false
+                revision: 42
+        '400':
+          $ref: '#/components/responses/InvalidRequest'
+        '401':
+          $ref: '#/components/responses/Unauthenticated'
+        '403':
+          $ref: '#/components/responses/PermissionDenied'
+        '429':
+          $ref: '#/components/responses/Overloaded'
+        '500':
+          $ref: '#/components/responses/InternalError'
+        '503':
+          $ref: '#/components/responses/NoLeader'
+    put:
+      tags:
+      - operations
+      summary: Retain the history of a prefix
+      description: Its history starts now, and is independent of other writes and of compaction. For a
+        declared prefix, this replaces both limits. Returns 409 if the prefix overlaps another, if 64
+        are declared, or below format level 10.
+      operationId: setRetention
+      parameters:
+      - name: prefix
+        in: query
+        required: true
+        description: The prefix, exactly as declared.
+        example: shop/settings/
+        schema:
+          type: string
+          minLength: 1
+      - name: dryRun
+        in: query
+        required: false
+        description: Change nothing, and return what the request would discard.
+        allowEmptyValue: true
+        schema:
+          type: boolean
+          default: false
+      - name: Idempotency-Key
+        in: header
+        required: false
+        description: 'The request id: 1 to 128 visible ASCII characters, quoted or bare. A write with
+          an id that was already used is not applied again. Any node returns the first outcome instead,
+          for as long as outcomes are kept (OUTCOMES_COUNT_MAX, OUTCOMES_AGE_S_MAX). That response has
+          `Idempotent-Replayed: true`, unless the node accepted the retry before it learned of the outcome.'
+        schema:
+          type: string
+          maxLength: 130
+          minLength: 1
+      requestBody:
+        content:
+          application/json:
+            schema:
+              $ref: '#/components/schemas/RetentionBody'
+            example:
+              bytesMax: 16777216
+              ageSecondsMax: 31536000
+        required: true
+      responses:
+        '200':
+          description: The declaration as it is now, or null if there is none. Only a dry run has `discards`.
+          content:
+            application/json:
+              schema:
+                $ref: '#/components/schemas/RetentionAnswer'
+              example:
+                isLeader: true
+                leaderId: Node-1
+                requestId: 2a599fd1f6949ec5-1
+                retention:
+                  prefix: shop/settings/
+                  bytesMax: 16777216
+                  ageSecondsMax: 31536000
+                  sizeBytes: 8123
+                  changes: 17
+                  oldestRevision: 12
+                  oldestTimeMs: 1795444269000
+                  startReason: declared
+                  isShort: false
+                revision: 42
+          headers:
+            Idempotent-Replayed:
+              description: Present if this is the outcome of an earlier attempt with the same `Idempotency-Key`.
+              schema:
+                type: string
+              example: 'true'
+        '400':
+          $ref: '#/components/responses/InvalidRequest'
+        '401':
+          $ref: '#/components/responses/Unauthenticated'
+        '403':
+          $ref: '#/components/responses/PermissionDenied'
+        '409':
+          $ref: '#/components/responses/Conflict'
+        '413':
+          $ref: '#/components/responses/TooLarge'
+        '415':
+          $ref: '#/components/responses/UnsupportedMediaType'
+        '429':
+          $ref: '#/components/responses/Overloaded'
+        '500':
+          $ref: '#/components/responses/InternalError'
+        '503':
+          $ref: '#/components/responses/NoLeader'
+        '504':
+          $ref: '#/components/responses/OutcomeUnknown'
+        '507':
+          $ref: '#/components/responses/Full'
+    delete:
+      tags:
+      - operations
+      summary: Stop retaining the history of a prefix
+      description: Discards its retained history, and releases its budget. The keys do not change.
+      operationId: removeRetention
+      parameters:
+      - name: prefix
+        in: query
+        required: true
+        description: The prefix, exactly as declared.
+        example: shop/settings/
+        schema:
+          type: string
+          minLength: 1
+      - name: dryRun
+        in: query
+        required: false
+        description: Change nothing, and return what the request would discard.
+        allowEmptyValue: true
+        schema:
+          type: boolean
+          default: false
+      - name: Idempotency-Key
+        in: header
+        required: false
+        description: 'The request id: 1 to 128 visible ASCII characters, quoted or bare. A write with
+          an id that was already used is not applied again. Any node returns the first outcome instead,
+          for as long as outcomes are kept (OUTCOMES_COUNT_MAX, OUTCOMES_AGE_S_MAX). That response has
+          `Idempotent-Replayed: true`, unless the node accepted the retry before it learned of the outcome.'
+        schema:
+          type: string
+          maxLength: 130
+          minLength: 1
+      responses:
+        '200':
+          description: The declaration as it is now, or null if there is none. Only a dry run has `discards`.
+          content:
+            application/json:
+              schema:
+                $ref: '#/components/schemas/RetentionAnswer'
+              example:
+                isLeader: true
+                leaderId: Node-1
+                requestId: 2a599fd1f6949ec5-1
+                retention:
+                  prefix: shop/settings/
+                  bytesMax: 16777216
+                  ageSecondsMax: 31536000
+                  sizeBytes: 8123
+                  changes: 17
+                  oldestRevision: 12
+                  oldestTimeMs: 1795444269000
+                  startReason: declared
+                  isShort: false
+                revision: 42
+          headers:
+            Idempotent-Replayed:
+              description: Present if this is the outcome of an earlier attempt with the same `Idempotency-Key`.
+              schema:
+                type: string
+              example: 'true'
+        '400':
+          $ref: '#/components/responses/InvalidRequest'
+        '401':
+          $ref: '#/components/responses/Unauthenticated'
+        '403':
+          $ref: '#/components/responses/PermissionDenied'
+        '404':
+          $ref: '#/components/responses/RetentionNotFound'
+        '409':
+          $ref: '#/components/responses/Conflict'
+        '413':
+          $ref: '#/components/responses/TooLarge'
+        '429':
+          $ref: '#/components/responses/Overloaded'
+        '500':
+          $ref: '#/components/responses/InternalError'
+        '503':
+          $ref: '#/components/responses/NoLeader'
+        '504':
+          $ref: '#/components/responses/OutcomeUnknown'
   /livez:
     get:
       tags:
@@ -5528,6 +6024,11 @@ components:
           format: int64
         store:
           $ref: '#/components/schemas/StoreItem'
+        retention:
+          description: The prefixes that retain their history, if the caller may read them.
+          type: array
+          items:
+            $ref: '#/components/schemas/RetentionItem'
         members:
           type: array
           items:
@@ -5553,6 +6054,7 @@ components:
       - isJoint
       - margin
       - store
+      - retention
       - members
       - findings
       - notices
@@ -5851,6 +6353,44 @@ components:
           format: int64
       required: []
       additionalProperties: false
+    Discards:
+      title: Discards
+      description: The retained changes that a request would discard, which are the oldest of their prefix.
+      type: object
+      properties:
+        changes:
+          description: Number of changes.
+          examples:
+          - 5
+          type: integer
+          format: int64
+        sizeBytes:
+          description: Their size.
+          examples:
+          - 2048
+          type: integer
+          format: int64
+        untilRevision:
+          description: The last revision among them, if any.
+          examples:
+          - 17
+          anyOf:
+          - type: integer
+            format: int64
+          - type: 'null'
+        untilTimeMs:
+          description: Its Unix time, if known.
+          examples:
+          - 1795444269000
+          anyOf:
+          - type: integer
+            format: int64
+          - type: 'null'
+      required:
+      - changes
+      - sizeBytes
+      - untilRevision
+      - untilTimeMs
     DoneAnswer:
       title: DoneAnswer
       description: The change is in effect on every node.
@@ -6022,6 +6562,56 @@ components:
       - prefix
       - keys
       - offset
+    ForgetAnswer:
+      title: ForgetAnswer
+      description: The declaration that has the key, if any. Only a dry run says what would be discarded.
+      type: object
+      properties:
+        isLeader:
+          description: Whether the responding node is the leader.
+          type: boolean
+        leaderId:
+          description: SELF_ID of the leader, or empty if none is known.
+          examples:
+          - Node-1
+          type: string
+        requestId:
+          description: Id of this request. Look it up at `/command/{id}`, or use it as the `Idempotency-Key`
+            of a retry.
+          examples:
+          - 2a599fd1f6949ec5-1
+          type: string
+        retention:
+          anyOf:
+          - $ref: '#/components/schemas/RetentionItem'
+          - type: 'null'
+        discards:
+          $ref: '#/components/schemas/Discards'
+        revision:
+          description: Store revision that the write created or the read observed.
+          examples:
+          - 42
+          type: integer
+          format: int64
+        compactedRevision:
+          description: Oldest revision that can be read.
+          examples:
+          - 9000
+          type: integer
+          format: int64
+        discardedRevisions:
+          description: Number of revisions that the store's history would lose.
+          examples:
+          - 30
+          type: integer
+          format: int64
+      required:
+      - isLeader
+      - leaderId
+      - requestId
+      - retention
+      - revision
+      - compactedRevision
     GetOperation:
       title: GetOperation
       description: Read the keys selected by `key`, by `prefix`, or by `start` and `end`.
@@ -6136,9 +6726,33 @@ components:
         deleted:
           description: Whether the key was deleted. If so, there is no value.
           type: boolean
+        timeMs:
+          description: Unix time of the change in milliseconds, by its leader's clock. Null if the change
+            is older than the history, or was made below format level 10.
+          examples:
+          - 1795444269000
+          anyOf:
+          - type: integer
+            format: int64
+          - type: 'null'
+        author:
+          description: '`user`, `admin` (a node''s admin socket), `anonymous`, or `expiry` (of a lease
+            or a TTL). Null if `timeMs` is.'
+          examples:
+          - user
+          anyOf:
+          - type: string
+          - type: 'null'
+        user:
+          description: The name of the user, if `author` is `user`.
+          examples:
+          - ann
+          anyOf:
+          - type: string
+          - type: 'null'
         ageMs:
-          description: Milliseconds since the change, excluding time when all nodes were down. Null if
-            the time has been compacted.
+          description: Milliseconds since the change. Without `timeMs`, this excludes time when all nodes
+            were down. Null if the time has been compacted.
           examples:
           - 120000
           anyOf:
@@ -6197,6 +6811,9 @@ components:
       required:
       - revision
       - deleted
+      - timeMs
+      - author
+      - user
       - ageMs
     HistoryAnswer:
       title: HistoryAnswer
@@ -6217,19 +6834,36 @@ components:
           examples:
           - 2a599fd1f6949ec5-1
           type: string
-        items:
-          type: array
-          items:
-            $ref: '#/components/schemas/HistoryItem'
-        more:
-          description: Whether older changes exist. Pass the last `revision` as `before`.
-          type: boolean
         revision:
           description: Store revision that the write created or the read observed.
           examples:
           - 42
           type: integer
           format: int64
+        oldestRevision:
+          description: The history has all changes after this revision.
+          examples:
+          - 7
+          type: integer
+          format: int64
+        oldestTimeMs:
+          description: Unix time from which the history is complete, if known.
+          examples:
+          - 1795357869000
+          anyOf:
+          - type: integer
+            format: int64
+          - type: 'null'
+        retention:
+          description: The declaration that contains all selected keys, if any.
+          anyOf:
+          - $ref: '#/components/schemas/RetentionItem'
+          - type: 'null'
+        retainedPrefixes:
+          description: Declarations that contain only some selected keys. Their history may be longer.
+          type: array
+          items:
+            type: string
         lastContactMs:
           description: 'Stale reads: milliseconds since this node last heard from a leader. 0 on the leader,
             and null if there has been no contact since the node started.'
@@ -6261,13 +6895,24 @@ components:
           - 118
           type: integer
           format: int64
+        items:
+          type: array
+          items:
+            $ref: '#/components/schemas/HistoryItem'
+        more:
+          description: Whether older changes exist. Pass the last `revision` as `before`.
+          type: boolean
       required:
       - isLeader
       - leaderId
       - requestId
+      - revision
+      - oldestRevision
+      - oldestTimeMs
+      - retention
+      - retainedPrefixes
       - items
       - more
-      - revision
     IncrementAnswer:
       title: IncrementAnswer
       description: The increment is committed and applied.
@@ -6407,6 +7052,30 @@ components:
           anyOf:
           - $ref: '#/components/schemas/KeyValue'
           - type: 'null'
+        timeMs:
+          description: Unix time of the change in milliseconds, by its leader's clock. Null if the change
+            is older than the history, or was made below format level 10.
+          examples:
+          - 1795444269000
+          anyOf:
+          - type: integer
+            format: int64
+          - type: 'null'
+        author:
+          description: '`user`, `admin` (a node''s admin socket), `anonymous`, or `expiry` (of a lease
+            or a TTL). Null if `timeMs` is.'
+          examples:
+          - user
+          anyOf:
+          - type: string
+          - type: 'null'
+        user:
+          description: The name of the user, if `author` is `user`.
+          examples:
+          - ann
+          anyOf:
+          - type: string
+          - type: 'null'
         ageMs:
           description: The change is at least this many milliseconds old.
           examples:
@@ -6414,9 +7083,10 @@ components:
           type: integer
           format: int64
         ageMaxMs:
-          description: It is at most this old. Null if this node has started since the change.
+          description: It is at most this old. With `timeMs`, this equals `ageMs`. Without it, this is
+            null if the node has started since the change.
           examples:
-          - 120060
+          - 120000
           anyOf:
           - type: integer
             format: int64
@@ -6426,6 +7096,9 @@ components:
       - key
       - old
       - new
+      - timeMs
+      - author
+      - user
       - ageMs
       - ageMaxMs
     KeyChangesAnswer:
@@ -6447,15 +7120,6 @@ components:
           examples:
           - 2a599fd1f6949ec5-1
           type: string
-        items:
-          type: array
-          items:
-            $ref: '#/components/schemas/KeyChange'
-        cursor:
-          description: Start of the next page, if any.
-          examples:
-          - '17.0'
-          type: string
         revision:
           description: Store revision that the write created or the read observed.
           examples:
@@ -6468,12 +7132,24 @@ components:
           - 7
           type: integer
           format: int64
-        oldestAgeMs:
-          description: The history reaches back at least this far.
+        oldestTimeMs:
+          description: Unix time from which the history is complete, if known.
           examples:
-          - 86400000
-          type: integer
-          format: int64
+          - 1795357869000
+          anyOf:
+          - type: integer
+            format: int64
+          - type: 'null'
+        retention:
+          description: The declaration that contains all selected keys, if any.
+          anyOf:
+          - $ref: '#/components/schemas/RetentionItem'
+          - type: 'null'
+        retainedPrefixes:
+          description: Declarations that contain only some selected keys. Their history may be longer.
+          type: array
+          items:
+            type: string
         lastContactMs:
           description: 'Stale reads: milliseconds since this node last heard from a leader. 0 on the leader,
             and null if there has been no contact since the node started.'
@@ -6505,13 +7181,31 @@ components:
           - 118
           type: integer
           format: int64
+        items:
+          type: array
+          items:
+            $ref: '#/components/schemas/KeyChange'
+        cursor:
+          description: Start of the next page, if any.
+          examples:
+          - '17.0'
+          type: string
+        oldestAgeMs:
+          description: The history reaches back at least this far.
+          examples:
+          - 86400000
+          type: integer
+          format: int64
       required:
       - isLeader
       - leaderId
       - requestId
-      - items
       - revision
       - oldestRevision
+      - oldestTimeMs
+      - retention
+      - retainedPrefixes
+      - items
       - oldestAgeMs
     KeyValue:
       title: KeyValue
@@ -7391,9 +8085,9 @@ components:
         type:
           description: '`set`, `compare_and_set` or `delete`. For all other types, `newValue` is an object
             with the details: `put` (with a lease, TTL or content type), `txn`, `increment`, `lease_grant`,
-            `lease_keepalive`, `lease_revoke`, `compact`, `introduce` (the SELF_ID and data directory
-            id of the member `key`), `advertise` (its client address) and `progress` (the term and log
-            index that each member has reached).'
+            `lease_keepalive`, `lease_revoke`, `compact`, `set_retention`, `remove_retention`, `forget_key`,
+            `introduce` (the SELF_ID and data directory id of the member `key`), `advertise` (its client
+            address) and `progress` (the term and log index that each member has reached).'
           examples:
           - set
           type: string
@@ -8707,6 +9401,181 @@ components:
       required:
       - key
       - text
+    RetentionBody:
+      title: RetentionBody
+      description: The limits of a prefix's history. The oldest revisions beyond either one are discarded.
+      type: object
+      properties:
+        bytesMax:
+          description: The budget, which is reserved in the quota.
+          examples:
+          - 16777216
+          minimum: 1024
+          maximum: 1099511627776
+          type: integer
+          format: int64
+        ageSecondsMax:
+          description: The age limit, or null for none.
+          examples:
+          - 31536000
+          minimum: 1
+          maximum: 3153600000
+          anyOf:
+          - type: integer
+            format: int64
+          - type: 'null'
+          default: null
+        onlyRaise:
+          description: Keep each present limit that is higher.
+          examples:
+          - false
+          type: boolean
+          default: false
+      required:
+      - bytesMax
+      additionalProperties: false
+    RetentionItem:
+      title: RetentionItem
+      description: A prefix that retains its history, with its limits and the start of that history.
+      type: object
+      properties:
+        prefix:
+          description: The declared prefix.
+          examples:
+          - shop/settings/
+          type: string
+        bytesMax:
+          description: The budget, which is reserved in the quota.
+          examples:
+          - 16777216
+          type: integer
+          format: int64
+        ageSecondsMax:
+          description: The age limit, or null for none.
+          examples:
+          - 31536000
+          anyOf:
+          - type: integer
+            format: int64
+          - type: 'null'
+        sizeBytes:
+          description: Size of the retained changes.
+          examples:
+          - 8123
+          type: integer
+          format: int64
+        changes:
+          description: Number of retained changes.
+          examples:
+          - 17
+          type: integer
+          format: int64
+        oldestRevision:
+          description: The history has all changes after this revision.
+          examples:
+          - 12
+          type: integer
+          format: int64
+        oldestTimeMs:
+          description: Unix time from which it is complete. Null just after a restore.
+          examples:
+          - 1795444269000
+          anyOf:
+          - type: integer
+            format: int64
+          - type: 'null'
+        startReason:
+          description: 'What last moved the start: `declared`, `age`, `budget`, `forget` or `restore`.'
+          examples:
+          - declared
+          type: string
+        isShort:
+          description: Whether the budget has moved the start to less than a day ago.
+          examples:
+          - false
+          type: boolean
+      required:
+      - prefix
+      - bytesMax
+      - ageSecondsMax
+      - sizeBytes
+      - changes
+      - oldestRevision
+      - oldestTimeMs
+      - startReason
+      - isShort
+    RetentionListAnswer:
+      title: RetentionListAnswer
+      description: The declared prefixes that the caller may read, in order.
+      type: object
+      properties:
+        isLeader:
+          description: Whether the responding node is the leader.
+          type: boolean
+        leaderId:
+          description: SELF_ID of the leader, or empty if none is known.
+          examples:
+          - Node-1
+          type: string
+        requestId:
+          description: Id of this request. Look it up at `/command/{id}`, or use it as the `Idempotency-Key`
+            of a retry.
+          examples:
+          - 2a599fd1f6949ec5-1
+          type: string
+        items:
+          type: array
+          items:
+            $ref: '#/components/schemas/RetentionItem'
+        revision:
+          description: Store revision that the write created or the read observed.
+          examples:
+          - 42
+          type: integer
+          format: int64
+      required:
+      - isLeader
+      - leaderId
+      - requestId
+      - items
+      - revision
+    RetentionAnswer:
+      title: RetentionAnswer
+      description: The declaration as it is now, or null if there is none. Only a dry run has `discards`.
+      type: object
+      properties:
+        isLeader:
+          description: Whether the responding node is the leader.
+          type: boolean
+        leaderId:
+          description: SELF_ID of the leader, or empty if none is known.
+          examples:
+          - Node-1
+          type: string
+        requestId:
+          description: Id of this request. Look it up at `/command/{id}`, or use it as the `Idempotency-Key`
+            of a retry.
+          examples:
+          - 2a599fd1f6949ec5-1
+          type: string
+        retention:
+          anyOf:
+          - $ref: '#/components/schemas/RetentionItem'
+          - type: 'null'
+        discards:
+          $ref: '#/components/schemas/Discards'
+        revision:
+          description: Store revision that the write created or the read observed.
+          examples:
+          - 42
+          type: integer
+          format: int64
+      required:
+      - isLeader
+      - leaderId
+      - requestId
+      - retention
+      - revision
     RevokeAnswer:
       title: RevokeAnswer
       description: The lease was revoked.
@@ -9940,6 +10809,27 @@ components:
           schema:
             type: string
           example: 'true'
+    RetentionNotFound:
+      description: No retention is declared for exactly this prefix.
+      content:
+        application/problem+json:
+          schema:
+            $ref: '#/components/schemas/Problem'
+          example:
+            type: urn:kvorum:problem:retention-not-found
+            title: Retention not found
+            status: 404
+            detail: No retention is declared for exactly this prefix.
+            instance: /key/colour
+            error: No retention is declared for exactly this prefix.
+            isLeader: true
+            leaderId: Node-1
+      headers:
+        Idempotent-Replayed:
+          description: Present if this is the outcome of an earlier attempt with the same `Idempotency-Key`.
+          schema:
+            type: string
+          example: 'true'
     UnknownMember:
       description: No member has this id, address or name.
       content:
@@ -10326,6 +11216,9 @@ tags:
     | 404 | `urn:kvorum:problem:key-not-found` | The key does not exist. |
 
     | 404 | `urn:kvorum:problem:lease-not-found` | The lease does not exist or has expired. |
+
+    | 404 | `urn:kvorum:problem:retention-not-found` | No retention is declared for exactly this prefix.
+    |
 
     | 404 | `urn:kvorum:problem:unknown-member` | No member has this id, address or name. |
 

@@ -64,6 +64,10 @@ class FutureRevision(InvalidRequest):
     """The requested revision is newer than the store's current revision."""
 
 
+class RetentionNotFound(InvalidRequest):
+    """No retention is declared for exactly this prefix."""
+
+
 class LeaseNotFound(InvalidRequest):
     """The lease never existed, has expired or was revoked."""
 

@@ -99,6 +99,7 @@ class Node:
                 peers=self.transport,
                 clock=SystemClock(time.monotonic),
                 boot_clock=SystemClock(partial(time.clock_gettime, _BOOT_TIME)),
+                unix_ms=_unix_ms,
                 random_ticks=SystemRandom().randint,
                 name_of=self._name_of,
                 tracing=tracing,
@@ -155,3 +156,8 @@ class Node:
         """Return the member's SELF_ID, or its member id if that is not known yet."""
         known = self.member.machine.members.get(member)
         return known.name if known else self.transport.names.id_of(member) or member
+
+
+def _unix_ms() -> int:
+    """Return the Unix time. A clock that is set to before 1970 gives 1, as 0 means no time."""
+    return max(1, time.time_ns() // 1_000_000)

@@ -25,6 +25,7 @@ from kvorum.restore import checks
 from kvorum.restore.load import (
     Restored,
     RestoreId,
+    describe_retention,
     fingerprint_of,
     new_restore_id,
     restore_backup,
@@ -241,6 +242,8 @@ def _summary(restored: Restored, settings: Settings, command: str) -> str:
         f"{whose}, a member of the new cluster {restored.cluster_id}.",
         f"{restored.keys} keys; revision {was} of the backup is now revision {now}.",
     ]
+    if restored.retained_prefixes:
+        lines.append(describe_retention(restored.retained_prefixes))
     if restored.users:
         lines.append(_USERS.format(counted(restored.users, "user")))
     if others := [member for member in restored.members if member != settings.self_address]:

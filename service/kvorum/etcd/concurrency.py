@@ -159,7 +159,9 @@ class Candidates:
 
     async def _was_shared(self, candidate: Candidate) -> bool:
         """Return whether another request has written a waiter's key, which is now gone."""
-        read = await self._node.history("", candidate.key, limit=_HISTORY_MAX, stale=True)
+        read = await self._node.history(
+            "", candidate.key, limit=_HISTORY_MAX, stale=True, is_retained=False
+        )
         return any(
             change.record and change.revision > candidate.revision for change in read.changes
         )

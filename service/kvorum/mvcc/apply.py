@@ -26,6 +26,7 @@ from kvorum.mvcc.commands import (
     DeleteOp,
     EtcdTxn,
     Field,
+    ForgetKey,
     Increment,
     IncrementWithTtl,
     Introduce,
@@ -37,7 +38,10 @@ from kvorum.mvcc.commands import (
     PutOp,
     RecordProgress,
     Relation,
+    RemoveRetention,
+    RetentionCommand,
     SetAlarm,
+    SetRetention,
     Stamp,
     Txn,
     WriteOp,
@@ -47,6 +51,7 @@ from kvorum.mvcc.json_compare import differ_trivially, json_equal, json_less
 from kvorum.mvcc.leases import Lease, Leases
 from kvorum.mvcc.members import Introduction, Introductions
 from kvorum.mvcc.outcome_table import OutcomeTable
+from kvorum.mvcc.retention import Retention
 from kvorum.mvcc.store import LEASE_BYTES, Store, charge, charge_of, charge_of_put
 from kvorum.mvcc.types import (
     FULL_MESSAGE,
@@ -55,9 +60,11 @@ from kvorum.mvcc.types import (
     LEASES_FULL_MESSAGE,
     MEMBER_TAKEN_MESSAGE,
     MISMATCH_MESSAGE,
+    NO_ROOM_FOR_BUDGET_MESSAGE,
     NOT_AN_INTEGER_MESSAGE,
     OTHERWISE_MESSAGE,
     OVERFLOW_MESSAGE,
+    PREFIX_MISSING_MESSAGE,
     SUCCESS_MESSAGE,
     TOO_MANY_COMPARED_MESSAGE,
     TOO_MANY_DELETED_MESSAGE,
@@ -182,12 +189,27 @@ class Quota:
     itself comes with each batch. ``lease_bytes`` is the cost of a granted lease in that batch.
     """
 
-    __slots__ = ("_leases", "_quota_bytes", "_store", "alarms", "is_full", "lease_bytes")
+    __slots__ = (
+        "_leases",
+        "_quota_bytes",
+        "_retention",
+        "_store",
+        "alarms",
+        "is_full",
+        "lease_bytes",
+    )
 
     def __init__(
-        self, store: Store, leases: Leases, *, is_full: bool = False, alarms: Iterable[int] = ()
+        self,
+        store: Store,
+        leases: Leases,
+        retention: Retention,
+        *,
+        is_full: bool = False,
+        alarms: Iterable[int] = (),
     ) -> None:
         self._store = store
+        self._retention = retention
         self._leases = leases
         self.is_full = is_full
         self.alarms = frozenset(alarms)
@@ -239,7 +261,8 @@ class Quota:
         return self.alarms != before
 
     def _used_bytes(self) -> int:
-        return self._store.size_bytes + self.lease_bytes * self._leases.granted
+        leases_bytes = self.lease_bytes * self._leases.granted
+        return self._store.size_bytes + leases_bytes + self._retention.reserved_bytes
 
 
 # --- Writes -------------------------------------------------------------------------------
@@ -533,9 +556,9 @@ _INTEGER: Final = re.compile(rb"\s*(-?[0-9]+)\s*")
 
 
 class Execution:
-    """Executes deduplicated commands against the store, leases, members and users."""
+    """Executes deduplicated commands against the store, leases, members, users and tables."""
 
-    __slots__ = ("_leases", "_members", "_quota", "_store", "_users", "_writes")
+    __slots__ = ("_leases", "_members", "_quota", "_retention", "_store", "_users", "_writes")
 
     def __init__(
         self,
@@ -545,8 +568,10 @@ class Execution:
         *,
         members: Introductions,
         users: UsersTable,
+        retention: Retention,
         writes: Writes,
     ) -> None:
+        self._retention = retention
         self._store = store
         self._leases = leases
         self._quota = quota
@@ -598,7 +623,14 @@ class Execution:
 
     def _execute_rare(
         self,
-        command: Introduce | Compact | ChangeUsers | Begin | SetAlarm | Advertise | RecordProgress,
+        command: Introduce
+        | Compact
+        | ChangeUsers
+        | Begin
+        | SetAlarm
+        | Advertise
+        | RecordProgress
+        | RetentionCommand,
         time_ms: int,
         index: int,
     ) -> Outcome:
@@ -615,6 +647,8 @@ class Execution:
                 return self._compact(command, time_ms)
             case ChangeUsers():
                 return self._change_users(command, time_ms, index)
+            case SetRetention() | RemoveRetention() | ForgetKey():
+                return self._change_retention(command, time_ms)
             case _:
                 assert_never(command)
         return self._outcome(command, _SUCCESS, SUCCESS_MESSAGE, time_ms, changed)
@@ -625,6 +659,29 @@ class Execution:
             change_users(self._users, command.change, index, time_ms, has_keys=has_keys)
         except AuthChangeRejected as error:
             return self._outcome(command, Status.USERS_REFUSED, error.reason.value, time_ms)
+        return self._outcome(command, _SUCCESS, SUCCESS_MESSAGE, time_ms)
+
+    def _change_retention(self, command: RetentionCommand, time_ms: int) -> Outcome:
+        retention, store = self._retention, self._store
+        if isinstance(command, SetRetention):
+            conflict = retention.conflict(command.prefix)
+            if conflict:
+                return self._outcome(command, Status.CONFLICT, conflict, time_ms)
+            declaration = retention.declaration_after(command)
+            growth_bytes = retention.growth_bytes(declaration)
+            # Unlike a put, a budget that is too large does not mark the store as full.
+            if growth_bytes > 0 and not self._quota.has_room(growth_bytes):
+                return self._outcome(command, Status.FULL, NO_ROOM_FOR_BUDGET_MESSAGE, time_ms)
+            retention.declare(declaration, store.revision, time_ms)
+        elif isinstance(command, RemoveRetention):
+            table = retention.named(command.prefix)
+            if table is None:
+                return self._outcome(command, Status.KEY_NOT_FOUND, PREFIX_MISSING_MESSAGE, time_ms)
+            retention.remove(table)
+        else:
+            retention.forget(command.key)
+            # Mirrors replace their copies after the change, and those events hold the value too.
+            store.compact(store.revision)
         return self._outcome(command, _SUCCESS, SUCCESS_MESSAGE, time_ms)
 
     # --- Keys -----------------------------------------------------------------------------

@@ -20,7 +20,9 @@ from msgspec.structs import replace
 from kvorum.mvcc.auth import Counters, Token, UsersTable, UsersView
 from kvorum.mvcc.hashing import PRIME, combine, records_digest
 from kvorum.mvcc.leases import LeaseRow, Leases
+from kvorum.mvcc.members import Introductions
 from kvorum.mvcc.outcome_table import OutcomeTable
+from kvorum.mvcc.retention import as_members
 from kvorum.mvcc.snapshot import BLOCK_BYTES, BLOCK_ITEMS, UsersBlock
 from kvorum.mvcc.state_machine import StateMachine
 from kvorum.mvcc.store import Store
@@ -220,6 +222,7 @@ class Replay:
         self.is_done = False
         """Whether a revision beyond the limits was found."""
         self._until_revision, self._until_ms = until_revision, until_ms
+        self._declarations = base.declarations
         self._records = dict(base.store)
         leases = chain(base.leases_expiring(-1, base.time_ms), base.leases("", base.lease_count))
         self._leases = {lease.id: (lease.ttl_ms, lease.deadline_ms) for lease in leases}
@@ -313,7 +316,8 @@ class Replay:
         """Return the state at ``revision``. This object is unusable afterwards.
 
         Only leases with keys are kept. Renewals are not recorded, so they restart with their full
-        TTL. A key's own TTL keeps its deadline.
+        TTL. A key's own TTL keeps its deadline. Batches have no declarations, so those of the base
+        are kept.
         """
         records = self._records
         for key, record in self._undo.items():
@@ -339,6 +343,7 @@ class Replay:
             store=store,
             leases=leases,
             outcomes=OutcomeTable(now_ms=self._log_ms),
+            members=Introductions(as_members(self._declarations)),
             users=users,
         )
 

@@ -2,7 +2,7 @@
 
 A batch is a fixed header followed by a MessagePack array of commands::
 
-    u8  version (2 to 5)
+    u8  version (2 to 7)
     u64 time_ms                 log time at which a leader appended the batch
     u32 outcomes_count_max      how many outcomes to retain after this batch
     u32 outcomes_age_s_max      and for how long, in log time
@@ -10,9 +10,10 @@ A batch is a fixed header followed by a MessagePack array of commands::
     u32 history_age_s_max       and for how long
     u64 history_bytes_max       and how many bytes of them
     u64 quota_bytes             size limit of the store; 0 for none
-    u64 checked_index           versions 3 and 5; see below
-    u32 history_age_s_min       versions 4 and 5: younger revisions are kept beyond those limits,
+    u64 checked_index           versions 3, 5 and 7; see below
+    u32 history_age_s_min       versions 4 to 7: younger revisions are kept beyond those limits,
     u64 history_recent_bytes_max    unless the history exceeds this size
+    u64 unix_ms                 versions 6 and 7: the leader's wall clock, for display only
     ... MessagePack: [[tag, request_id, key, ...], ...]
 
 An empty batch is valid. It advances time, so that leases expire and old history is compacted while
@@ -230,7 +231,9 @@ _CHECKED = struct.Struct(">Q")
 _CHECKED_FLAG = 1
 _RECENT = struct.Struct(">IQ")
 _RECENT_VERSION = 4
-_NEWEST_VERSION = _RECENT_VERSION | _CHECKED_FLAG
+_DATED = struct.Struct(">IQQ")  # _RECENT, followed by the Unix time
+_DATED_VERSION = 6
+_NEWEST_VERSION = _DATED_VERSION | _CHECKED_FLAG
 
 FIRST_ATTEMPT = (1 << 63) - 1
 """The ``after_index`` of a command that cannot have had an earlier attempt."""
@@ -473,6 +476,45 @@ class RecordProgress(Row, frozen=True, tag=30):
     after_index: int = FIRST_ATTEMPT
 
 
+class SetRetention(Row, frozen=True, tag=40):
+    """Retain the history of ``prefix`` from now on, or replace the limits of that declaration.
+
+    An ``age_s_max`` of 0 means any age. With ``only_raises``, a higher present limit is kept. It
+    fails with CONFLICT if the prefix overlaps another or there are too many, and with FULL if the
+    quota has no room for the budget.
+    """
+
+    request_id: str
+    prefix: bytes
+    bytes_max: int
+    age_s_max: int = 0
+    only_raises: bool = False
+    after_index: int = FIRST_ATTEMPT
+
+
+class RemoveRetention(Row, frozen=True, tag=41):
+    """Discard a declaration and its history. It fails with KEY_NOT_FOUND if there is none."""
+
+    request_id: str
+    prefix: bytes
+    after_index: int = FIRST_ATTEMPT
+
+
+class ForgetKey(Row, frozen=True, tag=42):
+    """Erase the values of ``key`` that were replaced before the current log entry.
+
+    A history has no holes, so this moves the start of the key's retained history to the key's last
+    change, and compacts the store's history as far as :class:`Compact` can.
+    """
+
+    request_id: str
+    key: bytes
+    after_index: int = FIRST_ATTEMPT
+
+
+RetentionCommand = SetRetention | RemoveRetention | ForgetKey
+
+
 class Increment(Row, frozen=True, tag=14):
     """Add ``by`` to the JSON integer in ``key``, which counts as 0 if missing and keeps its lease.
 
@@ -564,6 +606,9 @@ Command = (
     | Increment
     | IncrementWithTtl
     | EtcdTxn
+    | SetRetention
+    | RemoveRetention
+    | ForgetKey
 )
 KeyCommand = Put | CompareAndSet | Delete | Increment | Txn | EtcdTxn
 """The commands that name the keys that they write."""
@@ -576,7 +621,7 @@ REPEATABLE = frozenset(
 
 
 class Stamp(Struct, frozen=True, gc=False):
-    """The log time, retention limits and quota that the leader records in a batch."""
+    """The times, retention limits and quota that the leader records in a batch."""
 
     time_ms: int = 0
     outcomes_count_max: int = 0
@@ -587,6 +632,7 @@ class Stamp(Struct, frozen=True, gc=False):
     quota_bytes: int = 0
     history_age_s_min: int = 0  # Other values than 0 require RECENT_HISTORY_LEVEL.
     history_recent_bytes_max: int = 0
+    unix_ms: int = 0  # Other values than 0 require ATTRIBUTION_LEVEL.
 
 
 UNSTAMPED = Stamp()
@@ -650,7 +696,9 @@ def decode_batch(batch: bytes) -> tuple[Stamp, list[Command]]:
     if len(batch) < size_bytes:
         raise ValueError(f"batch of {len(batch)} bytes: its header alone takes {size_bytes}")
     _, *numbers = _HEADER.unpack_from(batch)
-    if version >= _RECENT_VERSION:
+    if version >= _DATED_VERSION:
+        numbers += _DATED.unpack_from(batch, size_bytes - _DATED.size)
+    elif version >= _RECENT_VERSION:
         numbers += _RECENT.unpack_from(batch, size_bytes - _RECENT.size)
     try:
         commands = _decode(memoryview(batch)[size_bytes:])
@@ -661,12 +709,19 @@ def decode_batch(batch: bytes) -> tuple[Stamp, list[Command]]:
 
 def _header_bytes(version: int) -> int:
     size_bytes = _HEADER.size + _CHECKED.size if version & _CHECKED_FLAG else _HEADER.size
+    if version >= _DATED_VERSION:
+        return size_bytes + _DATED.size
     return size_bytes + _RECENT.size if version >= _RECENT_VERSION else size_bytes
 
 
 def _header(stamp: Stamp, checked_index: int | None) -> bytes:
     version, optional = _VERSION, b""
-    if stamp.history_age_s_min:
+    if stamp.unix_ms:
+        version = _DATED_VERSION
+        optional = _DATED.pack(
+            stamp.history_age_s_min, stamp.history_recent_bytes_max, stamp.unix_ms
+        )
+    elif stamp.history_age_s_min:
         version = _RECENT_VERSION
         optional = _RECENT.pack(stamp.history_age_s_min, stamp.history_recent_bytes_max)
     if checked_index is not None:

@@ -25,13 +25,15 @@ level  what it adds
        read indexes that may be uncommitted (:mod:`kvorum.raft.early_commit`),
        a minimum age of the history (:class:`kvorum.mvcc.commands.Stamp`),
        leases that count toward the quota (:class:`kvorum.mvcc.apply.Quota`)
+10     the time and author of each revision (:mod:`kvorum.mvcc.attribution`),
+       prefixes that retain their history (:mod:`kvorum.mvcc.retention`)
 =====  ===========================================================================
 """
 
 from typing import Final
 
 FIRST_LEVEL: Final = 3
-NEWEST_LEVEL: Final = 9
+NEWEST_LEVEL: Final = 10
 """The highest level that this release supports."""
 NEW_CLUSTER_LEVEL: Final = 9
 """The level of the oldest release that may be a peer. A new cluster uses it without waiting."""
@@ -54,6 +56,8 @@ CLUSTER_UID_LEVEL: Final = 9
 INCREMENT_TTL_LEVEL: Final = 9
 RECENT_HISTORY_LEVEL: Final = 9
 LEASE_QUOTA_LEVEL: Final = 9
+ATTRIBUTION_LEVEL: Final = 10
+RETENTION_LEVEL: Final = 10
 
 
 def encode_level(level: int) -> bytes:

@@ -18,7 +18,7 @@ from zlib import crc32
 import google_crc32c
 from msgspec import msgpack
 
-from kvorum.mvcc.types import SUCCESS_MESSAGE, Outcome, Record
+from kvorum.mvcc.types import SUCCESS_MESSAGE, Attribution, Author, Outcome, Record
 
 PRIME: Final = (1 << 61) - 1
 _MASK: Final = (1 << 64) - 1
@@ -115,6 +115,31 @@ def event_places(revision: int, count: int, time_ms: int) -> range:
     """Return the hash multipliers of ``count`` events of one revision, in order."""
     first = event_factor(revision, 0, time_ms)
     return range(first, first + count * _PLACE, _PLACE)
+
+
+def attribution_digest(revision: int, unix_ms: int, author: Author) -> int:
+    """Return the contribution of a revision's time and author to the state hash."""
+    contents = crc32(author.name.encode(), author.kind)
+    return (contents + 1) * (revision * _REVISION + unix_ms)
+
+
+def retained_digest(
+    key: bytes,
+    previous: Record | None,
+    position: tuple[int, int, int],
+    attribution: Attribution | None,
+) -> int:
+    """Return the contribution of a retained change, which replaced ``previous``, to the state hash.
+
+    ``position`` is the change's revision, place and log time.
+    """
+    revision, place, time_ms = position
+    key_crc = crc32(key)
+    contents = key_crc + 1 if previous is None else record_digest(key_crc, previous)
+    digest = contents * event_factor(revision, place, time_ms)
+    if attribution is not None:
+        digest += attribution_digest(revision, attribution.unix_ms, attribution.author)
+    return digest
 
 
 def outcome_digest(outcome: Outcome, index: int) -> int:

@@ -22,6 +22,9 @@ Every release stores them like members, so they need no format level. A membersh
 them, and the nodes introduce them again.
 """
 
+DECLARED: Final = "="
+"""The prefix of IDs under which only backups store declarations (:mod:`kvorum.mvcc.retention`)."""
+
 _encode = msgspec.msgpack.Encoder().encode
 
 

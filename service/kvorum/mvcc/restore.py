@@ -4,6 +4,7 @@ from collections.abc import Sequence
 from typing import Final, assert_never
 
 from kvorum.errors import SnapshotDamaged
+from kvorum.mvcc.attribution import Attributions, Run
 from kvorum.mvcc.auth import UsersTable
 from kvorum.mvcc.format_level import (
     ALARMS_LEVEL,
@@ -12,6 +13,7 @@ from kvorum.mvcc.format_level import (
     FIRST_LEVEL,
     PROGRESS_LEVEL,
     RESULTS_LEVEL,
+    RETENTION_LEVEL,
     USERS_LEVEL,
     decode_level,
 )
@@ -19,6 +21,8 @@ from kvorum.mvcc.leases import Leases
 from kvorum.mvcc.member_progress import MemberProgress
 from kvorum.mvcc.members import Introductions
 from kvorum.mvcc.outcome_table import OutcomeTable
+from kvorum.mvcc.retention import Retention
+from kvorum.mvcc.retention_table import RetentionTable
 from kvorum.mvcc.snapshot import (
     AddressBlock,
     AlarmBlock,
@@ -33,13 +37,26 @@ from kvorum.mvcc.snapshot import (
     ProgressBlock,
     RecordBlock,
     ResultBlock,
+    RetainedBlock,
+    RetainedRow,
+    RunBlock,
+    TableBlock,
     UsersBlock,
     decode_block,
     decode_head,
 )
 from kvorum.mvcc.state_machine import StateMachine
 from kvorum.mvcc.store import Store
-from kvorum.mvcc.types import SUCCESS_MESSAGE, Event, Outcome, Record, Result
+from kvorum.mvcc.types import (
+    SUCCESS_MESSAGE,
+    Attribution,
+    Author,
+    Event,
+    Outcome,
+    Record,
+    Result,
+    prefix_range,
+)
 
 _PRESENT: Final = Kind.PRESENT
 _REPLACED: Final = Kind.REPLACED
@@ -153,6 +170,66 @@ def _can_follow(previous: Record | None, record: Record | None, revision: int) -
     return is_next and record.create_revision == previous.create_revision
 
 
+class LastingRestore:
+    """Rebuilds the times, authors and retained histories of a state at ``revision``.
+
+    Raises ``ValueError`` for inconsistent data.
+    """
+
+    __slots__ = ("_authors", "_newest_row", "_newest_run", "_revision", "attributions", "tables")
+
+    def __init__(self, revision: int) -> None:
+        self._revision = revision
+        self.attributions = Attributions()
+        self.tables: list[RetentionTable] = []
+        self._authors: dict[Author, Author] = {}  # Equal ones are shared.
+        self._newest_run = 0  # its first revision
+        self._newest_row = (0, 0)  # its revision and place, in the last table
+
+    def add(self, block: RunBlock | TableBlock | RetainedBlock) -> None:
+        if isinstance(block, RunBlock):
+            self._add_runs(block.rows)
+        elif isinstance(block, TableBlock):
+            self._add_table(block)
+        elif self.tables:
+            self._add_rows(self.tables[-1], block.rows)
+        else:
+            raise ValueError("retained changes come before their declaration")
+
+    def _add_runs(self, runs: Sequence[Run]) -> None:
+        for revision, unix_ms, author in runs:
+            if not self._newest_run < revision <= self._revision:
+                raise ValueError("times and authors are not in order")
+            self._newest_run = revision
+            self.attributions.add(revision, unix_ms, self._authors.setdefault(author, author))
+
+    def _add_table(self, block: TableBlock) -> None:
+        prefix = block.declaration.prefix
+        taken = prefix_range(self.tables[-1].declaration.prefix).end if self.tables else b""
+        if taken is None or prefix < taken or prefix_range(prefix).end is None:
+            raise ValueError("declared prefixes overlap or are not in order")
+        if block.start.revision > self._revision:
+            raise ValueError("a retained history starts at a future revision")
+        self.tables.append(RetentionTable(block.declaration, block.start))
+        self._newest_row = (block.start.revision + 1, -1)
+
+    def _add_rows(self, table: RetentionTable, rows: Sequence[RetainedRow]) -> None:
+        for revision, place, time_ms, stored, key, previous in rows:
+            position = (revision, place)
+            if position <= self._newest_row or revision > self._revision:
+                raise ValueError("retained changes are not in order")
+            if not key.startswith(table.declaration.prefix):
+                raise ValueError("a retained change is outside of its prefix")
+            self._newest_row = position
+            table.add(key, previous, position, time_ms, self._shared(stored))
+
+    def _shared(self, attribution: Attribution | None) -> Attribution | None:
+        if attribution is None:
+            return None
+        author = self._authors.setdefault(attribution.author, attribution.author)
+        return Attribution(attribution.unix_ms, author)
+
+
 class Restore:
     """Builds a state machine from the blocks of a snapshot, which must be added in order.
 
@@ -164,6 +241,7 @@ class Restore:
         "_alarms",
         "_etcd_addresses",
         "_head",
+        "_lasting",
         "_leases",
         "_level",
         "_newest_id",
@@ -182,6 +260,7 @@ class Restore:
         self._leases = Leases()
         self._newest_id = ""  # ID of the last lease loaded
         self._store = StoreRestore(Store(), self._leases)
+        self._lasting = LastingRestore(0)
         self._users = UsersTable()
         self._alarms: Sequence[int] = ()
         self._etcd_addresses: dict[str, str] = {}
@@ -226,6 +305,8 @@ class Restore:
             users=self._users,
             is_full=head.is_full,
             alarms=self._alarms,
+            attributions=self._lasting.attributions,
+            retention=Retention(self._lasting.tables),
         )
         if machine.state_hash != head.state_hash:
             raise SnapshotDamaged(
@@ -242,6 +323,7 @@ class Restore:
         store.time_ms = head.time_ms
         may_be_empty = self._level >= BEGIN_LEVEL
         self._store = StoreRestore(store, self._leases, first_may_be_empty=may_be_empty)
+        self._lasting = LastingRestore(head.revision)
         self._outcomes = OutcomeTable(now_ms=head.time_ms, forgotten_index=head.forgotten_index)
 
     def _load(self, block: Block) -> None:
@@ -267,6 +349,9 @@ class Restore:
             case ProgressBlock():
                 self._require_level(PROGRESS_LEVEL, "records of progress")
                 self._progress = block.progress
+            case RunBlock() | TableBlock() | RetainedBlock():
+                self._require_level(RETENTION_LEVEL, "times, authors or retained changes")
+                self._lasting.add(block)
             case _:
                 assert_never(block)
 

@@ -3,9 +3,9 @@
 Each block is a MessagePack array. The first is preceded by one byte, the current format level
 (:mod:`kvorum.mvcc.format_level`)::
 
-    u8 level (3 to 9), [0, applied_index, revision, compacted_revision, time_ms, forgotten_index,
-                        key_count, size_bytes, outcome_count, lease_count, is_full, state_hash,
-                        {member: [uid, name]}]
+    u8 level (3 to 10), [0, applied_index, revision, compacted_revision, time_ms, forgotten_index,
+                         key_count, size_bytes, outcome_count, lease_count, is_full, state_hash,
+                         {member: [uid, name]}]
     [5, counters, [user, ...], [role, ...], [token, ...]]                         insertion order
     [6, [member, ...]]                                                            sorted
     [7, {member: etcd_address}]                                                   by member
@@ -15,7 +15,11 @@ Each block is a MessagePack array. The first is preceded by one byte, the curren
     [2, [[id, ttl_ms, deadline_ms], ...]]                                         by id
     [3, [key, ...], [record, ...]]                                                by key
     [4, [[revision, time_ms, key, kind, record, previous], ...]]                  oldest first
+    [10, [[first_revision, unix_ms, author], ...]]                                oldest first
+    [11, [prefix, bytes_max, age_s_max], [revision, time_ms, unix_ms, reason]]    by prefix
+    [12, [[revision, place, time_ms, attribution, key, previous], ...]]           oldest first
 
+    author: [kind, name]; attribution: [unix_ms, author], or nil
     record: [value, create_revision, mod_revision, version, lease, content_type]
     counters, user, role, token: :mod:`kvorum.mvcc.auth`
 
@@ -24,6 +28,9 @@ the same counters. The alarm block (6) is present only if there are alarms, and 
 The address block (7) is present only if a member has advertised one, and requires level 7. The
 progress block (8) is present only if progress has been recorded, and requires level 9.
 A block of outcomes has tag 9 only if one of them has a typed result, which requires level 9.
+
+Blocks 10 to 12 require level 10. Block 10 has the runs of :mod:`kvorum.mvcc.attribution`. Block 11
+has the declaration and the start of a retained history, and is followed by its rows in blocks 12.
 
 Events omit, as nil, records that are stored elsewhere in the snapshot. Kind 0 is a delete. Kind 1
 is a put that wrote the key's current record, which is omitted. Kind 2 is any other put, and
@@ -34,21 +41,35 @@ Block boundaries depend only on the content, so equal states give equal bytes on
 storage layer must preserve the boundaries and detect corruption.
 """
 
-from collections.abc import Iterator, Sequence
+from collections.abc import Iterable, Iterator, Sequence
 from enum import IntEnum
 from itertools import chain, islice
 from typing import Annotated, Final, TypeVar
 
 import msgspec
-from msgspec import Meta
+from msgspec import Meta, Struct
 
+from kvorum.mvcc.attribution import Run
 from kvorum.mvcc.auth import Counters, Role, Token, User, UsersView
 from kvorum.mvcc.format_level import decode_level, encode_level
 from kvorum.mvcc.leases import Leases, lease_rows
 from kvorum.mvcc.member_progress import MemberProgress
 from kvorum.mvcc.members import Introduction, Introductions
+from kvorum.mvcc.retention_table import TableView
 from kvorum.mvcc.store import Store
-from kvorum.mvcc.types import Event, Outcome, Record, Result, Row, Status, StoreView
+from kvorum.mvcc.types import (
+    Attribution,
+    Author,
+    Declaration,
+    Event,
+    Outcome,
+    Record,
+    Result,
+    Row,
+    Start,
+    Status,
+    StoreView,
+)
 from kvorum.mvcc.verification import (
     Digests,
     Records,
@@ -56,6 +77,8 @@ from kvorum.mvcc.verification import (
     verified_leases,
     verified_outcomes,
     verified_records,
+    verified_rows,
+    verified_runs,
     verified_users,
 )
 
@@ -82,6 +105,8 @@ _DELETED, _PRESENT, _REPLACED = Kind  # Cached, because enum member lookup is sl
 
 EventRow = tuple[_Count, _Count, bytes, Kind, Record | None, Record | None]
 """An encoded event: revision, time_ms, key, kind, record and previous record."""
+RetainedRow = tuple[_Count, _Count, _Count, Attribution | None, bytes, Record | None]
+"""A retained change: revision, place, time_ms, attribution, key and previous record."""
 
 
 class Head(Row, frozen=True, tag=0):
@@ -142,6 +167,19 @@ class ResultBlock(Row, frozen=True, tag=9):
     results: Sequence[Result | None]
 
 
+class RunBlock(Row, frozen=True, tag=10):
+    rows: Sequence[tuple[_Count, _Count, Author]]
+
+
+class TableBlock(Row, frozen=True, tag=11):
+    declaration: Declaration
+    start: Start
+
+
+class RetainedBlock(Row, frozen=True, tag=12):
+    rows: Sequence[RetainedRow]
+
+
 Block = (
     OutcomeBlock
     | ResultBlock
@@ -152,6 +190,9 @@ Block = (
     | AlarmBlock
     | AddressBlock
     | ProgressBlock
+    | RunBlock
+    | TableBlock
+    | RetainedBlock
 )
 
 _encode = msgspec.msgpack.Encoder().encode
@@ -176,6 +217,20 @@ def decode_block(block: bytes) -> Block:
         raise ValueError(f"invalid snapshot block: {error}") from error
 
 
+class LastingHistory(Struct, frozen=True):
+    """A point-in-time view of what format level 10 adds: times, authors and retained histories."""
+
+    runs: Iterable[Run] = ()
+    runs_digest: int = 0
+    tables: Sequence[TableView] = ()
+
+    def blocks(self) -> Iterator[Block]:
+        yield from map(RunBlock, _batched(verified_runs(self.runs, self.runs_digest)))
+        for table in self.tables:
+            yield TableBlock(table.declaration, table.start)
+            yield from map(RetainedBlock, _packed(_sized_rows(table)))
+
+
 class FrozenState:
     """The state at ``applied_index``, which stays readable while the state machine continues.
 
@@ -188,6 +243,7 @@ class FrozenState:
         "_closed",
         "_events",
         "_head",
+        "_lasting_blocks",
         "_lease_rows",
         "_leases",
         "_leases_view",
@@ -212,6 +268,7 @@ class FrozenState:
         alarms: Sequence[int],
         members: Introductions,
         digests: Digests,
+        lasting: LastingHistory,
         with_past: bool,
     ) -> None:
         self._level = level
@@ -230,6 +287,7 @@ class FrozenState:
             _record_batches(view), digests.records, head.key_count, head.size_bytes
         )
         self._events = verified_events(view.events, digests.history)
+        self._lasting_blocks = lasting.blocks()
 
     @property
     def applied_index(self) -> int:
@@ -251,8 +309,8 @@ class FrozenState:
         return chain(self._users, self._lease_rows, self._records)
 
     def verify_past(self) -> Iterator[object]:
-        """Verify the outcomes and the history likewise. This can continue after :meth:`close`."""
-        return chain(self._outcomes, self._event_batches({}))
+        """Verify the outcomes and all histories likewise. This can continue after :meth:`close`."""
+        return chain(self._outcomes, self._event_batches({}), self._lasting_blocks)
 
     def close(self) -> None:
         """Release the views of the store and the leases. This is idempotent."""
@@ -273,6 +331,7 @@ class FrozenState:
             present.update((k, r) for k, r in items if r.mod_revision > compacted_revision)
             yield RecordBlock(keys, records)
         yield from map(EventBlock, self._event_batches(present))
+        yield from self._lasting_blocks
 
     def _event_batches(self, present: dict[bytes, Record]) -> Iterator[list[EventRow]]:
         return _packed(_sized_events(self._events, present, self._view.compacted_revision))
@@ -364,6 +423,14 @@ def _event_row(
         del present[key]
         return event.revision, time_ms, key, _PRESENT, None, previous
     return event.revision, time_ms, key, _REPLACED, record, previous
+
+
+def _sized_rows(table: TableView) -> Iterator[tuple[RetainedRow, int]]:
+    """Yield each retained change as a snapshot row, with its size in bytes."""
+    for row in verified_rows(table):
+        key, previous = row.key, row.previous
+        size_bytes = len(key) + (0 if previous is None else len(previous.value))
+        yield (row.revision, row.place, row.time_ms, row.attribution, key, previous), size_bytes
 
 
 def _packed(items: Iterator[tuple[_T, int]]) -> Iterator[list[_T]]:

@@ -9,6 +9,7 @@ from itertools import groupby
 from typing import Final, cast
 
 from kvorum.mvcc.apply import Execution, PlainPuts, Quota, Writes, expire_leases
+from kvorum.mvcc.attribution import Attributions, authors_of
 from kvorum.mvcc.auth import UsersTable, drop_logins, expire_tokens
 from kvorum.mvcc.commands import (
     REPEATABLE,
@@ -23,23 +24,35 @@ from kvorum.mvcc.commands import (
     decode_batch,
 )
 from kvorum.mvcc.format_level import (
+    ATTRIBUTION_LEVEL,
     FIRST_LEVEL,
     LEASE_QUOTA_LEVEL,
     OUTCOMES_BYTES_LEVEL,
     RESULTS_LEVEL,
+    RETENTION_LEVEL,
     WHOLE_LEASES_LEVEL,
 )
 from kvorum.mvcc.hashing import combine
+from kvorum.mvcc.history_sources import HistorySource, choose_source
 from kvorum.mvcc.leases import Lease, LeaseRow, Leases
 from kvorum.mvcc.member_progress import MemberProgress
 from kvorum.mvcc.members import RECORD, Introduction, Introductions
 from kvorum.mvcc.outcome_table import OutcomeTable
 from kvorum.mvcc.results import with_result_in_message
-from kvorum.mvcc.snapshot import FrozenState, Head
+from kvorum.mvcc.retention import Retention, as_members, declared_in, restored_retention
+from kvorum.mvcc.snapshot import FrozenState, Head, LastingHistory
 from kvorum.mvcc.store import LEASE_BYTES, Store, StoreReads
 from kvorum.mvcc.thresholds import Thresholds
-from kvorum.mvcc.types import EXPIRED_MESSAGE, Outcome, Repeated, Status
-from kvorum.mvcc.verification import Digests, verify_members
+from kvorum.mvcc.types import (
+    EXPIRED_MESSAGE,
+    Author,
+    Declaration,
+    KeyRange,
+    Outcome,
+    Repeated,
+    Status,
+)
+from kvorum.mvcc.verification import Digests, verify_declarations, verify_members
 
 
 class StateReads:
@@ -51,6 +64,7 @@ class StateReads:
     """
 
     __slots__ = (
+        "_attributions",
         "_leases",
         "_level",
         "_members",
@@ -58,9 +72,11 @@ class StateReads:
         "_quota",
         "_store",
         "_visible",
+        "retention",
         "users",
     )
 
+    _attributions: Attributions
     _leases: Leases
     _level: int
     _members: Introductions
@@ -68,6 +84,8 @@ class StateReads:
     _quota: Quota
     _store: Store
     _visible: StoreReads  # the store, or its shadow while it is in the middle of a revision
+    retention: Retention
+    """The retained histories, for reading only. Installing a snapshot replaces this object."""
     users: UsersTable
     """The auth table, for reading only. Installing a snapshot replaces it, so do not keep it."""
 
@@ -124,9 +142,15 @@ class StateReads:
 
     @property
     def size_bytes(self) -> int:
-        """The bytes that all current keys and leases count toward the storage quota."""
+        """The bytes that keys, leases and the budgets of declarations count toward the quota."""
         lease_bytes = LEASE_BYTES if self._level >= LEASE_QUOTA_LEVEL else 0
-        return self._store.size_bytes + lease_bytes * self._leases.granted
+        leases_bytes = lease_bytes * self._leases.granted
+        return self._store.size_bytes + leases_bytes + self.retention.reserved_bytes
+
+    @property
+    def declarations(self) -> list[Declaration]:
+        """The prefixes that retain their history or, in a loaded backup, will after a restore."""
+        return self.retention.declarations or declared_in(self.members)
 
     @property
     def granted_leases(self) -> int:
@@ -219,6 +243,8 @@ _CONTENTS: Final = (
     "_outcomes",
     "_members",
     "users",
+    "_attributions",
+    "retention",
 )
 """The attributes that hold the replicated state. The others are derived from them."""
 
@@ -261,13 +287,19 @@ class StateMachine(StateReads):
         outcomes: OutcomeTable | None = None,
         members: Introductions | None = None,
         users: UsersTable | None = None,
+        attributions: Attributions | None = None,
+        retention: Retention | None = None,
     ) -> None:
         """Create an empty state machine, or one that owns the given store, leases and tables."""
         self.applied_index = applied_index
         self._level = level
         self._store = Store() if store is None else store
         self._leases = Leases() if leases is None else leases
-        self._quota = Quota(self._store, self._leases, is_full=is_full, alarms=alarms)
+        self._attributions = Attributions() if attributions is None else attributions
+        self.retention = Retention() if retention is None else retention
+        self._quota = Quota(
+            self._store, self._leases, self.retention, is_full=is_full, alarms=alarms
+        )
         self._outcomes = OutcomeTable() if outcomes is None else outcomes
         self._members = Introductions() if members is None else members
         self.users = UsersTable() if users is None else users
@@ -277,6 +309,16 @@ class StateMachine(StateReads):
     def is_applying(self) -> bool:
         """Whether an entry is partly applied. Its state can be read, but not hashed or frozen."""
         return self._steps is not None
+
+    @property
+    def complete_revision(self) -> int:
+        """The revision after the last entry that is completely applied."""
+        return self._store.revision if self._steps is None else self._store.compactable_revision
+
+    def history_of(self, keys: KeyRange) -> HistorySource:
+        """Return the longest history that covers all of ``keys``, as of ``complete_revision``."""
+        revision = self.complete_revision
+        return choose_source(keys, self._visible, revision, self._attributions, self.retention)
 
     def applying_request_ids(self) -> set[str]:
         """Return the request IDs in the partly applied entry, if there is one."""
@@ -312,6 +354,11 @@ class StateMachine(StateReads):
             *((level,) if level > FIRST_LEVEL else ()),
             *(() if self.users.is_untouched else (self.users.digest,)),
             *alarms,
+            *(
+                (self._attributions.digest, self.retention.digest)
+                if level >= RETENTION_LEVEL
+                else ()
+            ),
         )
 
     def use_thresholds(self, thresholds: Thresholds) -> None:
@@ -346,9 +393,9 @@ class StateMachine(StateReads):
         If a permission was revoked after the batch was authorized, no command is applied or
         recorded, and the result is empty. The commands may be proposed again.
 
-        After the commands, leases and tokens expire and the retention limits are enforced. This
-        entry's own events are never compacted, so a watcher that reads after each entry sees them
-        all.
+        After the commands, leases expire, the events of declared prefixes are retained, tokens
+        expire and the retention limits are enforced. This entry's own events are never compacted,
+        so a watcher that reads after each entry sees them all.
 
         Raises ``ValueError``, leaving the state unchanged, if this release cannot decode the data.
         The node must then stop, because skipping a committed entry would make it diverge.
@@ -370,6 +417,9 @@ class StateMachine(StateReads):
         self._quota.begin(stamp, counts_leases=self._level >= LEASE_QUOTA_LEVEL)
         if _is_outdated(data, self.users):
             commands = []
+        # A command of this batch may delete a user, whose name is therefore looked up first.
+        is_anonymous = self.users.counters.mode is _OFF or not stamp.unix_ms
+        authors = [] if is_anonymous else authors_of(commands, self.users)
         results: list[Outcome] = []
         for kind, run in groupby(commands, type):
             if kind is EtcdTxn or kind is LeaseRevoke:
@@ -377,9 +427,11 @@ class StateMachine(StateReads):
             results += self._execute(kind, list(run), index)
         else:  # Most entries cannot take long, and need no generator.
             deadline_ms = self._leases.first_deadline_ms
-            if deadline_ms is None or deadline_ms > time_ms:
+            has_expiries = deadline_ms is not None and deadline_ms <= time_ms
+            if not (has_expiries or self.retention.has_work(self._store)):
+                self._attribute(stamp, authors, results)
                 return self._finish(index, stamp, results)
-        self._steps = self._apply_rest(index, stamp, commands[len(results) :], results)
+        self._steps = self._apply_rest(index, stamp, commands[len(results) :], authors, results)
         self._sliced = commands
         return self.resume()
 
@@ -396,7 +448,12 @@ class StateMachine(StateReads):
         return None
 
     def _apply_rest(
-        self, index: int, stamp: Stamp, commands: list[Command], results: list[Outcome]
+        self,
+        index: int,
+        stamp: Stamp,
+        commands: list[Command],
+        authors: list[Author],
+        results: list[Outcome],
     ) -> Generator[None, None, list[Outcome]]:
         time_ms, whole = self._outcomes.now_ms, self._level >= WHOLE_LEASES_LEVEL
         for kind, run in groupby(commands, type):
@@ -410,7 +467,17 @@ class StateMachine(StateReads):
             else:
                 results += self._execute(kind, list(run), index)
         yield from expire_leases(self._leases, self._writes, time_ms, whole=whole)
+        self._attribute(stamp, authors, results)
+        yield from self.retention.record(self._store, self._attributions, stamp.unix_ms)
         return self._finish(index, stamp, results)
+
+    def _attribute(self, stamp: Stamp, authors: list[Author], results: list[Outcome]) -> None:
+        """Record the time and the authors of the revisions that the current entry has created."""
+        store = self._store
+        if store.revision > store.compactable_revision and self._level >= ATTRIBUTION_LEVEL:
+            self._attributions.add_entry(
+                store.compactable_revision, store.revision, stamp.unix_ms, authors, results
+            )
 
     def _finish(self, index: int, stamp: Stamp, results: list[Outcome]) -> list[Outcome]:
         time_ms = self._outcomes.now_ms
@@ -420,6 +487,7 @@ class StateMachine(StateReads):
         if stamp != UNSTAMPED:  # whose zeros are not limits
             self._outcomes.evict(stamp, by_bytes=self._level >= OUTCOMES_BYTES_LEVEL)
             self._compact_history(stamp, time_ms)
+        self._attributions.compact(self._store.compacted_revision)
         self.applied_index = index
         return results
 
@@ -433,7 +501,7 @@ class StateMachine(StateReads):
         store.evict(stamp.history_revisions_max, oldest_ms, stamp.history_bytes_max, spared)
 
     def due_ms(self, stamp: Stamp) -> int | None:
-        """Return the log time at which a lease or token next expires, or compaction is due.
+        """Return the log time at which a lease or token next expires, or history is to be dropped.
 
         ``stamp`` supplies the retention limits. The time may be in the past. None means that
         nothing is due.
@@ -441,14 +509,17 @@ class StateMachine(StateReads):
         store = self._store
         is_excessive = _exceeds_limits(store, stamp)
         may_wait = stamp.history_age_s_min and store.history_bytes <= stamp.history_recent_bytes_max
-        if store.needs_sweep or (is_excessive and not may_wait):
+        if store.needs_sweep or self.retention.needs_sweep or (is_excessive and not may_wait):
             return self.time_ms
         oldest_ms = store.oldest_event_ms
         if oldest_ms is not None and is_excessive:
             oldest_ms += stamp.history_age_s_min * 1000 + RECENT_STEP_MS
         elif oldest_ms is not None:
             oldest_ms += stamp.history_age_s_max * 1000 + HISTORY_STEP_MS
-        due = (self._leases.first_deadline_ms, self.users.tokens.due_ms, oldest_ms)
+        retained_ms = self.retention.expiry_ms
+        if retained_ms is not None:
+            retained_ms += HISTORY_STEP_MS
+        due = (self._leases.first_deadline_ms, self.users.tokens.due_ms, oldest_ms, retained_ms)
         return min((due_ms for due_ms in due if due_ms is not None), default=None)
 
     def hold_history(self, revision: int) -> None:
@@ -462,14 +533,19 @@ class StateMachine(StateReads):
 
         Keys and leases are kept, and so are users if ``with_users`` is set. History, outcomes,
         member metadata, alarms and login tokens belong to the old cluster and are dropped.
-        ``members`` is the metadata to start with.
+        ``members`` is the metadata to start with. Declared prefixes start an empty history, and
+        raise the format level to the one that they need.
         """
         self._store.rebase(bump)
+        self._attributions = Attributions()
+        self.retention = restored_retention(self.declarations, self._store.revision, self.time_ms)
+        if self.retention.tables:
+            self._level = max(self._level, RETENTION_LEVEL)
         drop_logins(self.users)
         if not with_users:
             self.users = UsersTable()
         self._outcomes, self._members = self._empty_outcomes(), members or Introductions()
-        self._quota = Quota(self._store, self._leases, is_full=self._quota.is_full)
+        self._quota = Quota(self._store, self._leases, self.retention, is_full=self._quota.is_full)
         self._connect()
 
     def _empty_outcomes(self) -> OutcomeTable:
@@ -481,15 +557,19 @@ class StateMachine(StateReads):
 
         Without ``with_past``, history and outcomes are omitted, as :meth:`rebase` would drop them.
         Such a state uses the lowest format level that its users allow, for older releases to read.
+        It has the declarations among its members.
         The cost does not depend on the number of keys. This and reading the view raise
         ``StateDamaged`` if the data no longer matches the state hash.
         """
         assert self._steps is None, "a state is frozen between entries"
         verify_members(self._members)
+        verify_declarations(self.retention.tables)
         level = self._level if with_past else self.users.least_level
         store, outcomes = self._store, self._outcomes if with_past else self._empty_outcomes()
         alarms = sorted(self._quota.alarms) if with_past else ()
-        members = self._members if with_past else Introductions(self._members.stored)
+        members = self._members
+        if not with_past:
+            members = Introductions(members.stored | as_members(self.retention.declarations))
         store_digest = store.digest if with_past else store.records_only_digest
         head = Head(
             applied_index=self.applied_index,
@@ -503,7 +583,7 @@ class StateMachine(StateReads):
             lease_count=len(self._leases),
             is_full=self._quota.is_full,
             state_hash=self._hash(store_digest, outcomes, members, level, alarms),
-            members=self._members.stored,
+            members=members.stored,
         )
         users = None if self.users.is_untouched else self.users.view()
         records_digest, history_digest = store.part_digests
@@ -524,8 +604,13 @@ class StateMachine(StateReads):
             alarms=alarms,
             members=members,
             digests=digests,
+            lasting=self._lasting_history() if with_past else LastingHistory(),
             with_past=with_past,
         )
+
+    def _lasting_history(self) -> LastingHistory:
+        attributions = self._attributions
+        return LastingHistory(attributions.view(), attributions.digest, self.retention.views())
 
     def adopt(self, other: "StateMachine") -> None:
         """Install a loaded snapshot by swapping all state with the machine ``other``, in O(1).
@@ -547,6 +632,7 @@ class StateMachine(StateReads):
         block for a good part of a second.
         """
         yield from self._outcomes.drain()
+        yield from self.retention.drain()
         yield from self._store.drain()
         yield from self._leases.drain()
 
@@ -592,7 +678,13 @@ class StateMachine(StateReads):
         self._show(store)
         self._writes = Writes(store, leases)
         self._execution = Execution(
-            store, leases, quota, members=self._members, users=self.users, writes=self._writes
+            store,
+            leases,
+            quota,
+            members=self._members,
+            users=self.users,
+            retention=self.retention,
+            writes=self._writes,
         )
         self._puts = PlainPuts(store, quota, self._outcomes, self._writes)
 

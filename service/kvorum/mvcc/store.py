@@ -259,6 +259,19 @@ class StoreReads:
                 return RangePage(revision, tuple(page), more=True, last=last)
         return RangePage(revision, tuple(page), more=False)
 
+    def items_at(self, keys: KeyRange, revision: int) -> Iterator[tuple[bytes, Record | None]]:
+        """Iterate over the keys that may have existed at ``revision``, with their records then.
+
+        The store must not change meanwhile. Raises Compacted or FutureRevision.
+        """
+        self._check(revision)
+        return self._items(keys, revision, reverse=False)
+
+    @property
+    def history_steps(self) -> int:
+        """The backward steps that all reads of the past have taken, to bound the work of one."""
+        return self._history.steps
+
     def count(self, keys: KeyRange, revision: int = 0) -> int:
         """Count the keys in a range. At a past revision, this scans all later events.
 
@@ -426,16 +439,20 @@ class StoreReads:
 
     def _check(self, revision: int) -> None:
         """Raise Compacted or FutureRevision if ``revision`` cannot be read."""
-        oldest = self._history.compacted_revision
-        if revision < oldest:
-            raise Compacted(
-                f"revision {revision} has been compacted; the oldest available is {oldest}",
-                oldest_revision=oldest,
-            )
-        if revision > self.revision:
-            raise FutureRevision(
-                f"revision {revision} is in the future; the current revision is {self.revision}"
-            )
+        check_readable(revision, self._history.compacted_revision, self.revision)
+
+
+def check_readable(revision: int, oldest: int, newest: int) -> None:
+    """Raise Compacted or FutureRevision unless ``revision`` is from ``oldest`` to ``newest``."""
+    if revision < oldest:
+        raise Compacted(
+            f"revision {revision} has been compacted; the oldest available is {oldest}",
+            oldest_revision=oldest,
+        )
+    if revision > newest:
+        raise FutureRevision(
+            f"revision {revision} is in the future; the current revision is {newest}"
+        )
 
 
 class Shadow(StoreReads):

@@ -143,6 +143,10 @@ TOO_MANY_DELETED_MESSAGE = "it would delete too many keys at once: use several, 
 TOO_MANY_COMPARED_MESSAGE = "it compares too many keys or too large values: compare fewer"
 NOT_AN_INTEGER_MESSAGE = "cannot increment the key: its value is not a JSON integer"
 OVERFLOW_MESSAGE = "cannot increment the key: the value must stay within a signed 64-bit integer"
+PREFIX_OVERLAPS_MESSAGE = "the prefix overlaps another one whose history is retained"
+PREFIXES_FULL_MESSAGE = "too many prefixes retain their history: remove one"
+PREFIX_MISSING_MESSAGE = "the prefix does not retain its history"
+NO_ROOM_FOR_BUDGET_MESSAGE = "the budget does not fit into the quota"
 
 
 def missing_key_message(key: bytes) -> str:
@@ -172,7 +176,7 @@ class Status(IntEnum):
     KEY_NOT_FOUND = 1
     VALUE_MISMATCH = 2
     EXPIRED = 3  # not executed, because an earlier attempt's outcome may have been evicted
-    CONFLICT = 4  # The lease ID or member ID is taken or reserved, or an increment is impossible.
+    CONFLICT = 4  # A lease ID, member ID or prefix is taken, or an increment is impossible.
     OTHERWISE = 5  # A transaction's comparisons failed, so its else branch ran.
     LEASE_NOT_FOUND = 6  # It never existed, has expired or was revoked.
     FULL = 7  # The store has reached its quota.
@@ -258,18 +262,82 @@ class Repeated(Outcome, frozen=True, gc=False):
         return super().__hash__()
 
 
+# --- Authors and retention (format level 10) ----------------------------------------------
+
+
+class AuthorKind(IntEnum):
+    """What created a revision. The numbers are stored in snapshots."""
+
+    ANONYMOUS = 0  # a client without credentials, or any client while authentication is off
+    USER = 1
+    ADMIN = 2  # a caller on a node's admin socket
+    EXPIRY = 3  # the expiry of a lease or a TTL
+
+
+class Author(Row, frozen=True):
+    """The author of a revision. Only a user has a ``name``, which outlives that user."""
+
+    kind: AuthorKind
+    name: str
+
+
+ANONYMOUS: Final = Author(AuthorKind.ANONYMOUS, "")
+ADMIN: Final = Author(AuthorKind.ADMIN, "")
+EXPIRY: Final = Author(AuthorKind.EXPIRY, "")
+
+
+class Attribution(Row, frozen=True):
+    """The time of a revision by its leader's clock, and its author."""
+
+    unix_ms: int
+    author: Author
+
+
+class Declaration(Row, frozen=True):
+    """A prefix that retains its history, up to a size and an age in log time (0 for any age)."""
+
+    prefix: bytes
+    bytes_max: int
+    age_s_max: int
+
+
+class StartReason(IntEnum):
+    """What last moved the start of a retained history. The numbers are stored in snapshots."""
+
+    DECLARED = 0
+    AGE = 1
+    BUDGET = 2
+    FORGET = 3
+    RESTORE = 4
+
+
+class Start(Row, frozen=True):
+    """The revision after which a retained history has every change.
+
+    It is complete from log time ``time_ms`` and from Unix time ``unix_ms`` on. A start whose Unix
+    time is unknown has 0, until it gets the time of the next stamped batch.
+    """
+
+    revision: int
+    time_ms: int
+    unix_ms: int
+    reason: StartReason
+
+
 # --- History, implicit leases and views ---------------------------------------------------
 
 
 class Change(Struct, frozen=True, gc=False):
     """An entry in a key's history: a put, or a delete if ``record`` is None.
 
-    ``time_ms`` is the log time, or None if the revision has been compacted.
+    ``time_ms`` is the log time, or None if the revision has been compacted. Only the sources in
+    :mod:`kvorum.mvcc.history_sources` set ``attribution``.
     """
 
     revision: int
     record: Record | None
     time_ms: int | None
+    attribution: Attribution | None = None
 
 
 _IMPLICIT_PREFIX: Final = "ttl-"

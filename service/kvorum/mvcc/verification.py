@@ -15,10 +15,19 @@ from zlib import crc32
 from msgspec import Struct
 
 from kvorum.errors import StateDamaged
+from kvorum.mvcc.attribution import Run
 from kvorum.mvcc.auth import Counters, Role, Token, User, UsersTable
-from kvorum.mvcc.hashing import PRIME, event_factor, outcome_digest, record_digest, records_digest
+from kvorum.mvcc.hashing import (
+    PRIME,
+    attribution_digest,
+    event_factor,
+    outcome_digest,
+    record_digest,
+    records_digest,
+)
 from kvorum.mvcc.leases import LeaseRow, lease_digest
 from kvorum.mvcc.members import Introductions
+from kvorum.mvcc.retention_table import RetainedChange, RetentionTable, TableView, digest_of
 from kvorum.mvcc.store import charge_of_all
 from kvorum.mvcc.types import Event, Outcome, Record
 
@@ -79,6 +88,29 @@ def verified_events(
         found += change * event_factor(revision, place, time_ms)
         yield item
     _require(found % PRIME == digest, "past revisions")
+
+
+def verified_runs(runs: Iterable[Run], digest: int) -> Iterator[Run]:
+    """Yield the runs of revisions with the same time and author, which must have this hash."""
+    found = 0
+    for run in runs:
+        found += attribution_digest(*run)
+        yield run
+    _require(found % PRIME == digest, "times and authors")
+
+
+def verified_rows(table: TableView) -> Iterator[RetainedChange]:
+    """Yield the rows of a retained history, which must have the hash that the view has."""
+    found = 0
+    for row in table.rows:
+        found += digest_of(row)
+        yield row
+    _require(found % PRIME == table.rows_digest, "retained changes")
+
+
+def verify_declarations(tables: Iterable[RetentionTable]) -> None:
+    """Raise ``StateDamaged`` unless each table's declaration and start have their recorded hash."""
+    _require(all(table.has_intact_head for table in tables), "retention declarations")
 
 
 def verified_leases(

@@ -28,21 +28,24 @@ from kvorum.mvcc.commands import (
     DeleteUser,
     EtcdTxn,
     Field,
+    ForgetKey,
     GrantPermission,
     Increment,
     KeyCommand,
     LeaseKeepAlives,
     LeaseRevoke,
+    RetentionCommand,
     RevokeAllTokens,
     RevokePermission,
     SetPassword,
+    SetRetention,
     Txn,
     WriteOp,
     parts_of,
 )
 from kvorum.mvcc.leases import Lease
 from kvorum.mvcc.state_machine import StateMachine
-from kvorum.mvcc.types import KeyRange, single_key
+from kvorum.mvcc.types import KeyRange, prefix_range, single_key
 from kvorum.net.shared_limits import Holder, current_holder
 from kvorum.node.types import Action
 
@@ -86,6 +89,9 @@ class Permissions:
 
     def check_role(self, role: str, action: Action) -> None:
         """Require a built-in role. ``action`` is what the audit log shows for a denial."""
+
+    def check_root(self, action: Action) -> None:
+        """Require the role root, even while authentication is optional."""
 
     def check_change(self, change: Change) -> None:
         """Require permission to make a change to users, roles or tokens."""
@@ -155,6 +161,18 @@ def needs_of(command: KeyCommand) -> Iterator[Need]:
             yield _WRITE, single_key(command.key)
 
 
+def retention_action(command: RetentionCommand) -> Action:
+    """Describe a change of retained history for the audit log."""
+    if isinstance(command, ForgetKey):
+        return Action("forgetKey", keys=single_key(command.key))
+    keys = prefix_range(command.prefix)
+    if isinstance(command, SetRetention):
+        age = f"{command.age_s_max} s" if command.age_s_max else "any age"
+        bound = "at least " if command.only_raises else ""
+        return Action("setRetention", f"{bound}{command.bytes_max} bytes, {age}", keys)
+    return Action("removeRetention", keys=keys)
+
+
 def _keys(one: Compare | WriteOp) -> KeyRange:
     if isinstance(one, Compare | DeleteOp) and one.end is not None:
         return KeyRange(one.key, one.end or None)
@@ -217,7 +235,7 @@ def weight_of(command: Command, machine: StateMachine) -> int:
         case LeaseRevoke(lease=lease_id):
             lease = machine.lease(lease_id)
             return 1 + min(lease.key_count, DELETE_KEYS_MAX) if lease is not None else 1
-        case Compact():
+        case Compact() | ForgetKey():
             return HEAVY
         case _:
             return _weight_of_other(command, machine)

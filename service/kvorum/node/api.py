@@ -30,7 +30,6 @@ from kvorum.node.kv.locks import (
     wait_for_delete,
     withdraw_in_background,
 )
-from kvorum.node.kv.reads import RANGE_BYTES_MAX
 from kvorum.node.kv.txn_results import (
     RESULTS_BYTES_MAX,
     Deleted,
@@ -53,7 +52,7 @@ from kvorum.node.kv.watches.feed import (
 from kvorum.node.kv.watches.watch import Watch
 from kvorum.node.kv.writes import TTL_MS_MAX, WriteRequest, overlap
 from kvorum.node.limits.quota import ALARM_RAISED, LEADERS_IS_SMALLER, is_leader_quota_smaller
-from kvorum.node.options import RANGE_KEYS_MAX, RANGE_SLICE_KEYS, TXN_OPS_MAX
+from kvorum.node.options import RANGE_BYTES_MAX, RANGE_KEYS_MAX, RANGE_SLICE_KEYS, TXN_OPS_MAX
 from kvorum.node.service import KvService
 from kvorum.node.status.load.types import Operation, Served
 from kvorum.node.status.views import Leadership, LogEntry, MembersView, MemberView, StoreInfo
@@ -68,7 +67,10 @@ from kvorum.node.types import (
     KeyQuery,
     KeyRead,
     LeaseView,
+    PastKeysQuery,
+    Query,
     RangeQuery,
+    Reach,
     ReadResult,
     Staleness,
 )

@@ -33,6 +33,7 @@ from kvorum.errors import (
     Unauthenticated,
     UserLimited,
 )
+from kvorum.mvcc.attribution import prefix_of
 from kvorum.mvcc.auth import LOGINS_MAX, ROOT, User
 from kvorum.mvcc.commands import AddToken, Mode, RevokeTokens
 from kvorum.mvcc.state_machine import StateMachine
@@ -51,7 +52,6 @@ from kvorum.node.auth.permissions import (
     CREDENTIALS_REQUIRED,
     AnonymousPermissions,
     UserPermissions,
-    prefix_of,
 )
 from kvorum.node.auth.security import NAME_CHARACTERS_MAX, MergedRoles, parse_jwt, token_text
 from kvorum.node.auth.wiring import Users

@@ -70,6 +70,7 @@ class Ports(Struct, frozen=True):
     files: DataFiles | None = None  # without it, only memory is scrubbed
     repairs: RepairStore | None = None  # without it, nothing is marked or repaired
     boot_clock: Clock | None = None  # also runs during system suspend; defaults to `clock`
+    unix_ms: Callable[[], int] = lambda: 0  # the wall clock; without it, revisions have no time
     stack_since_tick: Callable[[], str] = lambda: ""  # where the event loop stalled, if known
 
 
@@ -203,4 +204,5 @@ def _new_context(
         memory=ports.memory if options.has_memory_guard else lambda: None,
         restart=ports.restart,
         stack_since_tick=ports.stack_since_tick,
+        unix_ms=ports.unix_ms,
     )

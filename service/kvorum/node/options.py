@@ -11,6 +11,8 @@ from kvorum.raft.types import APPEND_BYTES_MAX, INFLIGHT_APPENDS_MAX, SAVE_BYTES
 INCARNATION_BITS = 62
 """The size of the random incarnation. Tickets count up from it and must fit into 63 bits."""
 
+RANGE_BYTES_MAX = 4 << 20
+"""A page ends early at this size, but always contains at least one key."""
 RANGE_KEYS_MAX: Final = 10_000
 """The most keys in one page of a range, or in all reads of one transaction branch."""
 COMMAND_BYTES_MAX: Final = 15 << 20

@@ -234,7 +234,7 @@ class Peers(Protocol):
 
 
 class Clock(Protocol):
-    """A monotonic clock. A node never reads the wall clock."""
+    """A monotonic clock. No decision of a node depends on the wall clock."""
 
     @property
     def monotonic_s(self) -> Callable[[], float]: ...

@@ -19,6 +19,7 @@ from kvorum.node.consensus.driver import Driver
 from kvorum.node.consensus.snapshots import Backup
 from kvorum.node.kv.audit import Auditor
 from kvorum.node.kv.locks import LockService
+from kvorum.node.kv.retention import RetentionAdmin
 from kvorum.node.kv.verdicts import find_verdicts
 from kvorum.node.kv.wiring import Kv
 from kvorum.node.kv.writes import WriteService
@@ -88,7 +89,7 @@ class KvService(WriteService):
         self.readiness = status.readiness
         self.accounts = status.accounts
 
-    # These four refer to the service. Stored, they would keep it in memory after its last use.
+    # These five refer to the service. Stored, they would keep it in memory after its last use.
 
     @property
     def users(self) -> AuthAdmin:
@@ -101,6 +102,10 @@ class KvService(WriteService):
     @property
     def elections(self) -> LockService:
         return LockService(b"_elections/", self, self._lock_queues)
+
+    @property
+    def retention(self) -> RetentionAdmin:
+        return RetentionAdmin(self._context, self._permissions, self, self._log_time.now_ms)
 
     @property
     def overviews(self) -> Overviews:

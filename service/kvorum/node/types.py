@@ -10,9 +10,10 @@ from typing import Final, Generic, NamedTuple, Protocol, TypeVar
 from msgspec import Struct
 
 from kvorum.mvcc.commands import Change as UserChange
-from kvorum.mvcc.types import Change, Event, KeyRange, Level, RangePage, Record
+from kvorum.mvcc.types import Attribution, Change, Event, KeyRange, Level, RangePage, Record
 from kvorum.net.tls.peer_certificate import PeerCertificate
 from kvorum.raft import membership
+from kvorum.schemas.retention import RetentionItem
 
 # --- Callers and actions --------------------------------------------------------------
 
@@ -116,13 +117,28 @@ class KeyRead(Struct, frozen=True, gc=False):
     count: int | None = None
 
 
-class KeyHistory(Struct, frozen=True, gc=False):
-    """The changes of a key, newest first. ``now_ms`` is the log time of the read."""
+class Reach(Struct, frozen=True):
+    """How far back the history of a selection of keys reaches.
+
+    It has all changes after ``oldest_revision``, and all from ``oldest_unix_ms`` on (0 if unknown).
+    ``retention`` is the declaration that contains the selection. ``other_prefixes`` are the
+    declarations that only overlap it, and may reach further back.
+    """
+
+    oldest_revision: int
+    oldest_unix_ms: int
+    retention: RetentionItem | None
+    other_prefixes: Sequence[str]
+
+
+class KeyHistory(Struct, frozen=True):
+    """The changes of a key, newest first, and their ages in milliseconds where they are known."""
 
     request_id: str
     changes: Sequence[Change]
+    ages_ms: Sequence[int | None]
     revision: int  # the store's current revision
-    now_ms: int
+    reach: Reach
     staleness: Staleness | None = None
 
 
@@ -143,10 +159,10 @@ class HistoryPosition(NamedTuple):
 class ChangesRead(Struct, frozen=True):
     """One page of a range's changes, newest revision first. The next page starts at ``rest``."""
 
-    changes: Sequence[tuple[Event, Age]]
+    changes: Sequence[tuple[Event, Age, Attribution | None]]
     rest: HistoryPosition | None
     revision: int  # the store's current revision
-    oldest_revision: int
+    reach: Reach
     oldest_age_ms: int  # a lower bound
     staleness: Staleness | None = None
 
@@ -220,12 +236,16 @@ class RangeQuery(Query[KeyRead], frozen=True):
 
 
 class HistoryQuery(Query[KeyHistory], frozen=True):
-    """A read of a key's last ``limit`` changes below revision ``before`` (0: no upper bound)."""
+    """A read of a key's last ``limit`` changes below revision ``before`` (0: no upper bound).
+
+    Without ``is_retained``, it ignores declarations, as etcd's API must.
+    """
 
     request_id: str
     key: bytes
     before: int
     limit: int
+    is_retained: bool = True
 
 
 class ChangesQuery(Query[ChangesRead], frozen=True):
@@ -234,6 +254,17 @@ class ChangesQuery(Query[ChangesRead], frozen=True):
     keys: KeyRange
     limit: int
     place: int = 0
+    value_bytes_max: int | None = None
+
+
+class PastKeysQuery(Query[KeyRead], frozen=True):
+    """A read of a range's keys from ``first`` on at ``revision``, from the range's history."""
+
+    request_id: str
+    keys: KeyRange
+    limit: int
+    first: bytes = b""
+    value_bytes_max: int | None = None
 
 
 class DirectoryQuery(Query[LevelRead], frozen=True):

@@ -77,6 +77,9 @@ UNKNOWN_HOST = _define(
 UNKNOWN_ROUTE = _define(404, "unknown-route", "No route matches the path.")
 KEY_NOT_FOUND = _define(404, "key-not-found", "The key does not exist.")
 LEASE_NOT_FOUND = _define(404, "lease-not-found", "The lease does not exist or has expired.")
+RETENTION_NOT_FOUND = _define(
+    404, "retention-not-found", "No retention is declared for exactly this prefix."
+)
 UNKNOWN_MEMBER = _define(404, "unknown-member", "No member has this id, address or name.")
 METHOD_NOT_ALLOWED = _define(405, "method-not-allowed", "The route does not support the method.")
 CONFLICT = _define(
@@ -146,6 +149,7 @@ _BY_EXCEPTION: Final[Mapping[type, ProblemType]] = {
     errors.Forbidden: INTERNAL_KEY,
     errors.PermissionDenied: PERMISSION_DENIED,
     errors.LeaseNotFound: LEASE_NOT_FOUND,
+    errors.RetentionNotFound: RETENTION_NOT_FOUND,
     errors.Conflict: CONFLICT,
     errors.UserChangeRefused: USER_CHANGE_REJECTED,
     errors.Compacted: COMPACTED,

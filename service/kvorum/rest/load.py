@@ -26,6 +26,7 @@ _DATA_ROUTES: Final = (
     "/batch",
     "/leases",
     "/compact",
+    "/retention",
     "/verdicts",
 )
 
@@ -49,7 +50,7 @@ def keys_in_url(route: str, raw_path: bytes, query: bytes) -> KeyRange | None:
         return single_key(unquote_to_bytes(name))
     if "/{name}" in route and resource in (b"locks", b"elections"):
         return prefix_range(b"_%s/%s/" % (resource, unquote_to_bytes(name.partition(b"/")[0])))
-    if route in ("/keys", "/watch", "/history", "/history/changes"):
+    if route in ("/keys", "/watch", "/history", "/history/changes", "/history/keys"):
         with suppress(InvalidRequest):
             key, prefix, start, end = map(Query(query).take, _SELECTORS)
             selection = select(key, prefix, start, end, len(query))

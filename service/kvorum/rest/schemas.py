@@ -385,42 +385,6 @@ class KeysDeletedResponse(IdentifiedResponse, frozen=True, kw_only=True):
     revision: Revision
 
 
-class HistoryItem(Model, frozen=True, kw_only=True):
-    """One write or deletion of a key."""
-
-    revision: Annotated[int, doc("Revision of the change.", 42)]
-    deleted: Annotated[bool, doc("Whether the key was deleted. If so, there is no value.")]
-    age_ms: Annotated[
-        int | None,
-        doc(
-            "Milliseconds since the change, excluding time when all nodes were down. Null if the "
-            "time has been compacted.",
-            120000,
-        ),
-    ]
-    value: JsonValue | UnsetType = UNSET
-    value_base64: ValueBase64 | UnsetType = UNSET
-    content_type: ContentType | UnsetType = UNSET
-    preview: Preview | UnsetType = UNSET
-    size_bytes: SizeBytes | UnsetType = UNSET
-    create_revision: CreateRevision | UnsetType = UNSET
-    mod_revision: ModRevision | UnsetType = UNSET
-    version: Version | UnsetType = UNSET
-    lease: Lease | UnsetType = UNSET
-
-
-class HistoryResponse(IdentifiedResponse, frozen=True, kw_only=True):
-    """The changes of a key, newest first."""
-
-    items: list[HistoryItem]
-    more: Annotated[bool, doc("Whether older changes exist. Pass the last `revision` as `before`.")]
-    revision: Revision
-    last_contact_ms: LastContactMs | UnsetType = UNSET
-    behind_ms: BehindMs | UnsetType = UNSET
-    applied_index: AppliedIndex | UnsetType = UNSET
-    commit_index: CommitIndex | UnsetType = UNSET
-
-
 # --- Transactions ----------------------------------------------------------------------
 
 

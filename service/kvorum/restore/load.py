@@ -31,6 +31,7 @@ from kvorum.errors import DataDirectoryError, SnapshotDamaged
 from kvorum.etcd.snapshot import INDEX, database_bytes, is_etcd_snapshot, read_snapshot
 from kvorum.mvcc.format_level import decode_level
 from kvorum.mvcc.restore import Restore
+from kvorum.mvcc.retention import as_members
 from kvorum.mvcc.state_machine import StateMachine
 from kvorum.raft.membership import Membership, decode_membership
 from kvorum.raft.types import ORIGIN, Entry, EntryId, EntryKind, Index, NodeId, Term
@@ -39,6 +40,7 @@ from kvorum.storage.fs import FileSystem, Opener, OsReader, Reader
 from kvorum.storage.layout import Identity, bootstrap_cluster_id, format_at
 from kvorum.storage.recover_cluster import SurvivingData, surviving_data
 from kvorum.storage.snapshot_file import BackupScan, Head, SnapshotWriter
+from kvorum.util.text import printable
 
 Progress = Callable[[int, int], None]
 """A progress callback that receives the work done and its total, which may change."""
@@ -516,6 +518,7 @@ class Restored(Struct, frozen=True, rename="camel"):
     users: int
     revision: int
     former_revision: int
+    retained_prefixes: tuple[str, ...] = ()
 
 
 def restore_backup(
@@ -535,8 +538,9 @@ def restore_backup(
 ) -> Restored:
     """Write a loaded backup into ``data_dir``, for the member at ``address`` of a new cluster.
 
-    All ``members`` start as voters. History and request outcomes are discarded, and no revision
-    that a client may have seen is reused. Users, roles and service tokens are those of the backup,
+    All ``members`` start as voters. History and request outcomes are discarded, but declared
+    prefixes start a new history. No revision that a client may have seen is reused.
+    Users, roles and service tokens are those of the backup,
     so credentials that were revoked since are valid again. Without ``with_users``, authentication
     is disabled. All members must be restored with the same options.
 
@@ -553,12 +557,14 @@ def restore_backup(
     inputs += [str(bump_revision), restore_id.text, str(revision), *sorted(members)]
     if not with_users:
         inputs.append("without users")
+    declarations = machine.declarations
+    inputs += as_members(declarations)  # Releases that drop them must get another cluster ID.
     cluster_id = hashlib.sha256("\n".join(inputs).encode()).hexdigest()[:16]
     voters = tuple(NodeId(member) for member in sorted(members))
     head = Head(cluster_id, last, Membership(voters))
+    machine.rebase(revision - former_revision, with_users=with_users)
     identity = Identity(format_at(machine.level), node_id, address, uid, cluster_id, ())
     identity = replace(identity, inherited_uid=inherited_uid(backup, members))
-    machine.rebase(revision - former_revision, with_users=with_users)
     with closing(machine.freeze()) as frozen:
         blocks = reporting(frozen.blocks(), on_written)
         restore_directory(fs, data_dir, identity, head, blocks, segment_bytes=segment_bytes)
@@ -573,7 +579,19 @@ def restore_backup(
         len(machine.users.users),
         machine.revision,
         former_revision,
+        retained_prefixes(machine),
     )
+
+
+def retained_prefixes(machine: StateMachine) -> tuple[str, ...]:
+    """Return the prefixes whose declarations a restore keeps."""
+    return tuple(each.prefix.decode(errors="backslashreplace") for each in machine.declarations)
+
+
+def describe_retention(prefixes: Sequence[str]) -> str:
+    """Return the sentence with which a restore reports the declarations that it has kept."""
+    names = ", ".join(map(printable, prefixes))
+    return f"These prefixes retain their history, which starts empty: {names}."
 
 
 def inherited_uid(backup: Backup, members: Sequence[str]) -> str:

@@ -60,6 +60,7 @@ class Kind(StrEnum):
     NEAR_LIMIT = "near-limit", "warning", "shared-limit"
     MEMORY_FULL = "memory-full", "critical", "memory"
     MEMORY_NEARLY_FULL = "memory-nearly-full", "warning", "memory"
+    SHORT_HISTORY = "short-history", "warning", "short-history"
     REPAIRED = "repaired", "notice", "quarantined"
     RESTORED = "restored", "notice", "restored"
     CREDENTIAL_EXPIRES = "credential-expires", "notice", "credentials"

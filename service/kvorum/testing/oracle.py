@@ -4,8 +4,10 @@ The real state machine must always agree with it. The model remembers every exec
 it detects a request that is executed twice.
 """
 
+from bisect import bisect_right
 from collections import deque
 from collections.abc import Iterable
+from operator import itemgetter
 
 from msgspec import Struct
 
@@ -23,10 +25,12 @@ from kvorum.mvcc.commands import (
     decode_batch,
 )
 from kvorum.mvcc.format_level import LEASE_QUOTA_LEVEL, WHOLE_LEASES_LEVEL, decode_level
+from kvorum.mvcc.history_sources import PageLimits
 from kvorum.mvcc.state_machine import StateMachine
 from kvorum.mvcc.thresholds import THRESHOLDS, Thresholds
-from kvorum.mvcc.types import Status, prefix_range
+from kvorum.mvcc.types import EVERYTHING, EXPIRY, Attribution, Author, Status, prefix_range
 from kvorum.raft.types import Entry, EntryKind
+from kvorum.testing._plain_retention import PlainTable
 from kvorum.testing.history import ANSWERS, History, WrongAnswer
 from kvorum.testing.plain_store import Kept, PlainStore
 from kvorum.testing.plain_users import PlainUsers, contents_of
@@ -56,6 +60,9 @@ class Oracle:
         self.users = PlainUsers()
         self.made_by: list[int] = [0]
         """The index of the log entry that created each revision."""
+        self.attributions: list[Attribution | None] = [None]
+        """The time and author of each revision."""
+        self._tables: list[tuple[int, list[PlainTable]]] = [(0, [])]  # after each log index
         self.results: dict[str, Result] = {}
         self._kept: deque[_Kept] = deque()
         self._kept_ids: set[str] = set()
@@ -79,6 +86,10 @@ class Oracle:
         kept = self.store.key_at(key, revision)
         return None if kept is None else kept.value
 
+    def tables_at(self, index: int) -> list[PlainTable]:
+        """Return the declared prefixes after a log entry, in order."""
+        return self._tables[bisect_right(self._tables, index, key=itemgetter(0)) - 1][1]
+
     # --- Commands ---
 
     def _apply(self, entry: Entry) -> None:
@@ -87,12 +98,21 @@ class Oracle:
         self.store.begin(stamp)
         self.users.now_ms = self.store.now_ms
         if not self.users.is_outdated(entry.data):
-            for command in commands:
+            authors = [self.users.author_of(command.request_id) for command in commands]
+            for command, author in zip(commands, authors, strict=True):
                 self._execute_once(command, entry.index)
+                self._attribute(stamp, author)
         self.store.end()
+        self._attribute(stamp, EXPIRY)
+        self._tables.append((entry.index, self.store.retention.in_order()))
         self.users.expire_tokens(entry.index)
         self.made_by += [entry.index] * (self.revision + 1 - len(self.made_by))
         self._forget(stamp)
+
+    def _attribute(self, stamp: Stamp, author: Author) -> None:
+        """Attribute the revisions that have been created since the last call."""
+        attribution = Attribution(stamp.unix_ms, author) if stamp.unix_ms else None
+        self.attributions += [attribution] * (self.revision + 1 - len(self.attributions))
 
     def _execute_once(self, command: Command, index: int) -> None:
         request_id = command.request_id
@@ -187,8 +207,19 @@ def check_state(oracle: Oracle, machine: StateMachine, node: str) -> None:
         raise WrongAnswer(f"{node} has is_full {machine.is_full}, not {store.is_full}")
     if difference := oracle.users.difference_from(contents_of(machine.users)):
         raise WrongAnswer(f"the auth table of {node} has {difference}")
+    _check_attributions(oracle, machine, node)
     leases = {lease.id: lease.deadline_ms for lease in machine.leases("", 1 << 20)}
     deadlines = {id_: lease.deadline_ms for id_, lease in store.leases.items()}
     expected = {id_: at_ms for id_, at_ms in deadlines.items() if at_ms > store.now_ms}
     if leases != expected:
         raise WrongAnswer(f"{node} has the leases {leases}, not {expected}")
+
+
+def _check_attributions(oracle: Oracle, machine: StateMachine, node: str) -> None:
+    for past in machine.history_of(EVERYTHING).changes(0, 0, PageLimits(1 << 20, 1 << 40)).events:
+        revision = past.event.revision
+        if past.attribution != oracle.attributions[revision]:
+            raise WrongAnswer(
+                f"{node} attributes revision {revision} to {past.attribution}, "
+                f"not {oracle.attributions[revision]}"
+            )

@@ -22,6 +22,7 @@ from kvorum.mvcc.commands import (
     DeleteOp,
     EtcdTxn,
     Field,
+    ForgetKey,
     Increment,
     IncrementWithTtl,
     LeaseGrant,
@@ -32,7 +33,9 @@ from kvorum.mvcc.commands import (
     PutOp,
     ReadOp,
     Relation,
+    RemoveRetention,
     SetAlarm,
+    SetRetention,
     Stamp,
     Txn,
     UpdateOp,
@@ -41,6 +44,7 @@ from kvorum.mvcc.commands import (
 from kvorum.mvcc.history import EVENT_BYTES
 from kvorum.mvcc.thresholds import THRESHOLDS, Thresholds
 from kvorum.mvcc.types import KeyRange, Status, lease_number
+from kvorum.testing._plain_retention import PlainRetention, Revision
 from kvorum.testing.plain_json import is_equal, is_less
 
 
@@ -87,6 +91,9 @@ class PlainStore:
         self.alarms = frozenset[int]()
         self._thresholds = thresholds
         self.events: list[dict[bytes, Kept | None]] = []
+        self.replaced: list[dict[bytes, Kept]] = []
+        """The records that each revision overwrote or deleted."""
+        self.retention = PlainRetention()
         self.leases: dict[str, _Lease] = {}
         self.compacted = 0
         """The revision up to which the real store has compacted its history."""
@@ -96,7 +103,7 @@ class PlainStore:
         self._stamp = UNSTAMPED
         self._begun_at = 0  # A batch never compacts its own revisions.
         self._keys: dict[bytes, Kept] = {}
-        self._made_ms: list[int] = []  # The log time of each revision.
+        self._revisions: list[Revision] = []
         self._made_bytes: list[int] = []  # The history size of each revision.
         self._cached: tuple[int, dict[bytes, Kept]] = (0, {})
 
@@ -134,7 +141,8 @@ class PlainStore:
     @property
     def size_bytes(self) -> int:
         """The size that counts against the storage quota."""
-        return _size_bytes(self._keys) + (320 * self._granted() if self.charges_leases else 0)
+        leases_bytes = 320 * self._granted() if self.charges_leases else 0
+        return _size_bytes(self._keys) + leases_bytes + self.retention.reserved_bytes
 
     def _granted(self) -> int:
         return sum(not id_.startswith("ttl-") for id_ in self.leases)
@@ -153,8 +161,9 @@ class PlainStore:
                 self.endings[lease].append(self.index)
 
     def end(self) -> None:
-        """Finish a batch: expire leases, recheck the quota, then compact the history."""
+        """Finish a batch: expire leases, recheck the quota, then shorten the histories."""
         self._expire_leases()
+        self.retention.enforce_limits(self._revisions, self.now_ms)
         self._recheck_quota()
         if self._stamp != UNSTAMPED:
             self._compact_history()
@@ -178,7 +187,7 @@ class PlainStore:
         """Compact the oldest revisions until the history is within all its limits."""
         stamp = self._stamp
         while self.compacted < self._begun_at:
-            age_ms = self.now_ms - self._made_ms[self.compacted]
+            age_ms = self.now_ms - self._revisions[self.compacted].time_ms
             size_bytes = sum(self._made_bytes[self.compacted :])
             if stamp.history_age_s_min and age_ms <= stamp.history_age_s_min * 1000:
                 is_kept = size_bytes <= stamp.history_recent_bytes_max
@@ -210,6 +219,10 @@ class PlainStore:
                     self._grant(command)
                 case LeaseKeepAlive() | LeaseRevoke():
                     self._renew_or_revoke(command)
+                case SetRetention():
+                    return self.retention.declare(command, self.revision, self._has_room)
+                case RemoveRetention():
+                    return self.retention.remove(command.prefix)
                 case _:
                     self._administer(command)
         except _Rejected as rejection:
@@ -222,11 +235,14 @@ class PlainStore:
                 _require(revision <= self.revision, Status.FUTURE_REVISION)
                 _require(revision >= self.compacted, Status.COMPACTED)
                 self.compacted = max(self.compacted, min(revision, self._begun_at))
+            case ForgetKey(key=key):
+                self.retention.forget(key, self._revisions[: self._begun_at])
+                self.compacted = self._begun_at
             case SetAlarm(member=member, is_on=is_on):
                 self.alarms = self.alarms | {member} if is_on else self.alarms - {member}
             case Begin():  # Creates an empty first revision.
                 if not self.events:
-                    self.events, self._made_ms, self._made_bytes = [{}], [0], [0]
+                    self._add_revision({}, 0)
             case _:
                 raise ValueError(f"the reference model does not support {command}")
 
@@ -342,6 +358,11 @@ class PlainStore:
         self.leases |= {id_: _Lease(ttl_ms, self.now_ms + ttl_ms) for id_, ttl_ms in own.items()}
         self._make(made)
 
+    def _has_room(self, growth_bytes: int) -> bool:
+        quota_bytes = self._stamp.quota_bytes
+        fits = not self.is_full and self.size_bytes + growth_bytes <= quota_bytes
+        return not self.alarms and (fits or not quota_bytes)
+
     def _require_space(self, growth_bytes: int) -> None:
         """Reject puts during an alarm, and growth beyond the quota or of a store that is full."""
         _require(not self.alarms, Status.FULL)
@@ -351,15 +372,20 @@ class PlainStore:
             self.is_full = self.is_full or self.size_bytes + growth_bytes > quota_bytes
             _require(not self.is_full, Status.FULL)
 
+    def _add_revision(self, made: dict[bytes, Kept | None], time_ms: int) -> None:
+        replaced = {key: self._keys[key] for key in made if key in self._keys}
+        sizes_bytes = {key: EVENT_BYTES + len(key) for key in made}
+        for key, old in replaced.items():
+            sizes_bytes[key] += len(old.value)
+        self.events.append(made)
+        self.replaced.append(replaced)
+        self._revisions.append(Revision(time_ms, sizes_bytes))
+        self._made_bytes.append(sum(sizes_bytes.values()))
+
     def _make(self, made: dict[bytes, Kept | None]) -> None:
         if not made:
             return
-        replaced = [self._keys[key] for key in made if key in self._keys]
-        self.events.append(made)
-        self._made_ms.append(self.now_ms)
-        self._made_bytes.append(
-            sum(EVENT_BYTES + len(key) for key in made) + sum(len(old.value) for old in replaced)
-        )
+        self._add_revision(made, self.now_ms)
         for key, kept in made.items():
             if kept is None:
                 del self._keys[key]

@@ -34,7 +34,7 @@ from kvorum.mvcc.commands import (
     UseTokens,
     checked_index_of,
 )
-from kvorum.mvcc.types import KeyRange, Status
+from kvorum.mvcc.types import ADMIN, ANONYMOUS, Author, AuthorKind, KeyRange, Status
 
 _BUILT_IN_ROLES = ("root", "kvorum:operator", "kvorum:backup")
 
@@ -116,6 +116,14 @@ class PlainUsers:
         """Return whether a user has access to a key just before or after the entry ``index``."""
         first, last = bisect_left(self._made_by, index), bisect_right(self._made_by, index)
         return any(state.may(user, access, key) for state in self._states[first - 1 : last])
+
+    def author_of(self, request_id: str) -> Author:
+        """Return the sender of a request. Without authentication, every sender is anonymous."""
+        owner, space, _ = request_id.partition(" ")
+        if not space or self._mode is Mode.OFF:
+            return ANONYMOUS
+        number = int(owner.removeprefix("@"))
+        return Author(AuthorKind.USER, self._names[number - 1]) if number else ADMIN
 
     def may_do(self, command: Command, index: int) -> bool:
         """Return whether the sender of a command was permitted to execute it at ``index``.

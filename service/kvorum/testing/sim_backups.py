@@ -9,6 +9,7 @@ from random import Random
 from msgspec import Struct
 
 from kvorum.errors import OutcomeUnknown, Rejected, SnapshotDamaged
+from kvorum.mvcc.format_level import RETENTION_LEVEL
 from kvorum.mvcc.state_machine import StateMachine
 from kvorum.mvcc.types import prefix_range
 from kvorum.node.service import KvService
@@ -80,3 +81,16 @@ def check_saved(oracle: Oracle, saved: Sequence[Saved]) -> None:
         expected = {key: (record.value, record.mod_revision) for key, record in kept.items()}
         if found != expected:
             raise WrongAnswer(f"a backup at {revision} has {found}, but the log says {expected}")
+        check_declarations(oracle, machine, machine.applied_index)
+        if machine.level >= RETENTION_LEVEL:
+            raise WrongAnswer(f"a backup has format level {machine.level}, which 0.10 cannot read")
+
+
+def check_declarations(oracle: Oracle, machine: StateMachine, index: int) -> None:
+    """Check that a backup or a restore has the declarations of a log entry, and no history."""
+    expected = [table.declaration for table in oracle.tables_at(index)]
+    if machine.declarations != expected:
+        raise WrongAnswer(f"a backup declares {machine.declarations}, but the log says {expected}")
+    for table in machine.retention.tables:
+        if len(table) or table.start.revision != machine.revision:
+            raise WrongAnswer(f"a restore has kept the history of {table.declaration}")

@@ -38,6 +38,7 @@ from kvorum.testing.trace import Trace
 from kvorum.testing.virtual_time import Gate, VirtualTimeLoop
 from kvorum.transport.options import TransportOptions
 
+_EPOCH_MS = 1_800_000_000_000
 _STOPPING_S_MAX = 1.0
 """The longest graceful shutdown of a node that restarts under a new member ID."""
 
@@ -252,8 +253,13 @@ class SimulatedMachine:
             clock=self.clock,
             random_ticks=self._random.randint,
             name_of=str,
+            unix_ms=self._unix_ms,
         )
         return self._assemble(options, booted.origin, ports)
+
+    def _unix_ms(self) -> int:
+        """Return this machine's wall clock, which differs from the others by up to hours."""
+        return _EPOCH_MS + int(self.clock.monotonic_s() * 1000)
 
     def _assemble(self, options: NodeOptions, origin: Origin, ports: Ports) -> Member:
         return Member(options, origin, ports, MemberMetrics(CollectorRegistry()))

@@ -16,6 +16,7 @@ from kvorum.errors import (
     UserChangeRefused,
     WatchEnded,
 )
+from kvorum.mvcc.attribution import prefix_of
 from kvorum.mvcc.commands import (
     Access,
     AddRole,
@@ -33,7 +34,6 @@ from kvorum.mvcc.commands import (
 )
 from kvorum.mvcc.types import Outcome, prefix_range
 from kvorum.node.auth.login import Caller
-from kvorum.node.auth.permissions import prefix_of
 from kvorum.node.auth.security import ID_BYTES, SECRET_BYTES, digest_of, token_text
 from kvorum.node.authenticator import Authenticator
 from kvorum.node.service import KvService

@@ -9,11 +9,30 @@ def answers(node: NodeProcess) -> dict[str, Any]:
     """Query everything that the node stores, in the layout of ``expected.json.xz``."""
     return {
         "command": ask(node, "/command/release-1"),
+        "histories": histories(node),
         "info": ask(node, "/cluster/info"),
         "keys": list(all_keys(node).values()),
         "leases": ask(node, "/leases"),
         "locks": ask(node, "/locks/job"),
         "members": ask(node, "/cluster/members"),
+    }
+
+
+def histories(node: NodeProcess) -> dict[str, Any]:
+    """Return each declaration with its changes, and the store's changes, without their ages."""
+
+    def changes(prefix: str) -> list[Any]:
+        items = ask(node, f"/history/changes?prefix={prefix}&limit=1000")["items"]
+        return [{name: item[name] for name in item if not name.startswith("age")} for item in items]
+
+    declared = ask(node, "/retention")["items"]
+    return {
+        "retention": [
+            {name: item[name] for name in item if name != "isShort"} for item in declared
+        ],
+        "changes": {
+            prefix: changes(prefix) for prefix in ("", *(each["prefix"] for each in declared))
+        },
     }
 
 

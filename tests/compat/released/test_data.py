@@ -17,7 +17,7 @@ from kvorum.mvcc.format_level import FIRST_LEVEL, NEWEST_LEVEL
 from kvorum.mvcc.types import prefix_range
 from kvorum.restore.load import load_backup
 from kvorum.storage.fs import OsFileSystem
-from tests.compat.released.answers import all_keys, ask, level
+from tests.compat.released.answers import all_keys, ask, histories, level
 from tests.compat.released.kept import HERE, V_0_3, decompress, read, unpack
 from tests.compat.released.tiers import marks_of
 from tests.compat.released.users_in_log import TOKEN_ID
@@ -40,6 +40,7 @@ MEMBERS = {
     "01dfb9ed": 1,
     "2939afab": 1,
     "6eb12323": 1,
+    "level-10": 1,
 }
 """The number of data directories in each data set."""
 
@@ -191,6 +192,18 @@ def test_history_can_be_watched_from_its_first_revision(kept: Kept, node: NodePr
     assert revisions[0] in (1, 2), "at the first one nothing needs to have changed"
     there = {key: revision for key, revision in made.items() if revision}
     assert there == {key: item["modRevision"] for key, item in kept.keys.items()}
+
+
+def test_times_authors_and_retained_histories_are_kept(kept: Kept, node: NodeProcess) -> None:
+    """They are recorded from format level 10 on. Older revisions do not get a time later."""
+    found = histories(node)
+    found["changes"][""] = [c for c in found["changes"][""] if c["revision"] <= kept.revision]
+    if "histories" in kept.expected:
+        assert found == kept.expected["histories"]
+    else:
+        assert {(change["timeMs"], change["author"]) for change in found["changes"][""]} == {
+            (None, None)
+        }
 
 
 def test_a_new_write_gets_the_next_revision(kept: Kept, node: NodeProcess) -> None:

@@ -55,7 +55,7 @@ def test_a_cluster_is_upgraded_under_load(upgraded: Row) -> None:
 
 
 @pytest.mark.usefixtures("upgraded")
-def test_a_node_can_be_rolled_back_after_the_upgrade(
+def test_a_new_format_level_ends_rollbacks_without_harm(
     cluster: Processes, latest_release: Released
 ) -> None:
     asyncio.run(go_back(cluster, latest_release))

@@ -62,12 +62,29 @@ async def can_be_backed_up(arena: Arena, node: int, released: Released) -> None:
         assert command.returncode == 0, f"{words[0]} by the released command: {reported.decode()}"
 
 
+async def levels_of(processes: Processes) -> set[int | None]:
+    """Return the format levels of the nodes, with None for a node that does not respond."""
+    infos = [await processes.info(node) for node in NODES]
+    return {info and info["store"]["formatLevel"] for info in infos}
+
+
+async def await_level(processes: Processes, level: int) -> None:
+    async with asyncio.timeout(60):
+        while await levels_of(processes) != {level}:  # noqa: ASYNC110 - other processes
+            await asyncio.sleep(0.1)
+
+
 async def go_back(processes: Processes, released: Released) -> None:
-    """Downgrade one node after the upgrade."""
-    assert released.level == NEWEST_LEVEL, "a new format level ends rollbacks: test that instead"
+    """Downgrade one node after the upgrade, which a new format level must prevent cleanly."""
+    await await_level(processes, NEWEST_LEVEL)
     await processes.terminate(LAST)
     processes.run_program(LAST, released.path)
     processes.start([LAST])
+    if released.level < NEWEST_LEVEL:
+        assert await processes.exit_code(LAST, within_s=60)
+        assert f"has format level {NEWEST_LEVEL}" in processes.last_words(LAST)
+        processes.run_program(LAST, SERVICE)
+        processes.start([LAST])
     await processes.ready([LAST])
     processes.rest.close()
 
@@ -79,7 +96,7 @@ def one_by_one(released: Released) -> Step:
     """Return a step that upgrades node by node.
 
     The first upgraded node leads the others. The second is upgraded, rolled back and upgraded
-    again.
+    again. The format level must rise only after the last one.
     """
 
     async def step(arena: Arena) -> None:
@@ -90,7 +107,9 @@ def one_by_one(released: Released) -> Step:
             for program in (SERVICE, released.path, SERVICE):
                 await change_program(arena, second, program)
             await can_be_backed_up(arena, first, released)
+            await await_level(arena.processes, released.level)
             await change_program(arena, last, SERVICE)
+            await await_level(arena.processes, NEWEST_LEVEL)
             await can_be_backed_up(arena, first, released)
 
     return step

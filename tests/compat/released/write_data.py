@@ -26,6 +26,7 @@ from kvorum.client.txn import delete, key, put
 from kvorum.etcd.pb import etcd_pb2 as pb
 from kvorum.mvcc.commands import AddUser
 from kvorum.mvcc.format_level import NEWEST_LEVEL
+from tests.compat.released import lasting_log
 from tests.compat.released.answers import answers, level
 from tests.compat.released.kept import compress
 from tests.compat.released.users_in_log import FIRST, LATER, change_users
@@ -96,6 +97,21 @@ def use_format_9(node: NodeProcess, name: str, leases: tuple[int, int]) -> None:
     record_progress(node, name)
 
 
+def use_format_10(node: NodeProcess, name: str) -> None:
+    """Store declarations, and retained changes by a user and by an anonymous client."""
+    admin = ("admin", "secret")
+    for prefix, bytes_max in (("kept", 1 << 20), ("short", 1024), ("removed", 1024)):
+        path, body = f"/retention?prefix={name}-{prefix}/", {"bytesMax": bytes_max}
+        node.request("PUT", path, json=body, auth=admin).raise_for_status()
+    for number in range(3):
+        for key_ in (f"{name}-kept/a", f"{name}-short/a", f"{name}-short/b"):
+            auth = admin if number % 2 else None
+            node.request(
+                "PUT", f"/key/{key_}", json={"value": number}, auth=auth
+            ).raise_for_status()
+    node.request("DELETE", f"/retention?prefix={name}-removed/", auth=admin).raise_for_status()
+
+
 def record_progress(node: NodeProcess, name: str) -> None:
     """Add a read replica for a while, because a node without peers records no progress."""
     directory, address = node.directory / name, f"localhost:{free_port()}"
@@ -156,13 +172,15 @@ def write(node: NodeProcess, directory: Path) -> None:
     move(node, "localhost:8002")  # The snapshots record this.
     node.stop(SIGKILL)
     from_etcd = bcrypt.hashpw(b"secret", bcrypt.gensalt(4, b"2a")).decode()
-    change_users(data_dir, (*FIRST, AddUser("bcrypt", from_etcd), AddUser("rehashed", from_etcd)))
+    users = AddUser("bcrypt", from_etcd), AddUser("admin", from_etcd, ("root",))
+    change_users(data_dir, (*FIRST, *users, AddUser("rehashed", from_etcd)))
     node.start(**SMALL)
     endpoint = f"http://{node.environ['REST_ADDRESS']}"
     with Client(endpoint) as client:
         use(client)
         use_format_8(node, "snapshot")
         use_format_9(node, "snapshot", (1, 2))
+        use_format_10(node, "snapshot")
         for number in range(30):  # Make a snapshot follow.
             client.put("filler", number)
         locked = node.request("POST", "/locks/job", json={"ttlSeconds": DAY_S})
@@ -177,6 +195,7 @@ def write(node: NodeProcess, directory: Path) -> None:
     rehash(node)
     use_format_8(node, "log")
     use_format_9(node, "log", (3, 4))
+    use_format_10(node, "log")
     raise_alarm(node.environ["ETCD_ADDRESS"])
     move(node, "localhost:8003", ADDRESS)
     for words in (("snapshot", "save", "backup.snapshot"), ("export", "export.jsonl")):
@@ -191,6 +210,7 @@ def write(node: NodeProcess, directory: Path) -> None:
     with tarfile.open(fileobj=content, mode="w") as archive:
         archive.add(node.environ["DATA_DIR"], "data/Node-1")
     compress(directory / "data.tar.xz", content.getvalue())
+    compress(directory / "lasting-log.json.xz", json.dumps(lasting_log.record()).encode())
 
 
 def main(directory: Path) -> None:

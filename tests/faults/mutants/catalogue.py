@@ -11,6 +11,7 @@ from tests.faults.mutants.early_commit import EARLY_COMMIT
 from tests.faults.mutants.reconfiguration import RECONFIGURATION
 from tests.faults.mutants.records import RECORDS
 from tests.faults.mutants.requests import REQUESTS
+from tests.faults.mutants.retention import RETENTION
 from tests.faults.mutants.rollbacks import ROLLBACKS
 from tests.faults.mutants.timing import TIMING
 from tests.faults.mutants.workloads import WORKLOADS
@@ -21,6 +22,7 @@ _ALL = (
     *EARLY_COMMIT,
     *RECONFIGURATION,
     *REQUESTS,
+    *RETENTION,
     *ROLLBACKS,
     *TIMING,
     *DISKS,

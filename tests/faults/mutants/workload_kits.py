@@ -18,6 +18,7 @@ from kvorum.testing.workloads.etcd import Etcd
 from kvorum.testing.workloads.etcd_locks import EtcdLocks
 from kvorum.testing.workloads.members import Moves, ReadReplicas
 from kvorum.testing.workloads.quorum_loss import QuorumLoss
+from kvorum.testing.workloads.retention import Retention
 from kvorum.testing.workloads.values import Values
 
 SECONDS = 12.0
@@ -44,6 +45,7 @@ WORKLOAD_KITS: Mapping[str, Callable[[int], Report]] = {
     "etcd with stalls": partial(alone, Etcd, ("stalled disk", "isolate the leader")),
     "etcd locks": partial(alone, EtcdLocks, ("stalled disk",)),
     "bulk": partial(alone, Bulk, ()),
+    "retention": partial(alone, Retention, ()),
     "values": partial(alone, Values, ()),
     "administration": partial(alone, Administration, ()),
     "continuous backup": partial(alone, ContinuousBackup, ()),

@@ -4,13 +4,15 @@ import pytest
 
 from kvorum.testing.simulation import Failed
 from tests.faults.mutants.mutant import Mutant, planted
+from tests.faults.mutants.retention import RETENTION_VERDICTS
 from tests.faults.mutants.workload_kits import WORKLOAD_KITS
 from tests.faults.mutants.workloads import VERDICTS
 
 SEEDS = range(1, 40)
+CASES = (*VERDICTS, *RETENTION_VERDICTS)
 
 
-@pytest.mark.parametrize(("mutant", "verdict"), VERDICTS, ids=[each.name for each, _ in VERDICTS])
+@pytest.mark.parametrize(("mutant", "verdict"), CASES, ids=[each.name for each, _ in CASES])
 def test_a_planted_bug_is_detected(mutant: Mutant, verdict: str) -> None:
     with planted(mutant), pytest.raises(Failed, match=verdict):
         hunt(mutant)

@@ -74,7 +74,7 @@ def test_batch_is_unstamped_until_a_leader_stamps_it() -> None:
 def test_another_version_is_rejected_by_number() -> None:
     version_1 = b"\x01" + encode_batch([])[1:22]  # A complete batch in version 1.
     for batch in (version_1, b"\x01" + encode_batch([PUT])[1:]):
-        with pytest.raises(ValueError, match="batch version 1: this release reads versions 2 to 5"):
+        with pytest.raises(ValueError, match="batch version 1: this release reads versions 2 to 7"):
             decode_batch(batch)
 
 

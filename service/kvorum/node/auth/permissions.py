@@ -11,6 +11,7 @@ from shlex import quote
 from typing import Final, NoReturn
 
 from kvorum.errors import Forbidden, PermissionDenied, Rejected, Unauthenticated, UsersCountNow
+from kvorum.mvcc.attribution import prefix_of
 from kvorum.mvcc.auth import BACKUP, FIXED_ROLES, OPERATOR, ROOT, Counters, User, UsersTable
 from kvorum.mvcc.commands import (
     Access,
@@ -22,6 +23,7 @@ from kvorum.mvcc.commands import (
     CompareAndSet,
     Delete,
     EtcdTxn,
+    ForgetKey,
     Increment,
     KeyCommand,
     LeaseGrant,
@@ -32,17 +34,20 @@ from kvorum.mvcc.commands import (
     Permission,
     Put,
     PutOp,
+    RemoveRetention,
+    RetentionCommand,
     RevokeTokens,
     RotateToken,
     SetAlarm,
     SetPassword,
+    SetRetention,
     Txn,
     parts_of,
 )
 from kvorum.mvcc.leases import Lease
 from kvorum.mvcc.state_machine import StateMachine
 from kvorum.mvcc.types import KeyRange, Record, prefix_range, single_key
-from kvorum.node.access import Need, Permissions, needs_of
+from kvorum.node.access import Need, Permissions, needs_of, retention_action
 from kvorum.node.auth.security import Grants, MergedRanges, MergedRoles
 from kvorum.node.types import Action, Identity
 from kvorum.schemas.role_names import OIDC, is_applied_role
@@ -187,6 +192,8 @@ class UserPermissions(Permissions):
                 self.check_role(OPERATOR, Action("setAlarm"))
             case ChangeUsers(_, change):
                 self.check_change(change)
+            case SetRetention() | RemoveRetention() | ForgetKey():
+                self.check_root(retention_action(command))
             case _:
                 raise Forbidden("this command is internal to the cluster")
 
@@ -249,6 +256,11 @@ class UserPermissions(Permissions):
         self.refresh()
         if not self._is_unrestricted and user != self.user and role not in self._roles:
             self._require_root(Action("view", user or role or ""))
+
+    def check_root(self, action: Action) -> None:
+        self.refresh()
+        if not self._is_unrestricted:
+            self._require_root(action)
 
     def _require_root(self, action: Action) -> None:
         self._deny_always(f"user {self.user!r} lacks the role root, which is required", action)
@@ -389,6 +401,9 @@ class CheckedPermissions(Permissions):
     def check_role(self, role: str, action: Action) -> None:
         self._permissions.check_role(role, action)
 
+    def check_root(self, action: Action) -> None:
+        self._permissions.check_root(action)
+
     def check_change(self, change: Change) -> None:
         self._permissions.check_change(change)
 
@@ -425,6 +440,8 @@ class AnonymousPermissions(Permissions):
             self.check_key(b"")
             if isinstance(command, ChangeUsers):
                 self.check_change(command.change)
+            elif isinstance(command, RetentionCommand):
+                self._reject()
 
     def check_key(self, _key: bytes) -> None:
         if self._machine.users.counters.mode is _ON:
@@ -441,6 +458,9 @@ class AnonymousPermissions(Permissions):
 
     def check_role(self, _role: str, _action: Action) -> None:
         self.check_key(b"")
+
+    def check_root(self, _action: Action) -> None:
+        self.check_view(None, None)
 
     def check_change(self, _change: Change) -> None:
         """Deny an anonymous change to users, roles or tokens, unless authentication is off.
@@ -484,15 +504,6 @@ def new_leases_of(command: KeyCommand, machine: StateMachine) -> Iterable[str]:
 
 def _lease_of(record: Record | None) -> str:
     return "" if record is None else record.lease
-
-
-def prefix_of(user: int) -> str:
-    """Return the prefix that keeps a user's request IDs distinct from those of other users.
-
-    ``user`` is the user's number, or 0 for the admin socket. The prefix contains a space, which a
-    client's request ID cannot.
-    """
-    return f"@{user} "
 
 
 def _describe(keys: KeyRange) -> str:

@@ -34,7 +34,8 @@ class FormatLevel:
         self._logged_level = max(context.machine.level, _highest_level_in(context.raft.log))
         # A joining node replays old level changes, which are not logged.
         self._is_joining = not context.raft.membership.members
-        self._next_attempt_s = 0.0
+        self._proposed_level = 0
+        self._next_attempt_s = 0.0  # when to propose it again
 
     def tick(self) -> None:
         level = self._machine.level
@@ -47,12 +48,13 @@ class FormatLevel:
         if level >= self._options.level_max or self._raft.role is not Role.LEADER:
             return
         now_s = self._clock.monotonic_s()
-        if now_s < self._next_attempt_s:
+        if level < self._proposed_level and now_s < self._next_attempt_s:
             return
         is_new_cluster = not self._needs_all_members and self._leads_new_cluster()
         common = common_level(self._context, is_new_cluster=is_new_cluster)
         if common > level:
             self._next_attempt_s = now_s + self._options.request_timeout_s
+            self._proposed_level = common
             self._propose(common)
         elif is_new_cluster:  # A member that has kept the level down still counts when it is away.
             self._needs_all_members = True

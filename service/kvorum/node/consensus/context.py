@@ -46,6 +46,8 @@ class NodeContext:
     memory: Callable[[], MemoryUse | None] = lambda: None
     restart: Callable[[], None] = lambda: None
     stack_since_tick: Callable[[], str] = lambda: ""
+    unix_ms: Callable[[], int] = lambda: 0
+    """Return the wall clock's time, which is only recorded and shown."""
     timeline: Timeline = field(default_factory=Timeline)
 
     @property

@@ -15,7 +15,7 @@ from math import inf
 from typing import Final
 
 from kvorum.mvcc.commands import Stamp
-from kvorum.mvcc.format_level import RECENT_HISTORY_LEVEL
+from kvorum.mvcc.format_level import ATTRIBUTION_LEVEL, RECENT_HISTORY_LEVEL
 from kvorum.mvcc.types import is_implicit
 from kvorum.node.consensus.context import NodeContext
 from kvorum.node.ports import Clock
@@ -218,7 +218,7 @@ class LeaseGrace:
 
 
 class Stamps:
-    """Builds the stamp of a batch: the log time, the retention limits and the quota.
+    """Builds the stamp of a batch: the log time, the retention limits, the quota and Unix time.
 
     Two limits are extended. The newest event is kept however old it is, so that a client can read
     the current state and then watch from its revision, as etcd clients do. A busy cluster keeps
@@ -231,6 +231,7 @@ class Stamps:
         self._options = context.options
         self._log_time = log_time
         self._machine = context.machine
+        self._unix_ms = context.unix_ms
         self._outcomes = context.options.outcomes_count_max
         self._counted_ms = 0  # the log time of the last count
         self.keeps_recent_history = True
@@ -247,7 +248,8 @@ class Stamps:
         elif not 0 <= time_ms - self._counted_ms < _COUNTED_MS:
             self._counted_ms, self._outcomes = time_ms, self._outcomes_count(time_ms)
         recent_s = recent_bytes = 0
-        if self.keeps_recent_history and self._machine.level >= RECENT_HISTORY_LEVEL:
+        level = self._machine.level
+        if self.keeps_recent_history and level >= RECENT_HISTORY_LEVEL:
             recent_s = min(options.history_age_s_min, options.history_age_s_max)
         if recent_s:
             recent_bytes = max(options.history_recent_bytes_max, options.history_bytes_max)
@@ -261,6 +263,7 @@ class Stamps:
             options.quota_bytes,
             recent_s,
             recent_bytes,
+            self._unix_ms() if level >= ATTRIBUTION_LEVEL else 0,
         )
 
     def _outcomes_count(self, time_ms: int) -> int:

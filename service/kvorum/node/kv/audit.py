@@ -17,7 +17,7 @@ from kvorum.errors import OutcomeUnknown, PermissionDenied
 from kvorum.mvcc import commands
 from kvorum.mvcc.commands import Access, Change, Command
 from kvorum.mvcc.types import KeyRange, Outcome, Status, single_key
-from kvorum.node.access import Permissions, needs_of
+from kvorum.node.access import Permissions, needs_of, retention_action
 from kvorum.node.kv.txn_results import Get, Transaction, branch_taken
 from kvorum.node.types import ADDRESS, Action
 from kvorum.node.waiters import Waiter, observe
@@ -44,7 +44,9 @@ _OPERATIONS: Final = {
     commands.SetAlarm: "setAlarm",
 }
 
-_AdminCommand = commands.ChangeUsers | commands.Compact | commands.SetAlarm
+_AdminCommand = (
+    commands.ChangeUsers | commands.Compact | commands.SetAlarm | commands.RetentionCommand
+)
 _Renewal = commands.LeaseKeepAlive | commands.LeaseKeepAlives
 _LeaseCommand = commands.LeaseGrant | commands.LeaseRevoke | commands.LeaseKeepAlive
 _Result = TypeVar("_Result")
@@ -142,10 +144,12 @@ class Auditor:
                 event,
                 status=outcome.status.name.lower().replace("_", "-"),
                 reason="" if outcome.status is Status.SUCCESS else outcome.message,
-                revision=outcome.revision,
+                revision=_created_revision(command, outcome),
             )
         if isinstance(command, commands.ChangeUsers):
             event = _with_change(event, command.change)
+        elif isinstance(command, commands.RetentionCommand):
+            event = _with_action(event, retention_action(command))
         self._audit.record(event)
         if self.has_reads and txn is not None and outcome is not None:
             branch = branch_taken(outcome, txn.then, txn.orelse)
@@ -211,8 +215,7 @@ class AuthAuditor:
             return
         source, error = _Source(address or "", audit.trace_id()), PermissionDenied(reason)
         event = source.event(Kind.REFUSALS, "ask", permissions.user, permissions.via, error)
-        keys = () if action.keys is None else (_range_text(action.keys),)
-        event = replace(event, asked=action.operation, subject=action.subject, keys=keys)
+        event = replace(_with_action(event, action), operation="ask", asked=action.operation)
         if action.change is not None:
             changed = _with_change(event, action.change)
             event = replace(changed, operation="ask", asked=changed.operation)
@@ -239,6 +242,17 @@ def _status_of(error: BaseException | None) -> tuple[str, str]:
         return "success", ""
     is_unknown = isinstance(error, OutcomeUnknown | CancelledError)
     return "unknown" if is_unknown else "refused", str(error)
+
+
+def _created_revision(command: Command, outcome: Outcome) -> int:
+    """Return the revision that a command created, or 0 if it created none."""
+    writes_keys = isinstance(command, commands.KeyCommand | commands.LeaseRevoke)
+    return outcome.revision if writes_keys and outcome.changed else 0
+
+
+def _with_action(event: Event, action: Action) -> Event:
+    keys = () if action.keys is None else (_range_text(action.keys),)
+    return replace(event, operation=action.operation, subject=action.subject, keys=keys)
 
 
 def _leases_of(command: Command) -> str:

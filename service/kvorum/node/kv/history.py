@@ -1,48 +1,37 @@
-"""The history of a range, and the ages of its revisions.
+"""Reads of the history, and the ages of its revisions.
 
-A revision stores its log time, which gives only a minimum age: log time stops while the cluster is
-down, and an election discards the idle time since the last entry. Each node therefore also notes,
-by its own clock, when it first had a revision and when it last knew that the revision did not exist
-yet. The true age lies between the two. The notes are not stored, so a revision from before the
-node's start has no maximum age.
+From format level 10 on, a revision has the Unix time of its leader, which gives its age.
+
+An older revision has only its log time, which gives a minimum age: log time stops while the cluster
+is down, and an election discards the idle time since the last entry. Each node therefore also
+notes, by its own clock, when it first had a revision and when it last knew that the revision did
+not exist yet. The true age lies between the two. The notes are not stored, so a revision from
+before the node's start has no maximum age.
 """
 
 from array import array
 from bisect import bisect_left
 from collections.abc import Callable
 from math import inf
-from typing import Final
 
+from kvorum.mvcc.history_sources import HistorySource, PageLimits
 from kvorum.mvcc.state_machine import StateMachine
-from kvorum.mvcc.store import StoreReads
-from kvorum.mvcc.types import Event
+from kvorum.mvcc.types import Attribution, Change, single_key
+from kvorum.node.kv.declarations import describe_table, prefix_text
+from kvorum.node.options import RANGE_BYTES_MAX
 from kvorum.node.ports import Clock
-from kvorum.node.types import Age, ChangesQuery, HistoryPosition
-
-SCANNED_EVENTS_MAX: Final = 5000
-"""The events that one page examines, which blocks for a few milliseconds."""
-
-
-def scan_history(
-    store: StoreReads, query: ChangesQuery, bytes_max: int
-) -> tuple[list[Event], HistoryPosition | None]:
-    """Return a page of a range's events, and the start of the next page if there is one."""
-    revision, place = query.revision or store.revision, query.place
-    events: list[Event] = []
-    size_bytes = 0
-    for scanned, event in enumerate(store.events_back_from(revision, place)):
-        if event.revision != revision:
-            revision, place = event.revision, 0
-        if scanned == SCANNED_EVENTS_MAX:
-            return events, HistoryPosition(revision, place)
-        if event.key in query.keys:
-            if len(events) == query.limit or size_bytes >= bytes_max:
-                return events, HistoryPosition(revision, place)
-            events.append(event)
-            for record in filter(None, (event.previous, event.record)):
-                size_bytes += len(event.key) + len(record.value)
-        place += 1
-    return events, None
+from kvorum.node.types import (
+    Age,
+    ChangesQuery,
+    ChangesRead,
+    HistoryPosition,
+    HistoryQuery,
+    KeyHistory,
+    KeyRead,
+    PastKeysQuery,
+    Reach,
+    Staleness,
+)
 
 
 class RevisionAges:
@@ -89,3 +78,84 @@ class RevisionAges:
             min_ms = max(min_ms, log_now_ms - time_ms)
         max_s = now_s - self._earliest_s[note]
         return Age(min_ms, None if max_s == inf else max(min_ms, int(max_s * 1000)))
+
+
+class HistoryReader:
+    """Executes authorized reads of the history, each from the source that reaches furthest back.
+
+    ``log_now_ms`` returns the present log time, and ``unix_ms`` this node's wall clock.
+    """
+
+    def __init__(
+        self,
+        machine: StateMachine,
+        ages: RevisionAges,
+        log_now_ms: Callable[[], int],
+        unix_ms: Callable[[], int],
+    ) -> None:
+        self._machine = machine
+        self.ages = ages
+        self._log_now_ms = log_now_ms
+        self._unix_ms = unix_ms
+
+    def of_key(self, query: HistoryQuery, staleness: Staleness | None) -> KeyHistory:
+        source = self._machine.history_of(single_key(query.key))
+        if query.is_retained:
+            changes = source.changes_of_key(query.before, query.limit)
+        else:
+            changes = list(self._machine.store.changes(query.key, query.before, query.limit))
+        ages_ms = [self._age_of_change_ms(change) for change in changes]
+        reach = self._reach(source)
+        return KeyHistory(query.request_id, changes, ages_ms, source.revision, reach, staleness)
+
+    def of_range(self, query: ChangesQuery, staleness: Staleness | None) -> ChangesRead:
+        source = self._machine.history_of(query.keys)
+        limits = PageLimits(query.limit, RANGE_BYTES_MAX, query.value_bytes_max)
+        page = source.changes(query.revision, query.place, limits)
+        self.ages.tick()
+        changes = [
+            (
+                past.event,
+                self._age(past.event.revision, past.time_ms, past.attribution),
+                past.attribution,
+            )
+            for past in page.events
+        ]
+        rest = None if page.rest is None else HistoryPosition(*page.rest)
+        reach, oldest_age_ms = self._reach(source), self._oldest_age_ms(source)
+        return ChangesRead(changes, rest, source.revision, reach, oldest_age_ms, staleness)
+
+    def keys_at(self, query: PastKeysQuery, staleness: Staleness | None) -> KeyRead:
+        limits = PageLimits(query.limit, RANGE_BYTES_MAX, query.value_bytes_max)
+        page = self._machine.history_of(query.keys).keys_at(query.revision, limits, query.first)
+        return KeyRead(query.request_id, page, staleness)
+
+    def _reach(self, source: HistorySource) -> Reach:
+        retention = self._machine.retention
+        table = retention.containing(source.keys)
+        item = None if table is None else describe_table(table, self._unix_ms())
+        others = retention.overlapping(source.keys) if table is None else []
+        prefixes = [prefix_text(other.declaration.prefix) for other in others]
+        return Reach(source.oldest_revision, source.oldest_unix_ms, item, prefixes)
+
+    def _age_of_change_ms(self, change: Change) -> int | None:
+        if change.attribution is not None:
+            return self._since_ms(change.attribution.unix_ms)
+        return None if change.time_ms is None else max(0, self._log_now_ms() - change.time_ms)
+
+    def _age(self, revision: int, time_ms: int, attribution: Attribution | None) -> Age:
+        if attribution is not None:
+            age_ms = self._since_ms(attribution.unix_ms)
+            return Age(age_ms, age_ms)
+        if revision > self._machine.compacted_revision:
+            return self.ages.age_of(revision, self._log_now_ms())
+        return Age(max(0, self._log_now_ms() - time_ms), None)
+
+    def _oldest_age_ms(self, source: HistorySource) -> int:
+        if source.oldest_unix_ms:
+            return self._since_ms(source.oldest_unix_ms)
+        # A table that is read reaches further back than the store's own history.
+        return self.ages.age_of(self._machine.compacted_revision, self._log_now_ms()).min_ms
+
+    def _since_ms(self, unix_ms: int) -> int:
+        return max(0, self._unix_ms() - unix_ms)

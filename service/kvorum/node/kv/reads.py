@@ -10,6 +10,7 @@ from msgspec.structs import replace
 
 from kvorum.errors import Forbidden, InvalidRequest, LeaseNotFound, NoLeader, TooLarge
 from kvorum.mvcc.commands import Access
+from kvorum.mvcc.history_sources import EXAMINED_MAX
 from kvorum.mvcc.leases import Lease
 from kvorum.mvcc.store import PASSED_OVER_MAX, StoreReads
 from kvorum.mvcc.types import (
@@ -25,11 +26,11 @@ from kvorum.node.access import Futures, Permissions, holder_of, weight_of_page
 from kvorum.node.consensus.context import NodeContext
 from kvorum.node.consensus.driver import Driver
 from kvorum.node.kv.audit import Auditor
-from kvorum.node.kv.history import SCANNED_EVENTS_MAX, RevisionAges, scan_history
+from kvorum.node.kv.history import HistoryReader
 from kvorum.node.kv.usage import UsageReport, UsageScan, UsageScans
 from kvorum.node.kv.watches.hub import WatchHub
 from kvorum.node.kv.watches.watch import Watch
-from kvorum.node.options import RANGE_KEYS_MAX
+from kvorum.node.options import RANGE_BYTES_MAX, RANGE_KEYS_MAX
 from kvorum.node.types import (
     ADDRESS,
     ChangesQuery,
@@ -43,6 +44,7 @@ from kvorum.node.types import (
     KeyRead,
     LeaseView,
     LevelRead,
+    PastKeysQuery,
     Query,
     RangeQuery,
     ReadResult,
@@ -50,9 +52,6 @@ from kvorum.node.types import (
 )
 from kvorum.node.waiters import Waiter
 from kvorum.util.compiling import mypyc_attr
-
-RANGE_BYTES_MAX = 4 << 20
-"""A page ends early at this size, but always contains at least one key."""
 
 _READ: Final = Access.READ  # A global is faster to load than an enum member.
 
@@ -94,10 +93,10 @@ class Shared:
     """What the services of all callers share."""
 
     def __init__(
-        self, hub: WatchHub, new_request_id: Callable[[], str], ages: RevisionAges
+        self, hub: WatchHub, new_request_id: Callable[[], str], history: HistoryReader
     ) -> None:
         self.hub = hub
-        self.ages = ages
+        self.history = history
         self.new_request_id = new_request_id
         self.recent = RecentReads()
         self.awaited = RecentReads()  # separate, so that ordinary reads cannot evict these
@@ -191,13 +190,19 @@ class ReadService:
 
         if not query.stale:
             self._reads.submit(_PendingQuery(execute, query, weight, waiter), self._permissions)
-        elif query.revision > self._machine.revision:
+        elif query.revision > self._newest_for(query):
             execute = partial(self._execute_stale, execute)
             self._reads.submit(_PendingQuery(execute, query, weight, waiter), self._permissions)
         else:
             staleness = self.staleness()
             self._permissions.check_age(staleness.behind_ms)
             _PendingQuery(execute, query, weight, waiter).serve(staleness)
+
+    def _newest_for(self, query: Query[Any]) -> int:
+        """Return the newest revision that a query can read. A paused entry has no history yet."""
+        if isinstance(query, HistoryQuery | ChangesQuery | PastKeysQuery):
+            return self._machine.complete_revision
+        return self._machine.revision
 
     def _query(self, query: Query[_Result]) -> "Future[_Result]":
         future = self._futures.new()
@@ -217,7 +222,10 @@ class ReadService:
             return self._history, self._weight(query.limit, query.before)
         if isinstance(query, ChangesQuery):
             self._permissions.check_keys(_READ, query.keys)
-            return self._range_history, self._weight(SCANNED_EVENTS_MAX, 0)
+            return self._range_history, self._weight(EXAMINED_MAX, 0)
+        if isinstance(query, PastKeysQuery):
+            self._permissions.check_keys(_READ, query.keys)
+            return self._past_keys, self._weight(EXAMINED_MAX, 0)
         if isinstance(query, DirectoryQuery):
             self._permissions.check_keys(_READ, prefix_range(query.prefix))
             return self._directory, self._weight(RANGE_KEYS_MAX, 0)
@@ -277,19 +285,15 @@ class ReadService:
 
     def _history(self, query: HistoryQuery, staleness: Staleness | None) -> KeyHistory:
         self._permissions.check_key(query.key)
-        changes = self._machine.store.changes(query.key, query.before, query.limit)
-        now_ms = self._log_time.now_ms()
-        return KeyHistory(query.request_id, changes, self._machine.revision, now_ms, staleness)
+        return self._shared.history.of_key(query, staleness)
 
     def _range_history(self, query: ChangesQuery, staleness: Staleness | None) -> ChangesRead:
         self._permissions.check_keys(_READ, query.keys)
-        store, ages, now_ms = self._machine.store, self._shared.ages, self._log_time.now_ms()
-        events, rest = scan_history(store, query, RANGE_BYTES_MAX)
-        ages.tick()
-        changes = [(event, ages.age_of(event.revision, now_ms)) for event in events]
-        oldest = store.compacted_revision
-        oldest_age_ms = ages.age_of(oldest, now_ms).min_ms
-        return ChangesRead(changes, rest, store.revision, oldest, oldest_age_ms, staleness)
+        return self._shared.history.of_range(query, staleness)
+
+    def _past_keys(self, query: PastKeysQuery, staleness: Staleness | None) -> KeyRead:
+        self._permissions.check_keys(_READ, query.keys)
+        return self._shared.history.keys_at(query, staleness)
 
     def _directory(self, query: DirectoryQuery, staleness: Staleness | None) -> LevelRead:
         self._permissions.check_keys(_READ, prefix_range(query.prefix))
@@ -351,15 +355,23 @@ class ReadService:
         return self._query(query)
 
     def history(
-        self, request_id: str, key: bytes, *, before: int = 0, limit: int, stale: bool = False
+        self,
+        request_id: str,
+        key: bytes,
+        *,
+        before: int = 0,
+        limit: int,
+        stale: bool = False,
+        is_retained: bool = True,
     ) -> Awaitable[KeyHistory]:
         """Read a key's last ``limit`` changes below revision ``before`` (0: no upper bound).
 
         If this node has not reached that revision and there is no leader to catch up with, a stale
-        read returns the changes that this node has.
+        read returns the changes that this node has. Without ``is_retained``, it
+        ignores declarations.
         """
-        query = HistoryQuery(request_id, key, before, limit, stale=stale)
-        if stale and before - 1 > self._machine.revision:
+        query = HistoryQuery(request_id, key, before, limit, is_retained, stale=stale)
+        if stale and before - 1 > self._machine.complete_revision:
             return self._history_after_catch_up(query)
         return self._query(query)
 
@@ -367,7 +379,7 @@ class ReadService:
         try:
             return await self._query(replace(query, revision=query.before - 1))
         except NoLeader:
-            before = min(query.before, self._machine.revision + 1)
+            before = min(query.before, self._machine.complete_revision + 1)
         return await self._query(replace(query, before=before))
 
     def level(
@@ -540,7 +552,7 @@ def _describe(query: Query[Any]) -> tuple[str, KeyRange]:
         return "get", single_key(query.key)
     if isinstance(query, HistoryQuery):
         return "history", single_key(query.key)
-    if isinstance(query, ChangesQuery):
+    if isinstance(query, ChangesQuery | PastKeysQuery):
         return "history", query.keys
     if isinstance(query, DirectoryQuery):
         return "range", prefix_range(query.prefix)

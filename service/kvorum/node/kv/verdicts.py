@@ -52,7 +52,8 @@ async def find_verdicts(
         if name.prefix not in summaries:
             summaries[name.prefix] = await _summarize(machine, name.prefix)
         is_current = summaries[name.prefix].is_as_in(stored)
-        can_roll_back = stored.valid_revision >= machine.store.compacted_revision
+        history = machine.history_of(prefix_range(name.prefix.encode()))
+        can_roll_back = stored.valid_revision >= history.oldest_revision
         valid_revision = stored.valid_revision if can_roll_back else 0
         verdicts.append(_report(name, stored, valid_revision, may_read, is_current=is_current))
         if stored.problems or stored.warnings:  # Each of them takes a permission check.

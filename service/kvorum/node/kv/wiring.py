@@ -10,7 +10,8 @@ from kvorum.mvcc.state_machine import StateMachine
 from kvorum.node.consensus.context import NodeContext
 from kvorum.node.consensus.driver import Driver
 from kvorum.node.kv.audit import Audit
-from kvorum.node.kv.history import RevisionAges
+from kvorum.node.kv.declarations import describe_tables
+from kvorum.node.kv.history import HistoryReader, RevisionAges
 from kvorum.node.kv.locks import WaitQueues
 from kvorum.node.kv.reads import Shared
 from kvorum.node.kv.watches.hub import IsolationMonitor, UserWatchLimit, WatchHub
@@ -47,22 +48,25 @@ class Kv:
         )
         behind_s = partial(context.leadership.freshness.age_s, context.raft.log)
         ages = RevisionAges(machine, boot_clock, behind_s)
-        self.shared = Shared(self.hub, self.new_request_id, ages)
+        history = HistoryReader(machine, ages, driver.log_time.now_ms, context.unix_ms)
+        self.shared = Shared(self.hub, self.new_request_id, history)
         self.isolation = IsolationMonitor(context, driver.stall, self.hub)
         self.lock_queues = WaitQueues(self.hub.open, admit=limits.lock_waiters.admit)
         limits.add(*self.hub.limits)
-        metrics.store.sample_from(lambda: _store_sample(machine, options.quota_bytes))
+        metrics.store.sample_from(
+            lambda: _store_sample(machine, options.quota_bytes, context.unix_ms())
+        )
 
     def tick(self) -> None:
         self.isolation.tick()
-        self.shared.ages.tick()
+        self.shared.history.ages.tick()
 
     def new_request_id(self) -> str:
         """Return a request id that is unique across all nodes and restarts."""
         return f"{self._incarnation:x}-{next(self._request_ids):x}"
 
 
-def _store_sample(machine: StateMachine, quota_bytes: int) -> StoreSample:
+def _store_sample(machine: StateMachine, quota_bytes: int, unix_ms: int) -> StoreSample:
     return StoreSample(
         keys=machine.key_count,
         store_bytes=machine.size_bytes,
@@ -75,6 +79,7 @@ def _store_sample(machine: StateMachine, quota_bytes: int) -> StoreSample:
         history_revisions=machine.history_revisions,
         history_bytes=machine.history_bytes,
         format_level=machine.level,
+        retention=describe_tables(machine, unix_ms),
         backup=backup_record(machine, b"_backups/last", BackupSample),
         restorable=backup_record(machine, b"_backups/continuous", RestorableSample),
     )

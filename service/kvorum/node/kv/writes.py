@@ -45,6 +45,7 @@ from kvorum.mvcc.commands import (
     LeaseRevoke,
     Put,
     PutOp,
+    RetentionCommand,
     SetAlarm,
     Txn,
     WriteOp,
@@ -79,6 +80,7 @@ WriteRequest = (
     | Compact
     | SetAlarm
     | ChangeUsers
+    | RetentionCommand
 )
 """The writes that a front end may submit."""
 
@@ -463,6 +465,10 @@ class WriteService(ReadService):
         """Raise or clear a member's NOSPACE alarm. Raises ``Conflict`` during a rolling upgrade."""
         await self.formats.require(ALARMS_LEVEL, "setting an alarm")
         return await self._write(SetAlarm(request_id, member, is_on))
+
+    def change_retention(self, command: RetentionCommand) -> "Future[Outcome]":
+        """Change retained history. The caller must have checked for ``RETENTION_LEVEL``."""
+        return self._write(command)
 
     def change_users(self, request_id: str, change: Change) -> "Future[Outcome]":
         """Change users, roles or tokens. The outcome is USERS_REFUSED if the change is invalid."""

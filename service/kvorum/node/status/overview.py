@@ -24,6 +24,7 @@ from kvorum.node.consensus.context import NodeContext
 from kvorum.node.consensus.latency import StallDetector
 from kvorum.node.integrity.peers import Condition
 from kvorum.node.integrity.wiring import Integrity
+from kvorum.node.kv.declarations import describe_tables
 from kvorum.node.ports import Clock, HostSample
 from kvorum.node.restrictions import RUNBOOK, Cause
 from kvorum.node.status.load.exchange import NOTE_START, LoadExchange
@@ -47,6 +48,7 @@ from kvorum.schemas.expiring_credentials import ExpiringCredential, check_creden
 from kvorum.schemas.health_issues import HealthIssue, Kind, LimitIssue, worst_first
 from kvorum.schemas.member_status import MemberStatusItem, MemberStoreItem, RoleChangeItem
 from kvorum.schemas.peer_releases import explain_old_peers
+from kvorum.schemas.retention import RetentionItem, check_retention
 
 # --- This node's report ---------------------------------------------------------------
 
@@ -192,6 +194,10 @@ class OwnReport:
             expiring=self._expiring(),
             **asdict(self._host()),
         )
+
+    def retention(self) -> list[RetentionItem]:
+        """Describe the prefixes that retain their history."""
+        return describe_tables(self._context.machine, self._context.unix_ms())
 
     def is_left_out(self) -> bool:
         """Return whether this node is empty, and knows of a cluster that has not taken it in.
@@ -357,6 +363,7 @@ class Overview(Struct, frozen=True):
     findings: tuple[HealthIssue, ...]
     notices: tuple[HealthIssue, ...] = ()
     margin: int = 0
+    retention: tuple[RetentionItem, ...] = ()
 
 
 class Overviews:
@@ -383,14 +390,20 @@ class Overviews:
         rows, margin = self._rows(membership, own, heard)
         members = tuple(status for status, _ in rows)
         reports = [(status, report) for status, report in rows if report is not None]
+        declared = self._reports.own.retention()
+        retention = tuple(
+            item for item in declared if self._may_read_keys(prefix_range(item.prefix.encode()))
+        )
         issues = [
             *self._integrity_issues(members, reports, own.lost_writes, condition, heard),
             *self._issues(membership, members, reports, margin),
             *_check_old_peers(condition, heard),
+            *check_retention(declared, retention),
         ]
         unknown = _kinds_unknown_to(condition, heard)
         findings = worst_first([issue for issue in issues if issue.kind not in unknown])
-        return Overview(membership, members, tuple(findings), tuple(self._notices(reports)), margin)
+        notices = tuple(self._notices(reports))
+        return Overview(membership, members, tuple(findings), notices, margin, retention)
 
     def _rows(
         self, membership: MembersView, own: MemberReport, heard: dict[str, Condition]

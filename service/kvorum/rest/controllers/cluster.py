@@ -29,6 +29,7 @@ from kvorum.rest.openapi import BODY_ERRORS, Json, errors
 from kvorum.rest.schemas import Model, NodeResponse, RequestBody, Revision, doc, leader_fields
 from kvorum.schemas import member_status
 from kvorum.schemas.load_report import ROWS_MAX, ClusterLoad
+from kvorum.schemas.retention import RetentionItem
 from kvorum.util.addresses import canonical_address, peer_address
 
 DRAIN_S_MAX = 3600
@@ -136,6 +137,10 @@ class ClusterStatusResponse(NodeResponse, frozen=True, kw_only=True):
     is_joint: IsJoint
     margin: Annotated[int, doc(member_status.MARGIN, 1)]
     store: StoreItem
+    retention: Annotated[
+        list[RetentionItem],
+        doc("The prefixes that retain their history, if the caller may read them."),
+    ]
     members: list[member_status.MemberStatusItem]
     findings: Annotated[list[FindingItem], doc("Health issues, most severe first.")]
     notices: Annotated[
@@ -168,6 +173,7 @@ class ClusterController(Controller):
             is_joint=overview.membership.is_joint,
             margin=overview.margin,
             store=convert(kv.store_info(), StoreItem, from_attributes=True),
+            retention=list(overview.retention),
             members=list(overview.members),
             findings=convert(overview.findings, list[FindingItem], from_attributes=True),
             notices=convert(overview.notices, list[FindingItem], from_attributes=True),

@@ -1,4 +1,4 @@
-"""Controllers for single keys, ranges, history, transactions and request outcomes."""
+"""Controllers for single keys, ranges, transactions and request outcomes."""
 
 import asyncio
 import logging
@@ -25,7 +25,7 @@ from kvorum.mvcc.types import (
     Status,
     single_key,
 )
-from kvorum.node.api import RANGE_BYTES_MAX, RANGE_KEYS_MAX, KeyRead, KvService, ReadResult
+from kvorum.node.api import RANGE_KEYS_MAX, KeyRead, KvService, ReadResult
 from kvorum.rest import ranges, schemas
 from kvorum.rest.errors import (
     COMPACTED,
@@ -45,7 +45,6 @@ from kvorum.rest.errors import (
 from kvorum.rest.framework import (
     Consistency,
     Kv,
-    Limit,
     PreviewLength,
     Previous,
     Request,
@@ -71,7 +70,6 @@ from kvorum.rest.keys import (
     authorize_write,
     key_text,
     new_value,
-    preview_fields,
     read_response,
     record_fields,
     staleness_fields,
@@ -94,7 +92,6 @@ from kvorum.rest.openapi import (
 from kvorum.rest.schemas import PAGE_LIMIT, KeyValue, common_fields, doc, leader_fields
 from kvorum.rest.txn import batch_response, parse_batch, parse_txn, txn_response
 from kvorum.rest.types import (
-    CHARACTER_BYTES_MAX,
     KeyWrite,
     LevelCursor,
     ListQuery,
@@ -444,7 +441,7 @@ class IncrementController(Controller):
         return Response(body, replay_headers(outcome))
 
 
-# --- /keys and /history ----------------------------------------------------------------
+# --- /keys ----------------------------------------------------------------------------
 
 PageLimit = Annotated[
     int,
@@ -505,10 +502,6 @@ DeleteLimit = Annotated[
     ),
 ]
 DeleteAll = Annotated[bool, in_query("Confirm that every key is to be deleted.", "all")]
-HistoryKey = Annotated[str, in_query("The key.", min_length=1, examples=["colour"])]
-Before = Annotated[
-    int | None, in_query("Return only changes before this revision.", ge=1, le=REVISION_MAX)
-]
 
 
 class RangeController(Controller):
@@ -626,52 +619,6 @@ class RangeController(Controller):
             revision=outcome.revision,
         )
         return Response(body, replay_headers(outcome))
-
-    @get("/history", operation_id="keyHistory", responses=_RANGE_ERRORS)
-    async def history(
-        self,
-        request: Request,
-        kv: Kv,
-        request_id: RequestId,
-        key: HistoryKey,
-        before: Before = None,
-        limit: Limit = PAGE_LIMIT,
-        preview: PreviewLength = None,
-        consistency: Consistency = "linearizable",
-    ) -> schemas.HistoryResponse:
-        """List the changes of a key.
-
-        Returns writes and deletions, newest first, back to the last compaction. The list is empty
-        if the key never existed.
-        """
-        if not key:
-            raise InvalidRequest("key is empty; name the key whose history you want")
-        read = await kv.history(
-            request_id,
-            _key_bytes(request, key),
-            before=before or 0,
-            limit=limit + 1,
-            stale=consistency == "stale",
-        )
-        value_bytes_max = (preview or 0) * CHARACTER_BYTES_MAX or RANGE_BYTES_MAX
-        items, size = list[schemas.HistoryItem](), 0
-        for change in read.changes[:limit]:
-            if size >= RANGE_BYTES_MAX:
-                break
-            age_ms = None if change.time_ms is None else max(0, read.now_ms - change.time_ms)
-            item = partial(schemas.HistoryItem, revision=change.revision, age_ms=age_ms)
-            if change.record is None:
-                items.append(item(deleted=True))
-            else:
-                items.append(item(deleted=False, **preview_fields(change.record, preview or 0)))
-                size += min(len(change.record.value), value_bytes_max)
-        return schemas.HistoryResponse(
-            **common_fields(kv, request_id),
-            items=items,
-            more=len(read.changes) > len(items),
-            revision=read.revision,
-            **staleness_fields(read.staleness),
-        )
 
 
 async def _list_level(

@@ -53,7 +53,8 @@ class LogCommand(Model, frozen=True, kw_only=True, omit_defaults=False):
         doc(
             "`set`, `compare_and_set` or `delete`. For all other types, `newValue` is an object "
             "with the details: `put` (with a lease, TTL or content type), `txn`, `increment`, "
-            "`lease_grant`, `lease_keepalive`, `lease_revoke`, `compact`, `introduce` (the SELF_ID "
+            "`lease_grant`, `lease_keepalive`, `lease_revoke`, `compact`, `set_retention`, "
+            "`remove_retention`, `forget_key`, `introduce` (the SELF_ID "
             "and data directory id of the member `key`), `advertise` (its client address) and "
             "`progress` (the term and log index that each member has reached).",
             "set",
@@ -328,6 +329,8 @@ def _log_command(command: commands.Command) -> LogCommand:  # noqa: C901, PLR091
             kind, new = "users", described(change)
         case commands.Compact(_, revision):
             kind, new = "compact", {"revision": revision}
+        case commands.SetRetention() | commands.RemoveRetention() | commands.ForgetKey():
+            kind, key, new = _retention_details(command)
         case commands.Begin():
             kind, new = "begin", {}
         case commands.SetAlarm(_, member, is_on):
@@ -337,6 +340,16 @@ def _log_command(command: commands.Command) -> LogCommand:  # noqa: C901, PLR091
     return LogCommand(
         id=command.request_id, key=key, old_value=old, new_value=Raw(encode_json(new)), type=kind
     )
+
+
+def _retention_details(command: commands.RetentionCommand) -> tuple[str, str, dict[str, Any]]:
+    """Return the type, the key or prefix, and the details of a change of retained history."""
+    if isinstance(command, commands.ForgetKey):
+        return "forget_key", key_text(command.key), {}
+    if isinstance(command, commands.RemoveRetention):
+        return "remove_retention", key_text(command.prefix), {}
+    limits = {"bytesMax": command.bytes_max, "ageSecondsMax": command.age_s_max or None}
+    return "set_retention", key_text(command.prefix), limits | {"onlyRaise": command.only_raises}
 
 
 def _put_details(put: commands.Put | commands.PutOp) -> dict[str, Any]:

@@ -1,11 +1,13 @@
 """Metrics of stored data: the store, backups, snapshots, state checks, the disk and watches."""
 
 import time
+from collections.abc import Callable, Sequence
 from typing import Annotated
 
 from msgspec import Meta, Struct
 
-from kvorum.telemetry.metrics.meters import Label, SampledTopic, Topic
+from kvorum.schemas.retention import RetentionItem
+from kvorum.telemetry.metrics.meters import Label, SampledTopic, Series, Topic
 from kvorum.telemetry.metrics.raft import BATCH_BUCKETS
 
 # --- Store and backups -----------------------------------------------------------------------
@@ -40,14 +42,15 @@ class StoreSample(Struct, frozen=True, kw_only=True):
     history_revisions: int
     history_bytes: int
     format_level: int
+    retention: Sequence[RetentionItem] = ()
     backup: BackupSample | None = None
     restorable: RestorableSample | None = None
 
 
 _STORE_GAUGES: dict[str, str] = {
     "keys": "Number of keys in the store.",
-    "store_bytes": "Store size as counted for the quota: keys, values, 256 bytes per key, and "
-    "320 per lease.",
+    "store_bytes": "Store size as counted for the quota: keys, values, 256 bytes per key, "
+    "320 per lease, and the budgets of retained histories.",
     "store_quota_bytes": "Value of kvorum_store_bytes at which writes are rejected. 0: no limit.",
     "store_is_full": "1 while writes are rejected because of the quota, else 0.",
     "revision": "Current revision of the store.",
@@ -58,6 +61,26 @@ _STORE_GAUGES: dict[str, str] = {
     "history_bytes": "Size of the history: its keys and values, and an overhead for each change.",
     "format_level": "Format level of the stored data.",
 }
+_RETENTION_GAUGES: dict[str, tuple[str, Callable[[RetentionItem], float | None]]] = {
+    "size_bytes": ("Size of the retained history of a prefix.", lambda item: item.size_bytes),
+    "budget_bytes": (
+        "Size above which the oldest retained changes of a prefix are discarded.",
+        lambda item: item.bytes_max,
+    ),
+    "start_revision": (
+        "Revision after which the retained history of a prefix has every change.",
+        lambda item: item.oldest_revision,
+    ),
+    "start_timestamp_seconds": (
+        "Unix time from which the retained history of a prefix has every change.",
+        lambda item: None if item.oldest_time_ms is None else item.oldest_time_ms / 1000,
+    ),
+    "is_short": (
+        "1 while the budget keeps the history of a prefix shorter than a day, else 0.",
+        lambda item: item.is_short,
+    ),
+}
+_PREFIX = Label("prefix", "a prefix that retains its history; at most 64")
 _BACKUP_NOTE = "Read from the key _backups/last; absent without it."
 
 
@@ -68,6 +91,8 @@ class StoreMetrics(SampledTopic[StoreSample]):
 
     def _declare(self) -> None:
         self.gauges_of_fields(_STORE_GAUGES)
+        for name, (text, value_of) in _RETENTION_GAUGES.items():
+            self._retention_gauge(f"kvorum_retention_{name}", text, value_of)
         self._backup_gauge(
             "kvorum_backup_last_success_timestamp_seconds",
             "Unix time of the last successful backup.",
@@ -90,6 +115,15 @@ class StoreMetrics(SampledTopic[StoreSample]):
             "success.",
             lambda sample: None if sample.restorable is None else sample.restorable.time,
         )
+
+    def _retention_gauge(
+        self, name: str, text: str, value_of: Callable[[RetentionItem], float | None]
+    ) -> None:
+        def series_of(sample: StoreSample) -> Series:
+            values = ((item.prefix, value_of(item)) for item in sample.retention)
+            return [((prefix,), float(value)) for prefix, value in values if value is not None]
+
+        self.gauges(name, text, _PREFIX, series_of)
 
     def _backup_gauge(self, name: str, text: str, field: str) -> None:
         def value_of(sample: StoreSample) -> float | None:

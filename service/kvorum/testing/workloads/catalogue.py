@@ -12,6 +12,7 @@ from kvorum.testing.workloads.etcd import Etcd
 from kvorum.testing.workloads.etcd_locks import EtcdLocks
 from kvorum.testing.workloads.members import Moves, ReadReplicas, Upgrade
 from kvorum.testing.workloads.quorum_loss import QuorumLoss
+from kvorum.testing.workloads.retention import Retention
 from kvorum.testing.workloads.stale_age import StaleAge
 from kvorum.testing.workloads.values import Values
 
@@ -21,6 +22,7 @@ WORKLOADS: tuple[type[Workload], ...] = (
     Etcd,
     EtcdLocks,
     Bulk,
+    Retention,
     Values,
     StaleAge,
     Administration,

@@ -21,7 +21,7 @@ from kvorum.testing.log_clock import CLOCK_FAULTS
 from kvorum.testing.memory_fs import MemoryFileSystem
 from kvorum.testing.oracle import Oracle
 from kvorum.testing.plain_store import Kept
-from kvorum.testing.sim_backups import read_backup
+from kvorum.testing.sim_backups import check_declarations, read_backup
 from kvorum.testing.workloads.base import Workload
 
 _FILE = Path("/backup")
@@ -115,9 +115,11 @@ def _restore(oracle: Oracle, chain: _Chain, until_revision: int, until_ms: int) 
     with closing(machine.freeze()) as frozen:
         for block in frozen.blocks():
             restore.add(block)
+    restored = restore.finish()
+    check_declarations(oracle, restored, chain.base.applied_index)
     found = {
         key: Kept(r.value, r.create_revision, r.mod_revision, r.version, r.lease, r.content_type)
-        for key, r in restore.finish().store
+        for key, r in restored.store
     }
     if found != (expected := oracle.store.at(replay.revision)):
         raise WrongAnswer(

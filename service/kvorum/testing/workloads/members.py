@@ -18,7 +18,7 @@ class Upgrade(Workload):
     """A rolling upgrade from an older format level. The old nodes run today's code too."""
 
     def start(self) -> None:
-        level = self.random.choice((FIRST_LEVEL, 6, 7, 7, NEWEST_LEVEL - 1))
+        level = self.random.choice((FIRST_LEVEL, 6, 7, 7, 8, NEWEST_LEVEL - 1))
         self._old = self.random.sample(self.cluster.machines, len(self.cluster.machines))
         for machine in self._old:
             machine.options = replace(machine.options, level_max=level)

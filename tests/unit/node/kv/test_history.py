@@ -4,9 +4,12 @@ import asyncio
 
 import pytest
 
+from kvorum.mvcc import history_sources
+from kvorum.mvcc.attribution import Attributions
+from kvorum.mvcc.format_level import ATTRIBUTION_LEVEL
+from kvorum.mvcc.history_sources import PageLimits, WindowSource
 from kvorum.mvcc.store import Store
 from kvorum.mvcc.types import EVERYTHING, prefix_range
-from kvorum.node.kv import history
 from kvorum.node.types import Age, ChangesQuery, ChangesRead
 from tests.support.node_cluster import RunningNode, cluster_of
 
@@ -18,7 +21,7 @@ from tests.support.node_cluster import RunningNode, cluster_of
 def test_pages_list_each_change_once_despite_new_writes(
     monkeypatch: pytest.MonkeyPatch, limit: int, bytes_max: int, scanned_max: int
 ) -> None:
-    monkeypatch.setattr(history, "SCANNED_EVENTS_MAX", scanned_max)
+    monkeypatch.setattr(history_sources, "EXAMINED_MAX", scanned_max)
     store, keys = Store(), prefix_range(b"1/")
     for number in range(2500):  # several segments
         store.put(b"%d/%d" % (number % 3, number % 100), b"1")
@@ -28,10 +31,11 @@ def test_pages_list_each_change_once_despite_new_writes(
 
     listed, rest = [], (0, 0)
     while rest:
-        query = ChangesQuery(keys, limit, rest[1], revision=rest[0])
-        events, rest = history.scan_history(store, query, bytes_max)
-        assert len(events) <= 13
-        listed += events
+        source = WindowSource(store, store.revision, keys, Attributions())
+        page = source.changes(*rest, PageLimits(limit, bytes_max))
+        assert len(page.events) <= 13
+        listed += [past.event for past in page.events]
+        rest = page.rest
         store.put(b"1/new", b"1")
     assert listed == sorted(expected, key=lambda event: -event.revision)
 
@@ -42,8 +46,8 @@ async def newest_age(node: RunningNode) -> Age:
     return (await read).changes[0][1]
 
 
-async def test_ages_are_exact_unless_the_node_was_absent() -> None:
-    async with cluster_of(3) as cluster:
+async def test_ages_without_stamps_are_exact_unless_the_node_was_absent() -> None:
+    async with cluster_of(3, level_max=ATTRIBUTION_LEVEL - 1) as cluster:
         leader, present, absent = await cluster.settled()
         await asyncio.sleep(1)
         cluster.isolate(absent)

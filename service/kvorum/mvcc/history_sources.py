@@ -1,0 +1,233 @@
+"""The two sources from which the history of a selection of keys can be read.
+
+One is the store's own history, the *window*. The other is the table of a declared prefix that
+contains the whole selection. :func:`choose_source` takes the one that reaches further back. They
+agree where they overlap, so a position in one is valid in the other. They are never merged, because
+a selection whose parts have different starts could only be rolled back in part.
+
+A paused log entry has revisions without rows or authors. Both sources therefore show the state
+after the last complete entry, whose revisions the window keeps until the next one is complete.
+"""
+
+from abc import ABC, abstractmethod
+from collections.abc import Iterator
+from heapq import merge
+from itertools import groupby, islice
+from typing import Final
+
+from msgspec import Struct
+from msgspec.structs import replace
+
+from kvorum.mvcc.attribution import Attributions
+from kvorum.mvcc.retention import Retention
+from kvorum.mvcc.retention_table import RetainedChange, RetentionTable
+from kvorum.mvcc.store import StoreReads, check_readable
+from kvorum.mvcc.types import Attribution, Change, Event, KeyRange, RangePage, Record
+
+EXAMINED_MAX: Final = 5000
+"""The changes or keys that one page examines, which blocks for some milliseconds."""
+
+
+class PastEvent(Struct, frozen=True, gc=False):
+    """An event with its log time, and its time and author if they are known."""
+
+    event: Event
+    time_ms: int
+    attribution: Attribution | None
+
+
+class PageLimits(Struct, frozen=True):
+    """The most items and bytes of a page. A value counts with at most ``value_bytes_max``."""
+
+    count: int
+    size_bytes: int
+    value_bytes_max: int | None = None
+
+    def size_of(self, key: bytes, record: Record | None) -> int:
+        if record is None:
+            return 0
+        shown = len(record.value)
+        return len(key) + (
+            shown if self.value_bytes_max is None else min(shown, self.value_bytes_max)
+        )
+
+
+class ChangesPage(Struct, frozen=True):
+    """Events, newest revision first, and the revision and place at which the next page starts."""
+
+    events: list[PastEvent]
+    rest: tuple[int, int] | None
+
+
+class HistorySource(ABC):
+    """The changes of ``keys`` after ``oldest_revision``, up to ``revision``. Do not keep it.
+
+    The history is complete from the Unix time ``oldest_unix_ms`` on, which is 0 if it is unknown.
+    Reads raise ``Compacted`` or ``FutureRevision`` for a revision outside of that span.
+    """
+
+    oldest_revision: int
+    oldest_unix_ms: int
+
+    def __init__(self, store: StoreReads, revision: int, keys: KeyRange) -> None:
+        self._store = store
+        self.revision = revision
+        self.keys = keys
+
+    def changes_of_key(self, before: int, limit: int) -> list[Change]:
+        """Return the changes of the one selected key before a revision (0 for all), newest first.
+
+        The last one may be older than the history, in which case only its record is known.
+        """
+        before = before or self.revision + 1
+        check_readable(before - 1, self.oldest_revision, self.revision)
+        return self._changes_of_key(self.keys.start, before, limit)
+
+    def changes(self, revision: int, place: int, limits: PageLimits) -> ChangesPage:
+        """Return a page of changes, back from ``place`` in ``revision`` (0: the newest one)."""
+        revision = revision or self.revision
+        check_readable(revision, 0, self.revision)
+        events: list[PastEvent] = []
+        size_bytes = 0
+        for examined, (position, past) in enumerate(self._back_from(revision, place)):
+            if examined == EXAMINED_MAX:
+                return ChangesPage(events, position)
+            if past is not None:
+                if len(events) == limits.count or size_bytes >= limits.size_bytes:
+                    return ChangesPage(events, position)
+                events.append(past)
+                event = past.event
+                size_bytes += limits.size_of(event.key, event.previous)
+                size_bytes += limits.size_of(event.key, event.record)
+        return ChangesPage(events, None)
+
+    def keys_at(self, revision: int, limits: PageLimits, first: bytes = b"") -> RangePage:
+        """Return a page of the keys from ``first`` on, as they were at ``revision``."""
+        check_readable(revision, self.oldest_revision, self.revision)
+        rest = KeyRange(max(first, self.keys.start), self.keys.end)
+        items: list[tuple[bytes, Record]] = []
+        size_bytes = 0
+        last: bytes | None = None
+        first_step = self._store.history_steps
+        for examined, (key, record) in enumerate(self._items_at(rest, revision), 1):
+            if record is not None:
+                if len(items) == limits.count or size_bytes >= limits.size_bytes:
+                    return RangePage(revision, tuple(items), more=True, last=last)
+                items.append((key, record))
+                size_bytes += limits.size_of(key, record)
+            last = key
+            if examined + self._store.history_steps - first_step >= EXAMINED_MAX:
+                return RangePage(revision, tuple(items), more=True, last=last)
+        return RangePage(revision, tuple(items), more=False)
+
+    @abstractmethod
+    def _changes_of_key(self, key: bytes, before: int, limit: int) -> list[Change]: ...
+
+    @abstractmethod
+    def _back_from(
+        self, revision: int, place: int
+    ) -> Iterator[tuple[tuple[int, int], PastEvent | None]]:
+        """Yield the revision and place of each change, and the change if its key is selected."""
+
+    @abstractmethod
+    def _items_at(self, keys: KeyRange, revision: int) -> Iterator[tuple[bytes, Record | None]]:
+        """Yield each key that may have existed at ``revision``, with its record at that time."""
+
+
+class WindowSource(HistorySource):
+    """The store's own history."""
+
+    def __init__(
+        self, store: StoreReads, revision: int, keys: KeyRange, attributions: Attributions
+    ) -> None:
+        super().__init__(store, revision, keys)
+        self._attributions = attributions
+        self.oldest_revision = store.compacted_revision
+        oldest = attributions.find(self.oldest_revision)
+        self.oldest_unix_ms = 0 if oldest is None else oldest.unix_ms
+
+    def _changes_of_key(self, key: bytes, before: int, limit: int) -> list[Change]:
+        return [
+            change
+            if change.time_ms is None
+            else replace(change, attribution=self._attributions.find(change.revision))
+            for change in self._store.changes(key, before, limit)
+        ]
+
+    def _back_from(
+        self, revision: int, place: int
+    ) -> Iterator[tuple[tuple[int, int], PastEvent | None]]:
+        store, keys = self._store, self.keys
+        for event in store.events_back_from(revision, place):
+            if event.revision != revision:
+                revision = event.revision
+                place = 0
+            past = None
+            if event.key in keys:
+                past = PastEvent(event, store.time_of(revision), self._attributions.find(revision))
+            yield (revision, place), past
+            place += 1
+
+    def _items_at(self, keys: KeyRange, revision: int) -> Iterator[tuple[bytes, Record | None]]:
+        return self._store.items_at(keys, revision)
+
+
+class TableSource(HistorySource):
+    """The table of a declared prefix, filtered by the selection."""
+
+    def __init__(
+        self, store: StoreReads, revision: int, keys: KeyRange, table: RetentionTable
+    ) -> None:
+        super().__init__(store, revision, keys)
+        self._table = table
+        self.oldest_revision = table.start.revision
+        self.oldest_unix_ms = table.start.unix_ms
+
+    def _changes_of_key(self, key: bytes, before: int, limit: int) -> list[Change]:
+        return list(islice(self._walk_back(key, before), limit))
+
+    def _walk_back(self, key: bytes, before: int) -> Iterator[Change]:
+        record = self._record_before(key, self._table.first_after(key, before - 1))
+        revision = before
+        for row in self._table.of_key(key, before):
+            if row.revision != revision:  # A revision can change a key more than once.
+                revision = row.revision
+                yield Change(revision, record, row.time_ms, row.attribution)
+            record = row.previous
+        if record is not None:
+            yield Change(record.mod_revision, record, None)
+
+    def _back_from(
+        self, revision: int, place: int
+    ) -> Iterator[tuple[tuple[int, int], PastEvent | None]]:
+        table, keys = self._table, self.keys
+        for row in table.back_from(revision, place):
+            past = None
+            if row.key in keys:
+                record = self._record_before(row.key, table.next_of_key(row))
+                event = Event(row.revision, row.key, record, row.previous)
+                past = PastEvent(event, row.time_ms, row.attribution)
+            yield (row.revision, row.place), past
+
+    def _items_at(self, keys: KeyRange, revision: int) -> Iterator[tuple[bytes, Record | None]]:
+        stored = (key for key, _ in self._store.items_at(keys, self.revision))
+        for key, _ in groupby(merge(self._table.keys_in(keys), stored)):
+            yield key, self._record_before(key, self._table.first_after(key, revision))
+
+    def _record_before(self, key: bytes, row: RetainedChange | None) -> Record | None:
+        """Return the record that ``row`` replaced, or without a row the key's stored record."""
+        return self._store.get_at(key, self.revision) if row is None else row.previous
+
+
+def choose_source(
+    keys: KeyRange,
+    store: StoreReads,
+    revision: int,
+    attributions: Attributions,
+    retention: Retention,
+) -> HistorySource:
+    """Return the source that reaches furthest back for all of ``keys``, as of ``revision``."""
+    table = retention.containing(keys)
+    if table is not None and table.start.revision < store.compacted_revision:
+        return TableSource(store, revision, keys, table)
+    return WindowSource(store, revision, keys, attributions)

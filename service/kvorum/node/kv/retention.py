@@ -1,0 +1,209 @@
+"""Declaring, listing and erasing retained history, on behalf of one caller.
+
+A dry run makes the checks of the state machine on this node's copy of the state, after catching
+up. Later writes can make the real request discard more, or fail.
+"""
+
+from collections.abc import Callable
+from typing import Final
+
+from msgspec import Struct
+
+from kvorum.errors import Conflict, Full, InvalidRequest, KvorumError, RetentionNotFound
+from kvorum.mvcc import retention_table
+from kvorum.mvcc.commands import ForgetKey, RemoveRetention, RetentionCommand, SetRetention
+from kvorum.mvcc.format_level import RETENTION_LEVEL
+from kvorum.mvcc.retention import DECLARATIONS_MAX
+from kvorum.mvcc.retention_table import RetentionTable
+from kvorum.mvcc.types import (
+    NO_ROOM_FOR_BUDGET_MESSAGE,
+    PREFIX_MISSING_MESSAGE,
+    PREFIX_OVERLAPS_MESSAGE,
+    PREFIXES_FULL_MESSAGE,
+    Outcome,
+    prefix_range,
+)
+from kvorum.node.access import Permissions, retention_action
+from kvorum.node.consensus.context import NodeContext
+from kvorum.node.kv.declarations import describe_table, prefix_text
+from kvorum.node.kv.writes import WriteService
+from kvorum.schemas.retention import (
+    AGE_S_MAX,
+    BUDGET_BYTES_MAX,
+    BUDGET_BYTES_MIN,
+    OWN_PREFIXES,
+    Discards,
+    RetentionItem,
+)
+from kvorum.util.sizes import size_text
+
+_REJECTIONS: Final = (
+    PREFIX_OVERLAPS_MESSAGE,
+    PREFIXES_FULL_MESSAGE,
+    PREFIX_MISSING_MESSAGE,
+    NO_ROOM_FOR_BUDGET_MESSAGE,
+)
+
+
+class RetentionPreview(Struct, frozen=True):
+    """What a command would discard: retained changes, and revisions of the store's history."""
+
+    discards: Discards
+    revisions: int
+
+
+class RetentionAdmin:
+    """The operations on declarations. Changing them requires the role root.
+
+    ``log_now_ms`` returns the present log time.
+    """
+
+    def __init__(
+        self,
+        context: NodeContext,
+        permissions: Permissions,
+        service: WriteService,
+        log_now_ms: Callable[[], int],
+    ) -> None:
+        self._context = context
+        self._machine = context.machine
+        self._permissions = permissions
+        self._service = service
+        self._log_now_ms = log_now_ms
+
+    async def read(self, *, stale: bool) -> list[RetentionItem]:
+        """Return the declarations of the prefixes that the caller may read."""
+        if stale:
+            self._context.restrictions.check()
+            self._service.check_age()
+        else:
+            await self._service.catch_up()
+        return [
+            describe_table(table, self._context.unix_ms())
+            for table in self._machine.retention.tables
+            if self._permissions.may_read(prefix_range(table.declaration.prefix))
+        ]
+
+    def concerning(self, command: RetentionCommand) -> RetentionItem | None:
+        """Return the present declaration of a command's prefix, or the one that has its key."""
+        table = self._table_of(command)
+        return None if table is None else describe_table(table, self._context.unix_ms())
+
+    async def change(self, command: RetentionCommand) -> Outcome:
+        """Apply a command. Raises ``Conflict``, ``Full`` or ``RetentionNotFound`` if it fails.
+
+        Any other failed outcome is that of a different request with the same id.
+        """
+        await self._admit(command)
+        outcome = await self._service.change_retention(command)
+        if outcome.message in _REJECTIONS and not isinstance(command, ForgetKey):
+            raise self._error(outcome.message, command)
+        return outcome
+
+    async def preview(self, command: RetentionCommand) -> RetentionPreview:
+        """Return what :meth:`change` would discard, or raise what it would raise."""
+        await self._admit(command)
+        await self._service.catch_up()
+        self._permissions.check_root(retention_action(command))  # Again, with the newer state.
+        table, revisions = self._table_of(command), 0
+        found = retention_table.Discards()
+        if isinstance(command, SetRetention):
+            found = self._beyond_limits(command, table)
+        elif isinstance(command, RemoveRetention):
+            if table is None:
+                raise self._error(PREFIX_MISSING_MESSAGE, command)
+            found = table.until(self._machine.revision)
+        else:
+            revisions = self._machine.history_revisions
+            if table is not None:
+                found = table.until_last_change_of(command.key)
+        return RetentionPreview(_describe_discards(found), revisions)
+
+    def _beyond_limits(
+        self, command: SetRetention, table: RetentionTable | None
+    ) -> retention_table.Discards:
+        machine, quota_bytes = self._machine, self._context.options.quota_bytes
+        if conflict := machine.retention.conflict(command.prefix):
+            raise self._error(conflict, command)
+        declaration = machine.retention.declaration_after(command)
+        growth_bytes = machine.retention.growth_bytes(declaration)
+        exceeds_quota = 0 < quota_bytes < machine.size_bytes + growth_bytes
+        if growth_bytes > 0 and (machine.is_full or exceeds_quota):
+            raise self._error(NO_ROOM_FOR_BUDGET_MESSAGE, command)
+        if table is None:
+            return retention_table.Discards()
+        by_budget = table.beyond_budget(declaration.bytes_max)
+        by_age = table.beyond_age(declaration.age_s_max, self._log_now_ms())
+        return by_budget if by_budget.changes > by_age.changes else by_age
+
+    async def _admit(self, command: RetentionCommand) -> None:
+        self._permissions.check_root(retention_action(command))
+        if isinstance(command, SetRetention):
+            _check_declaration(command)
+        feature = "erasing history" if isinstance(command, ForgetKey) else "retention"
+        await self._service.formats.require(RETENTION_LEVEL, feature)
+
+    def _table_of(self, command: RetentionCommand) -> RetentionTable | None:
+        retention = self._machine.retention
+        if isinstance(command, ForgetKey):
+            return retention.table_of(command.key)
+        return retention.named(command.prefix)
+
+    def _error(self, message: str, command: SetRetention | RemoveRetention) -> KvorumError:
+        """Turn the message of a rejected command into an error that says what to do."""
+        machine, prefix = self._machine, prefix_text(command.prefix)
+        overlapping = machine.retention.overlapping(prefix_range(command.prefix))
+        others = ", ".join(repr(prefix_text(table.declaration.prefix)) for table in overlapping)
+        if message == PREFIX_OVERLAPS_MESSAGE:
+            return Conflict(
+                f"the prefix {prefix!r} overlaps {others or 'another prefix'}, whose history is "
+                "already retained; change that declaration, or remove it first"
+            )
+        if message == PREFIXES_FULL_MESSAGE:
+            return Conflict(
+                f"{DECLARATIONS_MAX} prefixes already retain their history, which is the limit; "
+                "remove one, or declare a common parent instead"
+            )
+        if message == PREFIX_MISSING_MESSAGE:
+            hint = f"did you mean {others}?" if others else "see `kvorum retention list`"
+            return RetentionNotFound(f"no retention is declared for the prefix {prefix!r}; {hint}")
+        quota_bytes = self._context.options.quota_bytes
+        usage = f"{size_text(machine.size_bytes)} of {size_text(quota_bytes)} are used or reserved"
+        return Full(
+            f"the budget for {prefix!r} does not fit into the quota, which reserves it in full "
+            f"({'the store is full' if machine.is_full else usage}); choose a smaller budget, "
+            "delete keys, or raise QUOTA_BYTES on all nodes"
+        )
+
+
+def _check_declaration(command: SetRetention) -> None:
+    """Raise ``InvalidRequest`` unless a declaration's prefix and limits are allowed."""
+    prefix = prefix_text(command.prefix)
+    if not prefix:
+        raise InvalidRequest("the prefix is empty; the whole store cannot retain its history")
+    for own in OWN_PREFIXES:
+        if prefix.startswith(own) or own.startswith(prefix):
+            raise InvalidRequest(
+                f"the prefix {prefix!r} overlaps {own!r}, which kvorum uses itself; choose another"
+            )
+    if not BUDGET_BYTES_MIN <= command.bytes_max <= BUDGET_BYTES_MAX:
+        raise InvalidRequest(
+            f"the budget (bytesMax) must be {BUDGET_BYTES_MIN} to {BUDGET_BYTES_MAX} bytes "
+            f"(1 KiB to 1 TiB), not {str(command.bytes_max)[:40]}"
+        )
+    if not 0 <= command.age_s_max <= AGE_S_MAX:
+        raise InvalidRequest(
+            f"the age limit (ageSecondsMax) must be 1 to {AGE_S_MAX} seconds (100 years), "
+            f"not {str(command.age_s_max)[:40]}"
+        )
+
+
+def _describe_discards(found: retention_table.Discards) -> Discards:
+    last = found.last
+    attribution = None if last is None else last.attribution
+    return Discards(
+        changes=found.changes,
+        size_bytes=found.size_bytes,
+        until_revision=None if last is None else last.revision,
+        until_time_ms=None if attribution is None else attribution.unix_ms,
+    )

@@ -1,0 +1,105 @@
+"""Times, authors and retained histories keep their format, and 0.10's tools work beside them."""
+
+import subprocess
+import sys
+from contextlib import closing
+from pathlib import Path
+from typing import Any
+
+import pytest
+
+from kvorum.mvcc.format_level import RETENTION_LEVEL
+from kvorum.mvcc.state_machine import StateMachine
+from kvorum.mvcc.types import StartReason
+from tests.compat.released.answers import all_keys, ask, level
+from tests.compat.released.kept import HERE, V_0_10, Released, read
+from tests.compat.released.lasting_log import describe, restored_from
+from tests.support.backup.following import Follower, await_revision, offline
+from tests.support.dated_log import blocks_of, loaded
+from tests.support.nodes import NodeProcess
+
+
+@pytest.fixture(scope="module")
+def recorded() -> Any:
+    return read(HERE / "level-10" / "lasting-log.json.xz")
+
+
+def blocks(recorded: Any, name: str) -> list[bytes]:
+    return [bytes.fromhex(block) for block in recorded[name]]
+
+
+def test_the_recorded_log_gives_the_recorded_hashes_and_histories(recorded: Any) -> None:
+    machine, hashes = StateMachine(level=RETENTION_LEVEL), []
+    for index, entry in enumerate(blocks(recorded, "entries"), 1):
+        machine.apply(index, entry)
+        hashes.append(machine.state_hash)
+    assert hashes == recorded["hashes"]
+    assert describe(machine) == recorded["histories"]
+    assert blocks_of(machine) == blocks(recorded, "snapshot")
+    assert blocks_of(machine, with_past=False) == blocks(recorded, "backup")
+
+
+def test_the_recorded_snapshots_and_backup_are_read(recorded: Any) -> None:
+    machine, restored = loaded(blocks(recorded, "snapshot")), loaded(blocks(recorded, "restored"))
+    assert describe(machine) == recorded["histories"]
+    assert restored_from(blocks(recorded, "backup")).state_hash == restored.state_hash
+    tables = [*machine.retention.tables, *restored.retention.tables]
+    assert {table.start.reason for table in tables} == set(StartReason)
+
+
+def restore_words(source: Path, node: NodeProcess) -> tuple[str, ...]:
+    return (
+        *("snapshot", "restore", str(source), "--data-dir", node.environ["DATA_DIR"]),
+        *("--self-id", "Node-1", "--self-address", node.environ["SELF_ADDRESS"]),
+        *("--other-nodes", ""),
+    )
+
+
+def new_node(directory: Path) -> NodeProcess:
+    directory.mkdir()
+    node = NodeProcess(directory)
+    node.environ["DATA_DIR"] = str(directory / "data")
+    return node
+
+
+@pytest.mark.parametrize("old_release", [V_0_10], indirect=True)
+def test_the_tools_of_0_10_back_up_and_restore_a_cluster_with_retention(
+    old_release: Released, tmp_path: Path
+) -> None:
+    """The follower loads each full backup to verify it, and so does a restore."""
+    command = (sys.executable, "-m", "kvorum.cli.main")
+    environ = {"PYTHONPATH": str(old_release.path)}
+    target, log = tmp_path / "target", tmp_path / "follower.log"
+    target.mkdir()
+    with closing(new_node(tmp_path / "source")) as source, log.open("wb") as out:
+        source.start()
+        declaration = {"bytesMax": 4096, "ageSecondsMax": 60}
+        assert source.request("PUT", "/retention?prefix=s/", json=declaration).is_success
+        first = source.put("s/a", 1).json()["revision"]
+        words = ("backup", str(target), "--follow", "--max-lag", "0.4", "--endpoint", source.url)
+        with subprocess.Popen((*command, *words), env=environ, stdout=out, stderr=out) as process:
+            try:
+                await_revision(target, first)
+                await_revision(target, source.put("s/a", 2).json()["revision"])
+                Follower(process, log).stop()
+            finally:
+                process.kill()
+
+    with closing(new_node(tmp_path / "downgraded")) as node:
+        subprocess.run((*command, *restore_words(target, node)), env=environ, check=True)
+        node.start(**environ)
+        assert (all_keys(node)["s/a"]["value"], node.request("GET", "/retention").status_code) == (
+            2,
+            404,
+        )
+
+    with closing(new_node(tmp_path / "restored")) as node:
+        assert (
+            "retain their history, which starts empty: s/."
+            in offline(*restore_words(target, node)).out
+        )
+        node.start()
+        [item] = ask(node, "/retention")["items"]
+        assert item == item | declaration | {"prefix": "s/", "changes": 0, "startReason": "restore"}
+        assert (all_keys(node)["s/a"]["value"], level(node)) == (2, RETENTION_LEVEL)
+        assert ask(node, "/history/changes?prefix=s/")["items"] == []

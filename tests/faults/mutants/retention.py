@@ -1,0 +1,106 @@
+"""Mutants of times, authors and retained histories, each with the check that must detect it."""
+
+from kvorum.mvcc.apply import Execution
+from kvorum.mvcc.attribution import Attributions
+from kvorum.mvcc.history_sources import TableSource
+from kvorum.mvcc.retention import Retention
+from kvorum.mvcc.retention_table import RetentionTable
+from kvorum.mvcc.state_machine import StateMachine
+from tests.faults.mutants.mutant import Edit, Mutant
+
+
+def _mutant(name: str, description: str, edit: Edit, kit: str = "retention") -> Mutant:
+    return Mutant(name, description, (kit,), (edit,))
+
+
+RETENTION_VERDICTS = (
+    (
+        _mutant(
+            "expiry-blamed-on-a-client",
+            "a key that expires is attributed to an anonymous client",
+            Edit(Attributions, "add_entry", "unix_ms, EXPIRY", "unix_ms, ANONYMOUS"),
+        ),
+        "the history of|the table of|attributes revision",
+    ),
+    (
+        _mutant(
+            "half-a-revision-retained",
+            "the budget drops single changes instead of whole revisions",
+            Edit(
+                RetentionTable,
+                "_whole_revisions",
+                "self.until(self._rows[count - 1].revision)",
+                "Discards(count, 0, self._rows[count - 1])",
+            ),
+        ),
+        "the history of|the table of|list of tables|not in order|same state",
+    ),
+    (
+        _mutant(
+            "history-of-a-paused-entry",
+            "the history is read at revisions whose rows do not exist yet",
+            Edit(
+                StateMachine,
+                "complete_revision",
+                "self._store.compactable_revision",
+                "self.revision",
+            ),
+        ),
+        "the history of|the state of",
+    ),
+    (
+        _mutant(
+            "forget-spares-the-window",
+            "erasing a key leaves its values in the store's history",
+            Edit(Execution, "_change_retention", "store.compact(store.revision)", "pass"),
+        ),
+        "was not forgotten",
+    ),
+    (
+        _mutant(
+            "deleted-keys-not-rolled-back",
+            "a past state from a table lacks the keys that have been deleted since",
+            Edit(TableSource, "_items_at", "self._table.keys_in(keys), stored", "stored"),
+        ),
+        "the state of",
+    ),
+    (
+        _mutant(
+            "backup-without-declarations",
+            "a backup lacks the declarations",
+            Edit(StateMachine, "freeze", "self.retention.declarations", "()"),
+        ),
+        "a backup declares",
+    ),
+)
+"""The mutants that CI hunts, each with a pattern for the violation that its kit reports."""
+
+RETENTION = (
+    *(mutant for mutant, _ in RETENTION_VERDICTS),
+    _mutant(
+        "large-revision-retained-in-part",
+        "the rest of a revision that has become the start is still copied",
+        Edit(Retention, "record", "revision > table.start", "revision >= table.start"),
+    ),
+    _mutant(
+        "age-enforced-only-on-writes",
+        "retained changes do not expire unless their prefix is written",
+        Edit(Retention, "record", "or store.time_ms > self._expiry_ms", ""),
+    ),
+    _mutant(
+        "forget-spares-the-table",
+        "erasing a key keeps its last change, which has the replaced value",
+        Edit(RetentionTable, "until_last_change_of", "last.revision)", "last.revision - 1)"),
+    ),
+    _mutant(
+        "table-read-for-wider-range",
+        "a table is the source of a selection that only starts in its prefix",
+        Edit(Retention, "containing", "keys.end <= self._bounds[number]", "True"),
+    ),
+    _mutant(
+        "user-not-recorded",
+        "a user's write is attributed to an anonymous client",
+        Edit(Attributions, "add_entry", "unix_ms, author)", "unix_ms, ANONYMOUS)"),
+        "simulator",
+    ),
+)
