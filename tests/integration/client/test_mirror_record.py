@@ -1,6 +1,7 @@
 """A mirror with ``application`` keeps a record, from which new workers start."""
 
 import json
+import shlex
 from collections.abc import AsyncIterator, Callable, Iterator
 from contextlib import AsyncExitStack
 from dataclasses import dataclass, make_dataclass
@@ -16,11 +17,13 @@ from kvorum.cli import verdicts
 from kvorum.client import (
     AsyncClient,
     Client,
+    DeadlineExceeded,
     InvalidRequest,
     TypeMismatch,
     calls,
     mirror_record,
     recorder_plan,
+    txn,
 )
 from kvorum.client.aio import recorder as async_recorder
 from kvorum.client.mirror_cache import Saved
@@ -41,6 +44,11 @@ Tune = Callable[[str, object], None]
 class Settings:
     rate: int
     note: str = ""
+
+
+@dataclass
+class Job:
+    batch: int = 10
 
 
 @pytest.fixture(autouse=True)
@@ -148,6 +156,44 @@ def test_the_copy_replaces_an_older_cache_file(other: Client, prefix: str, tmp_p
     worker(other, prefix).start(wait_s=60).stop()
     other.put(f"{prefix}rate", "x")
     assert worker(other, prefix, cache_file=tmp_path / "cache").start(wait_s=60).current.rate == 2
+
+
+def test_keys_that_are_fixed_during_a_start_are_read_again(
+    other: Client, url: str, prefix: str
+) -> None:
+    other.put(f"{prefix}rate", "x")
+    fixes = [2, 3]
+
+    class FixingBeforeTheCopy(httpx.HTTPTransport):
+        def handle_request(self, request: httpx.Request) -> httpx.Response:
+            while fixes and "_mirrors" in str(request.url):
+                other.put(f"{prefix}rate", fixes.pop(0))
+                worker(other, prefix).start(wait_s=60).stop()
+            return super().handle_request(request)
+
+    events = []
+    with (
+        Client(url, transport=FixingBeforeTheCopy(verify=False)) as client,
+        worker(client, prefix, on_change=events.append, on_error=events.append) as mirror,
+    ):
+        mirror.catch_up()
+        assert (mirror.current.rate, events) == (3, [])
+
+
+async def test_each_type_has_its_own_verdict_and_copy(
+    client: Any, other: Client, url: str, prefix: str
+) -> None:
+    other.put(f"{prefix}batch", 5)
+    with worker(other, prefix), worker(other, prefix, type=Job):
+        said = CommandLine(url)("put", f"{prefix}rate", "5O").err.splitlines()
+        assert said[0] == f"shop v1 ({__name__}.Job) accepts this change"
+        assert said[1].startswith(f"warning: shop v1 ({__name__}.Settings) rejects this change")
+        said = CommandLine(url)("put", f"{prefix}bach", "6").err.splitlines()
+        assert said[0] == "warning: shop v1: bach matches no field (did you mean batch?)"
+        CommandLine(url)("put", f"{prefix}batch", "5O")
+    for kind, expected in ((Settings, Settings(1)), (Job, Job(5))):
+        async with entered(worker(client, prefix, type=kind)) as mirror:
+            assert mirror.current == expected
 
 
 def test_late_and_interrupted_writers_do_no_harm(other: Client, prefix: str, url: str) -> None:
@@ -301,6 +347,46 @@ def test_each_writing_command_shows_the_verdict(other: Client, url: str, prefix:
     assert cli(*words, stdin=b"note=a").err == accepted
     assert not cli("put", f"{prefix[:-1]}-other", "1").err
     assert "_mirrors" not in cli("export", "-").out
+
+
+def test_the_advice_keeps_valid_changes(other: Client, url: str, prefix: str) -> None:
+    cli = CommandLine(url)
+    other.put(f"{prefix}note", "revoked")
+    worker(other, prefix).start(wait_s=60).stop()
+    other.put(f"{prefix}rate", "x")
+    other.put(f"{prefix}note", "current")
+    with worker(other, prefix) as mirror:
+        advice = cli("put", f"{prefix}unused", "1").err.partition("rejected key: kvorum ")[2]
+        cli(*shlex.split(advice))
+        assert mirror.current == Settings(1, "current")
+
+        other.cluster.compact(other.put(f"{prefix}rate", "x").revision)
+        warning = cli("put", f"{prefix}unused", "2").err
+        assert "rejects" in warning
+        assert "rollback" not in warning
+
+
+def test_a_large_verdict_is_shortened_and_keeps_the_copy(
+    other: Client, url: str, prefix: str, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    monkeypatch.setattr(verdicts, "_STATUS_TIMEOUT_S", 60)
+    with worker(other, prefix, type=dict[str, int]):
+        other.batch([txn.put(f"{prefix}{number:03000}\x1b", "x") for number in range(299)])
+        warning = CommandLine(url)("put", f"{prefix}rate", "x").err
+        for text in (warning, CommandLine(url)("status", "--once").out):
+            listed = text.count("is not a valid integer")
+            assert 0 < listed <= 20
+            assert f"… {300 - listed} more" in text
+        assert "\\u001b" not in json.dumps(verdict_on(url, prefix))
+    assert worker(other, prefix, type=dict[str, int]).start(wait_s=60).current == {"rate": 1}
+
+
+def test_status_says_that_it_could_not_read_the_verdicts(
+    url: str, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    monkeypatch.setattr(verdicts, "_read", Mock(side_effect=DeadlineExceeded("too slow")))
+    status = CommandLine(url)("status", "--once").out
+    assert "note: cannot read the applications' verdicts" in status
 
 
 def test_silence_is_not_acceptance(

@@ -100,11 +100,14 @@ def test_a_rejected_edit_is_rolled_back_and_silence_is_no_acceptance(
     page.sees(f"shop v42 rejects {FOLDER}")
     assert "rate_limit" in page.find(".verdicts").text
     assert page.violations() == []
+    put(root, f"{FOLDER}password", '"rotated"')
+    page.sees("password matches no field")
     page.click("Roll back…")
-    page.sees('"5O" 50')
+    page.sees(f"Roll back 1 key in {FOLDER}", '"5O" 50')
     page.click("Roll back")
     page.wait("the acceptance", lambda: "shop v42 accepts" in page.find("dialog").text)
     assert raw(root, KEY) == "50"
+    assert raw(root, f"{FOLDER}password") == '"rotated"'
     page.click("Close")
     page.sees("version 3")
 
