@@ -1,8 +1,9 @@
-"""Measure what a change of settings costs when many mirrors share a record, on three nodes.
+"""Measure what a change of settings costs when many mirrors share two records, on three nodes.
 
-Writes are counted as the mirrors send them, so those that lose a compare-and-set count too. In the
-second half, the mirror that wrote last is restarted before each change. Exits with 1 if a change
-takes more than ten writes, or its verdict more than a second.
+The mirrors have two types. Writes are counted as they send them, so those that lose a
+compare-and-set count too. In the second half, the mirrors that wrote last are restarted before each
+change. Exits with 1 if a change takes more than ten writes for a type, or both verdicts more than a
+second.
 """
 
 import argparse
@@ -12,6 +13,7 @@ import sys
 import time
 from contextlib import AsyncExitStack
 from dataclasses import dataclass
+from itertools import cycle, islice
 from statistics import median
 from typing import Any
 
@@ -19,6 +21,7 @@ from bench.clusters.local_cluster import local_cluster
 from kvorum.client import AsyncClient, AsyncMirror
 from kvorum.client.mirror_record import Record
 from kvorum.client.request import Call
+from kvorum.util.text import common_prefix
 
 PREFIX, APPLICATION = "shop/settings/", ("shop", "v1")
 WRITES_MAX, DELAY_S_MAX = 10, 1.0
@@ -27,18 +30,25 @@ SETTLE_S = 1.5
 
 
 @dataclass
-class Settings:
+class Web:
     rate_limit: int = 0
+
+
+@dataclass
+class Job(Web):
+    batch: int = 10
+
+
+KINDS = (Web, Job)
 
 
 class Worker(AsyncClient):
     """A client with one mirror, which counts its writes."""
 
-    def __init__(self, urls: list[str]) -> None:
+    def __init__(self, urls: list[str], kind: type[Web]) -> None:
         super().__init__(urls)
-        self.settings: AsyncMirror[Settings] = self.mirror(
-            PREFIX, type=Settings, application=APPLICATION
-        )
+        self.settings: AsyncMirror[Web] = self.mirror(PREFIX, type=kind, application=APPLICATION)
+        self.kind = kind
         self.writes = 0
         run = self._executor.run
 
@@ -50,22 +60,26 @@ class Worker(AsyncClient):
 
 
 async def change(client: AsyncClient, workers: list[Worker], value: object) -> tuple[int, float]:
-    """Return the number of writes that a change causes, and the seconds until its verdict."""
+    """Return the most writes of one type for a change, and the seconds until all verdicts."""
     for worker in workers:
         worker.writes = 0
-    async with client.watch(Record(PREFIX, APPLICATION, Settings).verdict_key) as verdicts:
+    pending = {Record(PREFIX, APPLICATION, kind).verdict_key for kind in KINDS}
+    async with client.watch(prefix=common_prefix(pending)) as verdicts:
         start_s = time.monotonic()
         await client.put(f"{PREFIX}rate_limit", value)
-        await anext(verdicts)
+        while pending:
+            pending -= {event.key for event in (await anext(verdicts)).events}
         delay_s = time.monotonic() - start_s
     await asyncio.sleep(SETTLE_S)
-    return sum(worker.writes for worker in workers), delay_s
+    writes = (sum(worker.writes for worker in workers if worker.kind is kind) for kind in KINDS)
+    return max(writes), delay_s
 
 
 async def measure(urls: list[str], mirrors: int, changes: int) -> bool:
     is_met = True
     async with AsyncClient(urls) as client, AsyncExitStack() as stack:
-        workers = [await stack.enter_async_context(Worker(urls)) for _ in range(mirrors)]
+        kinds = islice(cycle(KINDS), mirrors)
+        workers = [await stack.enter_async_context(Worker(urls, kind)) for kind in kinds]
         for worker in workers:
             await worker.settings.start(wait_s=60)
         for title, replaces_writer in (("same writer", False), ("writer replaced", True)):
@@ -78,8 +92,9 @@ async def measure(urls: list[str], mirrors: int, changes: int) -> bool:
                 results.append(await change(client, workers, "invalid" if number % 2 else number))
             writes, delays_s = zip(*results, strict=True)
             print(
-                f"{title}: writes median {median(writes):g}, max {max(writes)}; verdict median "
-                f"{median(delays_s) * 1000:.0f} ms, max {max(delays_s) * 1000:.0f} ms"
+                f"{title}: writes per type median {median(writes):g}, max {max(writes)}; "
+                f"verdict median {median(delays_s) * 1000:.0f} ms, "
+                f"max {max(delays_s) * 1000:.0f} ms"
             )
             is_met &= max(writes) <= WRITES_MAX and max(delays_s) <= DELAY_S_MAX
     return is_met
