@@ -58,6 +58,21 @@ function dateAndTime(at: number): string {
   return `${parts.map((part) => String(part).padStart(2, "0")).join("-")} ${clock(at)}`;
 }
 
+const DAY_MS = 86_400_000;
+
+/**
+ * Format the time of a change as `kvorum history` does, so that `kvorum rollback --to` accepts it:
+ * rounded up to a second, and with its offset if that local time occurs twice.
+ */
+export function stampTime(timeMs: number): string {
+  const at = Math.ceil(timeMs / 1000) * 1000;
+  const westMin = (time: number): number => new Date(time).getTimezoneOffset();
+  const twins = [at - DAY_MS, at + DAY_MS].map((near) => at + (westMin(near) - westMin(at)) * 60_000);
+  if (!twins.some((twin) => twin !== at && dateAndTime(twin) === dateAndTime(at))) return dateAndTime(at);
+  const offset = new Date(Math.abs(westMin(at)) * 60_000).toISOString().slice(11, 16);
+  return `${dateAndTime(at)}${westMin(at) > 0 ? "-" : "+"}${offset}`;
+}
+
 /** Format the local time of an event whose age is between two bounds. Null means no upper bound. */
 export function timeOfAge(now: number, minMs: number, maxMs: number | null): string {
   const latest = dateAndTime(now - minMs);

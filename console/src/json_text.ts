@@ -165,57 +165,18 @@ export function stored(text: string, layout: Layout): string {
   return layout === "compact" ? joined(node) : joined(node, ", ", ": ");
 }
 
-export interface Difference {
-  /** A path such as `requests.perSecond`, or "" for the whole value. */
-  path: string;
-  before: string | undefined;
-  after: string | undefined;
-}
-
-const same = (a: Node | undefined, b: Node | undefined): boolean =>
+export const same = (a: Node | undefined, b: Node | undefined): boolean =>
   a === b || (a !== undefined && b !== undefined && joined(a) === joined(b));
 
 /** Check for an object without duplicate member names. Only those can be compared by member. */
-function isDictionary(node: Node | undefined): node is Dictionary {
+export function isDictionary(node: Node | undefined): node is Dictionary {
   return node?.kind === "object" && new Set(node.members.map((member) => member.name)).size === node.members.length;
 }
 
-const names = (...nodes: Dictionary[]): string[] => [
-  ...new Set(nodes.flatMap((node) => node.members.map((member) => member.name))),
-];
+/** Index the members by name, because {@link child} searches all of them. */
+export const membersOf = (node: Dictionary): Map<string, Member> => new Map(node.members.map((member) => [member.name, member]));
 
-const below = (path: string, name: string): string => (path ? `${path}.${name}` : name);
-
-/** Compare two values member by member. An array is compared as a whole. */
-export function differences(before: Node | undefined, after: Node | undefined, path = ""): Difference[] {
-  if (same(before, after)) return [];
-  if (isDictionary(before) && isDictionary(after)) {
-    const found = names(before, after).flatMap((name) =>
-      differences(child(before, name), child(after, name), below(path, name)),
-    );
-    if (found.length) return found; // otherwise only the order of the members differs
-  }
-  return [{ path, before: before && joined(before), after: after && joined(after) }];
-}
-
-/** Compare two texts, and return the lines that only one of them has. */
-export function lineDifferences(before: string, after: string): Difference[] {
-  const [old, now] = [before.split(/\r?\n/), after.split(/\r?\n/)];
-  const found: Difference[] = [];
-  for (let from = 0, to = 0; from < old.length || to < now.length; ) {
-    // Skip to the nearest line that both have. The search is bounded, to keep it linear.
-    let [removed, added] = [old.length - from, now.length - to];
-    for (let skipped = 0; skipped < Math.min(removed + added, old.length - from, 200); skipped += 1) {
-      const match = now.slice(to, to + 200).indexOf(old[from + skipped]!);
-      if (match >= 0 && skipped + match < removed + added) [removed, added] = [skipped, match];
-    }
-    const part = (lines: string[], at: number, length: number) => (length ? lines.slice(at, at + length).join("\n") : undefined);
-    if (removed + added) found.push({ path: `line ${to + 1}`, before: part(old, from, removed), after: part(now, to, added) });
-    from += removed + 1;
-    to += added + 1;
-  }
-  return found.length ? found : [{ path: "line endings", before: undefined, after: undefined }];
-}
+export const below = (path: string, name: string): string => (path ? `${path}.${name}` : name);
 
 export interface Merged {
   /** The merged text, or undefined if the changes conflict. */
@@ -248,9 +209,12 @@ function mergeNodes(
     conflicts.push(path);
     return mine;
   }
-  const members = names(mine, theirs).flatMap((name): Member[] => {
-    const node = mergeNodes(child(base, name), child(mine, name), child(theirs, name), below(path, name), conflicts);
-    const written = [...mine.members, ...theirs.members].find((member) => member.name === name)!;
+  const inBase = membersOf(base);
+  const inMine = membersOf(mine);
+  const inTheirs = membersOf(theirs);
+  const members = [...new Set([...inMine.keys(), ...inTheirs.keys()])].flatMap((name): Member[] => {
+    const node = mergeNodes(inBase.get(name)?.node, inMine.get(name)?.node, inTheirs.get(name)?.node, below(path, name), conflicts);
+    const written = inMine.get(name) ?? inTheirs.get(name)!;
     return node ? [{ name, rawName: written.rawName, node }] : [];
   });
   return { ...mine, members };

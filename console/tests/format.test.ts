@@ -1,7 +1,7 @@
 import { deepEqual, equal } from "node:assert/strict";
 import { test } from "node:test";
 
-import { bytes, commonPrefix, count, duration, oneLine, secondsOf, timeOfAge, visible, visibleLines, visibleValue } from "../src/format.ts";
+import { bytes, commonPrefix, count, duration, oneLine, secondsOf, stampTime, timeOfAge, visible, visibleLines, visibleValue } from "../src/format.ts";
 
 test("numbers are grouped and have units", () => {
   equal(count(100037), "100\u202f037");
@@ -49,4 +49,13 @@ test("an uncertain time is shown with its bounds", () => {
 test("a common prefix ends at a whole character", () => {
   equal(commonPrefix(["a/😀", "a/😁"]), "a/");
   equal(commonPrefix(["a", "b"]), "");
+});
+
+test("a time that occurs twice has its offset", () => {
+  const zone = process.env.TZ;
+  process.env.TZ = "America/New_York";
+  const times = [4, 5, 6, 7].map((hour) => stampTime(Date.UTC(2026, 10, 1, hour, 30)).slice(11));
+  if (zone === undefined) delete process.env.TZ;
+  else process.env.TZ = zone;
+  deepEqual(times, ["00:30:00", "01:30:00-04:00", "01:30:00-05:00", "02:30:00"]);
 });

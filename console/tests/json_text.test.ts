@@ -1,7 +1,8 @@
 import { deepEqual, equal } from "node:assert/strict";
 import { test } from "node:test";
 
-import { differences, indented, layoutOf, merge, parse, shown, stored, lineDifferences } from "../src/json_text.ts";
+import { differences, lineDifferences } from "../src/compare.ts";
+import { indented, layoutOf, merge, parse, shown, stored } from "../src/json_text.ts";
 
 const EXACT = '{"id":12345678901234567890,"price":2.50,"name":"\\u00e9\\"}","none":[],"deep":{"a":[1,{"b":-0e1}]}}';
 
@@ -59,4 +60,30 @@ test("texts are compared line by line", () => {
     { path: "line 4", before: "d", after: undefined },
     { path: "line 5", before: undefined, after: "f" },
   ]);
+});
+
+test("each changed line of a long run is reported", () => {
+  const lines = (value: string): string => Array.from({ length: 300 }, (_, index) => `key${index}: ${value}`).join("\n");
+  const found = lineDifferences(lines("old"), lines("new"));
+  deepEqual([found.length, found.at(-1)], [300, { path: "line 300", before: "key299: old", after: "key299: new" }]);
+});
+
+test("a long array or string shows each place that differs", () => {
+  const padding = "option=1&".repeat(50);
+  const value = (word: string): string => JSON.stringify({ list: [padding, word], url: `${word}?${padding}mode=${word}`, text: `a\n${word}` });
+  const found = differences(parse(value("live")), parse(value("retired")));
+  deepEqual(found.map(({ path }) => path), ["list[1]", "url", "url", "text, line 2"]);
+  equal(found.every(({ before, after }) => before!.includes("live") && after!.includes("retired")), true);
+});
+
+test("a comparison reads each member's name a few times", () => {
+  const flags = (first: number): string => JSON.stringify({ ...Array(2000).fill(1), 0: first });
+  const [before, after] = [parse(flags(1)), parse(flags(2))];
+  let reads = 0;
+  for (const member of before.kind === "object" ? before.members : []) {
+    const { name } = member;
+    Object.defineProperty(member, "name", { get: () => ((reads += 1), name) });
+  }
+  deepEqual(differences(before, after), [{ path: "0", before: "1", after: "2" }]);
+  equal(reads < 20_000, true);
 });

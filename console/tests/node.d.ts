@@ -10,3 +10,5 @@ declare module "node:assert/strict" {
   export function deepEqual(actual: unknown, expected: unknown, message?: string): void;
   export function ok(value: unknown, message?: string): void;
 }
+
+declare const process: { env: Record<string, string | undefined> };

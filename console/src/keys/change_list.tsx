@@ -1,6 +1,7 @@
 /** Shows a change set. Imports, rollbacks and a folder's history all use this list. */
 
 import { useSignal } from "@preact/signals";
+import { useMemo } from "preact/hooks";
 
 import { changesOf, Differences } from "../differences.tsx";
 import { bytes, count, visible } from "../format.ts";
@@ -9,9 +10,8 @@ import type { Entry } from "./item.ts";
 
 const SHOWN_FIRST = 20;
 const SHOWN_MORE = 500;
-const COMPARED_CHARACTERS = 100_000;
 
-const isComparable = (entry: Entry | null): boolean => !entry || (entry.text?.length ?? Infinity) <= COMPARED_CHARACTERS;
+const isComparable = (entry: Entry | null): boolean => !entry || entry.text !== undefined;
 
 function described(entry: Entry): string {
   const content = entry.bytes ?? new TextEncoder().encode(entry.text);
@@ -20,7 +20,10 @@ function described(entry: Entry): string {
 
 /** Show the values. Add types and sizes where the values do not show the whole change. */
 function Values({ before, after }: Omit<KeyChange, "key">) {
-  const hasDifferences = isComparable(before) && isComparable(after) && changesOf(before?.text, after?.text)!.length > 0;
+  const hasDifferences = useMemo(
+    () => isComparable(before) && isComparable(after) && changesOf(before?.text, after?.text)!.length > 0,
+    [before, after],
+  );
   const sides = [before, after].flatMap((entry) => entry ?? []);
   const hasDetails = !hasDifferences || sides.some((entry) => entry.lease || typeOf(entry) !== typeOf(sides[0]!));
   return (

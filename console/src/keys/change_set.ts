@@ -111,7 +111,7 @@ export const isOmitted = (key: string, prefix: string): boolean => isInternal(ke
 export const tooLarge = (reason: string): PlanError =>
   new PlanError(
     `This rollback does not fit one transaction: ${reason}. Nothing was changed. ` +
-      'Roll back each subfolder, or run "kvorum rollback", which explains how to use several transactions.',
+      'Roll back each subfolder, or run "kvorum rollback" with --batched, which uses several transactions.',
   );
 
 function differencesOf(now: Item[], then: Item[]): KeyChange[] {

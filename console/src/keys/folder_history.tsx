@@ -5,7 +5,7 @@ import { useEffect } from "preact/hooks";
 
 import { text as ask } from "../api.ts";
 import { Dialog } from "../dialog.tsx";
-import { count, duration, folderName, timeOfAge } from "../format.ts";
+import { count, folderName, stampTime, timeOfAge } from "../format.ts";
 import { child, type Node, parse } from "../json_text.ts";
 import { Problem } from "../problem.tsx";
 import { below, may } from "../session.ts";
@@ -14,6 +14,8 @@ import { failure } from "../texts.ts";
 import { ChangeList } from "./change_list.tsx";
 import { isOmitted, type KeyChange } from "./change_set.ts";
 import { elementsOf, fieldOf, type Item, itemOf } from "./item.ts";
+import { authorOf, type Reach, type Stamp } from "./past.ts";
+import { ReachNote } from "./reach_note.tsx";
 import { Rollback } from "./review.tsx";
 
 const PAGE = 500;
@@ -21,14 +23,19 @@ const PAGE = 500;
 const CHANGES_MIN = 20;
 
 interface Revision {
-  time: string;
+  /** When the revision was made, and by whom if that is known. */
+  origin: string;
   changes: KeyChange[];
+}
+
+function originOf(item: Stamp & { ageMs: number; ageMaxMs: number | null }): string {
+  return item.timeMs ? `${stampTime(item.timeMs)} ${authorOf(item)}` : timeOfAge(Date.now(), item.ageMs, item.ageMaxMs);
 }
 
 class Revisions {
   /** The changes by revision, newest first. */
   readonly found = signal(new Map<number, Revision>());
-  readonly oldest = signal<{ revision: number; ageMs: number } | null>(null);
+  readonly reach = signal<Reach | null>(null);
   readonly cursor = signal<string | undefined>(undefined);
   readonly isLoading = signal(true);
   readonly problem = signal("");
@@ -62,13 +69,13 @@ class Revisions {
     const found = new Map(this.found.value);
     for (const node of nodes) {
       const revision = fieldOf<number>(node, "revision")!;
-      const time = timeOfAge(Date.now(), fieldOf(node, "ageMs")!, fieldOf(node, "ageMaxMs") ?? null);
-      if (!found.has(revision)) found.set(revision, { time, changes: [] });
+      if (!found.has(revision)) found.set(revision, { origin: originOf(JSON.parse(source.slice(node.start, node.end))), changes: [] });
       found.get(revision)!.changes.push({ key: fieldOf(node, "key")!, before: side(child(node, "old")), after: side(child(node, "new")) });
     }
     this.found.value = found;
     this.cursor.value = fieldOf(response, "cursor");
-    this.oldest.value = { revision: fieldOf(response, "oldestRevision")!, ageMs: fieldOf(response, "oldestAgeMs")! };
+    const { items: _, ...reach } = JSON.parse(source) as Reach & { items: unknown };
+    this.reach.value = reach;
     return nodes.length;
   }
 }
@@ -82,22 +89,16 @@ export function FolderHistory({ prefix, onClose }: { prefix: string; onClose: ()
   }, []);
   if (target.value !== null) return <Rollback prefix={prefix} revision={target.value} onClose={onClose} />;
 
-  const oldest = revisions.oldest.value;
+  const reach = revisions.reach.value;
+  const isEmpty = !revisions.found.value.size && !revisions.cursor.value;
   const mayRollBack = may("both", below(prefix));
   return (
     <Dialog title={`History of ${folderName(prefix)}`} isWide onClose={onClose}>
-      {oldest && (
-        <p class="muted">
-          {oldest.revision
-            ? `The history reaches back to revision ${count(oldest.revision)}, at least ${duration(oldest.ageMs)} ago.`
-            : "The history reaches back to the cluster's first write."}
-          {!revisions.found.value.size && !revisions.cursor.value && " It has no changes to this folder."}
-        </p>
-      )}
-      {[...revisions.found.value].map(([revision, { time, changes }]) => (
+      {reach && <ReachNote folder={prefix} reach={reach} more={isEmpty ? "It has no changes to this folder." : ""} />}
+      {[...revisions.found.value].map(([revision, { origin, changes }]) => (
         <div key={revision} class="revision">
           <h3>{`Revision ${count(revision)}`}</h3>
-          <span class="muted">{time}</span>
+          <span class="muted">{origin}</span>
           {mayRollBack && (
             <button type="button" class="link" disabled={!isLive.value} title={disabledReason()} onClick={() => (target.value = revision - 1)}>
               Roll back to before this…

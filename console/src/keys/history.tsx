@@ -5,13 +5,15 @@ import { useEffect } from "preact/hooks";
 
 import { json, type Options, HttpError, text as askText } from "../api.ts";
 import { type Text, Differences } from "../differences.tsx";
-import { count, duration } from "../format.ts";
+import { count, duration, stampTime } from "../format.ts";
 import { child, joined, parse } from "../json_text.ts";
 import { Problem } from "../problem.tsx";
 import { consistency } from "../status.ts";
 import { failure } from "../texts.ts";
+import { authorOf, type Reach, type Stamp } from "./past.ts";
+import { ReachNote } from "./reach_note.tsx";
 
-interface Past {
+interface Past extends Stamp {
   revision: number;
   version?: number;
   deleted: boolean;
@@ -25,16 +27,16 @@ const PREVIEW = 1000;
 /** Full values are fetched for comparison only if a page of history is smaller than this. */
 const COMPARED_BYTES = 1_000_000;
 
-interface Listed {
+interface Listed extends Reach {
   items: (Omit<Past, "text"> & { preview?: string; sizeBytes?: number })[];
   more: boolean;
 }
 
 const textOf = (past: Past | undefined): Text => (!past || past.deleted ? undefined : past.text);
 
-async function ask(key: string, before?: number): Promise<{ items: Past[]; more: boolean }> {
+async function ask(key: string, before?: number): Promise<{ items: Past[]; more: boolean; reach: Reach }> {
   const query = { key, limit: LIMIT, before, ...consistency() };
-  const { items, more } = await json<Listed>("GET", "history", { query: { ...query, preview: PREVIEW } });
+  const { items, more, ...reach } = await json<Listed>("GET", "history", { query: { ...query, preview: PREVIEW } });
   const isCut = (preview?: string): boolean => preview !== undefined && preview.length >= PREVIEW;
   const size = items.reduce((sum, item) => sum + (item.sizeBytes ?? 0), 0);
   const whole = items.some((item) => isCut(item.preview)) && size < COMPARED_BYTES ? await texts(query) : new Map();
@@ -42,7 +44,7 @@ async function ask(key: string, before?: number): Promise<{ items: Past[]; more:
     ...item,
     text: whole.get(item.revision) ?? (isCut(preview) ? null : (preview ?? null)),
   }));
-  return { items: past, more };
+  return { items: past, more, reach };
 }
 
 /** Fetch the exact text of each value, by revision. */
@@ -60,6 +62,7 @@ async function texts(query: NonNullable<Options["query"]>): Promise<Map<number, 
 class History {
   readonly items = signal<Past[] | null>(null);
   readonly hasMore = signal(false);
+  readonly reach = signal<Reach>({});
   readonly problem = signal("");
   private readonly key: string;
 
@@ -70,7 +73,9 @@ class History {
   private async ask(before?: number): Promise<Awaited<ReturnType<typeof ask>> | null> {
     try {
       this.problem.value = "";
-      return await ask(this.key, before);
+      const response = await ask(this.key, before);
+      this.reach.value = response.reach;
+      return response;
     } catch (error) {
       const isCompacted = error instanceof HttpError && error.status === 410;
       if (isCompacted) this.hasMore.value = false;
@@ -111,6 +116,8 @@ export function HistoryList({ keyName, revision, onShow }: Properties) {
   const history = useSignal(new History(keyName)).value;
   useEffect(() => void history.refresh(), [revision]);
   const items = history.items.value;
+  const reach = history.reach.value;
+  const isCut = reach.oldestRevision === undefined ? items?.at(-1)?.version !== 1 : reach.oldestRevision > 0;
   /** Read the value just before the next change, because its own revision may be compacted. */
   const show = async (newer?: Past): Promise<void> => {
     try {
@@ -129,7 +136,9 @@ export function HistoryList({ keyName, revision, onShow }: Properties) {
             <button type="button" class="link" disabled={past.deleted} onClick={() => void show(items[index - 1])}>
               {count(past.revision)}
             </button>
-            <span class="age">{past.ageMs === null ? "" : `${duration(past.ageMs)} ago`}</span>
+            <span class="age">
+              {timeOf(past)} <bdi>{authorOf(past)}</bdi>
+            </span>
             <div>
               <What past={past} older={items[index + 1]} isLast={index === items.length - 1 && history.hasMore.value} />
             </div>
@@ -143,10 +152,15 @@ export function HistoryList({ keyName, revision, onShow }: Properties) {
           </button>
         </p>
       ) : (
-        items.at(-1)?.version !== 1 && <p class="more muted">Earlier revisions have been compacted.</p>
+        isCut && <ReachNote folder={keyName.slice(0, keyName.lastIndexOf("/") + 1) || keyName} reach={reach} />
       )}
     </>
   );
+}
+
+function timeOf({ timeMs, ageMs }: Past): string {
+  if (timeMs) return stampTime(timeMs);
+  return ageMs === null ? "" : `${duration(ageMs)} ago`;
 }
 
 function What({ past, older, isLast }: { past: Past; older: Past | undefined; isLast: boolean }) {

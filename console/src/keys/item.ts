@@ -4,6 +4,7 @@ import { json, newId, HttpError, text as ask, NetworkError } from "../api.ts";
 import { child, joined, type Node, parse, stringOf } from "../json_text.ts";
 import { consistency } from "../status.ts";
 import { recordWrite } from "./verdicts.ts";
+import { readPast } from "./past.ts";
 
 /** A key with its value, from the store or from a file. */
 export interface Entry {
@@ -107,7 +108,8 @@ function firstItem(items: Node | undefined, source: string): Item | null {
 
 /** Read a key, optionally at a past revision. Return null if it does not exist. */
 export async function read(key: string, revision?: number): Promise<Item | null> {
-  const source = await ask("GET", "keys", { query: { key, revision, ...consistency() } });
+  const options = { query: { key, revision, ...consistency() } };
+  const source = await (revision ? readPast(options) : ask("GET", "keys", options));
   return firstItem(child(parse(source), "items"), source);
 }
 

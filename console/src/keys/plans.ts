@@ -18,6 +18,7 @@ import {
 } from "./change_set.ts";
 import { countBelow, elementsOf, fieldOf, type Item, itemOf } from "./item.ts";
 import type { Once } from "./once.ts";
+import { readPast } from "./past.ts";
 import { recordWrite } from "./verdicts.ts";
 
 const PAGE = 1000;
@@ -60,7 +61,8 @@ export function rollbackPlanner(prefix: string, revision: number, only?: string[
     const readFolder = async (at?: number): Promise<FolderState> => {
       const items: Item[] = [];
       for (let range: object = { prefix, revision: at }; ; ) {
-        const source = await ask("GET", "keys", { query: { ...range, limit: PAGE }, signal });
+        const options = { query: { ...range, limit: PAGE }, signal };
+        const source = await (at ? readPast(options) : ask("GET", "keys", options));
         const response = parse(source);
         const page = elementsOf(response, "items");
         items.push(...page.map((node) => itemOf(node, source)));
@@ -68,7 +70,7 @@ export function rollbackPlanner(prefix: string, revision: number, only?: string[
         if (items.length > FOLDER_KEYS_MAX) throw tooLarge(`it covers more than ${count(FOLDER_KEYS_MAX)} keys`);
         const cursor = fieldOf<string>(response, "cursor");
         if (!cursor) return { items, revision: fieldOf(response, "revision")! };
-        range = { cursor };
+        range = at ? { prefix, revision: at, cursor } : { cursor };
       }
     };
     try {

@@ -153,3 +153,29 @@ def test_going_back_to_another_folder_closes_a_preview(page: ConsolePage, tmp_pa
     page.sees("Preview: 1 key added")
     page.browser.back()
     page.wait("the dialog closes", lambda: not page.all("dialog"))
+
+
+def test_a_retained_history_outlasts_a_compaction(page: ConsolePage, store: httpx.Client) -> None:
+    def compact() -> None:
+        store.post("/compact", json={"revision": put(store, "elsewhere", "1")}).raise_for_status()
+
+    put(store, "kept/rate", "1")
+    compact()
+    page.open("keys", "kept/")
+    page.click("History…")
+    page.sees("It has no changes to this folder", "kvorum retention set kept/ --age 365d")
+    page.click("Close")
+
+    store.put("/retention?prefix=kept/", json={"bytesMax": 1 << 20}).raise_for_status()
+    put(store, "kept/rate", "2")
+    wrong = put(store, "kept/rate", "3")
+    compact()
+    page.click("History…")
+    page.sees("by an anonymous client", "2 3")
+    assert "retention set" not in page.text
+    assert page.violations() == []
+    roll_back_before(page, wrong)
+    page.click("Roll back")
+    page.sees("Done at revision")
+    assert values(store, "kept/") == {"rate": 2}
+    store.delete("/retention?prefix=kept/").raise_for_status()

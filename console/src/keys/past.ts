@@ -1,0 +1,59 @@
+/** What the history's responses say about when a change was made, by whom, and how far back they reach. */
+
+import { HttpError, type Options, text as ask } from "../api.ts";
+import { count, duration, stampTime, visible } from "../format.ts";
+import { isInternal } from "./entries.ts";
+
+/** The leader's record of a change. It is missing below format level 10. */
+export interface Stamp {
+  timeMs?: number | null;
+  author?: "user" | "admin" | "anonymous" | "expiry" | null;
+  user?: string | null;
+}
+
+const AUTHORS = { admin: "through the admin socket", anonymous: "by an anonymous client", expiry: "by the expiry of a lease" };
+
+/** Return the author of a change as a phrase, such as "by ann", or "" if it is unknown. */
+export function authorOf({ author, user }: Stamp): string {
+  if (author === "user") return `by ${visible(user ?? "")}`;
+  return author ? AUTHORS[author] : "";
+}
+
+/** The start of a history. Nodes up to 0.10 omit most of these fields. */
+export interface Reach {
+  oldestRevision?: number;
+  oldestTimeMs?: number | null;
+  oldestAgeMs?: number;
+  retention?: { prefix: string } | null;
+  retainedPrefixes?: string[];
+}
+
+export function reachText({ oldestRevision, oldestTimeMs, oldestAgeMs }: Reach): string {
+  if (oldestRevision === undefined) return "Earlier revisions have been compacted.";
+  if (!oldestRevision) return "The history reaches back to the cluster's first write.";
+  const start = `The history reaches back to revision ${count(oldestRevision)}`;
+  if (oldestTimeMs) return `${start} (${stampTime(oldestTimeMs)}).`;
+  return oldestAgeMs === undefined ? `${start}.` : `${start}, at least ${duration(oldestAgeMs)} ago.`;
+}
+
+/** Return the command that makes a compacted folder keep its history, or "" if there is none. */
+export function retentionCommand(folder: string, { oldestRevision, retention, retainedPrefixes }: Reach): string {
+  if (!oldestRevision || retention !== null || retainedPrefixes?.length) return "";
+  // A name that is not shown as it is could not be copied.
+  if (!folder || isInternal(folder) || visible(folder) !== folder) return "";
+  const word = /^[\w./:@-]+$/.test(folder) ? folder : `'${folder.replaceAll("'", `'\\''`)}'`;
+  const limits = "--age 365d --bytes 16MiB";
+  return `kvorum retention set ${folder.startsWith("-") ? `${limits} -- ${word}` : `${word} ${limits}`}`;
+}
+
+/** Read a page of keys at a past revision, which can be in a retained history. */
+export async function readPast(options: Options): Promise<string> {
+  try {
+    return await ask("GET", "history/keys", options);
+  } catch (error) {
+    if (!(error instanceof HttpError && error.status === 404)) throw error;
+    // A node up to 0.10 lacks that route. Its cursors contain the selection.
+    const cursor = options.query?.cursor;
+    return ask("GET", "keys", cursor ? { ...options, query: { cursor, limit: options.query?.limit } } : options);
+  }
+}
