@@ -1,5 +1,6 @@
 """Reading the history of a key or a prefix, and its state at a revision or a time."""
 
+from collections import deque
 from collections.abc import Callable, Iterator
 from functools import partial
 from itertools import takewhile
@@ -95,25 +96,32 @@ class ChangeHistory:
         self._client = client
         self._time_s = time_s
         self._first_revision = 0
+        self._unread: deque[DatedChange] = deque()
+        self._skipped = 0
 
     @property
     def oldest_revision(self) -> int:
         return 0 if self.page is None else self.page.oldest_revision
 
     def read(self, limit: int | None = None, *, values: bool) -> Iterator[DatedChange]:
-        """Yield up to ``limit`` changes after those already read, and download no others."""
-        left = limit
-        while left != 0 and (self.page is None or self.page.cursor):
-            changes = self._read_page(min(left or PAGE_SIZE, PAGE_SIZE), values=values)
-            yield from changes
-            if left is not None:
-                left -= len(changes)
+        """Yield up to ``limit`` changes after those already read, and download few others."""
+        count = 0
+        while count != limit:
+            if self._unread:
+                count += 1
+                yield self._unread.popleft()
+            elif self.page is None or self.page.cursor:
+                # Pages grow with the changes of kvorum's own keys, which would otherwise fill them.
+                size = PAGE_SIZE if limit is None else limit - count + self._skipped
+                self._read_page(min(size, PAGE_SIZE), values=values)
+            else:
+                return
 
     def has_more(self) -> bool:
-        """Return whether there are older changes than those read. This skips some of them."""
-        return any(self.read(values=False))
+        """Return whether there are older changes than those read. This skips one of them."""
+        return any(self.read(1, values=False))
 
-    def _read_page(self, limit: int, *, values: bool) -> list[DatedChange]:
+    def _read_page(self, limit: int, *, values: bool) -> None:
         cursor = "" if self.page is None else self.page.cursor
         call = history_calls.changes(self.scope.selection, cursor, limit, values=values)
         sent_ms = int(self._time_s() * 1000)
@@ -128,8 +136,9 @@ class ChangeHistory:
         self.page = page
         self._first_revision = self._first_revision or page.revision
         self.oldest_ms = page.oldest_time_ms or received_ms - page.oldest_age_ms
-        selected = (item for item in page.items if self.scope.covers(item.key))
-        return [_dated(item, sent_ms, received_ms) for item in selected]
+        selected = [item for item in page.items if self.scope.covers(item.key)]
+        self._skipped += len(page.items) - len(selected)
+        self._unread += (_dated(item, sent_ms, received_ms) for item in selected)
 
     @property
     def reach(self) -> str:

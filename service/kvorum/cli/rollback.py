@@ -133,8 +133,9 @@ class _Rollback(NamedTuple):
                 raise ToolError("nothing was changed")
             return self._write()
         except DoesNotFit as error:
-            command = self._batched_command()
-            error.hint = f"Roll back narrower prefixes, or use several transactions: {command}"
+            if self.plan.scope.is_prefix:
+                command = self._batched_command()
+                error.hint = f"Roll back narrower prefixes, or use several transactions: {command}"
             raise
 
     def _preview(self, *, asks: bool) -> None:

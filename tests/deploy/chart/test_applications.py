@@ -84,6 +84,15 @@ def test_removing_the_value_removes_its_applications(found: list[Manifest]) -> N
         assert (len(jobs(found)), applications(found)) == (1, {})
 
 
+def test_retention_reaches_the_job_and_restarts_no_pod() -> None:
+    declared = {"a.b/": {"age": "365d", "bytes": "16MiB"}, "c/": {"bytes": 1 << 30}, "d/": {}}
+    shop = {"serviceAccount": "shop/web", "retention": declared}
+    found = render({"auth.enabled": True, "auth.applications.shop": shop})
+    limits = {name: each.parse() for name, each in applications(found)["shop"].retention.items()}
+    assert limits == {"a.b/": (365 * 86_400, 16 << 20), "c/": (None, 1 << 30), "d/": (None, None)}
+    assert one(found, "StatefulSet") == one(render(SHOP), "StatefulSet")
+
+
 def test_a_subject_may_name_another_service_account() -> None:
     found = render(SHOP | {"auth.applications.ci": {"subject": "system:serviceaccount:a:b"}})
     assert settings(found) == settings(render(SHOP))
@@ -100,6 +109,7 @@ def test_a_subject_may_name_another_service_account() -> None:
             {"auth.applications.ci": {"subject": "a"}, "auth.oidc.issuer": "https://id.example"},
             "different issuers",
         ),
+        ({"auth.applications.ci": {"retention": {"a/": {"age": "1y"}}}}, "age"),
         ({"auth.applications.root": {}}, "root"),
         ({"auth.applications.ci": {"readwrite": ["a/"]}}, "readwrite"),
     ],

@@ -274,3 +274,22 @@ def test_apply_waits_for_the_initial_users(tmp_path: Path) -> None:
         assert run("user", "list", "-o", "raw").out.strip() == ""
     finally:
         node.close()
+
+
+def test_retention_is_only_declared_and_raised(shared: OidcNode) -> None:
+    def apply(limits: dict[str, str] | None, *options: str) -> list[str]:
+        retention = {} if limits is None else {"kept/": limits}
+        done = shared.apply({"keeper": {"retention": retention}}, *options, name="kept")
+        return [line for line in done.lines if "retention" in line]
+
+    first = {"age": "30d", "bytes": "2MiB"}
+    assert apply(first, "--dry-run") == ["+ retention kept/: age 30d, budget 2.0 MiB"]
+    assert shared.root.retention.list() == ()
+    assert len(apply(first)) == 1
+    assert apply(first) == apply({"age": "1d"}) == apply({}) == apply(None) == []
+    assert apply({"age": "1d", "bytes": "4MiB"}) == ["~ retention kept/: age 30d, budget 4.0 MiB"]
+    shared.apply({"other": {"retention": {"kept/inner/": {}}}}, "--dry-run", name="other", code=4)
+    shared.apply({}, name="kept")
+    (item,) = shared.root.retention.list()
+    assert (item.age_seconds_max, item.bytes_max) == (30 * 86_400, 4 << 20)
+    shared.root.retention.remove("kept/")

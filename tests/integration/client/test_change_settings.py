@@ -14,9 +14,8 @@ from prometheus_client import REGISTRY
 
 from kvorum.client import Client, PermissionDenied, TypeMismatch
 from tests.support.cli.command_line import CommandLine
-from tests.support.examples import commands, fits, run_in_shell
+from tests.support.examples import commands, fits
 from tests.support.nodes import NodeProcess
-from tests.support.wait import eventually
 
 GUIDE = Path(__file__).resolve().parents[3] / "docs/how-to/change-settings.md"
 FIRST_GUIDE = GUIDE.with_name("connect-an-application.md")
@@ -50,10 +49,8 @@ class Reader:
             if program == "cat":
                 Path(words[0]).write_text(expected, "utf-8")
                 continue
-            if program == "kvorum":
-                printed, code = cli.shown(*words)
-            else:
-                printed, code = run_in_shell(command.replace("/var/log/kvorum/", ""), {})
+            assert program == "kvorum"
+            printed, code = cli.shown(*words)
             assert fits(expected, printed + (f"[{code}]" if code else "")), printed
             assert not code or expected.endswith(f"[{code}]\n"), printed
         return printed
@@ -73,7 +70,7 @@ def reader(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Iterator[Reader]:
     Path("users/root").write_text("correct horse battery", "utf-8")
     node = NodeProcess(tmp_path)
     try:
-        node.start(AUTH_SETUP_DIR=str(tmp_path / "users"), AUDIT_LOG=str(tmp_path / "audit.jsonl"))
+        node.start(AUTH_SETUP_DIR=str(tmp_path / "users"))
         yield Reader(node)
     finally:
         node.close()
@@ -116,9 +113,9 @@ def test_the_guide(
         exec(reader.blocks.pop(0), shop)
         stack.callback(REGISTRY.unregister, shop["invalid"])
         assert REGISTRY.get_sample_value("shop_settings_invalid") == 1
-        line = f'"revision":{valid + 1},'
-        eventually("the write is audited", lambda: line in Path("audit.jsonl").read_text("utf-8"))
-        reader.follow(ops, "41", valid + 1)
+        with reader.client("ops") as reading:
+            assert [item.prefix for item in reading.retention.list()] == [PREFIX]
+        reader.follow(ops)
         reader.follow(ops, "40", valid)
         assert REGISTRY.get_sample_value("shop_settings_invalid") == 0
         assert "rejects" not in ops("status", "--once").out

@@ -1,4 +1,4 @@
-"""Finding the revision at a time."""
+"""Finding the revision at a time, and paging through the history."""
 
 from types import SimpleNamespace
 
@@ -6,6 +6,7 @@ import pytest
 
 from kvorum.bulk.history import ChangeHistory, Scope
 from kvorum.client.history_calls import ChangesPage, WireChange
+from kvorum.client.request import Call
 from kvorum.util.reporting import ToolError
 
 NOW_MS = 1_800_000_000_000
@@ -66,3 +67,21 @@ def test_the_last_change_without_a_stamp_needs_certain_bounds() -> None:
     assert revision_at(2000, ages) == 20
     with pytest.raises(ToolError, match="uncertain"):
         revision_at(6000, ages)
+
+
+def test_changes_of_internal_keys_do_not_take_a_request_each() -> None:
+    keys = ["_locks/a"] * 5000 + ["a", "b"]
+    requests = []
+
+    def run(call: Call[ChangesPage]) -> ChangesPage:
+        query = dict(call.query)
+        requests.append(query)
+        start = int(query["cursor"] or 0)
+        end = start + int(query["limit"])
+        items = [WireChange(1, key, None, None, 0, 0) for key in keys[start:end]]
+        return ChangesPage(items, 1, 0, 0, str(end) if end < len(keys) else "")
+
+    client = SimpleNamespace(executor=SimpleNamespace(run=run))
+    history = ChangeHistory(client, Scope("", is_prefix=True), lambda: 0)
+    assert [past.change.key for past in history.read(1, values=True)] == ["a"]
+    assert (history.has_more(), history.has_more(), len(requests) < 30) == (True, False, True)

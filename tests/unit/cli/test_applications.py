@@ -77,3 +77,21 @@ def test_a_doubtful_prefix_gets_one_warning(prefix: str, warning: str) -> None:
 def test_an_invalid_file_is_rejected_with_the_cause(text: str, reason: str) -> None:
     with pytest.raises(InvalidOption, match=reason):
         parse_applications(text.encode(errors="surrogateescape"), FILE)
+
+
+@pytest.mark.parametrize(
+    ("retention", "reason"),
+    [
+        ("{a/: {age: 1y}}", "'1y' is not an age"),
+        ("{a/: {age: '365'}}", "'365' is not an age"),
+        ("{a/: {bytes: 16}}", "'16' is not a size"),
+        ("{a/: {size: 1MiB}}", "unknown field `size`"),
+        ("{'': {}}", "not empty"),
+        ("{'a/*': {}}", "not a pattern"),
+        ("{first/inner/: {}}", "overlap"),
+    ],
+)
+def test_invalid_retention_is_rejected(retention: str, reason: str) -> None:
+    text = "applications:\n  a: {retention: {first/: {}}}\n  b: {retention: " + retention + "}"
+    with pytest.raises(InvalidOption, match=reason):
+        parse_applications(text.encode(), FILE)

@@ -352,7 +352,8 @@ def test_a_dry_run_names_the_keys(kvorum: CommandLine, client: Client, own: str)
     ("stored", "count", "name_length"),
     [
         *((0, 2, 1), (3, 2, 1), (0, 511, 1), (0, 512, 1), (3, 600, 1)),
-        *((400, 401, 4000), (9_990, 10_010, 1), (10_010, 9_990, 1)),
+        *((400, 401, 4000), (9_990, 10_010, 1)),
+        pytest.param(10_010, 9_990, 1, marks=pytest.mark.long),
     ],
 )
 def test_a_replacement_can_be_undone(

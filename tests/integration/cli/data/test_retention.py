@@ -1,0 +1,172 @@
+"""`kvorum retention`, and what `history` and `rollback` do with it, on a real node."""
+
+import json
+import shlex
+from collections.abc import Iterator
+from dataclasses import dataclass
+from datetime import UTC, datetime
+
+import pytest
+
+from kvorum.client import AsyncClient, Client
+from kvorum.client.txn import put
+from tests.support.cli.command_line import CommandLine
+from tests.support.nodes import NodeProcess
+from tests.support.wait import eventually
+
+SECRET = "the-leaked-password"
+
+
+@dataclass
+class Settings:
+    password: str
+
+
+@pytest.fixture
+def client(node: NodeProcess) -> Iterator[Client]:
+    with Client(node.url) as client:
+        yield client
+        for item in client.retention.list():
+            client.retention.remove(item.prefix)
+
+
+def compact(client: Client) -> None:
+    client.cluster.compact(client.put("elsewhere", 1).revision)
+
+
+def follow(kvorum: CommandLine, message: str) -> str:
+    """Run the last line of commands in a message, and return the output of its last command."""
+    commands = message[message.rindex(": kvorum ") + 2 :].splitlines()[0]
+    for command in commands.split(" && "):
+        message = kvorum(*shlex.split(command)[1:]).out
+    return message
+
+
+def limits(client: Client) -> list[tuple[int | None, int]]:
+    return [(item.age_seconds_max, item.bytes_max) for item in client.retention.list()]
+
+
+@pytest.mark.parametrize("selection", ["history KEY", "rollback --prefix FOLDER --to 1"])
+def test_the_advised_command_makes_the_history_last(
+    kvorum: CommandLine, client: Client, own: str, selection: str
+) -> None:
+    folder, key = f"{own}it's/", f"{own}it's/rate"
+    client.put(key, 1)
+    client.put(key, 2)
+    compact(client)
+    words = [{"KEY": key, "FOLDER": folder}.get(word, word) for word in selection.split()]
+    advice, _ = kvorum.shown(*words)
+    assert "reaches back to revision" in advice
+    assert f"keeping the history of {folder} since" in follow(kvorum, advice)
+
+    good = client.put(key, 3).revision
+    client.put(key, 4)
+    compact(client)
+    listed = kvorum("history", key).out
+    assert (listed.count("(anonymous)"), "retention set" in listed) == (2, False)
+    assert f"by itself: {folder}" in kvorum("history", "--prefix", own).out
+    done = kvorum("rollback", "--prefix", folder, "--to", str(good))
+    assert client.value(key) == 3
+    compact(client)
+    follow(kvorum, done.out)
+    assert client.value(key) == 4
+
+
+def test_the_advice_for_a_key_avoids_a_retained_neighbour(
+    kvorum: CommandLine, client: Client, own: str
+) -> None:
+    kvorum("retention", "set", f"{own}settings/")
+    compact(client)
+    assert f"history of {own}name since" in follow(kvorum, kvorum("history", f"{own}name").out)
+    assert "retention set" not in kvorum("history", "--prefix", "_locks/").out
+
+
+def test_a_large_import_is_undone_after_a_compaction(
+    kvorum: CommandLine, client: Client, own: str
+) -> None:
+    kvorum("retention", "set", own)
+    client.batch(put(f"{own}old{number}", number) for number in range(300))
+    before = [(item.key, item.raw) for item in client.range(prefix=own)]
+    file = json.dumps(dict.fromkeys(range(1200), 1)).encode()
+    done = kvorum("import", "-", "--format", "json", "--prefix", own, "--replace", stdin=file)
+    compact(client)
+    follow(kvorum, done.out)
+    assert [(item.key, item.raw) for item in client.range(prefix=own)] == before
+
+
+def test_an_omitted_limit_keeps_its_value(kvorum: CommandLine, client: Client, own: str) -> None:
+    kvorum("retention", "set", own, "--dry-run")
+    assert limits(client) == []
+    kvorum("retention", "set", own, "--bytes", "1MiB")
+    assert limits(client) == [(365 * 86_400, 1 << 20)]
+    kvorum("retention", "set", own, "--age", "unlimited")
+    kvorum("retention", "set", own, "--bytes", "2MiB")
+    assert limits(client) == [(None, 2 << 20)]
+    assert kvorum("retention", "list").lines[1].split()[:4] == [own, "unlimited", "2.0", "MiB"]
+    assert f"history of {own}: since revision" in kvorum("status", "--once").out
+    assert kvorum("status", "-o", "json").json["retention"][0]["bytesMax"] == 2 << 20
+    assert own in kvorum("retention", "set", f"{own}inner/", code=4).err
+
+
+@pytest.mark.parametrize("command", ["set @ --bytes 1KiB", "remove @", "forget @a"])
+def test_a_loss_is_shown_first_and_needs_a_yes(
+    kvorum: CommandLine, client: Client, own: str, command: str
+) -> None:
+    kvorum("retention", "set", own)
+    for number in range(20):
+        client.put(f"{own}a", number)
+    words = ["retention", *command.replace("@", own).split()]
+    assert "of 20 retained changes" in kvorum(*words, "--dry-run").out
+    assert "of 20 retained changes" in kvorum(*words, typed="\n", code=1).err
+    lost = kvorum(*words, "--dry-run", "-o", "json").json["discards"]["changes"]
+    assert [item.changes for item in client.retention.list()] == [20]
+    kvorum(*words, typed="y\n")
+    assert sum(item.changes for item in client.retention.list()) == 20 - lost < 20
+
+
+@pytest.mark.parametrize("is_deleted", [False, True])
+def test_the_printed_commands_erase_a_retired_copy(
+    kvorum: CommandLine, client: Client, own: str, is_deleted: bool
+) -> None:
+    def copied(release: str) -> bytes:
+        parts = client.range(prefix=f"_mirrors/{own}@shop/copy/{release}/")
+        return b"".join(part.raw for part in parts)
+
+    key = f"{own}password"
+    kvorum("retention", "set", own)
+    for release, password in (("v1", SECRET), ("v2", "new")):
+        client.put(key, password)
+        with client.mirror(own, type=Settings, application=("shop", release)):
+            eventually("the copy is written", lambda release=release: copied(release))
+    if is_deleted:
+        client.delete(key)
+
+    copies = kvorum("retention", "forget", key, "--dry-run", "-o", "json").json["copies"]
+    assert [(copy["release"], copy["isCurrent"]) for copy in copies] == [
+        ("v1", False),
+        ("v2", not is_deleted),
+    ]
+    assert copies[0]["delete"] in kvorum("retention", "forget", key).out
+    assert "shop v1" not in follow(kvorum, f": {copies[0]['delete']}")
+    changes = [*client.history(), *client.history(prefix=own)]
+    items = [*client.range(), *(side for each in changes for side in (each.old, each.new) if side)]
+    assert [item.key for item in items if SECRET.encode() in item.raw] == []
+
+
+def test_forgetting_an_unknown_key_warns(kvorum: CommandLine, own: str) -> None:
+    assert "not a prefix" in kvorum("retention", "forget", own, "--dry-run").err
+
+
+async def test_the_client_lists_changes_with_their_stamps(node: NodeProcess, own: str) -> None:
+    async with AsyncClient(node.url) as client:
+        before = datetime.now(UTC).replace(microsecond=0)
+        await client.batch(put(f"{own}{number}", number) for number in range(500))
+        await client.batch(put(f"{own}{number}", "new") for number in range(500))
+        deleted = await client.delete(f"{own}7")
+        history = client.history(prefix=own, keys_only=True)
+        assert len([change async for change in history]) == 1001
+        assert history.oldest_revision < deleted.revision - 2
+        last, earlier = [change async for change in client.history(f"{own}7", limit=2)]
+    assert (last.revision, last.old.value, last.new) == (deleted.revision, "new", None)
+    assert (earlier.old.value, earlier.author, earlier.user) == (7, "anonymous", None)
+    assert before <= earlier.time <= last.time <= datetime.now(UTC)
