@@ -59,7 +59,7 @@ from kvorum.client.request import (
     value_fields,
     write_id,
 )
-from kvorum.client.txn import Comparison, Operation, Write, many_of, wire_operation
+from kvorum.client.txn import Comparison, Operation, Write, many_of, wire_conditions, wire_operation
 
 T = TypeVar("T")
 
@@ -384,7 +384,7 @@ def txn(
     request_id: str = "",
 ) -> Call[TxnResult]:
     body = {
-        "compare": [condition.fields for condition in many_of(Comparison, when)],
+        "compare": wire_conditions(many_of(Comparison, when)),
         "then": [wire_operation(operation) for operation in many_of(Operation, then)],
         "else": [wire_operation(operation) for operation in many_of(Operation, otherwise)],
     }

@@ -18,10 +18,10 @@ import os
 import platform
 import time
 from collections.abc import Callable, Generator, Iterable, Iterator
-from contextlib import suppress
+from contextlib import contextmanager, suppress
 from functools import partial
 from threading import RLock
-from typing import Any, ClassVar, Generic, NamedTuple, Protocol, Self, TypeVar
+from typing import Any, Generic, NamedTuple, Protocol, TypeVar
 from uuid import uuid4
 from weakref import WeakValueDictionary
 
@@ -32,11 +32,10 @@ from kvorum.client import calls, errors
 from kvorum.client.calls import Kind
 from kvorum.client.errors import ClientError, LeaseNotFound, Refused, Taken, Unavailable
 from kvorum.client.feeds import Pager, WatchFeed, WatchOptions
-from kvorum.client.model import Claim, Duration, Json, KeyValue, LeaseInfo
-from kvorum.client.old_names import KeepsOldNames
-from kvorum.client.request import Call, to_seconds
+from kvorum.client.model import Claim, Json, KeyValue, LeaseInfo
+from kvorum.client.request import Call
 from kvorum.client.retry import Pause
-from kvorum.client.txn import Comparison, key, put
+from kvorum.client.txn import key, put
 
 # --- Keep-alives and acquisition -------------------------------------------------------------
 
@@ -383,14 +382,12 @@ class SemaphorePlan(ClaimPlan):
         if self._queued_lease != self.lease:
             yield step(calls.txn(key(self.key).is_missing, entry, ()))
             self._queued_lease = self.lease
-        pager = Pager(calls.Range(prefix=prefix, keys_only=True).page)
-        while call := pager.next_call():
-            pager.accept((yield step(call)))
-        tokens = {item.key: item.create_revision for item in pager.items if item.lease}
+        tokens, revision = yield from self._read_tokens(step)
         if self.key not in tokens:
             raise Taken(f"this client was removed from the queue of the semaphore {self.name!r}")
         order = sorted(tokens, key=tokens.__getitem__)
-        position, first = order.index(self.key), (pager.revision or 0) + 1
+        position = order.index(self.key)
+        first = revision + 1
         if position < min(self._limit, len(order) - 1):  # It has a permit, and a successor.
             yield step(calls.txn(key(self.key).exists, entry, ()))
         elif position >= self._limit and (left_s := until_s - self._clock()) > 0:
@@ -404,6 +401,22 @@ class SemaphorePlan(ClaimPlan):
                 if not (yield step(replace(feed.call(), read_timeout_s=left_s), feed)):
                     yield Pause(max(0.0, min(_TOO_SOON_S, until_s - self._clock())))
         return Claim(self.lease, tokens[self.key], position=position, held=position < self._limit)
+
+    def queued_keys(self) -> Flow[set[str]]:
+        """Yield the calls that read the keys of all holders and waiters, and return those."""
+        tokens, _ = yield from self._read_tokens(partial(CallStep, timeout_s=_CALL_S_MIN))
+        return set(tokens)
+
+    def _read_tokens(
+        self, step: Callable[[Call[Any]], CallStep]
+    ) -> Flow[tuple[dict[str, int], int]]:
+        """Return the token of each entry by its key, and the revision of the read."""
+        prefix = self.key.removesuffix(self.lease)
+        pager = Pager(calls.Range(prefix=prefix, keys_only=True).page)
+        while call := pager.next_call():
+            pager.accept((yield step(call)))
+        tokens = {item.key: item.create_revision for item in pager.items if item.lease}
+        return tokens, pager.revision or 0
 
     def _taken(self, claim: Claim) -> ClientError:
         return Taken(
@@ -502,7 +515,7 @@ class LeaseValidity:
 # --- Held locks and leaderships --------------------------------------------------------------
 
 QUEUE_POLL_S = 0.05
-"""How often to check whether another local holder with the same lease has released."""
+"""How often the next waiter checks for a local holder that has ended without a release."""
 
 _POLLS_BEFORE_WARNING = 100
 """A warning is logged after this many polls, since the caller may be waiting for itself."""
@@ -535,6 +548,11 @@ class Holder(Generic[F]):
     def __init__(self, lost: F) -> None:
         self.lost = lost
         self.claim: Claim | None = None
+
+    @property
+    def is_held(self) -> bool:
+        lost = self.lost
+        return self.claim is not None and not (lost.is_set() or lost.validity.is_released)
 
     @property
     def has_lost_lease(self) -> bool:
@@ -573,12 +591,18 @@ class HeldEntry:
             return [self._callbacks.pop()]
         return []
 
-    def removed(self) -> list[Callable[[], object]]:
-        """Report that the entry is gone, and return the callbacks to run."""
+    def mark_removed(self) -> None:
+        """Report that the entry is gone. The callbacks are left to the lease's keep-alives."""
         reason = EntryRemoved("another client has released it or revoked its lease")
         level = logging.INFO if self.has_callback else logging.WARNING
         _log.log(level, "lost %s: %s", self._name, reason)
-        return self.lose(reason)
+        self.lost.refusal = self.lost.refusal or reason
+        self.lost.set()
+
+    def removed(self) -> list[Callable[[], object]]:
+        """Report that the entry is gone, and return the callbacks to run."""
+        self.mark_removed()
+        return self.lose(None)
 
 
 def warn_of_wait(entry: QueueEntry, polls: int) -> None:
@@ -595,128 +619,56 @@ def warn_of_wait(entry: QueueEntry, polls: int) -> None:
         )
 
 
-class Holding(KeepsOldNames, Generic[F]):
-    """The local state of a lock or leadership, whether or not it is currently held."""
-
-    _OLD_NAMES: ClassVar = {
-        "has_lost_lease": "_holder.has_lost_lease",
-        "is_over": "_holder.is_over",
-        "waits": "_warn_of_wait",
-    }
-    _limit = 1
-
-    def __init__(
-        self,
-        kind: Kind,
-        name: str,
-        lost: F,
-        *,
-        ttl_s: Duration,
-        lease_id: str,
-        value: Json,
-        wait_s: Duration | None,
-    ) -> None:
-        wait_s = to_seconds(wait_s)
-        calls.claim_path(kind, name)  # Rejects an invalid name early.
-        if wait_s is not None and wait_s < 0:
-            raise errors.InvalidRequest(
-                "wait_s must not be negative; use None to wait indefinitely"
-            )
-        self.name = name
-        self.wait_s = wait_s
-        self.value = value
-        self._kind = kind
-        self._ttl_s = to_seconds(ttl_s)
-        self._given_lease_id = lease_id
-        self._holder = Holder(lost)
-        self._lease_id = lease_id
-        self._fence: Comparison | None = None
-
-    def _for_caller(self) -> Self:
-        """Return the object that has the state of the caller's acquisition."""
-        return self
-
-    @property
-    def token(self) -> int:
-        """The fencing token, which increases with each holder.
-
-        Raises ``RuntimeError`` if it is not held.
-        """
-        return self._for_caller()._held().token  # noqa: SLF001  # a copy of this object
-
-    @property
-    def lease_id(self) -> str:
-        """The ID of the lease behind the lock or leadership. Raises ``RuntimeError`` if not held.
-
-        Attach keys to this lease to have them deleted when it expires or is revoked.
-        """
-        return self._for_caller()._held_lease_id()  # noqa: SLF001  # a copy of this object
-
-    @property
-    def still_held(self) -> Comparison:
-        """A condition for ``txn(when=…)`` that holds only while this acquisition does.
-
-        The cluster evaluates it when it applies the transaction, so a holder that was paused or
-        partitioned cannot write after its successor. Raises ``RuntimeError`` if never acquired.
-        """
-        fence = self._for_caller()._fence  # noqa: SLF001  # a copy of this object
-        if fence is None:
-            raise RuntimeError(f"the {self._kind.noun} {self.name!r} is not held: acquire it first")
-        return fence
-
-    @property
-    def is_held(self) -> bool:
-        """Whether the lock or leadership is held with a valid lease. False in a forked child."""
-        holder = self._for_caller()._holder  # noqa: SLF001  # a copy of this object
-        lost = holder.lost
-        return holder.claim is not None and not (lost.is_set() or lost.validity.is_released)
-
-    def _warn_of_wait(self, glances: int) -> None:
-        """Implement ``Lock.waits``, which is kept for compatibility."""
-        warn_of_wait(QueueEntry(self._kind, self.name, self._lease_id), glances)
-
-    def _held(self) -> Claim:
-        if self._holder.claim is None:
-            raise RuntimeError(f"the {self._kind.noun} {self.name!r} is not held: acquire it first")
-        return self._holder.claim
-
-    def _held_lease_id(self) -> str:
-        self._held()
-        return self._lease_id
-
-    def _hold(self, plan: ClaimPlan, claim: Claim) -> None:
-        """Record that ``plan`` has acquired it."""
-        self._holder.claim, self._lease_id = claim, plan.lease
-        self._fence = key(plan.key).create_revision == claim.token
-
-    def _new_plan(self) -> ClaimPlan:
-        if self._kind is Kind.SEMAPHORE:
-            return SemaphorePlan(self.name, self._limit, ttl_s=self._ttl_s, clock=lease_clock)
-        return ClaimPlan(
-            self._kind, self.name, ttl_s=self._ttl_s, lease=self._given_lease_id, clock=lease_clock
-        )
-
-
 class EntryOwners:
     """The local owner of each queue entry, so that holders that share a lease exclude each other.
 
-    Thread-safe. A holder that is garbage-collected gives up its entry.
+    Waiters get the entry in the order of their arrival. Thread-safe. A holder that is
+    garbage-collected gives up its entry.
     """
 
     def __init__(self) -> None:
         self._holders: WeakValueDictionary[QueueEntry, Holder[Any]] = WeakValueDictionary()
+        self._waiters: dict[QueueEntry, dict[Holder[Any], Callable[[], None]]] = {}
         self._lock = RLock()  # Reentrant, because a signal handler may release a lock.
 
+    @contextmanager
+    def queued(
+        self, entry: QueueEntry, holder: Holder[Any], wake: Callable[[], None]
+    ) -> Iterator[None]:
+        """Queue ``holder`` for ``entry``. Call ``wake`` whenever :meth:`take` may succeed."""
+        try:
+            with self._lock:
+                self._waiters.setdefault(entry, {})[holder] = wake
+            yield
+        finally:
+            with self._lock:
+                waiters = self._waiters.get(entry, {})
+                waiters.pop(holder, None)
+                if not waiters:
+                    self._waiters.pop(entry, None)
+                self._wake_next(entry)
+
+    def is_next(self, entry: QueueEntry, holder: Holder[Any]) -> bool:
+        """Return whether no other holder has waited longer for ``entry``."""
+        with self._lock:
+            return next(iter(self._waiters.get(entry, ())), holder) is holder
+
+    def _wake_next(self, entry: QueueEntry) -> None:
+        if waiters := self._waiters.get(entry):
+            wake = next(iter(waiters.values()))
+            wake()
+
     def take(self, entry: QueueEntry, holder: Holder[Any]) -> bool:
-        """Make ``holder`` the local owner of ``entry``, unless another holder owns it.
+        """Make ``holder`` the local owner of ``entry``, if it is next and the entry is free.
 
         Return True if ``holder`` can stop waiting: it owns the entry, or its lease is lost.
         """
         with self._lock:
-            owner = self._holders.setdefault(entry, holder)
-            if owner.is_over:  # Its lease is gone, and a new one reuses the ID.
+            owner = self._holders.get(entry)
+            # If the owner is over, its lease is gone, and a new one reuses the ID.
+            if (owner is None or owner.is_over) and self.is_next(entry, holder):
                 owner = self._holders[entry] = holder
-        return owner is holder or holder.has_lost_lease
+        return owner is holder or (owner is not None and holder.has_lost_lease)
 
     def is_displaced(self, entry: QueueEntry, holder: Holder[Any]) -> bool:
         """Return whether another holder in this client owns ``entry``."""
@@ -732,3 +684,4 @@ class EntryOwners:
                 self._holders.pop(entry, None)
                 if successor is not None:
                     self._holders[entry] = successor
+                self._wake_next(entry)

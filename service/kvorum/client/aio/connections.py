@@ -45,10 +45,10 @@ class Lost(asyncio.Event):
     It also consults the clock, so it is correct even if the keep-alives have not run since.
     """
 
-    def __init__(self, lease: "Lost | None" = None) -> None:
-        """With ``lease``, create the event of a lock, which is also set once that one is."""
+    def __init__(self, lease: "Lost | None" = None, *others: "Lost") -> None:
+        """Create an event that is also set once the event ``lease`` or one of ``others`` is."""
         super().__init__()
-        self._lease = lease
+        self._sources = others if lease is None else (lease, *others)
         self.validity: LeaseValidity = LeaseValidity() if lease is None else lease.validity
         self.refusal: Refused | None = None
         """The error with which the cluster rejected the last keep-alive, if any."""
@@ -57,7 +57,9 @@ class Lost(asyncio.Event):
         return self._was_set() or self.validity.is_over
 
     def _was_set(self) -> bool:
-        return super().is_set() or (self._lease is not None and Lost._was_set(self._lease))
+        return super().is_set() or any(
+            Lost._was_set(source) or source.validity.is_lost for source in self._sources
+        )
 
     async def wait(self) -> Literal[True]:
         """Wait until the lease is lost. This polls, so it also works after the client is closed."""
@@ -239,16 +241,21 @@ class Connections(ClientState):
 
         Return False if that takes longer than ``within_s``.
         """
-        try:
+        owners = self._state.entry_owners
+        woken = asyncio.Event()
+        polls = count()
+        with suppress(TimeoutError), owners.queued(place, holder, woken.set):
             async with asyncio.timeout(within_s):
-                for polls in count():
+                while True:
+                    woken.clear()
                     await self.settled(place)
-                    if self._state.entry_owners.take(place, holder):
+                    if owners.take(place, holder):
                         return True
-                    warn_of_wait(place, polls)
-                    await asyncio.sleep(QUEUE_POLL_S)
-        except TimeoutError:
-            pass
+                    if owners.is_next(place, holder):
+                        warn_of_wait(place, next(polls))
+                        await wait_for(woken, QUEUE_POLL_S)
+                    else:
+                        await woken.wait()
         return False
 
     async def _run_closing(self, closing: Work[None]) -> None:

@@ -50,10 +50,13 @@ async def run_in(
     return running.result() if running.done() and not running.cancelled() else None
 
 
-def current_runner() -> object:
-    """Return a value that identifies the running task, without keeping it alive."""
-    task = asyncio.current_task()
-    return task and weakref.ref(task)
+def current_runner() -> weakref.ref[Any] | None:
+    """Return a reference to the running task that does not keep it alive, or None without one."""
+    try:
+        task = asyncio.current_task()
+    except RuntimeError:  # A pool's thread can read a lock's properties.
+        return None
+    return None if task is None else weakref.ref(task)
 
 
 def delays_exit() -> bool:

@@ -1,36 +1,36 @@
 # Generated from ../aio/claims.py by tools/generate_client.py.
 """Distributed locks, semaphores and leader elections."""
 
-# ruff: noqa: SLF001  # A shared lock works on its own copies.
 import logging
 import os
 import weakref
-from copy import copy
+from contextlib import suppress
 from functools import partial
-from typing import Any, NamedTuple, Self
+from typing import Any, Self
 
 from kvorum.client import calls
 from kvorum.client.calls import Kind
 from kvorum.client.errors import ClientError, DeadlineExceeded, InvalidRequest, LeaseNotFound, Taken
 from kvorum.client.feeds import LeaderFeed, Pager
+from kvorum.client.holding import Holding
 from kvorum.client.leasing import (
     ClaimPlan,
-    EntryRemoved,
     HeldEntry,
     Holder,
-    Holding,
+    SemaphorePlan,
     is_transient,
     lease_clock,
     process_name,
 )
 from kvorum.client.model import Claim, ClaimQueue, Duration, Json, Observation
 from kvorum.client.retry import WRITE_RETRY_WINDOW_S
-from kvorum.client.sharing import Blocks, Caller, identify_caller, own_holders
+from kvorum.client.sharing import Acquisition, Origin
 from kvorum.client.sync.connections import Lost
 from kvorum.client.sync.executor import Executor, Namespace
 from kvorum.client.sync.lease import EntryChecks, LateRevocation, Lease, OnLost, OwnLease
 from kvorum.client.sync.runtime import current_runner
 from kvorum.client.sync.streams import Items, Stream
+from kvorum.client.txn import key
 
 _log = logging.getLogger("kvorum.client")
 
@@ -75,33 +75,36 @@ class _Unreleased(Holder[Lost]):
         return True
 
 
-class _Acquisition(NamedTuple):
+class _Acquisition(Acquisition):
     """A completed acquisition. ``plan`` knows of requests that may still be applied."""
 
-    plan: ClaimPlan
-    holder: Holder[Lost]
-    caller: Caller
-    entry: HeldEntry
-    own_lease: OwnLease | None
-    checks: EntryChecks | None
+    def __init__(
+        self, origin: Origin, holder: Holder[Lost], plan: ClaimPlan, token: int, entry: HeldEntry
+    ) -> None:
+        fence = key(plan.key).create_revision == token
+        super().__init__(origin, holder, plan.lease, token, fence)
+        self.plan = plan
+        self.entry = entry
+        self.own_lease: OwnLease | None = None
+        self.checks: EntryChecks | None = None
 
-    def end(self) -> None:
-        """Stop counting as the holder, so that the release is not reported as a loss."""
-        self.holder.claim = None
+    def end(self) -> bool:
+        """Also stop watching the queue entry, so that the release is not reported as a loss."""
         entries = self.entry.lost.validity.entries
         if entries.get(self.entry.key) is self.entry:
             entries.pop(self.entry.key, None)
+        return super().end()
 
 
-class _Held(Holding[Lost]):
+class _Held(Holding[_Acquisition]):
     """The base of locks and leaderships, which use their own lease or one of the caller's.
 
-    An object has one token and one ``lost`` event, so each further caller gets a copy of it
-    (:mod:`kvorum.client.sharing`). The next acquisition can begin while the last one is being
-    released, and shares no state with it.
+    The next acquisition can begin while the last one is being released, and shares no state with
+    it. After a completed release it reuses the ``lost`` event, which programs may have kept.
     """
 
     _queue_kind = Kind.LOCK
+    _current_runner = staticmethod(current_runner)
 
     def __init__(
         self,
@@ -122,48 +125,28 @@ class _Held(Holding[Lost]):
         )
         self._executor = shell
         self._on_lost = on_lost
-        self._forget_callers()
-
-    def _forget_callers(self) -> None:
-        self._in_use: dict[int, object] = {}  # By process ID, while it is awaited or held.
-        self._acquired: dict[int, _Acquisition] = {}  # Keyed by process ID.
-        self._copies: dict[Self, None] = {}  # In the order of their acquisition.
-        self._blocks = Blocks()
+        self._finished = [self._first_holder]  # At most one, whose event the next caller takes.
 
     def _new_lost(self) -> Lost:
         lease = self._shared_lease
         return Lost() if lease is None or lease.lost.validity.is_inherited else Lost(lease.lost)
 
-    def _holders(self) -> dict[Self, Caller]:
-        """Return this object and its copies, as far as they are acquired in this process."""
-        holders, pid = {}, os.getpid()
-        for held in (self, *self._copies):
-            if (acquisition := held._acquired.get(pid)) is not None:
-                holders[held] = acquisition.caller
-            else:
-                self._copies.pop(held, None)
-        return holders
-
-    def _for_caller(self) -> Self:
-        if not self._copies:
-            return self
-        holders = self._holders()
-        return next(iter(own_holders(holders) or holders), self)
-
     @property
     def lost(self) -> Lost:
         """An event that is set once the lease may have expired, or an operator has released it."""
-        return self._for_caller()._holder.lost
+        holders = [acquisition.holder for acquisition in self._of_caller()] or [self._first_holder]
+        events: list[Lost] = [holder.lost for holder in holders]
+        return events[0] if len(events) == 1 or events[0].is_set() else Lost(*events)
 
     @lost.setter
     def lost(self, lost: Lost) -> None:
-        self._for_caller()._holder.lost = lost
+        self._holder.lost = lost
 
     def acquire(self) -> Self:
-        """Wait until the lock or leadership is acquired, and return it.
+        """Wait until the lock or leadership is acquired. Callers that share it take turns.
 
-        Callers that share this object take turns. If another one is using it, the result is a copy
-        with the caller's own token.
+        Returns:
+            An object that stands for this acquisition in any thread or thread.
 
         Raises:
             Taken: Another holder still has it after ``wait_s``.
@@ -171,46 +154,49 @@ class _Held(Holding[Lost]):
             RuntimeError: This thread already holds this lock or leadership, so it would wait for
                 itself.
         """
-        caller = identify_caller(current_runner())
-        if self._kind is not Kind.SEMAPHORE and caller in self._holders().values():
+        origin = Origin(current_runner())
+        if self._kind is not Kind.SEMAPHORE and self._all_acquisitions.is_held_by(origin):
             raise RuntimeError(
                 f"this thread already holds the {self._kind.noun} {self.name!r}: release it first"
             )
-        held = self._reserve()
+        finished = None
+        with suppress(IndexError):
+            finished = self._finished.pop()
+        is_reusable = finished is not None and not finished.lost.is_set()
+        holder = Holder(finished.lost if finished and is_reusable else self._new_lost())
         try:
-            acquisition = held._acquired[os.getpid()] = held._acquire(caller)
+            acquisition = self._acquire(origin, holder)
         except BaseException:
-            held._in_use.pop(os.getpid(), None)
+            if finished is not None:
+                self._finished[:] = [finished]
             raise
-        if acquisition.holder.lost.is_set():  # Lost before on_lost could be registered.
-            held._end_acquisition(is_exit=False)
-            raise LeaseNotFound(f"the lease {acquisition.plan.lease} was lost during the wait")
-        if held is not self:
-            self._holders()  # Drops the copies that were released.
-            self._copies[held] = None
+        held = self._add(acquisition)
+        self._mark_superseded()
+        if holder.lost.is_set():  # Lost before on_lost could be registered.
+            held.release()
+            raise LeaseNotFound(f"the lease {acquisition.lease_id} was lost during the wait")
         return held
 
-    def _reserve(self) -> Self:
-        """Mark this object as in use and return it, or a new copy if it already is."""
-        use = object()
-        if self._in_use.setdefault(os.getpid(), use) is use:
-            return self
-        other = copy(self)
-        other._holder, other._fence = Holder(self._new_lost()), None
-        other._forget_callers()
-        return other._reserve()
+    def _mark_superseded(self) -> None:
+        """Mark the earlier acquisitions as lost, if there can be only one holder."""
+        if self._limit == 1:
+            live = sorted(self._all_acquisitions.live(), key=lambda each: each.token)
+            for earlier in live[:-1]:
+                if earlier.holder.is_held:
+                    earlier.entry.mark_removed()
 
-    def _acquire(self, caller: Caller) -> _Acquisition:
-        plan, started_s, lost = self._new_plan(), lease_clock(), self._holder.lost
-        was_removed = self._given_lease_id and isinstance(lost.refusal, EntryRemoved)
-        holder = self._holder = Holder(self._new_lost() if was_removed else lost)
+    def _acquire(self, origin: Origin, holder: Holder[Lost]) -> _Acquisition:
+        plan = self._new_plan()
+        started_s = lease_clock()
         if self._given_lease_id and not self._executor.take_entry(plan.entry, holder, self.wait_s):
             raise Taken(f"{self.name!r} is still held by another holder with the same lease")
         try:
             claim = self._wait(plan, lease_clock() - started_s)
-            self._reset_lost()
-            self._hold(plan, claim)
-            return self._watch(plan, holder, caller)
+            self._reset_lost(holder)
+            holder.claim = claim
+            entry = HeldEntry(plan, holder.lost, self._on_lost)
+            acquisition = _Acquisition(origin, holder, plan, claim.token, entry)
+            self._watch(acquisition)
         except BaseException as error:
             holder.claim = None
             never_reached = isinstance(error, ClientError) and not self._executor.router.was_reached
@@ -220,27 +206,24 @@ class _Held(Holding[Lost]):
                 withdraw = partial(self._withdraw, plan, holder, error)
                 self._executor.unwind(withdraw, plan.entry)
             raise
+        return acquisition
 
-    def _watch(self, plan: ClaimPlan, holder: Holder[Lost], caller: Caller) -> _Acquisition:
+    def _watch(self, acquisition: _Acquisition) -> None:
         """Start the keep-alives or checks by which the holder learns that it has lost the lock."""
-        entries, entry = holder.lost.validity.entries, HeldEntry(plan, holder.lost, self._on_lost)
-        own = checks = None
-        if plan.keeper is not None:
-            own = OwnLease(self._executor, plan.keeper, holder.lost)
+        holder = acquisition.holder
+        entries = holder.lost.validity.entries
+        if acquisition.plan.keeper is not None:
+            acquisition.own_lease = OwnLease(self._executor, acquisition.plan.keeper, holder.lost)
         elif self._shared_lease is None:
-            checks = EntryChecks(self._executor, entries)
-            checks.check_every(self._ttl_s / 3, is_wanted=weakref.ref(holder))
-        entries[entry.key] = entry
-        return _Acquisition(plan, holder, caller, entry, own, checks)
+            acquisition.checks = EntryChecks(self._executor, entries)
+            acquisition.checks.check_every(self._ttl_s / 3, is_wanted=weakref.ref(holder))
+        entries[acquisition.entry.key] = acquisition.entry
 
-    def _reset_lost(self) -> None:
-        """Prepare ``lost`` for a new acquisition. Replace it if an old lease can set it."""
-        holder = self._holder
-        validity = holder.lost.validity
+    def _reset_lost(self, holder: Holder[Lost]) -> None:
+        """Prepare ``lost`` for a new acquisition, unless it follows the caller's lease."""
         if self._shared_lease is not None and not self._shared_lease.lost.validity.is_inherited:
             return
-        had_own_lease = self._fence is not None and not self._given_lease_id
-        if holder.lost.is_set() or (had_own_lease and not validity.is_released):
+        if holder.lost.is_set():
             holder.lost = Lost()
         holder.lost.validity.start()
 
@@ -300,40 +283,66 @@ class _Held(Holding[Lost]):
 
         Does nothing if it is not held, or if it was acquired before a fork by the parent.
         """
-        self._release_one(is_exit=False)
+        self._end(is_exit=False)
 
-    def _release_one(self, *, is_exit: bool) -> None:
-        """End the caller's acquisition, or else one that was handed over to it."""
-        for held in self._blocks.release_order(self._holders(), is_exit=is_exit):
-            if held._end_acquisition(is_exit=is_exit):
-                return
-        if self._holder.lost.validity.is_inherited:
-            self._holder.claim = None
+    def _end(self, *, is_exit: bool) -> None:
+        """End the caller's acquisition, or the one that is safe to end if the caller is unknown."""
+        runner = current_runner()
+        table = self._acquisitions
+        end = table.exit_block if is_exit else table.release
+        confirmed: list[_Acquisition] = []
+        try:
+            confirmed = self._confirm(table.choices(runner))
+        finally:  # An interrupted caller releases too.
+            acquisition = end(runner, confirmed)
+            table.prune()
+            if acquisition is not None and acquisition.origin.pid == os.getpid():
+                self._undo(acquisition, is_exit=is_exit)
+        if acquisition is None and any(each.was_chosen for each in self._of_caller()):
+            _log.warning(
+                "another caller's release() has already ended this acquisition of the %s %r, so "
+                "its own may stay held. Call release() on the object that acquire() returns",
+                self._kind.noun,
+                self.name,
+            )
 
-    def _end_acquisition(self, *, is_exit: bool) -> bool:
-        """End this object's own acquisition. Return False if another caller has done so."""
-        acquisition = self._acquired.pop(os.getpid(), None)
-        if acquisition is None:
-            return False
-        acquisition.end()
-        self._in_use.pop(os.getpid(), None)
+    def _confirm(self, choices: list[_Acquisition]) -> list[_Acquisition]:
+        """Return those that the cluster still has, and mark the others as lost.
+
+        Only a semaphore needs to ask, because a lock's earlier holders are known to be lost.
+        """
+        if not choices or not isinstance(plan := choices[0].plan, SemaphorePlan):
+            return []
+        try:
+            queued = self._executor.run_flow(plan.queued_keys())
+        except ClientError:  # None is confirmed, and the release reports the error.
+            return []
+        for each in choices:
+            if each.holder.is_held and each.plan.key not in queued:
+                each.entry.mark_removed()
+        return [each for each in choices if each.plan.key in queued]
+
+    def _undo(self, acquisition: _Acquisition, *, is_exit: bool) -> None:
+        """Remove the queue entry of an acquisition that has just ended."""
+        holder = acquisition.holder
         entry = acquisition.plan.entry
         if acquisition.own_lease is not None:
             acquisition.own_lease.release(is_exit=is_exit)
-        elif not self._executor.entry_owners.is_displaced(entry, acquisition.holder):
+        elif not self._executor.entry_owners.is_displaced(entry, holder):
             run = self._executor.unwind if is_exit else self._executor.finish
             run(partial(self._release, acquisition, is_exit), entry)
-        return True
+        if acquisition.own_lease is None or holder.lost.validity.is_released:
+            self._finished[:] = [holder]
 
     def __enter__(self) -> Self:
         held = self.acquire()
-        self._blocks.enter()
+        for acquisition in held._of_caller():  # noqa: SLF001  # an object of this class
+            self._acquisitions.enter_block(acquisition)
         return held
 
     def __exit__(self, _kind: object, _error: object, _trace: object) -> None:
-        self._blocks.leave()
         try:
-            self._release_one(is_exit=True)
+            self._end(is_exit=True)
         except ClientError as error:  # The body of the block has already run.
             lives_on = self._given_lease_id and not isinstance(error, DeadlineExceeded)
             if lives_on and _kind is None:  # The caller's lease may keep it held for long.

@@ -50,10 +50,10 @@ class Lost(threading.Event):
     It also consults the clock, so it is correct even if the keep-alives have not run since.
     """
 
-    def __init__(self, lease: "Lost | None" = None) -> None:
-        """With ``lease``, create the event of a lock, which is also set once that one is."""
+    def __init__(self, lease: "Lost | None" = None, *others: "Lost") -> None:
+        """Create an event that is also set once the event ``lease`` or one of ``others`` is."""
         super().__init__()
-        self._lease = lease
+        self._sources = others if lease is None else (lease, *others)
         self.validity: LeaseValidity = LeaseValidity() if lease is None else lease.validity
         self.refusal: Refused | None = None
         """The error with which the cluster rejected the last keep-alive, if any."""
@@ -62,7 +62,9 @@ class Lost(threading.Event):
         return self._was_set() or self.validity.is_over
 
     def _was_set(self) -> bool:
-        return super().is_set() or (self._lease is not None and Lost._was_set(self._lease))
+        return super().is_set() or any(
+            Lost._was_set(source) or source.validity.is_lost for source in self._sources
+        )
 
     def wait(self, timeout: float | None = None) -> bool:
         """Wait until the lease is lost, and return False on timeout.
@@ -237,17 +239,23 @@ class Connections(ClientState):
 
         Return False if that takes longer than ``within_s``.
         """
-        state, over_s = self._state, math.inf if within_s is None else monotonic() + within_s
-        for polls in count():
-            self.check_open()
-            is_settled = state.cleanups.settle(place, over_s - monotonic())
-            if is_settled and state.entry_owners.take(place, holder):
-                return True
-            if (left_s := over_s - monotonic()) <= 0:
-                break
-            warn_of_wait(place, polls)
-            state.closed.wait(min(left_s, QUEUE_POLL_S))
-        return False
+        state = self._state
+        over_s = math.inf if within_s is None else monotonic() + within_s
+        woken = threading.Event()
+        polls = count()
+        with state.entry_owners.queued(place, holder, woken.set):
+            while True:
+                woken.clear()
+                self.check_open()
+                is_settled = state.cleanups.settle(place, over_s - monotonic())
+                if is_settled and state.entry_owners.take(place, holder):
+                    return True
+                if (left_s := over_s - monotonic()) <= 0:
+                    return False
+                if state.entry_owners.is_next(place, holder):
+                    warn_of_wait(place, next(polls))
+                    left_s = min(left_s, QUEUE_POLL_S)
+                woken.wait(None if left_s == math.inf else left_s)
 
     def adopt(self, dependant: Closable) -> None:
         """Register ``dependant`` to be closed together with the client."""

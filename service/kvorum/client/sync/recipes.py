@@ -36,7 +36,7 @@ from kvorum.client.sync.executor import Executor
 from kvorum.client.sync.lease import Lease, revoke_on_exit, revoke_or_warn
 from kvorum.client.sync.lifecycle import Recipe, Worker
 from kvorum.client.sync.mirror import Mirror  # noqa: F401  # A released import path.
-from kvorum.client.sync.runtime import delays_exit, wait_for
+from kvorum.client.sync.runtime import current_runner, delays_exit, wait_for
 
 T = TypeVar("T")
 
@@ -231,11 +231,9 @@ class _Candidacy(Leadership):
         The lease may exist even if it counts as lost, and would then delay the next leader.
         """
         has_left, self._has_left = self._has_left, True
-        acquisition, self._holder.claim = self._acquired.pop(os.getpid(), None), None
-        own = None
-        if acquisition is not None:
-            acquisition.end()
-            own = acquisition.own_lease
+        acquisition = self._acquisitions.release(current_runner())
+        is_own = acquisition is not None and acquisition.origin.pid == os.getpid()
+        own = acquisition.own_lease if acquisition and is_own else None
         if own or not (has_left or self.plan.keeper is None):
             self._executor.unwind(partial(self._revoke_lease, own), self.plan.lease)
         elif self.plan.is_granting and not has_left:

@@ -64,7 +64,7 @@ def run_in(_other: object, work: Callable[[], T], _within_s: float) -> T:
     return work()
 
 
-def current_runner() -> object:
+def current_runner() -> int:
     """Return a value that identifies the running thread."""
     return threading.get_ident()
 
