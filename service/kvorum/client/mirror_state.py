@@ -25,7 +25,6 @@ from kvorum.client.mirror_review import Review, changed_keys, review_of
 from kvorum.client.model import MISSING, Change, KeyValue
 from kvorum.client.request import Response, whole_seconds
 from kvorum.schemas.verdicts import Remark, is_record
-from kvorum.util.sizes import duration_text
 from kvorum.util.text import printable
 
 T = TypeVar("T")
@@ -264,6 +263,8 @@ class MirrorState(Generic[T]):
 
 
 def _age_text(saved: Saved, now_s: float) -> str:
+    from kvorum.util.sizes import duration_text  # noqa: PLC0415  # It would slow every CLI start.
+
     if not saved.time_s:
         return "whose age is unknown because an earlier release of kvorum wrote it"
     return f"which is {duration_text(max(now_s - saved.time_s, 0))} old"
