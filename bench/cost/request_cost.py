@@ -1,6 +1,7 @@
 """Count the work that one request costs three real nodes, through etcd's gRPC API.
 
     python -m bench.cost.request_cost [--only put get] [--clients 1] [--requests 100] [--top 0]
+                                      [--declarations 0]
 
 Each load runs three times: under ``cProfile`` for the event loops' calls and driver steps; without
 it for the peer messages, read and write system calls and voluntary context switches; and under
@@ -325,6 +326,15 @@ async def _run(clients: Sequence[Request], requests: int) -> None:
     await asyncio.gather(*map(repeat, clients))
 
 
+def _declare(cluster: ProfiledCluster, count: int) -> None:
+    """Retain the history of ``count`` prefixes, which the loads do not write."""
+    for number in range(count):
+        url = cluster.url(cluster.leader(), f"/retention?prefix=retained/{number:02}/")
+        body, headers = b'{"bytesMax": 1048576}', {"Content-Type": "application/json"}
+        request = urllib.request.Request(url, body, headers, method="PUT")
+        urllib.request.urlopen(request, timeout=60).close()
+
+
 async def _stop_clocks(cluster: ProfiledCluster) -> int:
     """Warm the nodes up, stop their clocks, and return the leader."""
     await asyncio.sleep(_SETTLE_S)
@@ -341,6 +351,7 @@ async def _stop_clocks(cluster: ProfiledCluster) -> int:
 
 async def measure(cluster: ProfiledCluster, options: argparse.Namespace) -> dict[str, Counts]:
     """Return the counts per request of each load, through the leader and through a follower."""
+    _declare(cluster, options.declarations)
     leader, rows = await _stop_clocks(cluster), {}
     for load in options.only:
         for through, node in (("leader", leader), ("follower", leader % 3 + 1)):
@@ -379,6 +390,7 @@ def main() -> None:
     parser.add_argument("--only", nargs="+", choices=LOADS, default=LOADS)
     parser.add_argument("--clients", type=int, default=1)
     parser.add_argument("--requests", type=int, default=100, help="requests per client")
+    parser.add_argument("--declarations", type=int, default=0, help="prefixes that retain history")
     parser.add_argument("--top", type=int, default=0, help="functions to list for each row")
     parser.add_argument("--no-instructions", action="store_true", help="run without valgrind")
     parser.add_argument("--keep", type=Path, metavar="DIR", help="for callgrind's profiles")

@@ -106,6 +106,9 @@ def _rest_keys() -> Iterator[Operation]:
     yield _get("listKeys (search)", "/keys?prefix=keys/&contains=absent", SOME)
     yield Operation("keyHistory", lambda n: Rest("GET", f"/history?key={key(n)}"))
     yield _get("listChanges", "/history/changes?prefix=keys/&limit=1000", SOME)
+    yield _get("listPastKeys", "/history/keys?prefix=keys/&revision=1", SOME, errors=("410",))
+    yield _fixed("setRetention", Rest("PUT", "/retention?prefix=batch/", {"bytesMax": 16 << 20}))
+    yield _get("listRetention", "/retention")
     yield _get("listVerdicts", "/verdicts?prefix=keys/")
     yield _get("keyUsage", "/usage?prefix=keys/", 1)
     yield Operation(
@@ -116,6 +119,8 @@ def _rest_keys() -> Iterator[Operation]:
     yield _get("findCommand", "/command/absent", errors=("404",))
     yield _get("changes", "/changes", FEW)
     yield _get("snapshot", "/snapshot", 0)
+    yield _fixed("forgetKey", Rest("POST", "/retention/forget?key=batch/0/0"))
+    yield _fixed("removeRetention", Rest("DELETE", "/retention?prefix=batch/"), errors=("404",))
     yield _fixed("compact", Rest("POST", "/compact", {"keepRevisions": 1}), errors=("410",))
 
 

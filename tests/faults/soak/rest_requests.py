@@ -124,19 +124,25 @@ async def _keys(rest: Rest, unique: str) -> None:
     await rest("DELETE /key/r/large")
 
 
-async def _ranges(rest: Rest, _unique: str) -> None:
+async def _ranges(rest: Rest, unique: str) -> None:
     page = await rest("GET /keys?prefix=r/&limit=1")
     await rest(f"GET /keys?cursor={page['cursor']}")
     for query in ("countOnly=true", "delimiter=/", "reverse=true&limit=1000", "contains=a"):
         await rest(f"GET /keys?prefix=r/&{query}")
     await rest("GET /history?key=r/a&limit=3")
     await rest("GET /history/changes?prefix=r/&limit=3")
+    await rest(f"GET /history/keys?prefix=r/&revision={page['revision']}&limit=3")
     await rest("GET /usage?prefix=r/")
     await rest("GET /verdicts?prefix=r/")
     await rest.stream("/watch?prefix=r/")
     await rest.stream(f"/watch?prefix=r/&previous=true&fromRevision={page['revision'] - 5}")
     await rest.stream(f"/changes?after={page['revision'] - 5}")
     await rest("POST /compact", {"keepRevisions": 100_000})
+    await rest(f"PUT /retention?prefix=kept/{unique}/", {"bytesMax": 1024})
+    await rest(f"PUT /key/kept/{unique}/a", {"value": 1, "ttlSeconds": 1})
+    await rest("GET /retention")
+    await rest(f"POST /retention/forget?key=kept/{unique}/a&dryRun=true")  # Others read the past.
+    await rest(f"DELETE /retention?prefix=kept/{unique}/")
 
 
 async def _leases(rest: Rest, unique: str) -> None:

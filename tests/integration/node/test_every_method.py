@@ -21,6 +21,7 @@ from kvorum.mvcc.commands import (
     Permission,
     Put,
     PutOp,
+    RemoveRetention,
 )
 from kvorum.mvcc.types import EVERYTHING, single_key
 from kvorum.net.tls.peer_certificate import PeerCertificate
@@ -89,6 +90,7 @@ RULES: dict[str, tuple[Access | str | None, Call]] = {
     "changes": ("kvorum:backup", lambda s: s.changes(None, None)),
     "cluster_log": ("root", lambda s: s.cluster_log(1, 1)),
     "change_users": ("root", lambda s: s.change_users("i", AddUser("eve"))),
+    "change_retention": ("root", lambda s: s.change_retention(RemoveRetention("r", b"k"))),
     "grant_lease": (None, lambda s: s.grant_lease("j", "l", 5000)),
     "keep_alive": (None, lambda s: s.keep_alive("k", "without keys")),
     "keep_all_alive": (None, lambda s: s.keep_all_alive("q", ("without-keys", "none"))),
