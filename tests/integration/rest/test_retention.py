@@ -191,7 +191,9 @@ REJECTED = (
     ("PUT /retention?prefix=t/", {"bytesMax": 4096, "ageSecondsMax": -1}, 400, "100 years"),
     ("PUT /retention?prefix=t/", {"bytesMax": 1 << 30}, 507, "does not fit into the quota"),
     ("DELETE /retention?prefix=s", None, 404, "did you mean 's/'"),
-    ("POST /retention/forget?key=", None, 400, "key"),
+    ("POST /retention/forget?key=", None, 400, "key is empty"),
+    ("DELETE /retention?prefix=s/&dryRun=", None, 400, "dryRun"),
+    ("DELETE /retention?prefix=s/&dryrun=true", None, 400, "dryrun"),
 )
 
 
@@ -201,7 +203,8 @@ async def test_a_request_and_its_dry_run_are_rejected_with_the_same_cause() -> N
         await api.declare()
         for line, body, status, cause in REJECTED:
             for reply in (await api.send(line, body), await api.send(f"{line}&dryRun=true", body)):
-                assert (reply.status, cause in reply.json["detail"]) == (status, True), reply.body
+                assert reply.status == status, line
+                assert cause in reply.json["detail"]
         assert (await api("GET /cluster/info"))["store"]["sizeBytes"] == 4096
 
 

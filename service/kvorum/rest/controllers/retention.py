@@ -154,6 +154,8 @@ class RetentionController(Controller):
         the history of the whole store to the present. It does not reach the current value, copies
         in other keys, logs, snapshots or backups.
         """
+        if not key:
+            raise InvalidRequest("key is empty; name the key whose past values are to be erased")
         command = ForgetKey(request_id, _name(request, key, "the key"))
         preview = await kv.retention.preview(command) if dry_run else None
         headers = () if dry_run else await _apply(kv, command)
