@@ -1,6 +1,7 @@
 """An in-memory OTLP trace collector, for gRPC and HTTP."""
 
 import gzip
+import socket
 import ssl
 import threading
 from collections import deque
@@ -76,6 +77,7 @@ class OtlpReceiver(trace_service_pb2_grpc.TraceServiceServicer):
         self._spans: list[Received] = []
         self.exports = 0
         self.endpoint = ""
+        self.connections: list[socket.socket] = []  # of HTTP clients
         self.replies: deque[Reply] = deque()
         self.attempts: deque[Attempt] = deque(maxlen=100)
 
@@ -164,6 +166,7 @@ def _serve_http(receiver: OtlpReceiver, tls: ServerTls | None) -> tuple[int, Cal
         protocol_version = "HTTP/1.1"
 
         def handle(self) -> None:
+            receiver.connections.append(self.connection)
             with suppress(OSError):  # Clients disconnect, or fail the TLS handshake, on purpose.
                 super().handle()
 

@@ -24,7 +24,6 @@ Format = Literal["auto", "human", "json"]
 
 _LIBRARY_LEVELS = {
     **dict.fromkeys(("asyncio", "grpc", "litestar", "uvicorn", "uvicorn.access"), logging.WARNING),
-    **dict.fromkeys(("httpcore", "httpx"), logging.WARNING),  # They log every request.
     "uvicorn.error": logging.ERROR,  # It warns about every malformed request.
 }
 """The minimum log level of each third-party library."""

@@ -86,6 +86,7 @@ def test_transient_failures_are_retried_with_exponential_backoff(status: int | S
         (Reply(401, {"content-type": "text/html"}, b"<html>"), "HTTP 401 Unauthorized"),
         (Reply(500, {"retry-after": "1"}, b"\xff"), "HTTP 500"),
         (Reply(302, {"location": "/login"}), "HTTP 302"),
+        (Reply(307, {"location": "http://localhost:1/"}), "HTTP 307"),
         (Reply(200, body=bytes(RESPONSE_BYTES_MAX + 1)), "the response exceeds"),
         (Reply(StatusCode.UNAUTHENTICATED), "UNAUTHENTICATED: scripted failure"),
         (Reply(StatusCode.RESOURCE_EXHAUSTED), "RESOURCE_EXHAUSTED"),
@@ -140,6 +141,29 @@ def test_a_partial_success_is_not_retried(status: int | StatusCode) -> None:
     assert "too old" in str(failure)
 
 
+def test_an_idle_connection_that_the_collector_has_closed_costs_no_retry() -> None:
+    with scripted(Reply(200)) as (sender, receiver):
+        sender.export()
+        [connection] = receiver.connections
+        sender.export()
+        assert len(receiver.connections) == 1, "it is kept alive"
+        connection.shutdown(socket.SHUT_RDWR)
+        sender.export()
+    assert (sender.pauses, receiver.exports) == ([], 2)
+
+
+@pytest.mark.parametrize("is_exempt", [False, True])
+def test_the_proxy_variables_apply(is_exempt: bool, monkeypatch: pytest.MonkeyPatch) -> None:
+    with otlp_receiver(HTTP) as proxy, otlp_receiver(HTTP) as collector:
+        monkeypatch.setenv("http_proxy", proxy.endpoint.replace("//", "//ann:secret@"))
+        monkeypatch.setenv("no_proxy", "127.0.0.1" if is_exempt else "")
+        with closing(Sender(f"{collector.endpoint}/a b", HTTP)) as sender:
+            sender.export()
+    [attempt] = collector.attempts if is_exempt else proxy.attempts
+    assert attempt.path == ("" if is_exempt else collector.endpoint) + "/a%20b"
+    assert ("proxy-authorization" in attempt.headers) is not is_exempt
+
+
 def test_a_redirect_that_keeps_the_method_is_followed() -> None:
     with scripted(Reply(308, {"location": "/moved"})) as (sender, receiver):
         sender.export()
@@ -162,7 +186,7 @@ def test_a_silent_collector_times_out(protocol: str) -> None:
         url = f"http://127.0.0.1:{silent.getsockname()[1]}"
         with closing(Sender(url, protocol, 0.1)) as sender:
             why = str(sender.failure())
-    assert "DEADLINE_EXCEEDED" in why or "Timeout" in why
+    assert "DEADLINE_EXCEEDED" in why or "timed out" in why
 
 
 def test_a_password_in_the_url_is_sent_but_not_reported() -> None:
