@@ -25,6 +25,7 @@ _FOR_TRACES = {
     for name in (_PROTOCOL, HEADERS, f"{_PREFIX}COMPRESSION", _TIMEOUT, *_FILES)
 }
 """The variables that apply only to traces, keyed by the setting that each one overrides."""
+_INSECURE = (f"{_PREFIX}TRACES_INSECURE", f"{_PREFIX}INSECURE")
 _ESSENTIAL = (ENDPOINT, _TRACES_ENDPOINT, _PROTOCOL)
 """If one of these is invalid, the node cannot know where or how to send spans."""
 
@@ -76,6 +77,7 @@ def take_tracing(
         warnings += _select_exporter(values, given)
     if values.get(ENDPOINT) or values.get(_TRACES_ENDPOINT):
         warnings += _request_warnings(values, sources)
+        warnings += _apply_grpc_variables(values, given)
     return warnings
 
 
@@ -115,7 +117,7 @@ def _select_exporter(values: MutableMapping[str, str], given: Mapping[str, str])
 
 def _request_warnings(values: Mapping[str, str], sources: Mapping[str, str]) -> Iterator[str]:
     """Warn of invalid headers, without showing their secrets, and of a timeout in seconds."""
-    protocol = values.get(_PROTOCOL, "grpc").strip().lower()
+    protocol = _protocol(values)
     for number, header in enumerate(_split_headers(values.get(HEADERS, "")), 1):
         if not _is_valid_header(header, protocol):
             name = sources.get(HEADERS, HEADERS)
@@ -130,6 +132,36 @@ def _request_warnings(values: Mapping[str, str], sources: Mapping[str, str]) -> 
             f"{name} is read as {timeout:g} seconds, but its unit is milliseconds: "
             f"set it to {timeout * 1000:.0f}"
         )
+
+
+def _apply_grpc_variables(
+    values: MutableMapping[str, str], given: Mapping[str, str]
+) -> Iterator[str]:
+    """Handle the variables that kvorum took from the Python SDK's gRPC exporter up to 0.10.
+
+    By the specification, ``http://`` takes precedence over INSECURE=false. That exporter used TLS,
+    and so does this one, because the headers would otherwise be sent in plain text.
+    """
+    if _protocol(values) != "grpc":
+        return
+    for name in sorted(given):
+        if name.startswith("OTEL_PYTHON_EXPORTER_OTLP_GRPC_"):
+            yield f"{name} is a setting of the Python SDK's exporter and has no effect"
+    name = next((name for name in _INSECURE if name in given), "")
+    if not name or given[name].lower() == "true":
+        return
+    setting = _TRACES_ENDPOINT if values.get(_TRACES_ENDPOINT) else ENDPOINT
+    try:
+        url = urlsplit(otlp_endpoint(values[setting], "grpc"))
+    except ValueError:
+        return  # The validation of the env file reports it.
+    if url.scheme == "http":
+        values[setting] = f"https://{url.netloc}"
+        yield f"{name} is {given[name]!r}, so TLS is used: write {setting}={values[setting]}"
+
+
+def _protocol(values: Mapping[str, str]) -> str:
+    return values.get(_PROTOCOL, "grpc").strip().lower()
 
 
 # --- Values ----------------------------------------------------------------------------------

@@ -101,11 +101,7 @@ class _GrpcConnection:
         arguments = [("grpc.primary_user_agent", USER_AGENT), ("grpc.use_local_subchannel_pool", 1)]
         compression = grpc.Compression.Gzip if options.is_gzipped else None
         if url.scheme == "https":
-            credentials = grpc.ssl_channel_credentials(
-                root_certificates=_read(options.ca_file),
-                private_key=_read(options.key_file or options.certificate_file),
-                certificate_chain=_read(options.certificate_file),
-            )
+            credentials = _grpc_credentials(options)
             self._channel = grpc.secure_channel(url.netloc, credentials, arguments, compression)
         else:
             self._channel = grpc.insecure_channel(url.netloc, arguments, compression)
@@ -134,8 +130,17 @@ class _GrpcConnection:
         self._channel.close()
 
 
-def _read(path: str) -> bytes | None:
-    return Path(path).read_bytes() if path else None
+def _grpc_credentials(options: CollectorOptions) -> grpc.ChannelCredentials:
+    """Load the TLS files. OpenSSL checks them first, because gRPC can abort on incomplete ones."""
+    _tls_context(options)
+    roots = Path(options.ca_file).read_bytes() if options.ca_file else None
+    if not options.certificate_file:
+        return grpc.ssl_channel_credentials(roots)
+    key = Path(options.key_file or options.certificate_file).read_bytes()
+    chain = Path(options.certificate_file).read_bytes()
+    if not key or not chain:
+        raise OSError("a file is being replaced")
+    return grpc.ssl_channel_credentials(roots, key, chain)
 
 
 def _retry_delay_s(error: grpc.RpcError) -> float | None:

@@ -213,6 +213,28 @@ def test_the_ca_is_checked_and_read_again_after_a_failure(protocol: str, tmp_pat
     assert len(receiver.attempts) == 1
 
 
+@pytest.mark.parametrize("protocol", PROTOCOLS)
+def test_incomplete_client_certificates_are_survived(protocol: str, tmp_path: Path) -> None:
+    authority = Authority(tmp_path)
+    certificate, key = map(str, authority.user("node"))
+    empty = tmp_path / "empty"
+    empty.touch()
+    with otlp_receiver(protocol, ServerTls(authority.node())) as receiver:
+
+        def sender(**files: str) -> closing[Sender]:
+            return closing(Sender(receiver.endpoint, protocol, ca_file=str(authority.ca), **files))
+
+        for files in (
+            {"certificate_file": certificate},
+            {"certificate_file": certificate, "key_file": str(empty)},
+            {"certificate_file": str(empty), "key_file": key},
+        ):
+            with sender(**files) as incomplete:
+                assert "cannot load" in str(incomplete.failure())
+        with sender(key_file=key) as without_certificate:
+            without_certificate.export()
+
+
 def test_a_closed_client_sends_nothing() -> None:
     with scripted(Reply(200)) as (sender, receiver):
         sender.close()

@@ -119,6 +119,31 @@ def test_timeouts(value: str, timeout_s: float, warning: str) -> None:
     assert [warning in text for text in warnings] == ([True] if warning else [])
 
 
+@pytest.mark.parametrize(
+    ("variables", "url"),
+    [
+        ({"INSECURE": "false"}, "https://c:4317"),
+        (
+            {"INSECURE": "true", "TRACES_INSECURE": "False", "ENDPOINT": "http://c"},
+            "https://c:4317",
+        ),
+        ({"INSECURE": "TRUE"}, "http://c:4317"),
+        ({"INSECURE": "true", "ENDPOINT": "https://c:1"}, "https://c:1"),
+        ({"INSECURE": "false", "PROTOCOL": "http/protobuf"}, "http://c:4317/v1/traces"),
+    ],
+)
+def test_insecure_false_selects_tls_for_grpc(variables: dict[str, str], url: str) -> None:
+    options, warnings = exporting(**variables)
+    assert options.url == url
+    assert len(warnings) == (url == "https://c:4317")
+
+
+def test_the_variables_of_the_python_exporter_cause_a_warning() -> None:
+    name = "OTEL_PYTHON_EXPORTER_OTLP_GRPC_CREDENTIAL_PROVIDER"
+    [warning] = load(OTEL_EXPORTER_OTLP_ENDPOINT="https://c", **{name: "gcp"}).warnings
+    assert warning.startswith(name)
+
+
 def test_an_unknown_compression_is_ignored() -> None:
     options, [warning] = exporting(TRACES_COMPRESSION="zstd")
     assert (options.url, options.is_gzipped) == ("http://c:4317", False)
