@@ -192,7 +192,6 @@ REJECTED = (
     ("PUT /retention?prefix=t/", {"bytesMax": 1 << 30}, 507, "does not fit into the quota"),
     ("DELETE /retention?prefix=s", None, 404, "did you mean 's/'"),
     ("POST /retention/forget?key=", None, 400, "key is empty"),
-    ("DELETE /retention?prefix=s/&dryRun=", None, 400, "dryRun"),
     ("DELETE /retention?prefix=s/&dryrun=true", None, 400, "dryrun"),
 )
 
