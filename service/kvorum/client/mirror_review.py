@@ -1,6 +1,7 @@
 """What a mirror concludes from a validation: its verdict, and how to fix a rejection. No I/O."""
 
 from collections.abc import Collection, Iterable
+from contextlib import suppress
 from typing import Any, NamedTuple
 
 import msgspec
@@ -9,7 +10,7 @@ from msgspec.structs import replace
 from kvorum.client.fields import Checked, Fields
 from kvorum.client.mirror_cache import Saved
 from kvorum.client.mirror_record import Version
-from kvorum.client.model import KeyValue
+from kvorum.client.model import MISSING, KeyValue
 from kvorum.schemas.verdicts import Remark, StoredVerdict
 
 VERDICT_BYTES_MAX = 16 << 10
@@ -43,7 +44,7 @@ def review_of(
     warnings = sorted(checked.warnings, key=lambda warning: -written_at.get(warning.key, 0))
     fix = []
     if checked.problems and valid is not None and valid_revision:
-        fix = _fix(kind, keys, checked.problems, valid)
+        fix = _fix(kind, keys, checked.problems, valid, valid_revision)
     verdict = StoredVerdict(
         revision=keys.revision,
         key_count=len(keys.items),
@@ -69,7 +70,9 @@ def changed_keys(old: Iterable[KeyValue], new: Iterable[KeyValue]) -> list[str]:
     return sorted(key for key in {*before, *after} if before.get(key) != after.get(key))
 
 
-def _fix(kind: Any, keys: Saved, problems: list[Remark], valid: Saved) -> list[str]:
+def _fix(
+    kind: Any, keys: Saved, problems: list[Remark], valid: Saved, valid_revision: int
+) -> list[str]:
     """Return the rejected keys if rolling back just those makes the settings valid, or else none.
 
     Other keys may have changed for a good reason, such as a revoked password.
@@ -78,14 +81,18 @@ def _fix(kind: Any, keys: Saved, problems: list[Remark], valid: Saved) -> list[s
     rejected = changed if len(changed) == 1 else _named_by(problems, changed, keys)
     if not 0 < len(rejected) <= FIX_KEYS_MAX:
         return []
-    affected = (item for item in (*valid.items, *keys.items) if item.key in rejected)
-    if not all(map(_can_roll_back, affected)):
+    old = {item.key: item for item in valid.items if item.key in rejected}
+    new = {item.key: item for item in keys.items if item.key in rejected}
+    if not all(map(_can_roll_back, (*old.values(), *new.values()))):
         return []
+    for key, item in new.items():
+        is_undo = item.mod_revision == valid_revision + 1
+        if not is_undo and _has_valid_changes(old.get(key), item, problems):
+            return []
     if rejected == changed:
         return rejected
     kept = [item for item in keys.items if item.key not in rejected]
-    restored = [item for item in valid.items if item.key in rejected]
-    fixed = Fields(keys.prefix, [*kept, *restored]).check(kind)
+    fixed = Fields(keys.prefix, [*kept, *old.values()]).check(kind)
     return rejected if fixed.error is None else []
 
 
@@ -103,6 +110,24 @@ def _is_below(key: str, sections: Collection[str]) -> bool:
         if key in sections:
             return True
     return False
+
+
+def _has_valid_changes(old: KeyValue | None, new: KeyValue, problems: list[Remark]) -> bool:
+    """Return whether more members of a JSON object have changed than are invalid."""
+    invalid = sum(problem.key == new.key for problem in problems)
+    with suppress(ValueError, RecursionError):  # It exceeds a limit of Python's JSON parser.
+        return _count_changes(MISSING if old is None else old.value, new.value) > max(invalid, 1)
+    return False
+
+
+def _count_changes(old: object, new: object) -> int:
+    if not isinstance(new, dict):
+        return int(old != new)
+    before = old if isinstance(old, dict) else {}
+    return sum(
+        _count_changes(before.get(name, MISSING), new.get(name, MISSING))
+        for name in {*before, *new}
+    )
 
 
 def _can_roll_back(item: KeyValue) -> bool:

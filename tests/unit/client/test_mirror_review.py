@@ -84,6 +84,18 @@ def test_the_fix_has_only_rejected_keys_and_is_certain(
     assert verdict.rollback_keys == [f"app/{name}" for name in fix]
 
 
+@pytest.mark.parametrize(
+    ("host", "written_at", "fix"), [("a", 9, ["app/db"]), ("b", 9, []), ("b", 2, ["app/db"])]
+)
+def test_an_object_with_a_valid_change_is_rolled_back_only_to_undo_that_write(
+    host: str, written_at: int, fix: list[str]
+) -> None:
+    state = state_after(items_of({"db": {"host": "a", "port": 1}}))
+    stored = KeyValue("app/db", json.dumps({"host": host, "port": "x"}).encode(), 1, written_at, 2)
+    state.publish(state.load([stored], 9))
+    assert state.review.verdict.rollback_keys == fix
+
+
 def test_a_key_with_a_lease_has_no_fix() -> None:
     leased = items_of({"low": "x"}, lease="7")
     assert not state_after(items_of(VALID), items_of(VALID) + leased).review.verdict.rollback_keys
