@@ -6,17 +6,22 @@ from pathlib import Path
 
 import pytest
 from opentelemetry import trace
+from opentelemetry.exporter.otlp.proto.common.trace_encoder import encode_spans
 from opentelemetry.exporter.otlp.proto.grpc.trace_exporter import OTLPSpanExporter as GrpcExporter
 from opentelemetry.exporter.otlp.proto.http.trace_exporter import OTLPSpanExporter as HttpExporter
-from opentelemetry.sdk.resources import OTELResourceDetector
-from opentelemetry.sdk.trace import TracerProvider
+from opentelemetry.sdk.resources import OTELResourceDetector, Resource
+from opentelemetry.sdk.trace import ReadableSpan, TracerProvider
 from opentelemetry.sdk.trace.export import SimpleSpanProcessor
+from opentelemetry.sdk.util.instrumentation import InstrumentationScope
 from opentelemetry.trace.propagation.tracecontext import TraceContextTextMapPropagator
 from prometheus_client import CollectorRegistry
 
 from kvorum.app.options import open_tracing
 from kvorum.settings import load_settings
 from kvorum.telemetry.metrics.process import SpanMetrics
+from kvorum.telemetry.otel import SpanEncoder, SpanRecord
+from kvorum.telemetry.spans import Kind, SpanContext
+from kvorum.version import VERSION
 from tests.support.certificates import Authority
 from tests.support.nodes import NodeProcess
 from tests.support.otlp_receiver import PROTOCOLS, OtlpReceiver, ServerTls, otlp_receiver
@@ -24,6 +29,7 @@ from tests.support.wait import eventually
 
 HTTP = "http/protobuf"
 CONTEXT = {"traceparent": f"00-{'1' * 32}-{'2' * 16}-01", "tracestate": "a=1"}
+PARENT = SpanContext(1 << 100, 7)
 RESOURCE = {"service.name": "orders kv", "service.instance.id": "kv-0", "service.version": "7"}
 OWN_HEADERS = {"user-agent", "accept", "accept-encoding", "connection", "content-length"}
 """The headers that depend on the implementation."""
@@ -146,3 +152,31 @@ def test_a_real_node_with_mutual_tls(compare, protocol: str, tmp_path: Path) -> 
             CLIENT_CERTIFICATE=str(client.certificate),
             CLIENT_KEY=str(client.key),
         )
+
+
+@pytest.mark.parametrize("kind", Kind)
+@pytest.mark.parametrize("is_remote", [False, True])
+def test_spans_are_encoded_as_the_sdk_encodes_them(kind: Kind, is_remote: bool) -> None:
+    def context(span_id: int, state: str = "") -> trace.SpanContext:
+        parsed = trace.TraceState.from_header([state])
+        return trace.SpanContext(PARENT.trace_id, span_id, is_remote, trace.TraceFlags(1), parsed)
+
+    attributes = {"kvorum.index": 7, "kvorum.peer": "Knoten-ä", "error.type": "timeout"}
+    link, state = SpanContext(PARENT.trace_id, 9, is_remote), "a=1, b=2"
+    span = SpanRecord(print, "span", PARENT, 5, kind, 1, attributes, (link,), state, 2, is_remote)
+    request = SpanEncoder(RESOURCE).encode([span])
+    resource = request.resource_spans[0].resource.attributes
+    expected = ReadableSpan(
+        "span",
+        context(PARENT.span_id, state),
+        context(5),
+        Resource({each.key: each.value.string_value for each in resource}),
+        attributes,
+        links=[trace.Link(context(9))],
+        kind=trace.SpanKind[kind.name],
+        status=trace.Status(trace.StatusCode.ERROR),
+        start_time=1,
+        end_time=2,
+        instrumentation_scope=InstrumentationScope("kvorum", VERSION),
+    )
+    assert request == encode_spans([expected])

@@ -9,11 +9,6 @@ from unittest.mock import Mock
 
 import msgspec
 import pytest
-from opentelemetry import trace
-from opentelemetry.exporter.otlp.proto.common.trace_encoder import encode_spans
-from opentelemetry.sdk.resources import Resource
-from opentelemetry.sdk.trace import ReadableSpan
-from opentelemetry.sdk.util.instrumentation import InstrumentationScope
 
 from kvorum.telemetry.otel import (
     BATCH_MAX,
@@ -32,7 +27,6 @@ from kvorum.telemetry.spans import (
     SpanContext,
     parse_traceparent,
 )
-from kvorum.version import VERSION
 from tests.support.otlp_receiver import otlp_receiver
 from tests.support.wait import eventually
 from tests.unit.telemetry.tracers import OPTIONS, Collector, Traced, traced
@@ -254,34 +248,6 @@ def test_text_that_is_not_utf_8_does_not_fail_the_export() -> None:
     span = ended_span()
     span.attributes = {"kvorum.peer": "caf\udce9"}
     assert encoded(span).attributes[0].value.string_value == "caf?"
-
-
-@pytest.mark.parametrize("kind", Kind)
-@pytest.mark.parametrize("is_remote", [False, True])
-def test_spans_are_encoded_as_the_sdk_encodes_them(kind: Kind, is_remote: bool) -> None:
-    def context(span_id: int, state: str = "") -> trace.SpanContext:
-        parsed = trace.TraceState.from_header([state])
-        return trace.SpanContext(PARENT.trace_id, span_id, is_remote, trace.TraceFlags(1), parsed)
-
-    attributes = {"kvorum.index": 7, "kvorum.peer": "Knoten-ä", "error.type": "timeout"}
-    link, state = SpanContext(PARENT.trace_id, 9, is_remote), "a=1, b=2"
-    span = SpanRecord(print, "span", PARENT, 5, kind, 1, attributes, (link,), state, 2, is_remote)
-    request = SpanEncoder(OPTIONS.resource).encode([span])
-    resource = request.resource_spans[0].resource.attributes
-    expected = ReadableSpan(
-        "span",
-        context(PARENT.span_id, state),
-        context(5),
-        Resource({each.key: each.value.string_value for each in resource}),
-        attributes,
-        links=[trace.Link(context(9))],
-        kind=trace.SpanKind[kind.name],
-        status=trace.Status(trace.StatusCode.ERROR),
-        start_time=1,
-        end_time=2,
-        instrumentation_scope=InstrumentationScope("kvorum", VERSION),
-    )
-    assert request == encode_spans([expected])
 
 
 # --- The export queue ------------------------------------------------------------------------

@@ -8,7 +8,8 @@ metadata:
   labels:
     {{- include "kvorum.jobPodLabels" (list . "selftest") | nindent 4 }}
   {{- $hook := dict "helm.sh/hook" "test" "helm.sh/hook-delete-policy" "before-hook-creation" }}
-  {{- with include "kvorum.annotations" (list . (include "kvorum.podAnnotations" (list $hook .Values.jobPodAnnotations) | fromYaml)) }}{{ . | nindent 2 }}{{ end }}
+  {{- $annotations := include "kvorum.podAnnotations" (list $hook .Values.jobPodAnnotations) | fromYaml }}
+  {{- with include "kvorum.annotations" (list . $annotations) }}{{ . | nindent 2 }}{{ end }}
 spec:
   activeDeadlineSeconds: {{ .Values.selftest.timeoutSeconds }}
   {{- include "kvorum.commandPod" (dict "root" . "name" "selftest" "args" (list "selftest")
