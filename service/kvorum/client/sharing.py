@@ -29,9 +29,9 @@ The tables are thread-safe without a lock, so a signal handler can use them.
 import inspect
 import os
 import sys
+import threading
 import weakref
-from collections.abc import Collection
-from contextlib import suppress
+from collections.abc import Callable, Collection
 from contextvars import ContextVar
 from types import FrameType
 from typing import Any, Generic, TypeVar
@@ -52,10 +52,15 @@ class _Caller:
 
     def __init__(self, runner: Runner) -> None:
         self.runner = runner
+        self.last: weakref.WeakKeyDictionary[Acquisitions[Any], Any] = weakref.WeakKeyDictionary()
+        """Its last acquisition in each table."""
 
 
 _caller: ContextVar[_Caller | None] = ContextVar("kvorum_caller", default=None)
 """The last caller that acquired something in this context. A new task inherits its parent's."""
+
+_notified: ContextVar["Origin | None"] = ContextVar("kvorum_notified", default=None)
+"""The origin of the acquisition whose loss the running ``on_lost`` callback reports."""
 
 
 def _pool_job(frame: FrameType | None) -> FrameType | None:
@@ -71,15 +76,28 @@ def _pool_job(frame: FrameType | None) -> FrameType | None:
 
 
 class Origin:
-    """The code that calls ``acquire()``. Creating it marks the current context as that caller's."""
+    """The code that calls ``acquire()``. Creating it marks the current context as that caller's.
 
-    def __init__(self, runner: Runner) -> None:
+    ``is_alone`` says that the object had no holder at the time of the call.
+    """
+
+    def __init__(self, runner: Runner, *, is_alone: bool) -> None:
         self.parent = _caller.get()
         is_known = self.parent is not None and self.parent.runner == runner
         self.caller = self.parent if self.parent and is_known else _Caller(runner)
         self.job = _pool_job(inspect.currentframe())
         self.pid = os.getpid()
+        self.is_alone = is_alone
+        self._thread = threading.current_thread()
         _caller.set(self.caller)
+
+    def notify(self, on_lost: Callable[[], object]) -> object:
+        """Call ``on_lost`` so that its calls on the shared object refer to this acquisition."""
+        _notified.set(self)
+        return on_lost()
+
+    def is_same_caller(self, other: "Origin") -> bool:
+        return (self.caller, self.job, self.pid) == (other.caller, other.job, other.pid)
 
     def is_running(self, runner: Runner) -> bool:
         """Return whether this is the running code, whose task or thread is ``runner``."""
@@ -93,13 +111,13 @@ class Origin:
 
     @property
     def has_finished(self) -> bool:
-        """Whether the task or pool job has returned, and so has handed its acquisition over."""
+        """Whether the task, thread or pool job has returned, and so has handed its result over."""
         runner = self.caller.runner
         if isinstance(runner, weakref.ref):
             task = runner()
             return task is None or task.done()
         if runner is None or self.job is None:
-            return False
+            return self._thread not in threading.enumerate()
         return self.job is not _pool_job(sys._current_frames().get(runner))  # noqa: SLF001  # documented
 
 
@@ -110,7 +128,6 @@ class Acquisition:
     """One completed acquisition, which is live until it is released.
 
     Attributes:
-        is_in_block: Whether a ``with`` block that has not exited yet made it.
         was_chosen: Whether an unknown caller ended it, which could have owned another one.
         is_in_doubt: Whether it has ended, may have been lost, and may still have a working owner.
     """
@@ -123,10 +140,27 @@ class Acquisition:
         self.lease_id = lease_id
         self.token = token
         self.fence = fence
-        self.is_in_block = False
         self.was_chosen = False
         self.is_in_doubt = False
-        self._until_ended = [self.token]  # Only one thread can pop the item.
+        # These two lists have at most one item, which only one thread can pop.
+        self._until_ended = [token]
+        self._until_exit: list[int] = []
+
+    @property
+    def is_in_block(self) -> bool:
+        """Whether it was made by a ``with`` block that has not exited yet."""
+        return bool(self._until_exit)
+
+    def enter_block(self) -> None:
+        self._until_exit.append(self.token)
+
+    def exit_block(self) -> bool:
+        """Close its block. Return False if another caller has closed it first."""
+        try:
+            self._until_exit.pop()
+        except IndexError:
+            return False
+        return True
 
     @property
     def is_live(self) -> bool:
@@ -142,12 +176,23 @@ class Acquisition:
         self.holder.claim = None
         return True
 
+    def may_be_taken_over(self, earlier: "Acquisition") -> bool:
+        """Return whether the owner of ``earlier`` may have gone on to use this one."""
+        return self.is_live and (self.origin.has_finished or self.continues(earlier))
+
     def continues(self, earlier: "Acquisition") -> bool:
-        """Return whether the owner of ``earlier`` made this one, itself or through ``wait_for``."""
+        """Return whether the owner of ``earlier`` made this one, or had it made.
+
+        A thread does not inherit a context, so its acquisition counts if it had no competitor.
+        """
         origin = self.origin
-        if origin.caller is earlier.origin.caller:
-            return origin.job is earlier.origin.job
-        return origin.parent is earlier.origin.caller and origin.has_finished
+        if origin.is_same_caller(earlier.origin):
+            return True
+        if isinstance(origin.caller.runner, int):
+            is_delegated = origin.is_alone and self.token > earlier.token
+        else:
+            is_delegated = origin.parent is earlier.origin.caller
+        return is_delegated and origin.has_finished
 
 
 A = TypeVar("A", bound=Acquisition)
@@ -163,12 +208,12 @@ class Acquisitions(Generic[A]):
 
     def __init__(self) -> None:
         self._open: dict[A, set[A]] = {}  # Those that are live or in a block, with their doubts.
-        self._blocks: list[A] = []  # Those of the blocks that were entered on this object.
         self._last: A | None = None
 
     def add(self, acquisition: A) -> None:
         self._open[acquisition] = set()
         self._last = acquisition
+        acquisition.origin.caller.last[self] = acquisition
         for other in tuple(self._open):
             if other.origin.pid != acquisition.origin.pid:  # It belongs to the parent process.
                 self._open.pop(other, None)
@@ -179,25 +224,27 @@ class Acquisitions(Generic[A]):
         for each in tuple(self._open):
             if not (each.is_live or each.is_in_block):
                 self._open.pop(each, None)
-                each.origin.job = None  # The frame would keep the job's variables alive.
+                each.origin.parent = None
+                if not each.is_in_doubt:
+                    each.origin.job = None  # The frame would keep the job's variables alive.
 
     def is_held_by(self, origin: Origin) -> bool:
-        """Return whether this task or thread has an acquisition that it has not released."""
-        return any(
-            each.origin.caller is origin.caller and each.origin.pid == origin.pid
-            for each in self.live()
-        )
+        """Return whether this task, thread or pool job has an acquisition that is live."""
+        return any(each.origin.is_same_caller(origin) for each in self.live())
 
     def of_caller(self, runner: Runner) -> list[A]:
         """Return every acquisition that the running code could own, lost ones first.
 
-        Without one, return the last acquisition, whose fence fails and whose ``lost`` is final.
+        That includes its last one after the release, unless it could have a newer one.
         """
-        found = self._own(runner)
-        if not found:
-            found = self._possible(runner)
-            doubts = {doubt for each in found for doubt in tuple(self._open.get(each, ()))}
-            found += [doubt for doubt in doubts if doubt.is_in_doubt and doubt not in found]
+        if own := self._own(runner):
+            return sorted(own, key=_release_order)
+        found = self._possible(runner)
+        doubts = {doubt for each in found for doubt in tuple(self._open.get(each, ()))}
+        found += [doubt for doubt in doubts if doubt.is_in_doubt and doubt not in found]
+        former = self._former(runner)
+        if former is not None and not any(each.may_be_taken_over(former) for each in found):
+            found.append(former)
         if not found and self._last is not None:
             return [self._last]
         return sorted(found, key=_release_order)
@@ -216,20 +263,27 @@ class Acquisitions(Generic[A]):
         and another one is chosen, it counts as lost, because its holder may not have noticed yet.
         """
         if own := self._own(runner):
-            return next((each for each in sorted(own, key=_release_order) if each.end()), None)
+            ended = next((each for each in sorted(own, key=_release_order) if each.end()), None)
+            if ended is not None and ended.origin.is_running(runner) and not ended.is_in_block:
+                ended.is_in_doubt = False  # Its owner has stopped working.
+            return ended
+        former = self._former(runner)
+        if former is not None and former.is_in_doubt and former.origin.is_running(runner):
+            former.is_in_doubt = False
+            if not former.was_chosen:  # Another caller has released it after its loss.
+                return self._end_one_of(self._successors(former), confirmed)
         live = [each for each in self._possible(runner) if each.is_live]
         return self._end_one_of(live, confirmed)
-
-    def enter_block(self, acquisition: A) -> None:
-        acquisition.is_in_block = True
-        self._blocks.append(acquisition)
 
     def exit_block(self, runner: Runner, confirmed: Collection[A]) -> A | None:
         """Close the running code's block, and end and return the acquisition that it holds."""
         block = self._close_block(runner, confirmed)
         if block is None:  # As in ExitStack.push().
             return self.release(runner, confirmed)
-        if block.end():
+        has_ended = block.end()
+        if block.origin.is_running(runner):
+            block.is_in_doubt = False  # Its owner has stopped working.
+        if has_ended:
             return block
         if successors := self._successors(block):
             return self._end_one_of(successors, confirmed)
@@ -242,9 +296,9 @@ class Acquisitions(Generic[A]):
     def live(self) -> list[A]:
         return [each for each in tuple(self._open) if each.is_live]
 
-    def _successors(self, block: A) -> list[A]:
-        """Return what a block has acquired since its first acquisition was released."""
-        return [each for each in self.live() if not each.is_in_block and each.continues(block)]
+    def _successors(self, ended: A) -> list[A]:
+        """Return what the owner of an ended acquisition has acquired since."""
+        return [each for each in self.live() if not each.is_in_block and each.continues(ended)]
 
     def _empty_blocks(self) -> list[A]:
         """Return the ended acquisitions of blocks that are still running, and hold nothing."""
@@ -252,9 +306,21 @@ class Acquisitions(Generic[A]):
         return [each for each in ended if not self._successors(each)]
 
     def _own(self, runner: Runner) -> list[A]:
-        """Return the acquisitions that the running code has made itself."""
-        own = [each for each in self.live() if each.origin.is_running(runner)]
-        return own or [each for each in self._empty_blocks() if each.origin.is_running(runner)]
+        """Return the acquisitions that the running code has made itself, or is notified about."""
+        live = self.live()
+        return (
+            [each for each in live if each.origin.is_running(runner)]
+            or [each for each in live if each.origin is _notified.get()]
+            or [each for each in self._empty_blocks() if each.origin.is_running(runner)]
+        )
+
+    def _former(self, runner: Runner) -> A | None:
+        """Return the last acquisition of the running code or of its parent, if it has ended."""
+        caller = _caller.get()
+        last: A | None = None if caller is None else caller.last.get(self)
+        if last is None or last.is_live:
+            return None
+        return last if last.origin.is_running(runner) or last.origin.has_started(runner) else None
 
     def _possible(self, runner: Runner) -> list[A]:
         """Return the acquisitions that an unknown caller could own.
@@ -290,16 +356,12 @@ class Acquisitions(Generic[A]):
 
     def _close_block(self, runner: Runner, confirmed: Collection[A]) -> A | None:
         """Close the caller's innermost block. For an unknown caller, choose as in a release."""
-        while blocks := list(self._blocks):
+        while blocks := [each for each in tuple(self._open) if each.is_in_block]:
             own = [each for each in blocks if each.origin.is_running(runner)]
             own = own or [each for each in blocks if each.origin.has_started(runner)]
             block = own[-1] if own else min(blocks, key=_release_order)
-            with suppress(ValueError):  # Another thread has closed it.
-                self._blocks.remove(block)
-                if own:
-                    block.is_in_doubt = False  # Its owner has stopped working.
-                else:
-                    self._pass_on_doubt(block, blocks, confirmed)
-                block.is_in_block = False
+            if not own:
+                self._pass_on_doubt(block, blocks, confirmed)
+            if block.exit_block():
                 return block
         return None

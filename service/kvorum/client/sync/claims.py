@@ -10,7 +10,14 @@ from typing import Any, Self
 
 from kvorum.client import calls
 from kvorum.client.calls import Kind
-from kvorum.client.errors import ClientError, DeadlineExceeded, InvalidRequest, LeaseNotFound, Taken
+from kvorum.client.errors import (
+    ClientError,
+    Conflict,
+    DeadlineExceeded,
+    InvalidRequest,
+    LeaseNotFound,
+    Taken,
+)
 from kvorum.client.feeds import LeaderFeed, Pager
 from kvorum.client.holding import Holding
 from kvorum.client.leasing import (
@@ -154,7 +161,7 @@ class _Held(Holding[_Acquisition]):
             RuntimeError: This thread already holds this lock or leadership, so it would wait for
                 itself.
         """
-        origin = Origin(current_runner())
+        origin = Origin(current_runner(), is_alone=not self._all_acquisitions.live())
         if self._kind is not Kind.SEMAPHORE and self._all_acquisitions.is_held_by(origin):
             raise RuntimeError(
                 f"this thread already holds the {self._kind.noun} {self.name!r}: release it first"
@@ -194,7 +201,8 @@ class _Held(Holding[_Acquisition]):
             claim = self._wait(plan, lease_clock() - started_s)
             self._reset_lost(holder)
             holder.claim = claim
-            entry = HeldEntry(plan, holder.lost, self._on_lost)
+            on_lost = None if self._on_lost is None else partial(origin.notify, self._on_lost)
+            entry = HeldEntry(plan, holder.lost, on_lost)
             acquisition = _Acquisition(origin, holder, plan, claim.token, entry)
             self._watch(acquisition)
         except BaseException as error:
@@ -298,7 +306,15 @@ class _Held(Holding[_Acquisition]):
             table.prune()
             if acquisition is not None and acquisition.origin.pid == os.getpid():
                 self._undo(acquisition, is_exit=is_exit)
-        if acquisition is None and any(each.was_chosen for each in self._of_caller()):
+        if acquisition is not None and acquisition.was_chosen and acquisition.is_in_doubt:
+            _log.warning(
+                "a holder has lost the %s %r, and the callers that share the object cannot be told "
+                "apart, so its fence fails until all have released it. To avoid that, use the "
+                "object that acquire() returns",
+                self._kind.noun,
+                self.name,
+            )
+        elif acquisition is None and any(each.was_chosen for each in self._of_caller()):
             _log.warning(
                 "another caller's release() has already ended this acquisition of the %s %r, so "
                 "its own may stay held. Call release() on the object that acquire() returns",
@@ -337,7 +353,7 @@ class _Held(Holding[_Acquisition]):
     def __enter__(self) -> Self:
         held = self.acquire()
         for acquisition in held._of_caller():  # noqa: SLF001  # an object of this class
-            self._acquisitions.enter_block(acquisition)
+            acquisition.enter_block()
         return held
 
     def __exit__(self, _kind: object, _error: object, _trace: object) -> None:
@@ -389,7 +405,10 @@ class Leadership(_Held):
 
     def proclaim(self, value: Json) -> None:
         """Change the value that observers see. Raise ``Conflict`` if leadership was lost."""
-        self._executor.run(calls.proclaim(self.name, self.lease_id, value))
+        call = calls.proclaim(self.name, self.lease_id, value)
+        if self._given_lease_id and self.lost.is_set():  # Its successor may have the same lease.
+            raise Conflict(f"the leadership of {self.name!r} was lost")
+        self._executor.run(call)
         self.value = value
 
 

@@ -7,7 +7,7 @@ from typing import Any
 
 import pytest
 
-from kvorum.client import AsyncClient, Taken
+from kvorum.client import AsyncClient, Conflict, Taken
 from tests.integration.client.interruptions.application import TTL_S, Application
 from tests.integration.client.interruptions.scenarios import RECIPES
 from tests.support.client.scripted import settled
@@ -261,6 +261,84 @@ def test_a_lost_block_completes_the_release_of_an_unknown_successor(app: Applica
             assert app.node.leased_keys
             assert not await passes(app, lock)
         await app.check_released()
+        await app.close()
+
+    app.run(main)
+
+
+def test_a_former_holder_stays_fenced_after_its_acquisition_has_ended(app: Application) -> None:
+    async def release() -> None:
+        await settled(lock.release())
+
+    lock = app.client.lock("l", ttl_s=TTL_S, on_lost=app.callback(release))
+
+    async def succeed() -> None:
+        await settled(lock.acquire())
+        await app.sleep(2 * TTL_S)
+        assert await passes(app, lock)
+        await settled(lock.release())
+
+    async def main() -> None:
+        await settled(lock.acquire())
+        successor = app.spawn(succeed)
+        await revoke(app, lock)
+        await app.sleep(TTL_S)
+        assert (lock.is_held, await passes(app, lock)) == (False, False)
+        await settled(lock.release())
+        assert (lock.is_held, await passes(app, lock)) == (False, False)
+        assert await successor() is None
+        await app.check_released()
+        await app.close()
+
+    app.run(main)
+
+
+@pytest.mark.parametrize("kind", ["async"])
+def test_a_task_that_outlives_its_parents_block_is_fenced(app: Application) -> None:
+    lock = app.client.lock("l")
+
+    async def succeed() -> None:
+        async with lock:
+            await app.sleep(2)
+
+    async def write_late() -> None:
+        await app.sleep(1)
+        assert not await passes(app, lock)
+
+    async def main() -> None:
+        async with lock:
+            callers = [app.spawn(succeed), app.spawn(write_late)]
+        assert [await outcome() for outcome in callers] == [None, None]
+        await app.close()
+
+    app.run(main)
+
+
+def test_a_block_can_acquire_again_elsewhere_and_exit_on_either_object(app: Application) -> None:
+    lock = app.client.lock("l")
+
+    async def main() -> None:
+        held = await app.block(lock).__aenter__()
+        await app.block(held).__aexit__(None, None, None)
+        async with app.block(lock):
+            await settled(lock.release())
+            await acquire_elsewhere(app, lock)
+            assert await passes(app, lock)
+        await app.check_released()
+        await app.close()
+
+    app.run(main)
+
+
+def test_a_former_leader_cannot_proclaim_for_a_successor_with_its_lease(app: Application) -> None:
+    async def main() -> None:
+        async with app.block(app.client.lease(TTL_S)) as lease:
+            former = await settled(app.client.campaign("e", lease=lease).acquire())
+            await settled(app.client.elections.release("e", lease.id))
+            async with app.block(app.client.campaign("e", "new", lease=lease)):
+                with pytest.raises(Conflict):
+                    await settled(former.proclaim("old"))
+                assert (await settled(app.client.elections.show("e"))).holder.value == "new"
         await app.close()
 
     app.run(main)

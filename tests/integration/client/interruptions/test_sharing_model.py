@@ -5,7 +5,8 @@ model knows which acquisition each worker really has, and checks that:
 
 - no write is applied whose worker had lost its acquisition;
 - no more workers hold a valid acquisition than the limit;
-- a worker that the client can identify is never disturbed by the others.
+- workers that use only the returned objects never disturb each other;
+- nothing stays held at the end, unless the client has warned of it.
 """
 
 import asyncio
@@ -44,15 +45,18 @@ class Turn:
 
 
 class Model:
-    def __init__(self, app: Application, name: str, seed: int) -> None:
+    def __init__(
+        self, app: Application, name: str, seed: int, log: pytest.LogCaptureFixture
+    ) -> None:
         self.app = app
+        self.log = log
         self.random = Random(seed)
         self.limit, create = SHARED[name]
         self.shared = create(app.client, ttl_s=TTL_S, wait_s=WAIT_S)
         self.is_async = isinstance(app.client, AsyncClient)
         self.style = ("returned", "shared", "mixed")[seed % 3]
         """Which object the workers use after acquiring."""
-        self.pool = ThreadPoolExecutor(4)
+        self.pool = ThreadPoolExecutor(8)
         self.working: list[Turn] = []
         self.workers_left = 0
         self.applied = 0
@@ -67,7 +71,7 @@ class Model:
         for error in errors:
             if error is not None:
                 raise error
-        if self.style != "mixed":
+        if self.style == "returned" or "may stay held" not in self.log.text:
             assert not self.app.node.leased_keys
         await settled(self.app.client.close())
         await self.app.until("the leases expire", lambda: not self.app.node.leases, 2 * TTL_S)
@@ -88,14 +92,8 @@ class Model:
         try:
             for _ in range(TURNS):
                 await self._pause(0.5)
-                try:
+                with suppress(Taken):
                     await self._take_turn()
-                except Taken:
-                    continue
-                except RuntimeError as error:
-                    # A pool's thread does not wait while a lock that it has acquired is held.
-                    if "already holds" not in str(error):
-                        raise
         finally:
             self.workers_left -= 1
 
@@ -168,10 +166,14 @@ class Model:
     "seeds", [range(6), pytest.param(range(6, 60), marks=pytest.mark.long)], ids=("few", "many")
 )
 @pytest.mark.parametrize("name", SHARED)
-def test_no_former_holder_writes(name: str, seeds: range, new_application: Any) -> None:
+def test_no_former_holder_writes(
+    name: str, seeds: range, new_application: Any, caplog: pytest.LogCaptureFixture
+) -> None:
     models = []
     for seed in seeds:
-        models.append(model := Model(new_application(), name, seed))
+        caplog.clear()
+        model = Model(new_application(), name, seed, caplog)
+        models.append(model)
         try:
             model.app.run(model.run)
         except BaseException as error:
