@@ -51,7 +51,7 @@ async def keep_trimmed(node: Node) -> None:
     member, schedule = node.member, TrimSchedule()
 
     def excess_bytes() -> int:
-        data_bytes = member.machine.size_bytes + member.machine.history_bytes
+        data_bytes = member.machine.data_bytes + member.machine.history_bytes
         return (resident_bytes() or 0) - data_bytes - member.raft.log.memory_bytes
 
     await node.has_been_ready.wait()

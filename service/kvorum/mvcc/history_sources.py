@@ -12,7 +12,7 @@ after the last complete entry, whose revisions the window keeps until the next o
 from abc import ABC, abstractmethod
 from collections.abc import Iterator
 from heapq import merge
-from itertools import groupby, islice
+from itertools import islice
 from typing import Final
 
 from msgspec import Struct
@@ -26,6 +26,7 @@ from kvorum.mvcc.types import Attribution, Change, Event, KeyRange, RangePage, R
 
 EXAMINED_MAX: Final = 5000
 """The changes or keys that one page examines, which blocks for some milliseconds."""
+_CHANGED, _STORED, _UNCHANGED = range(3)
 
 
 class PastEvent(Struct, frozen=True, gc=False):
@@ -210,9 +211,17 @@ class TableSource(HistorySource):
             yield (row.revision, row.place), past
 
     def _items_at(self, keys: KeyRange, revision: int) -> Iterator[tuple[bytes, Record | None]]:
-        stored = (key for key, _ in self._store.items_at(keys, self.revision))
-        for key, _ in groupby(merge(self._table.keys_in(keys), stored)):
-            yield key, self._record_before(key, self._table.first_after(key, revision))
+        # Of a key's entries, the one with the lowest rank has its record.
+        retained = (
+            (key, _UNCHANGED, None) if row is None else (key, _CHANGED, row.previous)
+            for key, row in self._table.firsts_after(keys, revision)
+        )
+        stored = ((key, _STORED, now) for key, now in self._store.items_at(keys, self.revision))
+        last = None
+        for key, _, record in merge(retained, stored):
+            if key != last:
+                last = key
+                yield key, record
 
     def _record_before(self, key: bytes, row: RetainedChange | None) -> Record | None:
         """Return the record that ``row`` replaced, or without a row the key's stored record."""

@@ -62,6 +62,10 @@ class Retention:
         return [table.declaration for table in self.tables]
 
     @property
+    def size_bytes(self) -> int:
+        return sum([table.size_bytes for table in self.tables])
+
+    @property
     def digest(self) -> int:
         """The hash of all tables, which is part of the state hash."""
         return combine(*[table.digest for table in self.tables])
@@ -162,7 +166,7 @@ class Retention:
         for table in self.tables:
             keys = prefix_range(table.declaration.prefix)
             assert keys.end is not None, "a declared prefix has an end"
-            self._bounds += (keys.start, keys.end)
+            self._bounds.extend([keys.start, keys.end])
         self._is_settled = not tables
         self._expiry_ms = _first_expiry_ms(tables)
 

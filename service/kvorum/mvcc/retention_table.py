@@ -192,11 +192,13 @@ class RetentionTable:
         end = RetainedChange(key + b"\0", 0) if before is None else RetainedChange(key, before)
         return self._index.between(RetainedChange(key, self.start.revision + 1), end, reverse=True)
 
-    def keys_in(self, keys: KeyRange) -> Iterator[bytes]:
-        """Yield the keys of a range that have rows, in order, and maybe some that had rows."""
+    def firsts_after(
+        self, keys: KeyRange, revision: int
+    ) -> Iterator[tuple[bytes, RetainedChange | None]]:
+        """Yield each key of a range that is in the index, with its :meth:`first_after`."""
         row = self._index.ceiling(RetainedChange(keys.start, 0))
         while row is not None and row.key in keys:
-            yield row.key
+            yield row.key, row if row.revision > revision else self.first_after(row.key, revision)
             row = self._index.ceiling(RetainedChange(row.key + b"\0", 0))
 
     def back_from(self, revision: int, place: int) -> Iterator[RetainedChange]:

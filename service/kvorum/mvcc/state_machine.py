@@ -148,6 +148,12 @@ class StateReads:
         return self._store.size_bytes + leases_bytes + self.retention.reserved_bytes
 
     @property
+    def data_bytes(self) -> int:
+        """The approximate memory of what ``size_bytes`` counts, which omits unused budgets."""
+        retention = self.retention
+        return self.size_bytes - retention.reserved_bytes + retention.size_bytes
+
+    @property
     def declarations(self) -> list[Declaration]:
         """The prefixes that retain their history or, in a loaded backup, will after a restore."""
         return self.retention.declarations or declared_in(self.members)

@@ -58,9 +58,9 @@ RETENTION_VERDICTS = (
     ),
     (
         _mutant(
-            "deleted-keys-not-rolled-back",
-            "a past state from a table lacks the keys that have been deleted since",
-            Edit(TableSource, "_items_at", "self._table.keys_in(keys), stored", "stored"),
+            "past-state-ignores-the-table",
+            "a past state is read from the stored keys alone",
+            Edit(TableSource, "_items_at", "merge(retained, stored)", "merge(stored)"),
         ),
         "the state of",
     ),

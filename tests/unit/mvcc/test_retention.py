@@ -128,7 +128,7 @@ def test_the_whole_budget_is_reserved_in_the_quota() -> None:
     assert log.apply(SetRetention("", b"s/", 10_001))[0].status is Status.FULL
     assert not log.machine.is_full, "a rejected budget does not stop other writes"
     log.apply(SetRetention("", b"s/", 9900))
-    assert log.machine.size_bytes == 9900
+    assert (log.machine.size_bytes, log.machine.data_bytes) == (9900, 0)
     assert log.apply(Put("", b"k", b"1"))[0].status is Status.FULL
     assert log.apply(SetRetention("", b"s/", 5000))[0].success, "a full store can lower a budget"
     assert log.apply(Put("", b"k", b"1"))[0].success

@@ -158,7 +158,7 @@ class LogMemory:
 
     def tick(self) -> None:
         least = self._options.log_memory_bytes
-        self._core.log_bytes_max = max(least, self._machine.size_bytes // DATA_SHARE)
+        self._core.log_bytes_max = max(least, self._machine.data_bytes // DATA_SHARE)
 
     def keep_from(self, snapshot: Snapshot) -> Index:
         """Return the first index to keep in the log after taking ``snapshot``."""
@@ -166,5 +166,5 @@ class LogMemory:
             self._core.state.log,
             snapshot.last.index,
             count_max=self._options.snapshot_keep_entries,
-            bytes_max=max(self._options.log_memory_bytes, self._machine.size_bytes),
+            bytes_max=max(self._options.log_memory_bytes, self._machine.data_bytes),
         )

@@ -151,15 +151,15 @@ class MemoryScrub(_Scrub):
     async def _run_unless_preempted(self, steps: Iterator[object], lock: StateLock) -> bool:
         """Take all steps and return True, unless the frozen view must be closed before that."""
         options, machine = self._context.options, self._context.machine
-        copied_bytes_max = max(options.snapshot_bytes, machine.size_bytes // COPIED_SHARE)
+        copied_bytes_max = max(options.snapshot_bytes, machine.data_bytes // COPIED_SHARE)
         log_bytes_max = self._taker.log_bytes + copied_bytes_max
-        size_bytes_min = machine.size_bytes - copied_bytes_max
+        size_bytes_min = machine.data_bytes - copied_bytes_max
         for _ in steps:
             with suppress(TimeoutError):
                 async with asyncio.timeout(self._end_step()):
                     await lock.is_wanted.wait()
             keeps_too_much = (
-                self._taker.log_bytes > log_bytes_max or machine.size_bytes < size_bytes_min
+                self._taker.log_bytes > log_bytes_max or machine.data_bytes < size_bytes_min
             )
             if lock.is_wanted.is_set() or keeps_too_much:
                 return False

@@ -190,7 +190,7 @@ class ReadService:
 
         if not query.stale:
             self._reads.submit(_PendingQuery(execute, query, weight, waiter), self._permissions)
-        elif query.revision > self._newest_for(query):
+        elif query.revision and query.revision > self._newest_for(query):
             execute = partial(self._execute_stale, execute)
             self._reads.submit(_PendingQuery(execute, query, weight, waiter), self._permissions)
         else:

@@ -81,10 +81,12 @@ class MemoryGuard:
         elif self.use is not None and self.use.share >= _CRITICAL:
             is_allowed = growth_bytes < 0
         else:
-            has_shrunk = self._machine.size_bytes < _SHRUNK * self._short_store_bytes
-            is_allowed = not self.is_short or growth_bytes <= 0 or has_shrunk
+            is_allowed = not self.is_short or growth_bytes <= 0 or self._has_shrunk()
         if not is_allowed:
             raise self._error("nothing was applied; delete keys")
+
+    def _has_shrunk(self) -> bool:
+        return self._machine.data_bytes < _SHRUNK * self._short_store_bytes
 
     def _growth_bytes(self, command: Command) -> int | None:
         """Return the most that one value of a write grows, or None if the write is exempt."""
@@ -124,7 +126,7 @@ class MemoryGuard:
         self.use, self._admitted_bytes = self._read(), 0
         share = 0.0 if self.use is None else self.use.share
         if not self.is_short:
-            self._short_store_bytes = self._machine.size_bytes
+            self._short_store_bytes = self._machine.data_bytes
         self.is_short = share >= (_RELIEVED if self.is_short else _SHORT)
         interval_s = _SAMPLE_S if share > 0.5 else _RELAXED_SAMPLE_S
         self._next_sample_s = self._clock.monotonic_s() + interval_s
