@@ -161,6 +161,10 @@ class _Rollback(NamedTuple):
             revision = self.reconciler.write(self.plan, may_split=is_batched)
         except PartlyApplied as partly:
             raise partial_failure(partly.error, str(partly), hint=self._ways_on()) from partly.error
+        except KeyboardInterrupt:
+            if self.reconciler.revisions:
+                self.console.warn(f"kvorum: {scope} was partly rolled back\n  {self._ways_on()}")
+            raise
         if revision is not None:
             return self.reconciler.revisions[-1]
         if self.reconciler.revisions:

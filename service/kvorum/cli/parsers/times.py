@@ -17,7 +17,8 @@ _AGO_PART = re.compile(r"(\d+(?:\.\d+)?) ?([smhd])(?:ec(?:ond)?s?|in(?:ute)?s?|(
 _DATE = r"(?P<date>\d{4}-\d\d-\d\d|\d{8}|\d{4}-?w\d\d-?\d)"
 _SECONDS = r"\d\d(?:[.,]\d+)?"
 _CLOCK = rf"(?P<clock>\d\d?(?::\d\d(?::{_SECONDS})?|(?= ?[ap]m)))(?: ?(?P<half>[ap]m))?"
-_BASIC_CLOCK = rf"(?P<clock>\d\d(?:\d\d(?:{_SECONDS})?)?)"
+# In 14-15, the minutes would be read as an offset.
+_BASIC_CLOCK = rf"(?!\d\d-\d\d$)(?P<clock>\d\d(?:\d\d(?:{_SECONDS})?)?)"
 _ZONE = r"(?: ?(?P<zone>utc|z|[+-]\d\d(?::?[0-5]\d){0,2}))?"
 _FORMS = (
     rf"(?:today |(?P<yesterday>yesterday) )?{_CLOCK}{_ZONE}",

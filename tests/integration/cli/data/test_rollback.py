@@ -186,6 +186,27 @@ def test_batches_report_another_writer(
         assert client.value(f"{own}00000") == 2
 
 
+def test_an_interrupted_rollback_gives_its_undo(
+    kvorum: CommandLine, client: Client, own: str
+) -> None:
+    good = fill(client, own, 600, 1)
+    fill(client, own, 600, 2)
+    batch, warnings = ToolClient.batch, []
+
+    def interrupt_the_second(self: ToolClient, operations: object) -> object:
+        if client.value(f"{own}00000") == 1:
+            raise KeyboardInterrupt
+        return batch(self, operations)
+
+    with pytest.MonkeyPatch.context() as patch:
+        patch.setattr(ToolClient, "batch", interrupt_the_second)
+        patch.setattr(Console, "warn", lambda _, text: warnings.append(text))
+        with pytest.raises(KeyboardInterrupt):
+            kvorum("rollback", "--prefix", own, "--to", str(good), "--batched")
+    follow(kvorum, warnings[-1])
+    assert [item.value for item in client.range(prefix=own)] == [2] * 600
+
+
 def test_a_prefix_that_reaches_a_sibling_warns(
     kvorum: CommandLine, client: Client, own: str
 ) -> None:
