@@ -59,7 +59,7 @@ from kvorum.client.request import (
     value_fields,
     write_id,
 )
-from kvorum.client.txn import Comparison, Operation, Write, many_of, wire_conditions, wire_operation
+from kvorum.client.txn import AllOf, Comparison, Operation, Write, many_of, wire_operation
 
 T = TypeVar("T")
 
@@ -383,8 +383,11 @@ def txn(
     *,
     request_id: str = "",
 ) -> Call[TxnResult]:
+    conditions: list[Comparison] = []
+    for condition in many_of(Comparison, when):
+        conditions += condition.parts if isinstance(condition, AllOf) else (condition,)
     body = {
-        "compare": wire_conditions(many_of(Comparison, when)),
+        "compare": [condition.fields for condition in conditions],
         "then": [wire_operation(operation) for operation in many_of(Operation, then)],
         "else": [wire_operation(operation) for operation in many_of(Operation, otherwise)],
     }

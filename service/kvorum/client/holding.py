@@ -18,7 +18,7 @@ from kvorum.client.model import Duration, Json
 from kvorum.client.old_names import KeepsOldNames
 from kvorum.client.request import to_seconds
 from kvorum.client.sharing import A, Acquisitions, Runner
-from kvorum.client.txn import Comparison, all_of
+from kvorum.client.txn import AllOf, Comparison
 
 
 class Holding(KeepsOldNames, Generic[A]):
@@ -104,10 +104,10 @@ class Holding(KeepsOldNames, Generic[A]):
         The cluster evaluates it when it applies the transaction, so a holder that was paused or
         partitioned cannot write after its successor. Raises ``RuntimeError`` if never acquired.
         """
-        acquisitions = self._of_caller()
-        if not acquisitions:
+        fences = tuple(acquisition.fence for acquisition in self._of_caller())
+        if not fences:
             raise self._not_held()
-        return all_of([acquisition.fence for acquisition in acquisitions])
+        return fences[0] if len(fences) == 1 else AllOf(fences[0].fields, fences)
 
     @property
     def is_held(self) -> bool:

@@ -14,7 +14,7 @@ A transaction is atomic and creates at most one revision. Reads see the state be
 branch must not write the same key twice.
 """
 
-from collections.abc import Iterable, Mapping, Sequence
+from collections.abc import Iterable, Mapping
 from dataclasses import dataclass
 from datetime import date, timedelta
 from decimal import Context, Decimal
@@ -45,22 +45,10 @@ class Comparison:
 
 
 @dataclass(frozen=True, slots=True)
-class _AllOf(Comparison):
+class AllOf(Comparison):
     """Several conditions in the place of one. ``fields`` are those of the first."""
 
     parts: tuple[Comparison, ...]
-
-
-def all_of(conditions: Sequence[Comparison]) -> Comparison:
-    """Return one condition that holds only if all of ``conditions`` do."""
-    first = conditions[0]
-    return first if len(conditions) == 1 else _AllOf(first.fields, tuple(conditions))
-
-
-def wire_conditions(conditions: Iterable[Comparison]) -> list[Mapping[str, object]]:
-    """Return the JSON form of a transaction's conditions."""
-    groups = (each.parts if isinstance(each, _AllOf) else (each,) for each in conditions)
-    return [part.fields for group in groups for part in group]
 
 
 @dataclass(frozen=True, slots=True, eq=False)

@@ -24,6 +24,7 @@ _PLUGIN = "kvorum.testing.pytest_plugin"
 _NAME = re.compile(r"\bkvorum_(?:(?:session_)?(?:url|client|cluster)|async_client)\b")
 _HELPER = re.compile(r"^[\w.]*(staticmethod|classmethod|contextmanager|cache|wraps)\b")
 """Decorators of helper functions. Any other may make a fixture, as an alias of pytest's does."""
+_TEST_CODE = re.compile(r"@[\w.]*fixture\b|\bdef test|\bimport pytest\b|\bfrom pytest\b")
 _TEST_FILES = ("conftest.py", "test*.py", "*_test.py")
 _PACKAGE_FOLDERS = ("node_modules", "site-packages", "dist-packages")
 
@@ -49,6 +50,7 @@ class _Scope:
         self.imported: set[tuple[str, str]] = set()  # a module's last name, and a name or "*"
         self._test_names = test_names
         self._classes: dict[str, set[str]] = {}  # what each supplies to its subclasses
+        self._certain = set(ast.iter_child_nodes(node))  # not under an ``if`` or ``try``
         waiting = list(ast.iter_child_nodes(node))
         for child in waiting:
             if isinstance(child, ast.ClassDef | ast.FunctionDef | ast.AsyncFunctionDef):
@@ -65,7 +67,7 @@ class _Scope:
                 is_direct = all(option.arg != "indirect" for option in options)
                 target = self.supplied if is_direct else self.requested
                 target.update(_NAME.findall(ast.unparse(names)))
-            case ast.ImportFrom(str(module), names):
+            case ast.ImportFrom(str(module), names) if node in self._certain:
                 stem = module.rpartition(".")[2]
                 self.imported |= {(stem, each.name) for each in names if not each.asname}
             case ast.Assign([ast.Name("pytest_plugins")], value):
@@ -82,7 +84,7 @@ class _Scope:
             is_test = any(fnmatch(node.name, f"{each}*") for each in self._test_names)
             if is_test or not all(_HELPER.search(ast.unparse(d)) for d in node.decorator_list):
                 inner.requested |= _parameters(node)
-            if fixture and fixture not in _parameters(node):
+            if fixture and fixture not in _parameters(node) and node in self._certain:
                 self.supplied.add(fixture)
             if node.name == "pytest_generate_tests":
                 self.supplied |= inner.supplied
@@ -135,7 +137,7 @@ class Project:
         return ""
 
     def _mentions_name(self, file: Path) -> bool:
-        """Return whether a file contains a name, and is for tests or defines a fixture."""
+        """Return whether a file contains a name, and is for tests or looks like it."""
         try:
             source = file.read_bytes() if S_ISREG(file.stat().st_mode) else b""
         except OSError as error:
@@ -145,7 +147,7 @@ class Project:
         text = source.replace(b"\0", b"").decode("latin-1")  # This finds names in UTF-16 too.
         if "kvorum_" not in text or not _NAME.search(text):
             return False
-        return self._is_for_tests(file) or re.search(r"@[\w.]*fixture\b", text) is not None
+        return self._is_for_tests(file) or _TEST_CODE.search(text) is not None
 
     def _uses(self, file: Path) -> set[str]:
         names = set(filter(_NAME.fullmatch, self._scope(file).requested))

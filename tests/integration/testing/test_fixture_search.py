@@ -3,6 +3,7 @@
 import ast
 import os
 from pathlib import Path
+from textwrap import indent
 from types import SimpleNamespace
 from unittest.mock import Mock
 
@@ -56,6 +57,9 @@ USES: dict[str, Files] = {
     "a loaded plugin": {"early.py": "NEEDED = ['kvorum_url']"},
     "a mark": {"test_a.py": "pytestmark = pytest.mark.usefixtures('kvorum_url')"},
     "a late request": {"tests/util.py": "def kv(request): request.getfixturevalue('kvorum_url')"},
+    "an inherited test": {"integration/base.py": in_class("Base", USE)},
+    "a shared mark": {"marks.py": "import pytest\nm = pytest.mark.usefixtures('kvorum_url')"},
+    "own as a fallback": {"test_a.py": "try: import a\nexcept OSError:\n" + indent(OWN, " ") + USE},
     "an override": {"conftest.py": OVERRIDE},
     "an indirect parameter": {"test_a.py": PARAMETRIZED.format(", indirect=True")},
     "a parameter of another test": {"test_a.py": PARAMETRIZED.format("") + USE},
@@ -86,7 +90,7 @@ NO_USES: dict[str, Files] = {
     "a decorated helper": {"test_a.py": "@contextlib.contextmanager\ndef kv(kvorum_url): ..."},
     "defaults": {"test_a.py": "def test(kvorum_url='', *, kvorum_client=None): ..."},
     "a mock": {"test_a.py": "@mock.patch('shop.kvorum_client')\n" + USE},
-    "the application": {"shop/views.py": USE + "settings['kvorum_url']"},
+    "the application": {"shop/views.py": "def view(kvorum_client): settings['kvorum_url']"},
     "a parameter": {"test_a.py": PARAMETRIZED.format("")},
     "a generated parameter": {"conftest.py": GENERATED, "a/test_a.py": USE},
     "own in the file": {"test_a.py": USE + OWN + "request.getfixturevalue('kvorum_client')"},

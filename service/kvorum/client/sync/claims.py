@@ -150,10 +150,9 @@ class _Held(Holding[_Acquisition]):
         self._holder.lost = lost
 
     def acquire(self) -> Self:
-        """Wait until the lock or leadership is acquired. Callers that share it take turns.
+        """Wait for the lock or leadership, and return an object that stands for this acquisition.
 
-        Returns:
-            An object that stands for this acquisition in any thread or thread.
+        Callers that share this object take turns.
 
         Raises:
             Taken: Another holder still has it after ``wait_s``.
