@@ -1269,7 +1269,7 @@ paths:
       - keys
       summary: List keys as they were at a past revision
       description: Unlike `GET /keys`, this also reads retained history, so it reaches as far back as
-        `/history/changes`. A page examines 5,000 keys, so it may be empty and have a `cursor`.
+        `/history/changes`. A page examines 2,000 keys, so it may be empty and have a `cursor`.
       operationId: listPastKeys
       parameters:
       - name: revision
@@ -9415,25 +9415,31 @@ components:
           type: integer
           format: int64
         ageSecondsMax:
+          $ref: '#/components/schemas/RetentionBodyAgeSecondsMax'
           description: The age limit, or null for none.
-          examples:
-          - 31536000
-          minimum: 1
-          maximum: 3153600000
-          anyOf:
-          - type: integer
-            format: int64
-          - type: 'null'
-          default: null
         onlyRaise:
+          $ref: '#/components/schemas/RetentionBodyOnlyRaise'
           description: Keep each present limit that is higher.
-          examples:
-          - false
-          type: boolean
-          default: false
       required:
       - bytesMax
       additionalProperties: false
+    RetentionBodyAgeSecondsMax:
+      description: The age limit, or null for none.
+      examples:
+      - 31536000
+      minimum: 1
+      maximum: 3153600000
+      anyOf:
+      - type: integer
+        format: int64
+      - type: 'null'
+      default: null
+    RetentionBodyOnlyRaise:
+      description: Keep each present limit that is higher.
+      examples:
+      - false
+      type: boolean
+      default: false
     RetentionItem:
       title: RetentionItem
       description: A prefix that retains its history, with its limits and the start of that history.

@@ -101,7 +101,7 @@ class Attributions:
         after: int,
         until: int,
         unix_ms: int,
-        authors: Sequence[Author],
+        authors: list[Author],
         outcomes: Sequence[Outcome],
     ) -> None:
         """Attribute the revisions in (``after``, ``until``], which one log entry has created.
@@ -109,16 +109,10 @@ class Attributions:
         ``authors`` has the author of each outcome, or is empty if all are anonymous. The revisions
         that no command has created are those of expired leases.
         """
-        if authors:
-            for author, outcome in zip(authors, outcomes, strict=True):
-                if outcome.revision > after:
-                    self.add(after + 1, unix_ms, author)
-                    after = outcome.revision
-        else:
-            newest = _newest_revision(outcomes, until)
-            if newest > after:
-                self.add(after + 1, unix_ms, ANONYMOUS)
-                after = newest
+        for author, outcome in zip(authors or [ANONYMOUS] * len(outcomes), outcomes, strict=True):
+            if outcome.revision > after:
+                self.add(after + 1, unix_ms, author)
+                after = outcome.revision
         if until > after:
             self.add(after + 1, unix_ms, EXPIRY)
 
@@ -142,10 +136,3 @@ class Attributions:
         return zip(
             self._revisions[first:], self._times_ms[first:], self._authors[first:], strict=True
         )
-
-
-def _newest_revision(outcomes: Sequence[Outcome], until: int) -> int:
-    """Return the highest revision among outcomes, none of which is above ``until``."""
-    if outcomes and outcomes[-1].revision == until:  # the common case
-        return until
-    return max([outcome.revision for outcome in outcomes], default=0)

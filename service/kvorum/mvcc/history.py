@@ -412,6 +412,22 @@ class EventHistory:
                     break
         return events
 
+    def may_have_key_in(self, bounds: list[bytes], after: int) -> bool:
+        """Return False only if no event after a recent revision has a key in any of some ranges.
+
+        ``bounds`` has the start and the end of each range, in order.
+        """
+        segment = self._segments[-1]
+        if after + 1 < segment.start:
+            return True
+        for entry in segment.entries[after + 1 - segment.start :]:
+            if isinstance(entry, Event):
+                if bisect_right(bounds, entry.key) & 1:
+                    return True
+            elif _has_key_in(bounds, entry):
+                return True
+        return False
+
     def back_from(self, revision: int, place: int) -> Iterator[Event]:
         """Yield the events of ``revision`` from position ``place``, then those of earlier ones."""
         segment = self._segments[-1]
@@ -543,6 +559,10 @@ class EventHistory:
         segments = self._segments[first : bisect_right(self._starts, until)]
         events_of = methodcaller("events", after, until + 1)
         return chain.from_iterable(map(events_of, _consume(segments)))
+
+
+def _has_key_in(bounds: list[bytes], events: list[Event]) -> bool:
+    return any(bisect_right(bounds, event.key) & 1 for event in events)
 
 
 def _last_segment(

@@ -25,7 +25,9 @@ from kvorum.mvcc.store import StoreReads, check_readable
 from kvorum.mvcc.types import Attribution, Change, Event, KeyRange, RangePage, Record
 
 EXAMINED_MAX: Final = 5000
-"""The changes or keys that one page examines, which blocks for some milliseconds."""
+"""The changes that one page examines, which blocks for some milliseconds."""
+EXAMINED_KEYS_MAX: Final = 2000
+"""The same for the keys of a past state, each of which takes several lookups."""
 _CHANGED, _STORED, _UNCHANGED = range(3)
 
 
@@ -117,7 +119,7 @@ class HistorySource(ABC):
                 items.append((key, record))
                 size_bytes += limits.size_of(key, record)
             last = key
-            if examined + self._store.history_steps - first_step >= EXAMINED_MAX:
+            if examined + self._store.history_steps - first_step >= EXAMINED_KEYS_MAX:
                 return RangePage(revision, tuple(items), more=True, last=last)
         return RangePage(revision, tuple(items), more=False)
 

@@ -35,7 +35,6 @@ from kvorum.mvcc.types import (
 
 DECLARATIONS_MAX: Final = 64
 _NEVER: Final = 1 << 62
-_ALL_EVENTS: Final = 1 << 30
 
 
 class Retention:
@@ -174,15 +173,11 @@ class Retention:
 
     def has_work(self, store: Store) -> bool:
         """Return whether the entry that ``store`` is applying needs :meth:`record`."""
-        bounds = self._bounds
         if self._sweeping or not self._is_settled:
             return True
-        if not bounds:
+        if not self._bounds:
             return False
-        for event in store.events(store.compactable_revision, _ALL_EVENTS):
-            if bisect_right(bounds, event.key) & 1:
-                return True
-        return store.time_ms > self._expiry_ms
+        return store.time_ms > self._expiry_ms or store.may_have_written(self._bounds)
 
     def record(self, store: Store, attributions: Attributions, unix_ms: int) -> Iterator[None]:
         """Copy the events of the entry that ``store`` is applying, and enforce the limits.

@@ -44,6 +44,7 @@ from kvorum.mvcc.snapshot import FrozenState, Head, LastingHistory
 from kvorum.mvcc.store import LEASE_BYTES, Store, StoreReads
 from kvorum.mvcc.thresholds import Thresholds
 from kvorum.mvcc.types import (
+    ANONYMOUS,
     EXPIRED_MESSAGE,
     Author,
     Declaration,
@@ -480,10 +481,13 @@ class StateMachine(StateReads):
     def _attribute(self, stamp: Stamp, authors: list[Author], results: list[Outcome]) -> None:
         """Record the time and the authors of the revisions that the current entry has created."""
         store = self._store
-        if store.revision > store.compactable_revision and self._level >= ATTRIBUTION_LEVEL:
-            self._attributions.add_entry(
-                store.compactable_revision, store.revision, stamp.unix_ms, authors, results
-            )
+        after, until = store.compactable_revision, store.revision
+        if until == after or self._level < ATTRIBUTION_LEVEL:
+            return
+        if not authors and results and results[-1].revision == until:  # No lease has expired.
+            self._attributions.add(after + 1, stamp.unix_ms, ANONYMOUS)
+        else:
+            self._attributions.add_entry(after, until, stamp.unix_ms, authors, results)
 
     def _finish(self, index: int, stamp: Stamp, results: list[Outcome]) -> list[Outcome]:
         time_ms = self._outcomes.now_ms

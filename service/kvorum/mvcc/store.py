@@ -610,6 +610,13 @@ class Store(StoreReads):
         self.time_ms = time_ms
         self.compactable_revision = self.revision
 
+    def may_have_written(self, bounds: list[bytes]) -> bool:
+        """Return False only if the current batch has changed no key in any of some ranges.
+
+        ``bounds`` has the start and the end of each range, in order.
+        """
+        return self._history.may_have_key_in(bounds, self.compactable_revision)
+
     def add_empty_first_revision(self) -> None:
         """Create an empty revision 1. The history must be empty."""
         self.revision = max(self.revision, 1)

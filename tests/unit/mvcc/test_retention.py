@@ -20,8 +20,9 @@ from kvorum.mvcc.commands import (
     PutOp,
     RemoveRetention,
     SetRetention,
+    Txn,
 )
-from kvorum.mvcc.history import EVENT_BYTES
+from kvorum.mvcc.history import EVENT_BYTES, SEGMENT_BYTES
 from kvorum.mvcc.history_sources import PageLimits, TableSource, WindowSource
 from kvorum.mvcc.retention_table import RetentionTable
 from kvorum.mvcc.state_machine import HISTORY_STEP_MS, StateMachine
@@ -79,6 +80,14 @@ def test_the_history_starts_at_the_declaration_and_survives_compaction() -> None
     assert (source.oldest_revision, source.oldest_unix_ms) == (1, declared_ms)
     with pytest.raises(Compacted):
         log.machine.get_at(b"s/a", 2)
+
+
+def test_changes_are_retained_across_the_segments_of_the_window() -> None:
+    log = declared()
+    log.apply(Put("", b"large", bytes(SEGMENT_BYTES)))
+    log.apply(Put("", b"s/a", b"1"), Put("", b"large", b"1"), Put("", b"next segment", b"1"))
+    log.apply(Txn("", (), (PutOp(b"k", b"1"), PutOp(b"s/b", b"1"))))
+    assert [row.key for row in table(log).view().rows] == [b"s/a", b"s/b"]
 
 
 @pytest.mark.parametrize("prefix", [b"s", b"s/a", b"", b"\xff"])
@@ -276,6 +285,7 @@ def test_a_table_equals_the_filtered_window_in_any_steps_and_pages(
 ) -> None:
     monkeypatch.setattr(retention_table, "CHUNK_ROWS", 4)
     monkeypatch.setattr(history_sources, "EXAMINED_MAX", 5)
+    monkeypatch.setattr(history_sources, "EXAMINED_KEYS_MAX", 3)
     random, budget = Random(seed), (12 * ROW_BYTES, 40 * ROW_BYTES)[seed % 2]
     sliced, whole, window = declared(budget, thresholds=SMALL_STEPS), declared(budget), declared(0)
     for number in range(40):

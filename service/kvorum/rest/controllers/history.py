@@ -275,7 +275,7 @@ class HistoryController(Controller):
         """List keys as they were at a past revision.
 
         Unlike `GET /keys`, this also reads retained history, so it reaches as far back as
-        `/history/changes`. A page examines 5,000 keys, so it may be empty and have a `cursor`.
+        `/history/changes`. A page examines 2,000 keys, so it may be empty and have a `cursor`.
         """
         selection = request.selection(key, prefix, start, end)
         keys = EVERYTHING if selection is None else selection.range
