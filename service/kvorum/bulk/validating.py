@@ -8,6 +8,7 @@ from typing import Any, get_origin
 from kvorum.bulk.readers import Entry
 from kvorum.client.fields import Checked, Fields, summary
 from kvorum.client.model import KeyValue
+from kvorum.client.type_hints import is_settings
 from kvorum.schemas.verdicts import Remark
 from kvorum.util.reporting import InvalidOption, ToolError
 from kvorum.util.text import printable
@@ -52,7 +53,22 @@ def validate(
             printable(f"the settings below {prefix} would be invalid: {reasons}"),
             hint="Nothing was written.",
         )
+    if is_settings(kind):
+        _check_constructor(fields, kind)
     return [printable(warning.text) for warning in warnings]
+
+
+def _check_constructor(fields: Fields, kind: Any) -> None:
+    """Raise ``ToolError`` for keys that only a mirror accepts, because it also tries their text."""
+    from kvorum.client.type_checks import type_check_of  # noqa: PLC0415 - pydantic is optional
+
+    if problems := fields.source_problems(kind, type_check_of(kind)):
+        subject = f"{kind.__name__}() would reject the settings below {fields.prefix}"
+        raise ToolError(
+            printable(f"{subject}: {summary(problems)}"),
+            hint="Nothing was written. Quote the value, or let its validator accept a number or "
+            "a boolean.",
+        )
 
 
 def _other_sources(fields: Fields, kind: Any, checked: Checked) -> Iterator[Remark]:

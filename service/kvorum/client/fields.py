@@ -1,7 +1,7 @@
 """The keys below a prefix as settings, for ``mirror`` and ``KvorumSettingsSource``. No I/O."""
 
 import threading
-from collections.abc import Iterable
+from collections.abc import Callable, Iterable
 from contextlib import suppress
 from dataclasses import dataclass, field
 from typing import Any, NamedTuple
@@ -12,7 +12,7 @@ from kvorum.client.errors import TypeMismatch
 from kvorum.client.field_matching import Matcher
 from kvorum.client.model import MISSING, KeyValue
 from kvorum.client.request import to_text
-from kvorum.client.validation import validate
+from kvorum.client.validation import as_arguments, failures_as_given, validate
 from kvorum.client.wording import Wording
 from kvorum.schemas.verdicts import Remark
 from kvorum.util.text import printable
@@ -55,6 +55,8 @@ class Validation:
     kind: Any
     arguments: dict[str, Any] = field(default_factory=dict)
     """The values from which ``kind`` is being built."""
+    has_source: bool = False
+    """Whether ``kind`` has a source that reads ``arguments``."""
     unread_prefixes: set[str] = field(default_factory=set)
     """The prefixes of the sources that reach beyond the keys under validation."""
 
@@ -132,6 +134,17 @@ class Fields:
         matcher = Matcher(kind, has_one_attempt=True)
         values = matcher.match(self._nested(is_exact=True))
         return values, list(Wording(self.prefix, self._values, matcher).conflicts())
+
+    def source_problems(self, kind: Any, check_types: Callable[[Any], object]) -> list[Remark]:
+        """Return what a class with a source rejects outside a mirror, where it has one attempt."""
+        matcher = Matcher(kind, has_one_attempt=True)
+        arguments = as_arguments(matcher.match(self._nested(is_exact=True)), check_types)
+        validation = Validation(self, kind)
+        failures = failures_as_given(arguments, validation.build)
+        if not validation.has_source:
+            return []
+        wording = Wording(self.prefix, self._values, matcher)
+        return [wording.problem(failure, kind.__name__) for failure in failures]
 
     def _validate(self, kind: Any) -> Checked:
         matcher = Matcher(kind)

@@ -53,6 +53,7 @@ def _under_validation(validation: Validation, kind: type, prefix: str) -> dict[s
         validation.unread_prefixes.add(prefix)
     is_folder = prefix.startswith(validated) and prefix != validated
     if kind is validation.kind and not is_folder:
+        validation.has_source = True
         return validation.arguments
     values, _conflicts = validation.fields.below(prefix).matched(kind)
     return as_arguments(values, type_check_of(kind))

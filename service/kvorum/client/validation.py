@@ -90,6 +90,11 @@ def as_arguments(values: dict[str, Any], check_types: _Build) -> dict[str, Any]:
     return arguments
 
 
+def failures_as_given(values: dict[str, Any], build: _Build) -> list[Failure]:
+    """Return the fields that a pydantic model rejects if no text is tried, without messages."""
+    return [failure._replace(message="") for failure in _model_failures(values, build)]
+
+
 def _attempt(build: _Build, value: object) -> tuple[Any, Exception | None]:
     try:
         return build(exact_json.plain(value)), None

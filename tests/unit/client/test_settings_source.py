@@ -10,6 +10,7 @@ from pydantic import (
     AfterValidator,
     AliasPath,
     BaseModel,
+    BeforeValidator,
     Field,
     PlainValidator,
     field_validator,
@@ -180,6 +181,21 @@ def test_a_rejected_import_names_the_fields_from_a_dotenv_file(tmp_path: Path) -
     assert import_warnings(Settings, "test_rate=1") == []
     with pytest.raises(ToolError, match="integer; test_rate came from the environment"):
         import_warnings(Settings, "")
+
+
+def test_an_import_rejects_a_number_that_only_a_mirror_would_retry_as_text() -> None:
+    class Plain(BaseSettings):
+        timeout: Annotated[int, BeforeValidator(lambda text: text.rstrip("s"))]
+
+    class Settings(with_sources(Cluster(timeout="5"), "init", "app/"), Plain):
+        pass
+
+    with pytest.raises(AttributeError):
+        Settings()
+    with pytest.raises(ToolError, match=r"Settings\(\) would reject .*: timeout is rejected"):
+        validate(Settings, "app/", stored(timeout="5"), [])
+    assert validate(Settings, "app/", stored(timeout='"5"'), []) == []
+    assert validate(Plain, "app/", stored(timeout="5"), []) == []
 
 
 # --- Outside a validation --------------------------------------------------------------------
