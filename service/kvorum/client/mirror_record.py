@@ -96,7 +96,11 @@ def decode_verdict(item: KeyValue | None) -> StoredVerdict | None:
 
 
 def _is_plausible(revision: int, item: KeyValue) -> bool:
-    """Return False for a revision that the cluster has lost, which would block later writes."""
+    """Return False for a revision that the cluster has lost, which would block later writes.
+
+    A restore never reuses a revision, but resetting all disks to a snapshot does. If the cluster
+    has then reached the lost revision again, only the next change of the settings replaces it.
+    """
     return revision < item.mod_revision
 
 

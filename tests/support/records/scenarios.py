@@ -103,6 +103,11 @@ class Accidents:
         self._world.stall_rate = 0
         self._world.after_write = lambda _: None
         is_disturbed = self._checked_epoch != self._world.epoch
+        if is_disturbed and self._store.has_reused_revisions:
+            # A late write can name a lost revision that the cluster has reached again. That cannot
+            # be told from a newer verdict, so only the next change repairs the record.
+            self._world.run_for(margin_s)
+            self._write(password="repairs")
         self._world.run_for((CHECK_S if is_disturbed else RETRY_S) + margin_s)
         self._checked_epoch = self._world.epoch
 
