@@ -16,8 +16,8 @@ DOCUMENT = ROOT / "docs" / "reference" / "metrics.md"
 
 SERIES_MAX = 750
 """The series limit per node in a five-node cluster under load, which a test enforces."""
-REQUEST_SERIES = 30
-ETCD_REQUEST_SERIES = 112
+REQUEST_SERIES = 37
+ETCD_REQUEST_SERIES = 91
 """The request counters that start at 0, and those that the etcd port adds. A test counts them."""
 
 _INTRODUCTION = f"""\
@@ -31,7 +31,7 @@ A name that ends in `_total` is a counter. The others are gauges, unless they ar
 Label values come from fixed lists and the current members, so the number of series does not grow
 with keys, clients or former members.
 
-In a five-node cluster with reads, writes and watches, a node has fewer than {SERIES_MAX} series:
+In a five-node cluster with REST reads, writes and watches, a node has under {SERIES_MAX} series:
 about 650 on the leader and 500 on a follower. Each additional route and method in use adds
 about 20. Leader-only metrics are absent on other nodes.
 
@@ -40,8 +40,9 @@ therefore start at 0. For requests, these are {REQUEST_SERIES} series, and
 {ETCD_REQUEST_SERIES} more with `ETCD_ADDRESS`. Other labelled series may be absent until their
 first event.
 
-Setting `ETCD_ADDRESS` also adds about 160 `etcd_*` and `grpc_server_*` series, with the [names that
-etcd's dashboards use](../how-to/migrate-from-etcd.md#dashboards-and-alerts).
+Setting `ETCD_ADDRESS` also adds 200 to 250 `etcd_*` and `grpc_server_*` series, with the [names
+that etcd's dashboards use](../how-to/migrate-from-etcd.md#dashboards-and-alerts). Each etcd method
+in use adds up to 40 more.
 
 The Prometheus client library adds its usual `process_*` and `python_*` metrics.
 

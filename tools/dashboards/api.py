@@ -1,12 +1,23 @@
 """The API dashboard: HTTP and gRPC requests, watches, TLS and process resources."""
 
-from tools.dashboards.promql import RESPONSES, increase, occurring, quantile, rate, ratio
+from tools.dashboards.promql import (
+    ETCD_CALLS,
+    ETCD_FAILED,
+    RESPONSES,
+    REST_FAILED,
+    increase,
+    occurring,
+    quantile,
+    rate,
+    rates,
+    ratio,
+)
 from tools.dashboards.routes import KEYS
 from tools.dashboards.spec import GREEN, RED, YELLOW, Dashboard, Kind, Panel, Row, above, by
 
 _TENTH = 'le="0.1"'
-_TOTAL = rate(RESPONSES, "instance")
-_FAILED = rate(RESPONSES, "instance", 'status=~"5.."')
+_TOTAL = rates("instance", {RESPONSES: "", ETCD_CALLS: ""}, scope="node")
+_FAILED = rates("instance", {RESPONSES: REST_FAILED, ETCD_CALLS: ETCD_FAILED}, scope="node")
 
 _REST = (
     Panel(
@@ -25,9 +36,9 @@ _REST = (
     ),
     Panel(
         "Error rate by node",
-        "Fraction of requests that return 5xx, excluding probes and scrapes. If one node fails, "
-        "it is partitioned or not serving. If all fail, there is no leader. See "
-        "docs/runbooks/failing-requests.md.",
+        "Fraction of requests to both APIs that time out or fail on the server, excluding probes "
+        "and scrapes. If one node fails, it is partitioned or not serving. If all fail, there is "
+        "no leader. See docs/runbooks/failing-requests.md.",
         by("instance", ratio(_FAILED, _TOTAL)),
         unit="percentunit",
         steps=above((0.01, YELLOW), (0.05, RED)),

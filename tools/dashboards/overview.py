@@ -3,9 +3,10 @@
 from functools import partial
 
 from tools.dashboards.promql import (
-    ETCD,
+    ETCD_CALLS,
     ETCD_FAILED,
     RESPONSES,
+    REST_FAILED,
     occurring,
     or_named,
     or_while_scraped,
@@ -92,14 +93,14 @@ _HEALTH = (
     ),
     _figure(
         "Error rate",
-        "Fraction of client requests that fail with a 5xx status or an etcd API server error. "
-        "Normally below 0.1%. 503: no leader. 504: outcome unknown. 507: quota exceeded. The API "
-        "dashboard has details.",
+        "Fraction of client requests that time out, or fail with a 5xx status or an etcd API "
+        "server error. Normally below 0.1%. 503: no leader. 504: outcome unknown. 507: quota "
+        "exceeded. The API dashboard has details.",
         [
             Query(
                 ratio(
-                    rates("", {RESPONSES: 'status=~"5.."', _ETCD: ETCD_FAILED}),
-                    rates("", {RESPONSES: "", _ETCD: ETCD}),
+                    rates("", {RESPONSES: REST_FAILED, ETCD_CALLS: ETCD_FAILED}),
+                    rates("", {RESPONSES: "", ETCD_CALLS: ""}),
                 )
             )
         ],
@@ -221,14 +222,18 @@ _CLIENTS = (
     ),
     Panel(
         "Failures by status",
-        "Responses per second with status 429, 5xx or an etcd API server error. Normally none, "
-        "except for a few 503 and UNAVAILABLE during an election.",
+        "Responses per second with status 429, 5xx or an etcd API server error. 499: the client "
+        "timed out or disconnected. Normally none, except for a few 503 and UNAVAILABLE during an "
+        "election.",
         [
             Query(
                 occurring(
-                    rates("status, code", {RESPONSES: 'status=~"429|5.."', _ETCD: ETCD_FAILED})
+                    rates(
+                        "status, error",
+                        {RESPONSES: 'status=~"429|499|5.."', ETCD_CALLS: ETCD_FAILED},
+                    )
                 ),
-                "{{status}}{{code}}",
+                "{{status}}{{error}}",
             )
         ],
         Kind.STACK,

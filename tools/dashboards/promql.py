@@ -6,17 +6,16 @@ enough for the scrape interval.
 
 from collections.abc import Mapping
 
-from kvorum.telemetry.metrics.requests import DATA_METHODS, FAILURE_CODES
-
 CLUSTER = 'namespace=~"$namespace", job="$job"'
 NODE = f'{CLUSTER}, instance=~"$node"'
 
 WINDOW = "$__rate_interval"
 RESPONSES = "kvorum_http_responses_total"
-"""The counter of REST requests whose failures start at 0. It excludes probes and scrapes."""
-ETCD = f'method=~"{DATA_METHODS}"'
-"""The etcd API's requests on keys and leases."""
-ETCD_FAILED = f'code=~"{"|".join(FAILURE_CODES)}", {ETCD}'
+ETCD_CALLS = "kvorum_etcd_calls_total"
+"""The request counters of both APIs whose failures start at 0. They exclude probes and scrapes."""
+REST_FAILED = 'status=~"499|5.."'
+"""Server errors, and requests that the client gave up on. In an outage, those are its timeouts."""
+ETCD_FAILED = 'error!="none"'
 
 
 def expand_selectors(expr: str) -> str:

@@ -8,7 +8,7 @@ import os
 from argparse import Namespace
 
 from kvorum.app.signals import install_early_sighup_handler
-from kvorum.cli.console import Console
+from kvorum.cli.console import Console, Exit
 
 GRPC_ENVIRONMENT = {
     # gRPC's own stderr output is not in our log format. Relevant failures arrive as exceptions.
@@ -21,15 +21,28 @@ GRPC_ENVIRONMENT = {
 }
 """Defaults for the environment variables that gRPC reads when it is imported."""
 
+_INJECTED = "opentelemetry/instrumentation/auto_instrumentation"
+"""The directory that the OpenTelemetry Operator and ``opentelemetry-instrument`` add first."""
+
 
 def run_serve(arguments: Namespace, console: Console) -> int:
     install_early_sighup_handler()
     for name, value in GRPC_ENVIRONMENT.items():
         os.environ.setdefault(name, value)
     gc.disable()  # imported objects live forever, and scanning them slows start-up by a fifth
-    from kvorum.app.process import run
-    from kvorum.cli.node_setup import serve
-
+    try:
+        from kvorum.app.process import run
+        from kvorum.cli.node_setup import serve
+    except Exception as error:
+        if _INJECTED not in os.environ.get("PYTHONPATH", ""):
+            raise
+        console.warn(
+            f"kvorum: the packages that OpenTelemetry's Python injection has put on PYTHONPATH "
+            f"do not work with kvorum ({type(error).__name__}: {error})\n"
+            'Annotate the pod with instrumentation.opentelemetry.io/inject-python: "false", or '
+            "remove them from PYTHONPATH."
+        )
+        return Exit.FAILED
     gc.freeze()
     gc.enable()
     return serve(arguments.env_file, os.environ, run=run, stderr=console.stderr)

@@ -12,7 +12,7 @@ from pydantic import ValidationError
 
 from kvorum.errors import ConfigurationError
 from kvorum.settings.model import FIELDS, Settings
-from kvorum.settings.tracing import ENDPOINT, HEADERS, take_tracing
+from kvorum.settings.tracing import ENDPOINT, HEADERS, SWITCHES, take_tracing
 from kvorum.util.addresses import collide, without_credentials
 from kvorum.util.env_files import assignments
 from kvorum.util.saved_text import decoded, expand_path
@@ -175,7 +175,7 @@ def read_env_file(path: Path) -> tuple[dict[str, str], list[Problem]]:
         elif name in values:
             what = f"is set a second time in line {line}"
             problems.append(Problem(name, what, "Keep one of the two lines."))
-        elif name not in FIELDS and name not in ETCD_VARIABLES:
+        elif name not in FIELDS and name not in ETCD_VARIABLES and name not in SWITCHES:
             problems.append(Problem(name, f"in line {line} is unknown", _nearest(name)))
         elif found.swallowed in FIELDS:
             what = f"in line {line} includes {found.swallowed} in its value"
@@ -266,9 +266,12 @@ def load_settings(
         if value.strip() != values.get(name, value).strip() and name != _SET_BY_DEV
     ]
     notes += _etcd_warnings({**values, **environ})
+    switches = {
+        name: values[name] for name in SWITCHES & values.keys() if not environ.get(name, "").strip()
+    }
     values = {name: value for name, value in values.items() if name in FIELDS} | given
     base = env_file.parent if env_file else Path()
-    notes += take_tracing(values, environ, base, _faults_in)
+    notes += take_tracing(values, {**environ, **switches}, base, _faults_in)
     notes += _expand_paths(values, base, environ, problems)
     problems += _missing(values)
     if name_in is not None and "SELF_ID" not in values:

@@ -30,6 +30,9 @@ _ESSENTIAL = (ENDPOINT, _TRACES_ENDPOINT, _PROTOCOL)
 """If one of these is invalid, the node cannot know where or how to send spans."""
 
 _EXPORTER = "OTEL_TRACES_EXPORTER"
+_SDK_DISABLED = "OTEL_SDK_DISABLED"
+SWITCHES = frozenset({_EXPORTER, _SDK_DISABLED})
+"""The variables that can disable tracing. They are not settings, but an env file may have them."""
 _ONLY_OTLP = "only otlp and none are supported"
 _GRPC_PORTS = {"http": 4317, "https": 443}
 """The default ports for gRPC: a collector's for http, and a TLS proxy's for https."""
@@ -106,7 +109,7 @@ def _select_exporter(values: MutableMapping[str, str], given: Mapping[str, str])
     """Disable tracing unless the environment allows the OTLP exporter."""
     exporter = given.get(_EXPORTER, "otlp").lower()
     exporters = [name.strip() for name in exporter.split(",") if name.strip()]
-    if exporter == "none" or given.get("OTEL_SDK_DISABLED", "").lower() == "true":
+    if exporter == "none" or given.get(_SDK_DISABLED, "").lower() == "true":
         _disable(values)
     elif "otlp" not in exporters:
         _disable(values)

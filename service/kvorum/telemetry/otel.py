@@ -273,7 +273,7 @@ class SpanQueue:
             _log.info("spans are exported again")
         elif lost and not self._stopping.is_set() and self._warnings.allows():
             _log.warning(
-                "cannot export spans (OTEL_EXPORTER_OTLP_ENDPOINT); dropping them",
+                "cannot export spans; dropping them",
                 extra={"why": why, "failed": self.counts["failed"]},
             )
         return not self._is_failing

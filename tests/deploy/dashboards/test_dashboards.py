@@ -54,6 +54,8 @@ def test_the_overview_shows_programs_that_use_etcds_api_alone(tmp_path: Path) ->
         f'{calls}Txn", code="OK"}}': "0+90x9",
         f'{calls}Txn", code="UNAVAILABLE"}}': "0+30x9",
         f'{calls}Range", code="OK"}}': "0+180x9",
+        'kvorum_etcd_calls_total{job="kvorum", error="none"}': "0+270x9",
+        'kvorum_etcd_calls_total{job="kvorum", error="UNAVAILABLE"}': "0+30x9",
         f'{took}0.004"}}': "0+90x9",
         f'{took}+Inf"}}': "0+90x9",
     }

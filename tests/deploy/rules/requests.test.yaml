@@ -92,7 +92,7 @@ tests:
               description: "10% of gRPC calls to etcdserverpb.KV/Put on kv fail with a server error."
               runbook_url: "docs/runbooks/failing-requests.md"
 
-  - name: "KvorumGrpcErrors: programs that use etcd's API find no leader; a failed watch does not count"
+  - name: "KvorumGrpcErrors: programs that use etcd's API find no leader; each method is judged separately"
     interval: 1m
     input_series:
       - series: 'kvorum_grpc_server_errors_total{job="kv", instance="n1", method="etcdserverpb.KV/Txn"}'

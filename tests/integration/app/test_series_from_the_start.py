@@ -146,7 +146,7 @@ def test_a_query_that_misses_the_first_failures_is_found(query: str, exported: s
 
 
 def test_the_reference_states_how_many_request_series_start_at_zero(exported: set[Series]) -> None:
-    names = ("http_responses", "grpc_requests", "grpc_server_errors")
+    names = ("http_responses", "grpc_requests", "grpc_server_errors", "etcd_calls")
     counted = [dict(labels) for name, labels in exported if name[7:-6] in names]
     of_etcd = [one for one in counted if one.get("method", "").startswith(("etcd", "v3"))]
     assert (len(counted) - len(of_etcd), len(of_etcd)) == (REQUEST_SERIES, ETCD_REQUEST_SERIES)

@@ -1,6 +1,8 @@
 """A node serves and stops normally while its trace collector is unavailable."""
 
 import socket
+import subprocess
+import sys
 from collections.abc import Callable, Iterator
 from contextlib import AbstractContextManager, contextmanager
 from pathlib import Path
@@ -60,3 +62,20 @@ def test_an_invalid_otlp_endpoint_only_disables_tracing(tmp_path: Path) -> None:
         assert "tracing is disabled" in node.log
     finally:
         node.close()
+
+
+def test_injected_packages_that_break_the_node_are_named(tmp_path: Path) -> None:
+    (tmp_path / "grpc.py").write_text("raise RuntimeError('too old')\n")
+    injected = f"{tmp_path}/opentelemetry/instrumentation/auto_instrumentation:{tmp_path}"
+    done = subprocess.run(
+        [sys.executable, "-m", "kvorum.cli.main", "serve"],
+        env={"PYTHONPATH": injected},
+        cwd=tmp_path,
+        capture_output=True,
+        text=True,
+        check=False,
+    )
+    assert done.returncode == 1
+    assert "too old" in done.stderr
+    assert 'inject-python: "false"' in done.stderr
+    assert "Traceback" not in done.stderr

@@ -180,6 +180,16 @@ def test_an_env_file_configures_the_exporter(tmp_path: Path) -> None:
     assert "secret" not in "".join(overridden.warnings)
 
 
+@pytest.mark.parametrize("line", ["OTEL_TRACES_EXPORTER=none", "OTEL_SDK_DISABLED=true"])
+def test_an_env_file_can_disable_tracing(line: str, tmp_path: Path) -> None:
+    file = tmp_path / "1.env"
+    file.write_text(f"{line}\n")
+    environ = {"SELF_ID": "Node-1", "OTHER_NODES": "", "OTEL_EXPORTER_OTLP_ENDPOINT": "http://c:1"}
+    assert load_settings(file, environ).collector_url == ""
+    environ |= {"OTEL_TRACES_EXPORTER": "otlp", "OTEL_SDK_DISABLED": "false"}
+    assert load_settings(file, environ).collector_url == "http://c:1"
+
+
 def test_attributes_of_the_resource() -> None:
     message = "k8s.pod.name=kvorum-0, note=a%2Cb%3D%C3%A9 ,empty=,"
     found = load(OTEL_RESOURCE_ATTRIBUTES=message).otel_resource_attributes

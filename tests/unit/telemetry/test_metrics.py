@@ -368,7 +368,10 @@ def test_grpc_calls_of_two_servers(registry: CollectorRegistry) -> None:
         ("etcdserverpb.KV/Txn", "DEADLINE_EXCEEDED", 1),
         ("etcdserverpb.Lease/LeaseGrant", "UNAVAILABLE", 1),
         ("etcdserverpb.KV/Range", "OUT_OF_RANGE", 0),
-        ("etcdserverpb.Lease/LeaseKeepAlive", "UNAVAILABLE", 0),
+        ("etcdserverpb.Lease/LeaseKeepAlive", "UNAVAILABLE", 1),
+        ("etcdserverpb.Auth/Authenticate", "DEADLINE_EXCEEDED", 1),
+        ("v3lockpb.Lock/Lock", "UNAVAILABLE", 1),
+        ("etcdserverpb.Watch/Watch", "CANCELLED", 0),
         ("raft_protocol.RaftService/Stream", "UNAVAILABLE", 0),
         ("v3electionpb.Election/Leader", "UNKNOWN", 0),
         ("v3lockpb.Lock/Lock", "DEADLINE_EXCEEDED", 0),
@@ -382,13 +385,20 @@ def test_grpc_server_errors_exclude_normal_endings(
     assert value(registry, "kvorum_grpc_server_errors_total", method=method) == 0
     metrics.add_call_source(lambda: Counter({(method, code): 1}))
     assert value(registry, "kvorum_grpc_server_errors_total", method=method) == errors
+    if method.startswith(("etcd", "v3")):
+        assert value(registry, "kvorum_etcd_calls_total", error=code if errors else "none") == 1
 
 
-def test_http_responses_add_up_all_routes_except_probes(registry: CollectorRegistry) -> None:
+def test_http_responses_add_up_all_routes_except_probes_and_waits(
+    registry: CollectorRegistry,
+) -> None:
     metrics = RestMetrics(registry)
     for route in ("/txn", "/leases", "/readyz"):
         metrics.request(route, "POST", 503, 0.1)
     assert value(registry, "kvorum_http_responses_total", status="503") == 2
+    for route in ("/key/{key}", "/locks/{name}"):
+        metrics.request(route, "POST", 499, 0.1)
+    assert value(registry, "kvorum_http_responses_total", status="499") == 1
 
 
 def test_the_dropped_messages_of_a_link_start_at_zero(registry: CollectorRegistry) -> None:

@@ -1,6 +1,5 @@
 """Metrics of client traffic: HTTP requests, gRPC calls, connections and per-user limits."""
 
-import re
 from collections import Counter, defaultdict
 from collections.abc import Callable, Iterable, Sequence
 from functools import partial
@@ -24,6 +23,8 @@ STATUSES: Final = (
 )
 """The statuses of the API. A test compares them with its problem types."""
 _PROBES: Final = frozenset({"/livez", "/readyz", "/metrics"})
+_ABANDONED_WAITS: Final = frozenset({("/locks/{name}", 499), ("/elections/{name}", 499)})
+"""A client may stop waiting for a lock. On other routes, 499 means that the node was too slow."""
 
 
 class _Requests:
@@ -56,8 +57,8 @@ class RestMetrics(Topic):
         self.add(
             "counter",
             "kvorum_http_responses_total",
-            "The same requests by status only, without probes and scrapes. Every status starts at "
-            "0, so use this one for error rates.",
+            "The same requests by status only, without probes, scrapes and abandoned waits for "
+            "locks. Every status starts at 0, so use this one for error rates.",
             self._responses,
             _STATUS,
         )
@@ -89,7 +90,7 @@ class RestMetrics(Topic):
     def _responses(self) -> Series:
         counts = dict.fromkeys(STATUSES, 0)
         for (route, _, status), requests in self._requests.items():
-            if route not in _PROBES:
+            if route not in _PROBES and (route, status) not in _ABANDONED_WAITS:
                 counts[status] = counts.get(status, 0) + requests.count
         return [((str(status),), count) for status, count in counts.items()]
 
@@ -99,8 +100,10 @@ class RestMetrics(Topic):
 _GRPC_METHOD = Label("method", "`package.Service/Method` if the server implements it, else `other`")
 _CODE = Label("code", "name of the gRPC status: `OK`, `CANCELLED`, `UNAVAILABLE`, …")
 
-DATA_METHODS: Final = "etcdserverpb.KV/.+|etcdserverpb.Lease/Lease(Grant|Revoke|TimeToLive)"
-"""A regular expression for the etcd API's requests on keys and leases, which end promptly."""
+_ETCD: Final = ("etcdserverpb.", "v3lockpb.", "v3electionpb.")
+_ETCD_KEYS: Final = "etcdserverpb.KV/"
+_ETCD_LOCKS: Final = ("v3lockpb.", "v3electionpb.")
+_ETCD_WAITS: Final = ("v3lockpb.Lock/Lock", "v3electionpb.Election/Campaign")
 FAILURE_CODES: Final = (
     "UNAVAILABLE",
     "DEADLINE_EXCEEDED",
@@ -109,19 +112,21 @@ FAILURE_CODES: Final = (
     "DATA_LOSS",
     "RESOURCE_EXHAUSTED",
 )
-"""The codes with which a call of one of the ``DATA_METHODS`` has failed on the server."""
+"""The codes that can mean that a call has failed on the server."""
 
 
 def _is_server_error(method: str, code: str) -> bool:
     """Return whether a call has failed on the server, rather than ended in a normal way.
 
-    Streams and waits normally end with UNAVAILABLE or DEADLINE_EXCEEDED. The locks and elections of
-    etcd use UNKNOWN for ordinary results, such as "election: no leader".
+    Peer streams normally end with UNAVAILABLE, and waits for a lock with DEADLINE_EXCEEDED. The
+    locks and elections of etcd use UNKNOWN for ordinary results, such as "election: no leader".
     """
-    if code in ("UNAVAILABLE", "DEADLINE_EXCEEDED"):
-        return re.fullmatch(DATA_METHODS, method) is not None
+    if code == "UNAVAILABLE":
+        return method.startswith(_ETCD)
+    if code == "DEADLINE_EXCEEDED":
+        return method.startswith(_ETCD) and method not in _ETCD_WAITS
     if code == "UNKNOWN":
-        return not method.startswith(("v3lockpb.", "v3electionpb."))
+        return not method.startswith(_ETCD_LOCKS)
     return code in FAILURE_CODES
 
 
@@ -144,8 +149,8 @@ class GrpcMetrics(Topic):
             "kvorum_grpc_requests_total",
             "Completed gRPC calls, including the etcd API. A stream is counted when it ends: peer "
             "streams with UNAVAILABLE or CANCELLED when a node stops, and watches with CANCELLED "
-            "when the client closes them. For etcd's requests on keys and leases, OK and the "
-            "server errors start at 0.",
+            "when the client closes them. For etcd's KV service, OK and the server errors start "
+            "at 0.",
             lambda: self._all_requests().items(),
             _GRPC_METHOD,
             _CODE,
@@ -153,11 +158,20 @@ class GrpcMetrics(Topic):
         self.add(
             "counter",
             "kvorum_grpc_server_errors_total",
-            "Calls that ended with INTERNAL, DATA_LOSS or RESOURCE_EXHAUSTED; with UNKNOWN, except "
-            "in etcd's locks and elections; or with UNAVAILABLE or DEADLINE_EXCEEDED, in etcd's "
-            "requests on keys and leases. Every method starts at 0.",
+            "Calls that ended with INTERNAL, DATA_LOSS, RESOURCE_EXHAUSTED or UNKNOWN, and calls "
+            "of the etcd API that ended with UNAVAILABLE or reached their deadline. This excludes "
+            "UNKNOWN from locks and elections, and the deadline of a wait for one. Every method "
+            "starts at 0.",
             self._server_errors,
             _GRPC_METHOD,
+        )
+        self.add(
+            "counter",
+            "kvorum_etcd_calls_total",
+            "Completed calls of the etcd API, by their server error. Every value starts at 0, so "
+            "use this one for error rates.",
+            self._etcd_calls,
+            Label("error", ", ".join(f"`{code}`" for code in ("none", *FAILURE_CODES))),
         )
         self.add(
             "gauge",
@@ -183,7 +197,7 @@ class GrpcMetrics(Topic):
         """Export the failures of these methods from now on, so that a rate shows the first one."""
         for method in methods:
             self._methods.append(method)
-            if re.fullmatch(DATA_METHODS, method):
+            if method.startswith(_ETCD_KEYS):
                 for code in ("OK", *FAILURE_CODES):
                     self._requests.inc(method, code, by=0)
 
@@ -199,6 +213,13 @@ class GrpcMetrics(Topic):
             if _is_server_error(method, code):
                 errors[method] = errors.get(method, 0) + count
         return [((method,), count) for method, count in errors.items()]
+
+    def _etcd_calls(self) -> Series:
+        counts = dict.fromkeys(("none", *FAILURE_CODES), 0)
+        for (method, code), count in self._all_requests().items():
+            if method.startswith(_ETCD):
+                counts[code if _is_server_error(method, code) else "none"] += count
+        return [((error,), count) for error, count in counts.items()]
 
     def completed(self, method: str, code: str, seconds: float) -> None:
         self._requests.inc(method, code)
