@@ -231,6 +231,31 @@ _STORE = (
     ),
 )
 
+_RETENTION = (
+    Panel(
+        "Retention budget used",
+        "The retained history of each prefix as a fraction of its budget. At 100%, its oldest "
+        "changes are discarded.",
+        by(
+            "prefix",
+            "max by (prefix) "
+            "(kvorum_retention_size_bytes{@node} / kvorum_retention_budget_bytes{@node})",
+        ),
+        unit="percentunit",
+        width=12,
+        no_data_text="none",
+    ),
+    Panel(
+        "Length of retained history",
+        "How far back each prefix has every change. If its budget keeps that below a day, see "
+        "docs/runbooks/short-history.md.",
+        by("prefix", "time() - max by (prefix) (kvorum_retention_start_timestamp_seconds{@node})"),
+        unit="s",
+        width=12,
+        no_data_text="none",
+    ),
+)
+
 _SCRUBS = (
     Panel(
         "Damage found",
@@ -280,6 +305,7 @@ STORAGE = Dashboard(
         Row("Log", _LOG),
         Row("Snapshots and backups", _SNAPSHOTS),
         Row("Store", _STORE),
+        Row("Retained history", _RETENTION),
         Row("Scrubbing and logging", _SCRUBS),
     ),
 )

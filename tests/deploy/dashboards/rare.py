@@ -94,6 +94,21 @@ RARE = (
         {f"{{{_PUT}}}": 1},
     ),
     Rare(
+        "Storage: Retention budget used A",
+        "no prefix retains its history unless it is asked for",
+        {
+            _node("kvorum_retention_size_bytes", 'prefix="app/"'): "25x9",
+            _node("kvorum_retention_budget_bytes", 'prefix="app/"'): "100x9",
+        },
+        {'{prefix="app/"}': 0.25},
+    ),
+    Rare(
+        "Storage: Length of retained history A",
+        "no prefix retains its history unless it is asked for",
+        {_node("kvorum_retention_start_timestamp_seconds", 'prefix="app/"'): "60x9"},
+        {'{prefix="app/"}': 240},
+    ),
+    Rare(
         "Raft: Rejected peer calls A",
         "no node has called that is not welcome",
         {_node("kvorum_peer_refused_calls_total", 'kind="unknown_member"'): "0+60x9"},

@@ -128,6 +128,8 @@ UNUSED = {
     "kvorum_last_repair_timestamp_seconds",  # An alert watches it.
     "kvorum_certificate_lifetime_seconds",  # Used by the certificate expiry alert.
     "kvorum_placement_info",  # An alert watches it.
+    "kvorum_retention_is_short",  # The panels show the budget and the length of the history.
+    "kvorum_retention_start_revision",
     "kvorum_first_index",  # The log's size in memory is more useful.
     "kvorum_peer_sent_messages_total",  # Bytes are more useful.
     "kvorum_peer_received_messages_total",
