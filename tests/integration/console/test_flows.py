@@ -169,7 +169,7 @@ def test_history_is_compacted(page: ConsolePage, store: httpx.Client) -> None:
     page.click("Compact")
     page.sees("No past revisions are stored")
     page.open("keys", "flow/", key="flow/past", tab="history")
-    page.sees("Earlier revisions have been compacted")
+    page.sees("The history reaches back to revision", "kvorum retention set flow/")
 
 
 def test_a_value_from_before_the_history_is_restored(

@@ -161,4 +161,4 @@ def test_a_compacted_revision_cannot_be_rolled_back_to(
     page.sees(f"Revision {revision - 1} is no longer in the history")
     page.click("Cancel")
     page.click("History…")
-    page.sees(f"reaches back to revision {revision},", "It has no changes to this folder")
+    page.sees(f"reaches back to revision {revision} (", "It has no changes to this folder")

@@ -341,7 +341,7 @@ def test_only_the_text_form_is_bounded(kvorum: CommandLine, client: Client, own:
     fill(client, own, 600, 1)
     client.delete_range(prefix=own)
     text = kvorum("history", "--prefix", own).out
-    assert (text.count(own), "older changes" in text) == (50, True)
+    assert (text.count(f"  - {own}"), "older changes" in text) == (50, True)
     changes = kvorum("history", "--prefix", own, "-o", "json").json["changes"]
     assert len(changes) == len({(change["key"], change["change"]) for change in changes}) == 1200
 

@@ -72,6 +72,7 @@ class TestOutput:
             "votersWell": 2,
             "margin": 0,
             "store": STORE,
+            "retention": (),
             "notes": [],
         }
         assert nodes[0] == {
