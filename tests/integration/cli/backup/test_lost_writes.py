@@ -6,8 +6,7 @@ from pathlib import Path
 
 import pytest
 
-from kvorum.bulk import history
-from kvorum.client import Client
+from kvorum.client import Client, history_calls
 from kvorum.client.calls import read_call
 from tests.integration.cli.backup.conftest import PATIENT
 from tests.support.backup.directories import data_of, fork, restore, served, write
@@ -108,7 +107,7 @@ def test_a_node_that_cannot_list_its_history(node: NodeProcess, monkeypatch) -> 
     def to_missing_route(name, _path, *rest):
         return read_call(name, "/missing", *rest)
 
-    monkeypatch.setattr(history, "read_call", to_missing_route)
+    monkeypatch.setattr(history_calls, "read_call", to_missing_route)
     ran = CommandLine(node.url)("export", "--from", str(fork(node)), "--changes")
     assert "comparing without it" in ran.err
     assert {line["key"] for line in ran.json_lines} == {"created", "updated", "deleted"}
