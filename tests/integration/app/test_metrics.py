@@ -157,6 +157,11 @@ def test_every_documented_metric_is_there_and_no_other(nodes: ProcessCluster) ->
         found = set[str]().union(*(_with_series(_scrape(node)) for node in nodes.nodes))
         return {name for name in found if not name.startswith(_FOREIGN)}
 
+    def declare() -> bool:  # The metrics of retention have series only for declared prefixes.
+        body = {"bytesMax": 1024}
+        return nodes.leader().request("PUT", "/retention?prefix=kept/", json=body).is_success
+
+    eventually("a prefix is declared", declare)
     eventually("all are shown", lambda: own() >= documented)
     assert own() <= documented
 
