@@ -5,6 +5,7 @@ The server is imported only after its signal handler and gRPC's environment are 
 
 import gc
 import os
+import sys
 from argparse import Namespace
 
 from kvorum.app.signals import install_early_sighup_handler
@@ -22,7 +23,10 @@ GRPC_ENVIRONMENT = {
 """Defaults for the environment variables that gRPC reads when it is imported."""
 
 _INJECTED = "opentelemetry/instrumentation/auto_instrumentation"
-"""The directory that the OpenTelemetry Operator and ``opentelemetry-instrument`` add first."""
+"""The directory that the OpenTelemetry Operator and ``opentelemetry-instrument`` add first.
+
+It removes itself from PYTHONPATH when it is loaded, but stays in ``sys.path``.
+"""
 
 
 def run_serve(arguments: Namespace, console: Console) -> int:
@@ -34,7 +38,7 @@ def run_serve(arguments: Namespace, console: Console) -> int:
         from kvorum.app.process import run
         from kvorum.cli.node_setup import serve
     except Exception as error:
-        if _INJECTED not in os.environ.get("PYTHONPATH", ""):
+        if not any(_INJECTED in directory for directory in sys.path):
             raise
         console.warn(
             f"kvorum: the packages that OpenTelemetry's Python injection has put on PYTHONPATH "

@@ -66,6 +66,7 @@ def test_an_invalid_otlp_endpoint_only_disables_tracing(tmp_path: Path) -> None:
 
 def test_injected_packages_that_break_the_node_are_named(tmp_path: Path) -> None:
     (tmp_path / "grpc.py").write_text("raise RuntimeError('too old')\n")
+    (tmp_path / "sitecustomize.py").write_text("import os\ndel os.environ['PYTHONPATH']\n")
     injected = f"{tmp_path}/opentelemetry/instrumentation/auto_instrumentation:{tmp_path}"
     done = subprocess.run(
         [sys.executable, "-m", "kvorum.cli.main", "serve"],
