@@ -16,7 +16,7 @@ from typing import Final
 
 from kvorum.mvcc.auth import UsersTable
 from kvorum.mvcc.commands import Command
-from kvorum.mvcc.hashing import PRIME, attribution_digest
+from kvorum.mvcc.hashing import PRIME, REVISION_FACTOR, author_factor
 from kvorum.mvcc.types import ADMIN, ANONYMOUS, EXPIRY, Attribution, Author, AuthorKind, Outcome
 
 Run = tuple[int, int, Author]
@@ -55,13 +55,23 @@ def _author_of(number: str, users: UsersTable) -> Author:
 
 
 class Attributions:
-    """The runs that cover the history, including its compacted revision.
+    """The runs that cover the history, and older ones until :meth:`trim` frees them.
 
-    That revision's time says how far back the history reaches. Revisions from before format level
-    10 precede the first run.
+    Only the runs from the one with the compacted revision on are replicated state. That revision's
+    time says how far back the history reaches. Revisions from before format level 10 precede the
+    first run.
     """
 
-    __slots__ = ("_authors", "_digest", "_digests", "_first", "_revisions", "_times_ms")
+    __slots__ = (
+        "_author",
+        "_authors",
+        "_digest",
+        "_digests",
+        "_factor",
+        "_revisions",
+        "_times_ms",
+        "_unix_ms",
+    )
 
     def __init__(self) -> None:
         self._revisions = array("Q")
@@ -69,32 +79,41 @@ class Attributions:
         self._authors: list[Author] = []
         self._digests = array("Q")  # the total of all earlier runs
         self._digest = 0
-        self._first = 0  # Earlier runs are compacted.
+        # These describe the last run.
+        self._unix_ms = -1
+        self._author = ANONYMOUS
+        self._factor = author_factor(ANONYMOUS)
 
-    @property
-    def digest(self) -> int:
-        """The hash of the runs, which is part of the state hash."""
-        return (self._digest - self._digests[self._first]) % PRIME if self._authors else 0
+    def digest(self, compacted_revision: int) -> int:
+        """Return the hash of the runs, which is part of the state hash."""
+        if not self._authors:
+            return 0
+        return (self._digest - self._digests[self._first(compacted_revision)]) % PRIME
 
     def find(self, revision: int) -> Attribution | None:
-        """Return the time and author of a revision, or None if they are not known."""
-        number = bisect_right(self._revisions, revision, self._first) - 1
-        if number < self._first or not self._times_ms[number]:
+        """Return the time and author of a readable revision, or None if they are not known."""
+        number = bisect_right(self._revisions, revision) - 1
+        if number < 0 or not self._times_ms[number]:
             return None
         return Attribution(self._times_ms[number], self._authors[number])
 
     def add(self, first_revision: int, unix_ms: int, author: Author) -> None:
         """Attribute the revisions from ``first_revision`` on, which follow all earlier ones."""
-        authors = self._authors
         if not unix_ms:
             author = ANONYMOUS
-        if authors and unix_ms == self._times_ms[-1] and author == authors[-1]:
+        if author is not self._author and author != self._author:
+            self._author = author
+            self._factor = author_factor(author)
+        elif unix_ms == self._unix_ms:
             return
+        self._unix_ms = unix_ms
         self._revisions.append(first_revision)
         self._times_ms.append(unix_ms)
-        authors.append(author)
+        self._authors.append(self._author)
         self._digests.append(self._digest)
-        self._digest = (self._digest + attribution_digest(first_revision, unix_ms, author)) % PRIME
+        # This is attribution_digest(), which most log entries would otherwise call.
+        digest = self._factor * (first_revision * REVISION_FACTOR + unix_ms)
+        self._digest = (self._digest + digest) % PRIME
 
     def add_entry(
         self,
@@ -116,23 +135,21 @@ class Attributions:
         if until > after:
             self.add(after + 1, unix_ms, EXPIRY)
 
-    def compact(self, revision: int) -> None:
-        """Drop the runs that end before ``revision``."""
-        revisions, first = self._revisions, self._first
-        if first + 1 >= len(revisions) or revisions[first + 1] > revision:
-            return
-        first = bisect_right(revisions, revision, first) - 1
-        if 2 * first >= len(revisions):
-            del revisions[:first]
+    def trim(self, compacted_revision: int) -> None:
+        """Free the compacted runs if they are the majority. This changes no result."""
+        first = self._first(compacted_revision)
+        if 2 * first > len(self._authors):
+            del self._revisions[:first]
             del self._times_ms[:first]
             del self._authors[:first]
             del self._digests[:first]
-            first = 0
-        self._first = first
 
-    def view(self) -> Iterator[Run]:
+    def view(self, compacted_revision: int) -> Iterator[Run]:
         """Iterate over the present runs. Later changes do not affect the iterator."""
-        first = self._first
+        first = self._first(compacted_revision)
         return zip(
             self._revisions[first:], self._times_ms[first:], self._authors[first:], strict=True
         )
+
+    def _first(self, compacted_revision: int) -> int:
+        return max(0, bisect_right(self._revisions, compacted_revision) - 1)

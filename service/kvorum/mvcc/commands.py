@@ -234,6 +234,15 @@ _RECENT_VERSION = 4
 _DATED = struct.Struct(">IQQ")  # _RECENT, followed by the Unix time
 _DATED_VERSION = 6
 _NEWEST_VERSION = _DATED_VERSION | _CHECKED_FLAG
+_STAMP_LAYOUTS = {
+    2: struct.Struct(">xQIIIIQQ"),
+    3: struct.Struct(">xQIIIIQQ8x"),
+    4: struct.Struct(">xQIIIIQQIQ"),
+    5: struct.Struct(">xQIIIIQQ8xIQ"),
+    6: struct.Struct(">xQIIIIQQIQQ"),
+    7: struct.Struct(">xQIIIIQQ8xIQQ"),
+}
+"""The whole header of each version, with padding in place of what is not part of the stamp."""
 
 FIRST_ATTEMPT = (1 << 63) - 1
 """The ``after_index`` of a command that cannot have had an earlier attempt."""
@@ -668,7 +677,7 @@ def encode_batch(
 def stamped(batch: bytes, stamp: Stamp) -> bytes:
     """Return an encoded batch with its stamp (log time and limits) replaced by ``stamp``."""
     checked_index = checked_index_of(batch) if batch[0] & _CHECKED_FLAG else None
-    return _header(stamp, checked_index) + batch[_header_bytes(batch[0]) :]
+    return _header(stamp, checked_index) + batch[_STAMP_LAYOUTS[batch[0]].size :]
 
 
 def checked_index_of(batch: bytes) -> int:
@@ -688,30 +697,19 @@ def decode_batch(batch: bytes) -> tuple[Stamp, list[Command]]:
     Raises ``ValueError`` if this release cannot read it.
     """
     version = batch[0] if batch else _VERSION
-    if not _VERSION <= version <= _NEWEST_VERSION:
+    layout = _STAMP_LAYOUTS.get(version)
+    if layout is None:
         raise ValueError(
             f"batch version {version}: this release reads versions {_VERSION} to {_NEWEST_VERSION}"
         )
-    size_bytes = _header_bytes(version)
+    size_bytes = layout.size
     if len(batch) < size_bytes:
         raise ValueError(f"batch of {len(batch)} bytes: its header alone takes {size_bytes}")
-    _, *numbers = _HEADER.unpack_from(batch)
-    if version >= _DATED_VERSION:
-        numbers += _DATED.unpack_from(batch, size_bytes - _DATED.size)
-    elif version >= _RECENT_VERSION:
-        numbers += _RECENT.unpack_from(batch, size_bytes - _RECENT.size)
     try:
         commands = _decode(memoryview(batch)[size_bytes:])
     except (msgspec.DecodeError, UnicodeDecodeError) as error:
         raise ValueError(f"batch is not a list of commands: {error}") from error
-    return Stamp(*numbers), commands
-
-
-def _header_bytes(version: int) -> int:
-    size_bytes = _HEADER.size + _CHECKED.size if version & _CHECKED_FLAG else _HEADER.size
-    if version >= _DATED_VERSION:
-        return size_bytes + _DATED.size
-    return size_bytes + _RECENT.size if version >= _RECENT_VERSION else size_bytes
+    return Stamp(*layout.unpack_from(batch)), commands
 
 
 def _header(stamp: Stamp, checked_index: int | None) -> bytes:

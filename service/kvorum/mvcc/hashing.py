@@ -30,7 +30,7 @@ _TIME: Final = 0x1B05688D
 _STATUS: Final = 0x1F83D9AB
 _CHANGED: Final = 0x1B8A4E2D
 _PLACE: Final = 0x3E6C53B5
-_REVISION: Final = 0x1D8AF6C7
+REVISION_FACTOR: Final = 0x1D8AF6C7
 _FOLD: Final = 0x9E3779B97F4A7C15
 _BOUNDARY: Final = 0x5BE0CD19
 """Separates a key's checksum from its value, so that ``ab`` → ``c`` differs from ``a`` → ``bc``."""
@@ -102,13 +102,13 @@ def event_factor(revision: int, place: int, time_ms: int) -> int:
     the change that it made to the sum of record hashes. Events have different factors, so a record
     that was created and later deleted does not cancel out.
     """
-    return revision * _REVISION + place * _PLACE + time_ms
+    return revision * REVISION_FACTOR + place * _PLACE + time_ms
 
 
 def event_factors(first_revision: int, count: int, time_ms: int) -> range:
     """Return the hash multipliers of ``count`` consecutive revisions with one event each."""
     first = event_factor(first_revision, 0, time_ms)
-    return range(first, first + count * _REVISION, _REVISION)
+    return range(first, first + count * REVISION_FACTOR, REVISION_FACTOR)
 
 
 def event_places(revision: int, count: int, time_ms: int) -> range:
@@ -119,8 +119,12 @@ def event_places(revision: int, count: int, time_ms: int) -> range:
 
 def attribution_digest(revision: int, unix_ms: int, author: Author) -> int:
     """Return the contribution of a revision's time and author to the state hash."""
-    contents = crc32(author.name.encode(), author.kind)
-    return (contents + 1) * (revision * _REVISION + unix_ms)
+    return author_factor(author) * (revision * REVISION_FACTOR + unix_ms)
+
+
+def author_factor(author: Author) -> int:
+    """Return the factor of :func:`attribution_digest` that depends only on the author."""
+    return crc32(author.name.encode(), author.kind) + 1
 
 
 def retained_digest(

@@ -240,6 +240,8 @@ HISTORY_STEP_MS: Final = 10_000
 """How far history may exceed its age limit before an empty batch is due just to compact it."""
 RECENT_STEP_MS: Final = 1000
 """The same for history that was kept only for its minimum age."""
+_TRIM_ENTRIES: Final = 64
+"""Compacted times and authors are freed once in this many entries."""
 _OFF: Final = Mode.OFF  # Cached, because enum member lookup is slow.
 _CONTENTS: Final = (
     "applied_index",
@@ -361,12 +363,11 @@ class StateMachine(StateReads):
             *((level,) if level > FIRST_LEVEL else ()),
             *(() if self.users.is_untouched else (self.users.digest,)),
             *alarms,
-            *(
-                (self._attributions.digest, self.retention.digest)
-                if level >= RETENTION_LEVEL
-                else ()
-            ),
+            *(self._lasting_digests() if level >= RETENTION_LEVEL else ()),
         )
+
+    def _lasting_digests(self) -> list[int]:
+        return [self._attributions.digest(self.compacted_revision), self.retention.digest]
 
     def use_thresholds(self, thresholds: Thresholds) -> None:
         """Replace the limits and slice sizes, between entries. :meth:`adopt` keeps them."""
@@ -422,11 +423,12 @@ class StateMachine(StateReads):
         time_ms = self._outcomes.advance_time(stamp)
         self._store.begin(time_ms)
         self._quota.begin(stamp, counts_leases=self._level >= LEASE_QUOTA_LEVEL)
-        if _is_outdated(data, self.users):
-            commands = []
-        # A command of this batch may delete a user, whose name is therefore looked up first.
-        is_anonymous = self.users.counters.mode is _OFF or not stamp.unix_ms
-        authors = [] if is_anonymous else authors_of(commands, self.users)
+        authors: list[Author] = []
+        if self.users.counters.mode is not _OFF:
+            if _is_outdated(data, self.users):
+                commands = []
+            # A command of this batch may delete a user, whose name is therefore looked up first.
+            authors = authors_of(commands, self.users)
         results: list[Outcome] = []
         for kind, run in groupby(commands, type):
             if kind is EtcdTxn or kind is LeaseRevoke:
@@ -497,7 +499,8 @@ class StateMachine(StateReads):
         if stamp != UNSTAMPED:  # whose zeros are not limits
             self._outcomes.evict(stamp, by_bytes=self._level >= OUTCOMES_BYTES_LEVEL)
             self._compact_history(stamp, time_ms)
-        self._attributions.compact(self._store.compacted_revision)
+        if not index % _TRIM_ENTRIES:
+            self._attributions.trim(self.compacted_revision)
         self.applied_index = index
         return results
 
@@ -619,8 +622,8 @@ class StateMachine(StateReads):
         )
 
     def _lasting_history(self) -> LastingHistory:
-        attributions = self._attributions
-        return LastingHistory(attributions.view(), attributions.digest, self.retention.views())
+        runs, oldest = self._attributions, self.compacted_revision
+        return LastingHistory(runs.view(oldest), runs.digest(oldest), self.retention.views())
 
     def adopt(self, other: "StateMachine") -> None:
         """Install a loaded snapshot by swapping all state with the machine ``other``, in O(1).
@@ -717,6 +720,5 @@ def _exceeds_limits(store: Store, stamp: Stamp) -> bool:
 
 
 def _is_outdated(batch: bytes, users: UsersTable) -> bool:
-    """Return whether auth is in use and a permission was revoked after the batch was authorized."""
-    counters = users.counters
-    return counters.mode is not _OFF and checked_index_of(batch) < counters.revoked_index
+    """Return whether a permission was revoked after the batch was authorized."""
+    return checked_index_of(batch) < users.counters.revoked_index

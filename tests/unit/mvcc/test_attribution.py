@@ -106,7 +106,10 @@ def test_compaction_keeps_the_time_of_the_oldest_revision_and_frees_the_rest() -
         log.apply(Compact("", revision))
         assert log.machine.history_of(EVERYTHING).oldest_unix_ms == times_ms[revision]
         assert loaded(blocks_of(log.machine)).state_hash == log.machine.state_hash
+    for _ in range(64):
+        log.apply()
     assert len(log.machine._attributions._authors) == 1
+    assert log.machine.history_of(EVERYTHING).oldest_unix_ms == times_ms[100]
 
 
 def test_times_and_authors_are_hashed_but_change_no_outcome() -> None:
