@@ -33,7 +33,7 @@ from kvorum.client.errors import ClientError, InvalidRequest, PermissionDenied, 
 from kvorum.client.txn import key
 from kvorum.storage.new_file import with_ending
 from kvorum.util.reporting import InvalidOption, Reporter, ToolError
-from kvorum.util.text import printable
+from kvorum.util.text import common_prefix, printable
 
 PARALLEL_MAX = 64
 NAMED_KEYS_MAX = 1000
@@ -61,6 +61,31 @@ class Replaced(NamedTuple):
     undo_fits: bool = True  # one transaction
 
 
+class SentKeys:
+    """A bounded summary of the keys that were sent, by which to find the applications' verdicts.
+
+    ``keys`` has the first ones, and after those one of each further folder. If there are too many
+    folders as well, ``rest_prefix`` is the common start of the keys that remain.
+    """
+
+    def __init__(self) -> None:
+        self.keys: list[str] = []
+        self.rest_prefix: str | None = None
+        self._folders: set[str] = set()
+
+    def add(self, key: str) -> None:
+        folder = key[: key.rfind("/") + 1]
+        if len(self.keys) >= NAMED_KEYS_MAX and folder in self._folders:
+            return
+        if len(self.keys) < 2 * NAMED_KEYS_MAX:
+            self.keys.append(key)
+            self._folders.add(folder)
+        elif self.rest_prefix is None:
+            self.rest_prefix = key
+        elif not key.startswith(self.rest_prefix):
+            self.rest_prefix = common_prefix((self.rest_prefix, key))
+
+
 class ImportResult(NamedTuple):
     """``changes`` is None unless the file was compared with the cluster.
 
@@ -75,7 +100,7 @@ class ImportResult(NamedTuple):
     changes: Iterable[KeyChange] | None = None
     deleted: int = 0
     why_not_compared: str = ""
-    written: Sequence[str] = ()  # the first NAMED_KEYS_MAX keys that were sent
+    written: SentKeys | None = None
 
 
 class DoubledPrefix(ToolError):
@@ -104,7 +129,7 @@ class FileImport:
         self._state_file = Path(folder, with_ending(name, SUFFIX))
         self._skipped = Skipped()
         self._invalid = 0
-        self._sent: list[str] = []
+        self._sent = SentKeys()
         self._saved_position = 0
         self._has_warned_of_state_file = False
 
@@ -208,7 +233,8 @@ class FileImport:
                 revision = replace(reconciler, check)
                 replaced = Replaced(revision, reconciler.revisions, reconciler.undo_fits)
                 changes = reconciler.changes
-                self._sent = [change.key for change in changes[:NAMED_KEYS_MAX]]
+                for change in changes:
+                    self._sent.add(change.key)
         deleted = count_of("deleted", changes)
         return ImportResult(
             len(entries),
@@ -280,7 +306,7 @@ class FileImport:
             state.failed,
             state.failures,
             deleted=state.deleted,
-            written=self._sent if state.imported or state.deleted else (),
+            written=self._sent if state.imported or state.deleted else None,
         )
 
     def _remaining(self, importer: Importer) -> Iterator[tuple[int, Entry]]:
@@ -292,8 +318,7 @@ class FileImport:
             if isinstance(entry, InvalidEntry):
                 importer.fail(Failure(entry.line, entry.reason))
             else:
-                if len(self._sent) < NAMED_KEYS_MAX:
-                    self._sent.append(entry.key)
+                self._sent.add(entry.key)
                 yield number, entry
 
     def _should_skip(self, entry: Entry) -> bool:

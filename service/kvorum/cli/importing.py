@@ -7,11 +7,11 @@ from contextlib import contextmanager
 from functools import partial
 
 from kvorum.bulk.importing import (
-    NAMED_KEYS_MAX,
     DoubledPrefix,
     FileImport,
     ImportOptions,
     ImportResult,
+    SentKeys,
 )
 from kvorum.bulk.reconciling import PartlyApplied
 from kvorum.bulk.source import Source, SourceOptions
@@ -92,18 +92,17 @@ def _import_file(arguments: Namespace, console: Console) -> int:
         if hint := source.format_hint(all_invalid=result.failed > 0 and not result.imported):
             reporter.warn(hint)
         _print_result(result, undo, arguments, console)
-    if result.written:
-        _show_verdicts(result, source.folder, arguments, console)
+    if result.written and result.written.keys:
+        revision = result.replaced.revision if result.replaced else 0
+        _show_verdicts(result.written, revision, arguments, console)
     return Exit.FAILED if result.failed else Exit.DONE
 
 
-def _show_verdicts(
-    result: ImportResult, folder: str, arguments: Namespace, console: Console
-) -> None:
-    keys, revision = result.written, result.replaced.revision if result.replaced else 0
-    prefix = folder if len(keys) == NAMED_KEYS_MAX else None
+def _show_verdicts(sent: SentKeys, revision: int, arguments: Namespace, console: Console) -> None:
     with _connect(arguments) as client:
-        show_verdicts(client, arguments, console, keys=keys, prefix=prefix, revision=revision)
+        show_verdicts(
+            client, arguments, console, keys=sent.keys, prefix=sent.rest_prefix, revision=revision
+        )
 
 
 @contextmanager

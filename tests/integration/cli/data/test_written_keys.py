@@ -1,5 +1,6 @@
 """Every writing command asks for the verdicts on exactly the keys that it wrote."""
 
+import json
 from collections.abc import Collection
 
 import pytest
@@ -41,3 +42,19 @@ def test_verdicts_are_shown_for_the_written_keys(
         words = line.replace("@", own).replace("FIRST", first).split()
         kvorum(*words, stdin=stdin.replace("@", own).encode(), code=None)
     assert asked == written.replace("@", own).split()
+
+
+@pytest.mark.parametrize("form", ["big/{}", "big/{}/name"])
+def test_a_large_import_asks_only_about_its_own_folders(
+    kvorum: CommandLine, own: str, form: str, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    asked = []
+    monkeypatch.setattr("kvorum.bulk.importing.NAMED_KEYS_MAX", 3)
+    monkeypatch.setattr(importing, "show_verdicts", lambda *_, **write: asked.append(write))
+    names = [own + form.format(number) for number in range(20)] + [f"{own}big/last/rate"]
+    kvorum("import", "-", "--format", "json", stdin=json.dumps(dict.fromkeys(names, 1)).encode())
+    (write,) = asked
+    if form == "big/{}":
+        assert (write["keys"], write["prefix"]) == ([*names[:3], names[-1]], None)
+    else:
+        assert (write["keys"], write["prefix"]) == (names[:6], f"{own}big/")
