@@ -67,8 +67,7 @@ def test_unencodable_characters_are_printed_as_json_escapes() -> None:
 
 def test_the_c_locale_escapes_text_and_keeps_the_bytes_of_a_file_name() -> None:
     program = (
-        "from kvorum.cli.console import process_console\n"
-        "process_console().say('caf\\xe9 \\udcff')"
+        "from kvorum.cli.console import process_console\nprocess_console().say('caf\\xe9 \\udcff')"
     )
     environ = {**os.environ, "PYTHONIOENCODING": "ascii:surrogateescape"}
     command = [sys.executable, "-c", program]
