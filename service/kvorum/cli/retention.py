@@ -8,7 +8,8 @@ from typing import NamedTuple
 
 from kvorum.bulk.mirror_copies import ReleaseCopy, copies_of
 from kvorum.cli.change_set import command_line, option, positional
-from kvorum.cli.console import Console
+from kvorum.cli.console import Console, Exit
+from kvorum.cli.errors import CommandFailed
 from kvorum.cli.output import columns, counted, json_block, printable
 from kvorum.cli.parsers.retention import DEFAULT_AGE, DEFAULT_BYTES, UNLIMITED, age_s, budget_bytes
 from kvorum.cli.session import with_client
@@ -20,6 +21,7 @@ from kvorum.util.reporting import ToolError
 from kvorum.util.sizes import size_text
 
 _UNITS_S = {"d": 86_400, "h": 3600, "m": 60, "s": 1}
+_NONE_RETAINED = "no retained prefixes; only those that you may read are listed"
 _OUTSIDE_THE_STORE = (
     "Past values can also remain in mirrors' cache files, in the nodes' logs and snapshots, in "
     "before-restore-N directories, and in backups and exports."
@@ -166,7 +168,7 @@ def run_list(client: Client, arguments: Namespace, console: Console) -> None:
     with _requiring_retention():
         items = client.retention.list()
     rows = [("PREFIX", "AGE", "BUDGET", "USED", "CHANGES", "SINCE", "START"), *map(_row, items)]
-    text = "\n".join(columns(rows)) if items else "no prefix that you may read is retained"
+    text = "\n".join(columns(rows)) if items else _NONE_RETAINED
     raw = "\n".join(printable(item.prefix) for item in items)
     console.print_result(arguments.output, json=json_block({"items": items}), raw=raw, text=text)
 
@@ -194,59 +196,71 @@ def run_forget(client: Client, arguments: Namespace, console: Console) -> None:
     with _requiring_retention():
         preview = client.retention.forget(key, dry_run=True)
     exists = client.txn(when=txn.key(key).exists).succeeded
-    if not exists and arguments.output != "json" and _is_unknown(client, key):
-        hint = "give one key, not a prefix" if key.endswith("/") else "check its name"
-        console.warn(f"warning: {name} does not exist, and has no changes in the history; {hint}")
+    if not (exists or arguments.force):
+        _check_is_known(client, key)
     losses = _discarded(preview)
     if preview.discarded_revisions:
         revisions = counted(preview.discarded_revisions, "revision")
         losses.append(f"the store's history of all keys, apart from retained prefixes: {revisions}")
     _confirm(losses, arguments, console)
     # The copies are read first, so that a failure cannot hide them after the history is erased.
-    copies = copies_of(client, key)
+    copies = {
+        copy: _deletion(copy, arguments, key_exists=exists) for copy in copies_of(client, key)
+    }
     result = preview if arguments.dry_run else client.retention.forget(key)
     lines = [f"{'would erase' if arguments.dry_run else 'erased'} the past values of {name}"]
     if exists:
         lines.append("Its current value is kept. If that has leaked, replace it and repeat this.")
-    for copy in copies:
-        lines += _copy_lines(copy, arguments)
+    for copy, deletion in copies.items():
+        lines += _copy_lines(copy, deletion)
     fields = _fields(result, preview, arguments) | {
         "compactedRevision": result.compacted_revision,
         "discardedRevisions": preview.discarded_revisions,
-        "copies": [_copy_fields(copy, arguments) for copy in copies],
+        "copies": [_copy_fields(copy, deletion) for copy, deletion in copies.items()],
     }
     text = "\n".join([*lines, _OUTSIDE_THE_STORE])
     console.print_result(arguments.output, json=json_block(fields), raw=name, text=text)
 
 
-def _is_unknown(client: Client, key: str) -> bool:
-    """Return whether the history has no change of a key, as when its name is misspelt."""
-    return not any(client.history(key, limit=1, keys_only=True))
+def _check_is_known(client: Client, key: str) -> None:
+    """Fail unless the history or a mirror's copy has a key that does not exist.
+
+    With a misspelt name, the command would compact the store, and leave the retained secret.
+    """
+    if any(client.history(key, limit=1, keys_only=True)) or copies_of(client, key):
+        return
+    advice = "Give one key, not a prefix." if key.endswith("/") else "Check its name."
+    raise CommandFailed(
+        Exit.NOT_FOUND,
+        f"{printable(key)} does not exist, and has no past values. Nothing was changed",
+        hint=f"{advice} If you have deleted a copy of it, add --force to erase that too.",
+    )
 
 
-def _deletion(copy: ReleaseCopy, arguments: Namespace) -> str:
+def _deletion(copy: ReleaseCopy, arguments: Namespace, *, key_exists: bool) -> str:
     """Return the commands that delete a copy, and then erase it from the history."""
     delete = command_line(arguments, "del", *option("--prefix", copy.folder))
-    forget = command_line(arguments, "retention forget", *positional(arguments.key, []))
+    options = [] if key_exists else ["--force"]  # The copy may be the last trace of the key.
+    forget = command_line(arguments, "retention forget", *positional(arguments.key, options))
     return f"{delete} && {forget}"
 
 
-def _copy_lines(copy: ReleaseCopy, arguments: Namespace) -> list[str]:
+def _copy_lines(copy: ReleaseCopy, deletion: str) -> list[str]:
     owner = printable(f"{copy.application} {copy.release}")
     if copy.is_current:
         return [f"The copy of {owner} has the current value."]
     return [
         f"The copy of {owner} keeps a past value.",
         "  If that release still runs, make the settings valid for it, and repeat this.",
-        f"  If it is retired, delete its copy: {_deletion(copy, arguments)}",
+        f"  If it is retired, delete its copy: {deletion}",
     ]
 
 
-def _copy_fields(copy: ReleaseCopy, arguments: Namespace) -> dict[str, object]:
+def _copy_fields(copy: ReleaseCopy, deletion: str) -> dict[str, object]:
     return {
         "application": copy.application,
         "release": copy.release,
         "prefix": copy.folder,
         "isCurrent": copy.is_current,
-        "delete": None if copy.is_current else _deletion(copy, arguments),
+        "delete": None if copy.is_current else deletion,
     }

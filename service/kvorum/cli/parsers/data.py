@@ -239,7 +239,7 @@ def _point(text: str) -> tuple[int, None] | tuple[None, int]:
         message = f"{text!r} is neither a revision nor a time such as {EXAMPLES}"
         raise ArgumentTypeError(message) from None
     if point_ms > time.time() * 1000 + _ROUNDING_MS:
-        raise ArgumentTypeError(f"{text!r} is in the future; add a date, or 'yesterday'")
+        raise ArgumentTypeError(f"{text!r} is in the future; give a past date, or use 'yesterday'")
     return None, point_ms
 
 

@@ -56,6 +56,7 @@ Erase the past values of KEY from the history, after you have replaced or delete
 This also erases the history of other keys, and cannot be undone. It compacts the whole store to the
 present, and discards the retained changes of KEY's prefix up to KEY's last change. The command
 shows what will be lost, and asks on a terminal. It then lists the copies that it cannot reach.
+If neither the keys, the history nor a copy has KEY, nothing is changed, and the exit code is 3.
 
 examples:
   kvorum retention forget shop/secrets/password --dry-run
@@ -97,6 +98,7 @@ def add_commands(commands: Commands) -> None:
     _add_confirmation(remove)
     forget = of.client("forget", "erase a key's past values", FORGET, ".retention:run_forget")
     forget.add("KEY", type=non_empty)
+    forget.flag("--force", "compact the store even if it has no trace of KEY")
     _add_confirmation(forget)
 
 

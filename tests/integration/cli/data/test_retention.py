@@ -148,13 +148,21 @@ def test_the_printed_commands_erase_a_retired_copy(
     ]
     assert copies[0]["delete"] in kvorum("retention", "forget", key).out
     assert "shop v1" not in follow(kvorum, f": {copies[0]['delete']}")
+    if is_deleted:
+        assert "shop v2" not in follow(kvorum, f": {copies[1]['delete']}")
     changes = [*client.history(), *client.history(prefix=own)]
     items = [*client.range(), *(side for each in changes for side in (each.old, each.new) if side)]
     assert [item.key for item in items if SECRET.encode() in item.raw] == []
 
 
-def test_forgetting_an_unknown_key_warns(kvorum: CommandLine, own: str) -> None:
-    assert "not a prefix" in kvorum("retention", "forget", own, "--dry-run").err
+def test_a_misspelt_key_erases_nothing(kvorum: CommandLine, client: Client, own: str) -> None:
+    client.put(f"{own}password", SECRET)
+    client.delete(f"{own}password")
+    assert "Check its name" in kvorum("retention", "forget", f"{own}pasword", "--yes", code=3).err
+    assert "not a prefix" in kvorum("retention", "forget", own, code=3).err
+    assert len(list(client.history(f"{own}password"))) == 2
+    kvorum("retention", "forget", f"{own}password")
+    assert list(client.history(f"{own}password")) == []
 
 
 async def test_the_client_lists_changes_with_their_stamps(node: NodeProcess, own: str) -> None:
