@@ -8,6 +8,7 @@ for the most expensive page, which bounds how long that page blocks the node.
 import argparse
 from collections.abc import Callable, Iterator
 from pathlib import Path
+from threading import Event
 from typing import Any
 
 import httpx
@@ -46,6 +47,7 @@ def slowest_page_ms(http: httpx.Client, pid: int, path: str, **query: str | int)
     def cpu_ms() -> float:
         return int(Path(f"/proc/{pid}/schedstat").read_text().split()[0]) / 1e6
 
+    http.get(path, params={**query, "limit": 1})  # A route's first request does more work.
     slowest_ms, cursor = 0.0, ""
     while True:
         start_ms = cpu_ms()
@@ -53,6 +55,14 @@ def slowest_page_ms(http: httpx.Client, pid: int, path: str, **query: str | int)
         slowest_ms = max(slowest_ms, cpu_ms() - start_ms)
         if not (cursor := response.raise_for_status().json().get("cursor", "")):
             return slowest_ms
+
+
+def await_idle(http: httpx.Client) -> None:
+    """Wait until the node has stopped appending the entries that free compacted history."""
+    before = None
+    while (applied := http.get("/cluster/info").json()["info"]["lastApplied"]) != before:
+        before = applied
+        Event().wait(1)
 
 
 def measure(fill: Callable[[int], Batches], bytes_max: int) -> tuple[float, ...]:
@@ -65,6 +75,7 @@ def measure(fill: Callable[[int], Batches], bytes_max: int) -> tuple[float, ...]
             for operations in fill(bytes_max // EVENT_BYTES):
                 http.post("/batch", json={"operations": operations}).raise_for_status()
             http.post("/compact", json={"keepRevisions": 0}).raise_for_status()
+            await_idle(http)
             [retained] = http.get("/retention").json()["items"]
             if retained["startReason"] != "budget":
                 raise RuntimeError(f"the budget is not full: {retained}")

@@ -174,6 +174,15 @@ class OrderedKeys(Generic[K]):
             return chunk[bisect_left(chunk, key)]
         return firsts[number] if number < len(firsts) else None
 
+    def higher(self, key: K) -> K | None:
+        """Return the smallest key that is greater than ``key``, or None."""
+        firsts = self._firsts
+        number = bisect_right(firsts, key)
+        if number and key < self._chunks[number - 1][-1]:
+            chunk = self._chunks[number - 1]
+            return chunk[bisect_right(chunk, key)]
+        return firsts[number] if number < len(firsts) else None
+
     def rank(self, key: K) -> int:
         """Count the keys smaller than ``key``, in time linear in the number of chunks."""
         number = bisect_right(self._firsts, key) - 1

@@ -184,7 +184,7 @@ class RetentionTable:
 
     def next_of_key(self, row: RetainedChange) -> RetainedChange | None:
         """Return the change of the same key that follows ``row``."""
-        following = next(self._index.after(row), None)
+        following = self._index.higher(row)
         return following if following is not None and following.key == row.key else None
 
     def of_key(self, key: bytes, before: int | None = None) -> Iterator[RetainedChange]:
