@@ -148,6 +148,7 @@ class Archive:
         last = EntryId(base.head.last.term, Index(machine.applied_index))
         digest = hashlib.sha256(f"{base.digest} {machine.state_hash}".encode()).hexdigest()
         backup = replace(base, head=replace(base.head, last=last), machine=machine, digest=digest)
+        backup = replace(backup, full_revision=full.revision)
         clusters = {file.cluster_id for file in self.files if file.prefix == full.prefix}
         backup = replace(backup, history=backup.history | clusters)  # also those of later restores
         return Point(backup, full, replay.earliest_ms, replay.time_ms, replay.guessed_leases)

@@ -22,10 +22,11 @@ from kvorum.cli.session import reports_errors
 from kvorum.errors import KvorumError
 from kvorum.mvcc.commands import Mode
 from kvorum.restore import checks
+from kvorum.restore.declarations import describe_declarations, lost_declarations
 from kvorum.restore.load import (
+    Backup,
     Restored,
     RestoreId,
-    describe_retention,
     fingerprint_of,
     new_restore_id,
     restore_backup,
@@ -88,6 +89,7 @@ def _replace_voter(
             source=printable(str(arguments.source)),
         )
         node.record(staged, record)
+    _warn(console, lost_declarations(restore.backup, node.declarations))
     restore.report(replace(restored, data_dir=str(path)), node.last_served)
 
 
@@ -182,7 +184,9 @@ class _Restore:
             old = {"replaced": replaced} if arguments.replace else {}
             console.say(json_block(to_builtins(restored) | self._loaded.fields | old))
             return
-        console.say(_summary(restored, settings, _command(self._loaded, arguments, self.id)))
+        console.say(
+            _summary(restored, self.backup, settings, _command(self._loaded, arguments, self.id))
+        )
         if self.backup.log_end is not None and len(restored.members) > 1:
             console.say(_SAME_DIRECTORY)
         if replaced is not None:
@@ -235,15 +239,14 @@ def _command(loaded: Loaded, arguments: Namespace, restore_id: RestoreId) -> str
     return shlex.join(["kvorum", "snapshot", "restore", str(arguments.source), *options])
 
 
-def _summary(restored: Restored, settings: Settings, command: str) -> str:
+def _summary(restored: Restored, backup: Backup, settings: Settings, command: str) -> str:
     whose = f"{settings.data_dir} now holds the data of {settings.self_id}"
     was, now = restored.former_revision, restored.revision
     lines = [
         f"{whose}, a member of the new cluster {restored.cluster_id}.",
         f"{restored.keys} keys; revision {was} of the backup is now revision {now}.",
+        *describe_declarations(backup),
     ]
-    if restored.retained_prefixes:
-        lines.append(describe_retention(restored.retained_prefixes))
     if restored.users:
         lines.append(_USERS.format(counted(restored.users, "user")))
     if others := [member for member in restored.members if member != settings.self_address]:

@@ -22,14 +22,13 @@ from kvorum.raft.membership import Membership
 from kvorum.raft.types import EntryId, Index, NodeId
 from kvorum.restore.calls import WARNINGS_HEADER, call_agent
 from kvorum.restore.coordinator import Coordinator
+from kvorum.restore.declarations import describe_declarations
 from kvorum.restore.history import Replacement, RestoreHistory, parse_history
 from kvorum.restore.load import (
     Backup,
-    describe_retention,
     first_revision,
     inherited_uid,
     load_backup,
-    retained_prefixes,
     write_snapshot,
 )
 from kvorum.restore.participant import ParticipantUnavailable
@@ -280,8 +279,8 @@ class _Agents:
         head = Head(cluster_id, last, voters)
         write_snapshot(OsFileSystem(), path, head, machine, with_past=True)
         self._report(f"{machine.key_count} keys; revision {former} becomes revision {revision}")
-        if prefixes := retained_prefixes(machine):
-            self._report(describe_retention(prefixes))
+        for line in describe_declarations(backup):
+            self._report(line)
         return _Snapshot(path, head.cluster_id, machine.level, uid)
 
     # --- Calls ---------------------------------------------------------------------------------

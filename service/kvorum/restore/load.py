@@ -40,7 +40,6 @@ from kvorum.storage.fs import FileSystem, Opener, OsReader, Reader
 from kvorum.storage.layout import Identity, bootstrap_cluster_id, format_at
 from kvorum.storage.recover_cluster import SurvivingData, surviving_data
 from kvorum.storage.snapshot_file import BackupScan, Head, SnapshotWriter
-from kvorum.util.text import printable
 
 Progress = Callable[[int, int], None]
 """A progress callback that receives the work done and its total, which may change."""
@@ -146,6 +145,7 @@ class Backup(Struct, frozen=True):
     cluster_uid: str = ""
     history: frozenset[str] = frozenset()  # see kvorum.restore.history
     log_end: LogEnd | None = None  # set for a data directory
+    full_revision: int | None = None  # in a continuous backup, that of the state it was replayed on
 
     @property
     def is_from_etcd(self) -> bool:
@@ -586,12 +586,6 @@ def restore_backup(
 def retained_prefixes(machine: StateMachine) -> tuple[str, ...]:
     """Return the prefixes whose declarations a restore keeps."""
     return tuple(each.prefix.decode(errors="backslashreplace") for each in machine.declarations)
-
-
-def describe_retention(prefixes: Sequence[str]) -> str:
-    """Return the sentence with which a restore reports the declarations that it has kept."""
-    names = ", ".join(map(printable, prefixes))
-    return f"These prefixes retain their history, which starts empty: {names}."
 
 
 def inherited_uid(backup: Backup, members: Sequence[str]) -> str:

@@ -17,6 +17,7 @@ from msgspec import Struct
 from msgspec.structs import replace
 
 from kvorum.errors import DataDirectoryError, SnapshotDamaged
+from kvorum.mvcc.types import Declaration
 from kvorum.restore.advice import NOTICE_S
 from kvorum.restore.load import RestoreId, load_directory
 from kvorum.storage import staging
@@ -75,9 +76,15 @@ class RestoreRecord(Struct, frozen=True, kw_only=True, rename="camel"):
 
 
 class StoppedNode:
-    """The locked data directory of a node. ``current`` is its data, or None if it has none."""
+    """The locked data directory of a node. ``current`` is its data, or None if it has none.
 
-    def __init__(self, fs: FileSystem, path: Path, current: OldData | None) -> None:
+    ``declarations`` are the prefixes that retain their history in that data.
+    """
+
+    def __init__(
+        self, fs: FileSystem, path: Path, current: OldData | None, declarations: list[Declaration]
+    ) -> None:
+        self.declarations = declarations
         self._fs = fs
         self._path = path
         self.current = current
@@ -137,7 +144,7 @@ def stopped_node(
                 reporter.warn(f"finished an interrupted restore, whose old data is in {kept}")
             if not allow_missing_log:
                 _require_log(fs, path)
-            yield StoppedNode(fs, path, _read_current(fs, path, reporter))
+            yield StoppedNode(fs, path, *_read_current(fs, path, reporter))
     except OSError as error:
         raise ToolError(
             describe_error(error, path),
@@ -156,10 +163,12 @@ def _require_log(fs: FileSystem, path: Path) -> None:
         )
 
 
-def _read_current(fs: FileSystem, path: Path, reporter: Reporter) -> OldData | None:
+def _read_current(
+    fs: FileSystem, path: Path, reporter: Reporter
+) -> tuple[OldData | None, list[Declaration]]:
     """Summarize a directory's data. Damage is no error, since it is a reason for a restore."""
     if not fs.exists(path / IDENTITY) and not any(data_files(fs, path / part) for part in PARTS):
-        return None
+        return None, []
     old = OldData(directory=staging.next_kept(fs, path), cluster_id=staging.cluster_of(fs, path))
     try:
         with reporter.progress("reading the current data", 100) as on_progress:
@@ -167,12 +176,12 @@ def _read_current(fs: FileSystem, path: Path, reporter: Reporter) -> OldData | N
     except ForeignPart:
         raise
     except (DataDirectoryError, SnapshotDamaged) as error:
-        return replace(old, damage=str(error))
+        return replace(old, damage=str(error)), []
     except OSError as error:
         if not is_damage(error):
             raise
-        return replace(old, damage=describe_error(error, path))
-    return replace(
+        return replace(old, damage=describe_error(error, path)), []
+    summary = replace(
         old,
         keys=data.machine.key_count,
         revision=data.machine.revision,
@@ -180,6 +189,7 @@ def _read_current(fs: FileSystem, path: Path, reporter: Reporter) -> OldData | N
         term=data.head.last.term,
         damage=data.damage,
     )
+    return summary, data.machine.declarations
 
 
 def _read_record(fs: FileSystem, path: Path, cluster_id: str) -> RestoreRecord:

@@ -1,5 +1,7 @@
 """Times, authors and retained histories keep their format, and 0.10's tools work beside them."""
 
+import re
+import shlex
 import subprocess
 import sys
 from contextlib import closing
@@ -14,7 +16,8 @@ from kvorum.mvcc.types import StartReason
 from tests.compat.released.answers import all_keys, ask, level
 from tests.compat.released.kept import HERE, V_0_10, Released, read
 from tests.compat.released.lasting_log import describe, restored_from
-from tests.support.backup.following import Follower, await_revision, offline
+from tests.support.backup.following import Follower, await_revision, following, offline
+from tests.support.cli.command_line import CommandLine
 from tests.support.dated_log import blocks_of, loaded
 from tests.support.nodes import NodeProcess
 
@@ -95,7 +98,7 @@ def test_the_tools_of_0_10_back_up_and_restore_a_cluster_with_retention(
 
     with closing(new_node(tmp_path / "restored")) as node:
         assert (
-            "retain their history, which starts empty: s/."
+            "retain their history, which starts empty: s/ (1 min, 4.0 KiB)."
             in offline(*restore_words(target, node)).out
         )
         node.start()
@@ -103,3 +106,24 @@ def test_the_tools_of_0_10_back_up_and_restore_a_cluster_with_retention(
         assert item == item | declaration | {"prefix": "s/", "changes": 0, "startReason": "restore"}
         assert (all_keys(node)["s/a"]["value"], level(node)) == (2, RETENTION_LEVEL)
         assert ask(node, "/history/changes?prefix=s/")["items"] == []
+
+
+def test_a_restore_reports_the_declarations_that_its_full_backup_lacks(tmp_path: Path) -> None:
+    target = tmp_path / "target"
+    target.mkdir()
+    with closing(new_node(tmp_path / "node")) as node:
+        node.start()
+        first = node.put("s/a", 1).json()["revision"]
+        with following(tmp_path / "log", node.url, target) as follower:
+            await_revision(target, first)
+            assert node.request("PUT", "/retention?prefix=s/", json={"bytesMax": 4096}).is_success
+            await_revision(target, node.put("s/a", 2).json()["revision"])
+            follower.stop()
+        node.stop()
+        ran = offline(*restore_words(target, node), "--replace")
+        assert "No prefix retains its history, as in the full backup at revision" in ran.out
+        [advice] = re.findall(r"declare it again: kvorum (.*)", ran.err)
+        node.start()
+        CommandLine(node.url)(*shlex.split(advice))
+        [item] = ask(node, "/retention")["items"]
+        assert (item["prefix"], item["bytesMax"], item["ageSecondsMax"]) == ("s/", 4096, None)
