@@ -29,7 +29,7 @@ def test_same_names_and_parameters() -> None:
 
 def test_completion_shows_only_documented_names() -> None:
     reference = (CLIENT.parents[2] / "docs/reference/python-api.md").read_text(encoding="utf-8")
-    attributes = {"leases", "locks", "elections", "cluster", "users"}
+    attributes = {"leases", "locks", "elections", "cluster", "users", "retention"}
     for kind in (Client, AsyncClient):
         client = kind()
         assert public(client) == public(kind) | attributes
