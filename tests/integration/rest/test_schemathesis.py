@@ -102,7 +102,8 @@ def base_url(tmp_path_factory: pytest.TempPathFactory) -> Iterator[str]:
     node = NodeProcess(tmp_path_factory.mktemp("node"))
     try:
         # The timeouts of other tests are so short that a stall on a busy host loses the leader.
-        node.start(MIN_ELECTION_TIMEOUT_MS="500", MAX_ELECTION_TIMEOUT_MS="700")
+        # A quota would reject the largest budget of a retention with 507.
+        node.start(MIN_ELECTION_TIMEOUT_MS="500", MAX_ELECTION_TIMEOUT_MS="700", QUOTA_BYTES="0")
         yield f"http://{node.environ['REST_ADDRESS']}"
         assert node.stop() == 0
         assert "Traceback" not in node.log

@@ -136,6 +136,8 @@ class RetentionController(Controller):
 
         Discards its retained history, and releases its budget. The keys do not change.
         """
+        if not prefix:
+            raise InvalidRequest("prefix is empty; name a prefix that `GET /retention` lists")
         command = RemoveRetention(request_id, _name(request, prefix, "the prefix"))
         return await _change_declaration(kv, command, dry_run=dry_run)
 
