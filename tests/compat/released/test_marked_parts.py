@@ -16,6 +16,13 @@ from tests.support.backup.following import offline
 from tests.support.nodes import NodeProcess
 
 FS = OsFileSystem()
+SERVE_AT_LEVEL_9 = """
+import runpy
+from kvorum.mvcc import format_level
+format_level.NEWEST_LEVEL = 9
+runpy.run_module("kvorum.cli.main", run_name="__main__")
+"""
+"""A single node would raise its format level at once, and could then not be rolled back."""
 
 
 @pytest.fixture
@@ -54,6 +61,7 @@ def test_a_node_is_rolled_back_and_upgraded_again(tmp_path):
 
     with closing(NodeProcess(tmp_path)) as node:
         node.environ |= {"WAL_SEGMENT_BYTES": "65536", "SNAPSHOT_ENTRIES": "2"}
+        node.command = [sys.executable, "-c", SERVE_AT_LEVEL_9, "serve"]
         serve("first")
         serve("rolled-back", **released)
         serve("upgraded")
@@ -61,5 +69,6 @@ def test_a_node_is_rolled_back_and_upgraded_again(tmp_path):
         recover = [sys.executable, "-m", "kvorum.cli.main", "recover", "--yes", "--data-dir", data]
         subprocess.run(recover, env=os.environ | released, check=True)
         assert not read_identity(FS, data).has_marked_parts
+        node.command = None
         serve("recovered")
         assert read_identity(FS, data).has_marked_parts
