@@ -48,7 +48,7 @@ def retention_advice(client: ToolClient, history: ChangeHistory, arguments: Name
         return []
     if page.retained_prefixes:
         names = printable(", ".join(page.retained_prefixes))
-        return [f"These prefixes keep a history of their own; select each by itself: {names}"]
+        return [f"These prefixes keep a history of their own; select each separately: {names}"]
     prefix = _prefix_to_retain(client, history.scope)
     if not prefix:
         return []

@@ -106,7 +106,7 @@ class _Acquisition(Acquisition):
 class _Held(Holding[_Acquisition]):
     """The base of locks and leaderships, which use their own lease or one of the caller's.
 
-    The next acquisition can begin while the last one is being released, and shares no state with
+    The next acquisition can start while the last one is being released, and shares no state with
     it. After a completed release it reuses the ``lost`` event, which programs may have kept.
     """
 
@@ -307,8 +307,8 @@ class _Held(Holding[_Acquisition]):
                 self._undo(acquisition, is_exit=is_exit)
         if acquisition is not None and acquisition.was_chosen and acquisition.is_in_doubt:
             _log.warning(
-                "a holder has lost the %s %r, and the callers that share the object cannot be told "
-                "apart, so its fence fails until all have released it. To avoid that, use the "
+                "a holder has lost the %s %r, and the client cannot identify its callers, "
+                "so its fence fails until all have released it. To avoid that, use the "
                 "object that acquire() returns",
                 self._kind.noun,
                 self.name,
