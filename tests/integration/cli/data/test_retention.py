@@ -64,7 +64,7 @@ def test_the_advised_command_makes_the_history_last(
     compact(client)
     listed = kvorum("history", key).out
     assert (listed.count("(anonymous)"), "retention set" in listed) == (2, False)
-    assert f"by itself: {folder}" in kvorum("history", "--prefix", own).out
+    assert f"select each separately: {folder}" in kvorum("history", "--prefix", own).out
     done = kvorum("rollback", "--prefix", folder, "--to", str(good))
     assert client.value(key) == 3
     compact(client)
