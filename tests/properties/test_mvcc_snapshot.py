@@ -8,7 +8,7 @@ from hypothesis import given
 from hypothesis import strategies as st
 
 from kvorum.errors import SnapshotDamaged
-from kvorum.mvcc import history, keys, snapshot
+from kvorum.mvcc import event_history, keys, snapshot
 from kvorum.mvcc.commands import (
     UNSTAMPED,
     Command,
@@ -110,8 +110,8 @@ def _small_blocks() -> Iterator[None]:
         patch.object(snapshot, "BLOCK_ITEMS", 3),
         patch.object(keys, "READ_ITEMS", 2),
         patch.multiple(keys, CHUNK_KEYS=4, _LOADED_KEYS=3, _SHORT_KEYS=1),
-        patch.multiple(history, SEGMENT_BYTES=1000, SWEEP_EVENTS=2, _STRIDE=2),
-        patch.object(history, "FEW_EVENTS", 1),
+        patch.multiple(event_history, SEGMENT_BYTES=1000, SWEEP_EVENTS=2, _STRIDE=2),
+        patch.object(event_history, "FEW_EVENTS", 1),
     ):
         yield
 

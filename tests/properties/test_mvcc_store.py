@@ -9,11 +9,11 @@ from hypothesis import given, settings
 from hypothesis import strategies as st
 
 from kvorum.errors import Compacted, FutureRevision
-from kvorum.mvcc import history
+from kvorum.mvcc import event_history
 from kvorum.mvcc import keys as ordered
 from kvorum.mvcc import store as reads
+from kvorum.mvcc.event_history import EVENT_BYTES
 from kvorum.mvcc.hashing import PRIME, combine, event_factor, record_digest
-from kvorum.mvcc.history import EVENT_BYTES
 from kvorum.mvcc.store import ALL, Store, charge_of
 from kvorum.mvcc.types import Change, Event, KeyRange, Record
 from tests.support.store_steps import Compact, Evict, Rebase, Step, Tick, Write, run, steps
@@ -28,8 +28,8 @@ BYTES_MAX = 1 << 40
 def _small_parts() -> Iterator[None]:
     with (
         patch.multiple(ordered, CHUNK_KEYS=4, _LOADED_KEYS=3, _SHORT_KEYS=1),
-        patch.multiple(history, SEGMENT_BYTES=4 * EVENT_BYTES, SWEEP_EVENTS=2, _STRIDE=2),
-        patch.object(history, "FEW_EVENTS", 1),
+        patch.multiple(event_history, SEGMENT_BYTES=4 * EVENT_BYTES, SWEEP_EVENTS=2, _STRIDE=2),
+        patch.object(event_history, "FEW_EVENTS", 1),
     ):
         yield
 
@@ -275,7 +275,7 @@ def test_compaction_frees_all_memory(log: list[Step]) -> None:
 @given(STEPS)
 def test_sweep_progress_does_not_affect_reads_or_the_digest(log: list[Step]) -> None:
     slow, _model = after(log)
-    with patch.object(history, "SWEEP_EVENTS", 1000):
+    with patch.object(event_history, "SWEEP_EVENTS", 1000):
         quick, _model = after(log)
     assert slow.digest == quick.digest
     for revision in range(slow.compacted_revision, slow.revision + 1):

@@ -2,9 +2,9 @@
 
 from copy import copy
 
-from kvorum.bulk.history import Scope
 from kvorum.bulk.lost_writes import source_side
 from kvorum.bulk.merging import RESTORE_GAP, Merge
+from kvorum.bulk.past_states import Scope
 from kvorum.client.model import KeyValue
 
 

@@ -33,7 +33,7 @@ from kvorum.mvcc.commands import (
     Txn,
     WriteOp,
 )
-from kvorum.mvcc.history import EVENT_BYTES
+from kvorum.mvcc.event_history import EVENT_BYTES
 from kvorum.mvcc.store import IMPLICIT_LEASE_BYTES, KEY_BYTES
 from kvorum.mvcc.types import Event, Outcome, Record, Status
 

@@ -2,12 +2,12 @@
 
 - ``readers``, ``writers``: the file formats.
 - ``source``: the input of an import, with its encoding, format and conversions.
-- ``importing``: the steps of an import, which ``importer`` or ``replacing`` then writes.
+- ``importing``: the steps of an import, which ``import_batches`` or ``replacing`` then writes.
 - ``exporting``: the selection of keys, and the output file.
 - ``change_set``: the keys that a bulk change adds, changes and deletes.
 - ``differences``: the places in which two versions of one value differ.
 - ``reconciling``: making a key or prefix equal to a file or to its earlier state.
-- ``history``: the past changes and states of a key or prefix.
+- ``past_states``: the past changes and states of a key or prefix.
 - ``mirror_copies``: the mirrors' copies of a key whose history is erased.
 - ``comparing``: the keys that differ between a backup and the cluster.
 - ``merging``, ``lost_writes``: the three-way comparison that finds the writes a cluster missed.

@@ -12,8 +12,7 @@ from typing import NamedTuple
 
 from kvorum.bulk.batching import OPERATIONS_MAX, batches
 from kvorum.bulk.change_set import KeyChange, count_of
-from kvorum.bulk.history import Scope
-from kvorum.bulk.importer import (
+from kvorum.bulk.import_batches import (
     SUFFIX,
     Failure,
     Importer,
@@ -23,6 +22,7 @@ from kvorum.bulk.importer import (
     load_state,
     save_state,
 )
+from kvorum.bulk.past_states import Scope
 from kvorum.bulk.readers import Entry, InvalidEntry, Skipped
 from kvorum.bulk.reconciling import Plan, Reconciler
 from kvorum.bulk.replacing import Entries, first_overlap, replace

@@ -4,8 +4,8 @@ import time
 from collections.abc import Callable, Collection, Iterable, Iterator
 from typing import NamedTuple, Protocol, TypeVar
 
-from kvorum.bulk.history import ChangeHistory, Scope
 from kvorum.bulk.merging import Merge, Side, Transition
+from kvorum.bulk.past_states import ChangeHistory, Scope
 from kvorum.client.model import KeyValue
 from kvorum.client.tool_client import ToolClient
 from kvorum.util.reporting import InvalidOption, Reporter, ToolError

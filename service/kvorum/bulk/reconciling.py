@@ -17,7 +17,7 @@ from typing import NamedTuple
 
 from kvorum.bulk.batching import BATCH_BYTES_MAX, OPERATIONS_MAX, batches, encoded_bytes
 from kvorum.bulk.change_set import KeyChange, is_same
-from kvorum.bulk.history import Scope
+from kvorum.bulk.past_states import Scope
 from kvorum.bulk.readers import Entry
 from kvorum.client import Client
 from kvorum.client.errors import ClientError, NotFound, TooLarge

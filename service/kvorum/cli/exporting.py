@@ -9,9 +9,9 @@ from msgspec import to_builtins
 
 from kvorum.bulk.comparing import Difference, KeysToReview, compare
 from kvorum.bulk.exporting import FileExport, Listing, list_prefix, list_ranges, write_file
-from kvorum.bulk.history import Scope
 from kvorum.bulk.lost_writes import cluster_side, select, source_side
 from kvorum.bulk.merging import Merge
+from kvorum.bulk.past_states import Scope
 from kvorum.bulk.readers import UNSUPPORTED, format_of
 from kvorum.cli.change_set import change_counts, shows_values
 from kvorum.cli.console import Console, Exit

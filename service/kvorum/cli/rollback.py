@@ -4,7 +4,7 @@ import time
 from argparse import Namespace
 from typing import NamedTuple
 
-from kvorum.bulk.history import BeyondHistory, ChangeHistory, Scope
+from kvorum.bulk.past_states import BeyondHistory, ChangeHistory, Scope
 from kvorum.bulk.reconciling import DoesNotFit, PartlyApplied, Plan, Reconciler
 from kvorum.cli.change_set import (
     change_counts,
@@ -17,7 +17,7 @@ from kvorum.cli.change_set import (
 )
 from kvorum.cli.console import Console, Exit
 from kvorum.cli.errors import CommandFailed, partial_failure
-from kvorum.cli.history import retention_advice, scope_of, scope_warnings
+from kvorum.cli.history_command import retention_advice, scope_of, scope_warnings
 from kvorum.cli.keys import key_not_found_error, prefix_hint
 from kvorum.cli.output import counted, json_block, printable
 from kvorum.cli.session import with_client

@@ -5,7 +5,7 @@ node therefore records the same values. They are only shown: no outcome and no e
 them, and a wrong time is never corrected.
 
 Consecutive revisions with the same time and author form a *run*, so a batch of one user's writes
-costs one run. As in :mod:`kvorum.mvcc.history`, each run has the running total of the digests
+costs one run. As in :mod:`kvorum.mvcc.event_history`, each run has the running total of the digests
 before it, which makes compaction cheap however much it discards.
 """
 

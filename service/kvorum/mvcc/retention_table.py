@@ -25,8 +25,8 @@ from zlib import crc32
 from msgspec import Struct, msgpack
 from msgspec.structs import replace
 
+from kvorum.mvcc.event_history import EVENT_BYTES
 from kvorum.mvcc.hashing import PRIME, combine, retained_digest
-from kvorum.mvcc.history import EVENT_BYTES
 from kvorum.mvcc.keys import OrderedKeys
 from kvorum.mvcc.types import Attribution, Declaration, KeyRange, Record, Start, StartReason
 

@@ -5,7 +5,7 @@ orders all writes and identifies a state. Records are immutable, so readers may 
 
 Records are sharded by a key checksum that is the same on every node, because resizing one dict of a
 million keys would stall the event loop. The keys are also kept in a sorted set. Past revisions are
-in :mod:`kvorum.mvcc.history`.
+in :mod:`kvorum.mvcc.event_history`.
 """
 
 from bisect import bisect_left
@@ -17,6 +17,7 @@ from zlib import crc32
 
 from kvorum.errors import Compacted, FutureRevision
 from kvorum.mvcc.commands import Put, PutOp
+from kvorum.mvcc.event_history import EventHistory
 from kvorum.mvcc.hashing import (
     PRIME,
     combine,
@@ -25,7 +26,6 @@ from kvorum.mvcc.hashing import (
     record_digests,
     records_digest,
 )
-from kvorum.mvcc.history import EventHistory
 from kvorum.mvcc.keys import FrozenMap, OrderedKeys
 from kvorum.mvcc.thresholds import THRESHOLDS, Thresholds
 from kvorum.mvcc.types import (

@@ -7,7 +7,7 @@ from msgspec.structs import replace
 
 from kvorum.mvcc.commands import Introduce
 from kvorum.mvcc.member_progress import MemberProgress, Position
-from kvorum.node.integrity.history import Comparison, OwnHistory
+from kvorum.node.integrity.divergence import Comparison, OwnHistory
 from kvorum.node.integrity.peers import Condition
 from kvorum.node.integrity.quarantine import Reporter
 from kvorum.node.integrity.wiring import Integrity

@@ -22,7 +22,7 @@ from kvorum.net.asgi import CLOSE, EncodedResponse
 from kvorum.rest.controllers import (
     auth,
     cluster,
-    history,
+    key_history,
     keys,
     leases,
     locks,
@@ -83,7 +83,7 @@ def create_api() -> Litestar:
             keys.KeyController,
             keys.IncrementController,
             keys.RangeController,
-            history.HistoryController,
+            key_history.HistoryController,
             usage.UsageController,
             keys.TxnController,
             watch.WatchController,

@@ -27,7 +27,7 @@ from msgspec.structs import replace
 
 from kvorum.restore import consent
 from kvorum.restore.advice import restore_command
-from kvorum.restore.history import Opening, RestoreHistory
+from kvorum.restore.lineage import Opening, RestoreHistory
 from kvorum.restore.request import RestoreRequest, command_of
 from kvorum.restore.steps import (
     Abort,

@@ -23,7 +23,7 @@ from kvorum.raft.types import EntryId, Index, NodeId
 from kvorum.restore.calls import WARNINGS_HEADER, call_agent
 from kvorum.restore.coordinator import Coordinator
 from kvorum.restore.declarations import describe_declarations
-from kvorum.restore.history import Replacement, RestoreHistory, parse_history
+from kvorum.restore.lineage import Replacement, RestoreHistory, parse_history
 from kvorum.restore.load import (
     Backup,
     first_revision,

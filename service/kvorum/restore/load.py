@@ -143,7 +143,7 @@ class Backup(Struct, frozen=True):
     digest: str  # hexadecimal SHA-256 of the contents
     warnings: tuple[str, ...] = ()  # what was not carried over from etcd, or is damaged
     cluster_uid: str = ""
-    history: frozenset[str] = frozenset()  # see kvorum.restore.history
+    history: frozenset[str] = frozenset()  # see kvorum.restore.lineage
     log_end: LogEnd | None = None  # set for a data directory
     full_revision: int | None = None  # in a continuous backup, that of the state it was replayed on
 

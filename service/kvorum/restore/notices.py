@@ -5,7 +5,7 @@ from collections.abc import Sequence
 from msgspec import Struct
 
 from kvorum.restore.advice import GUIDE, NOTICE_S, finishing_command, kubectl_for, restore_command
-from kvorum.restore.history import Failure, Replacement, minute_text
+from kvorum.restore.lineage import Failure, Replacement, minute_text
 from kvorum.restore.request import NodeState, RestoreRequest
 from kvorum.util.addresses import short_name
 

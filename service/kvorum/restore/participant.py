@@ -15,7 +15,7 @@ from typing import Protocol
 from msgspec.structs import replace
 
 from kvorum.restore.deprecated_values import ClaimTimer, Configured
-from kvorum.restore.history import Failure, NodeSwitch, Opening, RestoreHistory, parse_history
+from kvorum.restore.lineage import Failure, NodeSwitch, Opening, RestoreHistory, parse_history
 from kvorum.restore.request import NodeState, RestoreRequest, command_of
 
 _log = logging.getLogger("kvorum.node")

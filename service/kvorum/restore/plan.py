@@ -25,7 +25,7 @@ from collections.abc import Collection, Mapping
 
 from kvorum.restore import deprecated_values
 from kvorum.restore.consent import objection
-from kvorum.restore.history import minute_text
+from kvorum.restore.lineage import minute_text
 from kvorum.restore.request import NodeState, RestoreRequest, directory_uid
 from kvorum.restore.steps import (
     Abort,

@@ -3,7 +3,7 @@
 A *command* is a request that its Job brings to the nodes. It exists only as long as that Job, so
 no change of the release can start it. It names the data that it replaces, and expires
 (:mod:`.consent`). Nodes close it unless the Job keeps renewing it (:mod:`.participant`), and a
-closed request stays closed (:mod:`.history`).
+closed request stays closed (:mod:`.lineage`).
 
 The chart's :mod:`.deprecated_values` *configure* a request in a file on each node instead.
 """
@@ -17,7 +17,7 @@ from msgspec import Struct
 from msgspec.structs import replace
 
 from kvorum.raft.types import EntryId
-from kvorum.restore.history import Opening, Replacement, RestoreHistory, parse_history
+from kvorum.restore.lineage import Opening, Replacement, RestoreHistory, parse_history
 from kvorum.schemas.replace_token import UNKNOWN_UID, ReplaceToken
 
 EMPTY = "empty"

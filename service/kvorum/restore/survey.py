@@ -6,7 +6,7 @@ from operator import or_
 
 from msgspec import Struct
 
-from kvorum.restore.history import RestoreHistory
+from kvorum.restore.lineage import RestoreHistory
 from kvorum.restore.request import NodeState, RestoreRequest
 
 

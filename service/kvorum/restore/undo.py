@@ -7,7 +7,7 @@ log of any set of voters that overlaps all majorities has all of them (thesis §
 
 from collections.abc import Callable, Collection, Mapping, Sequence
 
-from kvorum.restore.history import RestoreHistory, minute_text
+from kvorum.restore.lineage import RestoreHistory, minute_text
 from kvorum.restore.notices import failure_text
 from kvorum.restore.request import Copy, NodeState
 from kvorum.util.reporting import InvalidOption, ToolError

@@ -41,7 +41,7 @@ from kvorum.mvcc.commands import (
     UpdateOp,
     WriteOp,
 )
-from kvorum.mvcc.history import EVENT_BYTES
+from kvorum.mvcc.event_history import EVENT_BYTES
 from kvorum.mvcc.thresholds import THRESHOLDS, Thresholds
 from kvorum.mvcc.types import KeyRange, Status, lease_number
 from kvorum.testing._plain_retention import PlainRetention, Revision

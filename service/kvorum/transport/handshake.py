@@ -31,7 +31,7 @@ from collections.abc import Iterable
 
 from msgspec.structs import asdict, replace
 
-from kvorum.node.integrity.history import committed_entry
+from kvorum.node.integrity.divergence import committed_entry
 from kvorum.node.restrictions import RUNBOOK
 from kvorum.node.transport_view import Assignment, LocalNodeState
 from kvorum.raft.membership import address_of

@@ -15,7 +15,7 @@ from msgspec.structs import astuple
 from kvorum.mvcc.format_level import FIRST_LEVEL
 from kvorum.mvcc.member_progress import MemberProgress, Position
 from kvorum.net.tls.peer_certificate import PeerCertificate
-from kvorum.node.integrity.history import EntryDigest
+from kvorum.node.integrity.divergence import EntryDigest
 from kvorum.raft.types import EntryId, Index, NodeId, Term
 from kvorum.transport.codec import log_index, malformed, parse, shown
 from kvorum.transport.pb import raft_pb2 as pb

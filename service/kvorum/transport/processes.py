@@ -3,9 +3,9 @@
 Copies of a data directory share their ``uid``, so the rules in ``members`` cannot tell them apart.
 Each process therefore also states its random *incarnation*, and three more rules apply:
 
-- Both sides compare their histories (:mod:`kvorum.node.integrity.history`). If one is an old copy,
-  or they have forked, they exchange no messages. Each node decides for itself whether it must stop
-  (:mod:`kvorum.node.integrity.quarantine_rules`).
+- Both sides compare their histories (:mod:`kvorum.node.integrity.divergence`). If one is an old
+  copy, or they have forked, they exchange no messages. Each node decides for itself whether it must
+  stop (:mod:`kvorum.node.integrity.quarantine_rules`).
 - A quarantined node is accepted by no peer, and accepts none.
 - While a node's link reaches one process of a member, it rejects calls from any other. If the first
   has died, the link fails within the keepalive timeout. If it is alive, it acknowledges an entry
@@ -18,7 +18,7 @@ from msgspec import Struct
 from msgspec.structs import replace
 
 from kvorum.mvcc.member_progress import MemberProgress
-from kvorum.node.integrity.history import (
+from kvorum.node.integrity.divergence import (
     Comparison,
     OwnHistory,
     PeerHistory,

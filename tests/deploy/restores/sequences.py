@@ -13,7 +13,7 @@ from functools import partial
 from itertools import product
 from operator import methodcaller
 
-from kvorum.restore.history import parse_history
+from kvorum.restore.lineage import parse_history
 from kvorum.restore.request import RestoreRequest
 from kvorum.schemas.replace_token import LIFETIME_S
 from kvorum.util.addresses import short_name

@@ -17,8 +17,8 @@ from kvorum.cli.arguments import parse
 from kvorum.cli.restore import restore_options
 from kvorum.raft.types import EntryId
 from kvorum.restore.coordinator import SETTLE_S, Coordinator
-from kvorum.restore.history import Replacement
 from kvorum.restore.job import RestoreOptions
+from kvorum.restore.lineage import Replacement
 from kvorum.restore.participant import Participant, ParticipantUnavailable, unreplicated
 from kvorum.restore.plan import replaced_cluster, staged_directories
 from kvorum.restore.request import Copy, NodeState, RestoreRequest, first_history

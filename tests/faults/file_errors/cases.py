@@ -8,7 +8,7 @@ from pathlib import Path
 
 from kvorum.app.repair import apply_assignment
 from kvorum.cli.snapshot import save
-from kvorum.node.integrity.history import Comparison
+from kvorum.node.integrity.divergence import Comparison
 from kvorum.node.integrity.quarantine import MARK_RETRY_S, Reporter
 from kvorum.node.integrity.scrub import HEAL_RETRY_S
 from kvorum.node.restrictions import Cause

@@ -3,7 +3,7 @@
 from kvorum.mvcc import member_progress
 from kvorum.node.consensus.driver import Driver
 from kvorum.node.consensus.membership import MembershipChanges
-from kvorum.node.integrity import history, quarantine_rules
+from kvorum.node.integrity import divergence, quarantine_rules
 from kvorum.node.integrity.peers import SuspectPeers
 from kvorum.node.integrity.progress import ProgressTracker
 from kvorum.node.integrity.quarantine import Quarantine
@@ -39,7 +39,7 @@ COPIES = (
     _accident(
         "fork-in-one-term-not-seen",
         "entries with the same index and term are assumed to be equal",
-        Edit(history, "_has_conflict", "(are_comparable and", "(False and"),
+        Edit(divergence, "_has_conflict", "(are_comparable and", "(False and"),
     ),
     _accident(
         "mark-on-one-report",
@@ -62,7 +62,7 @@ COPIES = (
     _accident(
         "cluster-formed-again-not-seen",
         "a cluster that was bootstrapped again is mistaken for its predecessor",
-        Edit(history, "_has_conflict", "if _was_formed_again(own, peer):", "if False:"),
+        Edit(divergence, "_has_conflict", "if _was_formed_again(own, peer):", "if False:"),
     ),
     _accident(
         "sole-voter-does-not-wait",
@@ -116,7 +116,7 @@ COPIES = (
                 "[] if is_accepted else _reported_forks(facts)",
                 "[]",
             ),
-            Edit(history, "compare", "is_forked=is_forked", "is_forked=False"),
+            Edit(divergence, "compare", "is_forked=is_forked", "is_forked=False"),
         ),
     ),
     _mutant(

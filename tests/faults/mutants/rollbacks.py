@@ -2,16 +2,16 @@
 
 import pytest
 
-from kvorum.bulk import history
+from kvorum.bulk import past_states
 from kvorum.bulk.reconciling import Plan
 from tests.faults.mutants.mutant import Edit, Mutant
-from tests.unit.bulk import test_history, test_reconciling
+from tests.unit.bulk import test_past_states, test_reconciling
 
 
 def check_rollbacks(_seed: int) -> None:
     test_reconciling.test_a_changed_key_is_guarded_although_it_sorts_last()
     try:
-        test_history.test_stamps_that_decrease_matter_only_if_the_time_lies_between_them()
+        test_past_states.test_stamps_that_decrease_matter_only_if_the_time_lies_between_them()
     except pytest.fail.Exception as failure:  # It is not an Exception, and cannot be pickled.
         raise AssertionError(str(failure)) from None
 
@@ -27,6 +27,6 @@ ROLLBACKS = (
         "rollback-trusts-order-of-stamps",
         "a rollback to a time keeps an older change that is stamped later",
         ("rollbacks",),
-        (Edit(history, "_check_order", "past.latest_ms > time_ms", "False"),),
+        (Edit(past_states, "_check_order", "past.latest_ms > time_ms", "False"),),
     ),
 )

@@ -2,7 +2,7 @@
 
 from kvorum.mvcc.format_level import FIRST_LEVEL
 from kvorum.mvcc.member_progress import MemberProgress, Position
-from kvorum.node.integrity.history import Comparison, OwnHistory
+from kvorum.node.integrity.divergence import Comparison, OwnHistory
 from kvorum.node.integrity.peers import Condition
 from kvorum.node.integrity.quarantine import Reporter
 from kvorum.node.restrictions import Cause

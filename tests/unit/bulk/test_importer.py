@@ -10,7 +10,7 @@ from hypothesis import example, given
 from hypothesis import strategies as st
 
 from kvorum.bulk.batching import BATCH_BYTES_MAX, Batch, batches
-from kvorum.bulk.importer import Failure, Importer, ImportState, Job, load_state, save_state
+from kvorum.bulk.import_batches import Failure, Importer, ImportState, Job, load_state, save_state
 from kvorum.bulk.readers import Entry
 from kvorum.client import Client
 from kvorum.client.errors import ClientError, Full, InvalidRequest, NotSignedIn, Unavailable

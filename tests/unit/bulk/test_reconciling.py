@@ -2,7 +2,7 @@
 
 from types import SimpleNamespace
 
-from kvorum.bulk.history import Scope
+from kvorum.bulk.past_states import Scope
 from kvorum.bulk.reconciling import CHANGES_MAX, Reconciler
 from kvorum.client.model import KeyValue
 from kvorum.client.txn import key, keys

@@ -36,7 +36,7 @@ from kvorum.mvcc.commands import (
     encode_command,
 )
 from kvorum.mvcc.commands import encode_batch as encode_entry
-from kvorum.mvcc.history import NOT_HELD
+from kvorum.mvcc.event_history import NOT_HELD
 from kvorum.mvcc.snapshot import BLOCK_ITEMS
 from kvorum.mvcc.state_machine import StateMachine
 from tests.support.frozen_blocks import copy_of

@@ -21,8 +21,8 @@ from kvorum.mvcc.commands import (
     Txn,
     UpdateOp,
 )
+from kvorum.mvcc.event_history import SWEEP_EVENTS
 from kvorum.mvcc.format_level import ETCD_TXN_LEVEL
-from kvorum.mvcc.history import SWEEP_EVENTS
 from kvorum.mvcc.keys import OrderedKeys
 from kvorum.mvcc.results import branches_of, incremented_value
 from kvorum.mvcc.state_machine import StateMachine

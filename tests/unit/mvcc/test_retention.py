@@ -22,7 +22,7 @@ from kvorum.mvcc.commands import (
     SetRetention,
     Txn,
 )
-from kvorum.mvcc.history import EVENT_BYTES, SEGMENT_BYTES
+from kvorum.mvcc.event_history import EVENT_BYTES, SEGMENT_BYTES
 from kvorum.mvcc.history_sources import PageLimits, TableSource, WindowSource
 from kvorum.mvcc.retention_table import RetentionTable
 from kvorum.mvcc.state_machine import HISTORY_STEP_MS, StateMachine

@@ -13,7 +13,7 @@ from kvorum.errors import Compacted, FutureRevision
 from kvorum.mvcc import store as levels
 from kvorum.mvcc import store as store_reads
 from kvorum.mvcc.commands import PutOp
-from kvorum.mvcc.history import EVENT_BYTES, SEGMENT_BYTES, SWEEP_EVENTS, EventHistory
+from kvorum.mvcc.event_history import EVENT_BYTES, SEGMENT_BYTES, SWEEP_EVENTS, EventHistory
 from kvorum.mvcc.store import IMPLICIT_LEASE_BYTES, KEY_BYTES, Store
 from kvorum.mvcc.types import Folder, KeyRange, Level, Record, implicit_lease_id, prefix_range
 

@@ -468,7 +468,7 @@ async def test_history_comes_in_pages(app: ASGIApp, service: FakeService) -> Non
 async def test_a_page_of_large_values_ends_early(
     app: ASGIApp, service: FakeService, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    monkeypatch.setattr("kvorum.rest.controllers.history.RANGE_BYTES_MAX", 100)
+    monkeypatch.setattr("kvorum.rest.controllers.key_history.RANGE_BYTES_MAX", 100)
     write(service, b"1", b'"%s"' % (b"x" * 200), b'"%s"' % (b"y" * 98), b'"%s"' % (b"z" * 90), None)
     pages = {b"": [5, 4, 3], b"&before=3": [2], b"&before=2": [1], b"&preview=2": [5, 4, 3, 2, 1]}
     for query, revisions in pages.items():

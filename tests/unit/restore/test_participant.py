@@ -3,7 +3,7 @@
 import pytest
 
 from kvorum.restore.deprecated_values import CLAIM_WITHIN_S
-from kvorum.restore.history import (
+from kvorum.restore.lineage import (
     Failure,
     NodeSwitch,
     Opening,

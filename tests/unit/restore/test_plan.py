@@ -5,7 +5,7 @@ from msgspec.structs import replace
 
 from kvorum.restore.advice import consequences
 from kvorum.restore.deprecated_values import warning
-from kvorum.restore.history import Replacement, RestoreHistory
+from kvorum.restore.lineage import Replacement, RestoreHistory
 from kvorum.restore.manifest import VALID_S, new_request
 from kvorum.restore.plan import next_step
 from kvorum.restore.request import NodeState, RestoreRequest, first_history

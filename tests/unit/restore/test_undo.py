@@ -5,7 +5,7 @@ from msgspec.structs import replace
 
 from kvorum.raft.types import EntryId
 from kvorum.restore.advice import NOTICE_S
-from kvorum.restore.history import Failure, NodeSwitch, Replacement
+from kvorum.restore.lineage import Failure, NodeSwitch, Replacement
 from kvorum.restore.notices import Notices
 from kvorum.restore.request import Copy, NodeState, RestoreRequest
 from kvorum.restore.undo import cluster_to_bring_back, copy_to_bring_back, describe_replaced

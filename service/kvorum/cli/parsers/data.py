@@ -207,7 +207,7 @@ _ROUNDING_MS = 1000
 
 def _add_history(commands: Commands) -> None:
     summary = "list the changes of a key or prefix"
-    history = commands.client("history", summary, HISTORY, ".history:run_history")
+    history = commands.client("history", summary, HISTORY, ".history_command:run_history")
     history.add("[KEY]", type=non_empty)
     history.add("--prefix PREFIX", "select all keys that start with PREFIX")
     history.add("--limit N", "list at most N changes (default: 50, or all in JSON)", type=COUNT)

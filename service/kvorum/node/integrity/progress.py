@@ -3,7 +3,7 @@
 :mod:`kvorum.mvcc.member_progress` explains what a record proves. The leader observes what each
 member's process acknowledges, and writes that to the log about once a second, so that later leaders
 know it too. Nodes present their records about each other in every handshake. If one cannot
-account for a record, the two exchange no Raft message (:mod:`.history`).
+account for a record, the two exchange no Raft message (:mod:`.divergence`).
 
 A node only ever judges itself, by its present state. A peer could not: what it has heard about the
 node may be older than its records.
@@ -22,7 +22,7 @@ from kvorum.mvcc.member_progress import MemberProgress, Position, find_lost_prog
 from kvorum.node.consensus.context import NodeContext
 from kvorum.node.consensus.driver import Driver
 from kvorum.node.consensus.internal_writes import InternalWrites
-from kvorum.node.integrity.history import OwnHistory, describe_lost
+from kvorum.node.integrity.divergence import OwnHistory, describe_lost
 from kvorum.raft.membership import added_at_index
 from kvorum.raft.types import EntryKind, Index, NodeId, Role
 

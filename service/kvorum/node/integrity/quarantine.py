@@ -9,7 +9,7 @@ from typing import Final
 from msgspec import Struct
 
 from kvorum.node.consensus.context import NodeContext
-from kvorum.node.integrity.history import Comparison, committed_entry
+from kvorum.node.integrity.divergence import Comparison, committed_entry
 from kvorum.node.integrity.peers import PEERS_MAX, REPORT_S, Condition, SuspectPeers
 from kvorum.node.integrity.progress import ProgressTracker
 from kvorum.node.integrity.quarantine_rules import (

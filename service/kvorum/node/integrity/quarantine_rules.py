@@ -35,7 +35,7 @@ from typing import Final
 
 from msgspec import Struct
 
-from kvorum.node.integrity.history import Comparison
+from kvorum.node.integrity.divergence import Comparison
 from kvorum.node.ports import OutdatedMark
 from kvorum.node.restrictions import Cause
 from kvorum.raft.membership import address_of, majority

@@ -26,7 +26,7 @@ from typing import Final
 from kvorum.errors import CorruptLog, KvorumError, SnapshotDamaged, StateDamaged
 from kvorum.node.consensus.context import NodeContext
 from kvorum.node.consensus.snapshots import SnapshotTaker, StateLock, between_entries
-from kvorum.node.integrity.history import committed_entry
+from kvorum.node.integrity.divergence import committed_entry
 from kvorum.node.integrity.quarantine_rules import NO_BACKUP, WRONG_MEMORY
 from kvorum.node.ports import DataFiles
 from kvorum.node.restrictions import Cause

@@ -26,7 +26,7 @@ from kvorum.node.access import Futures, Permissions, holder_of, weight_of_page
 from kvorum.node.consensus.context import NodeContext
 from kvorum.node.consensus.driver import Driver
 from kvorum.node.kv.audit import Auditor
-from kvorum.node.kv.history import HistoryReader
+from kvorum.node.kv.history_reads import HistoryReader
 from kvorum.node.kv.usage import UsageReport, UsageScan, UsageScans
 from kvorum.node.kv.watches.hub import WatchHub
 from kvorum.node.kv.watches.watch import Watch

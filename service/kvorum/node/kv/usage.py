@@ -18,7 +18,7 @@ from typing import Final
 from msgspec import Struct
 
 from kvorum.errors import Overloaded
-from kvorum.mvcc.history import EVENT_BYTES
+from kvorum.mvcc.event_history import EVENT_BYTES
 from kvorum.mvcc.state_machine import StateMachine
 from kvorum.mvcc.store import charge_of
 from kvorum.mvcc.types import KeyRange

@@ -7,7 +7,7 @@ from itertools import islice
 from math import inf
 from typing import Final
 
-from kvorum.mvcc.history import EVENT_BYTES
+from kvorum.mvcc.event_history import EVENT_BYTES
 from kvorum.mvcc.store import StoreReads
 from kvorum.net.shared_limits import SharedLimit, top_prefix
 from kvorum.node.consensus.context import NodeContext

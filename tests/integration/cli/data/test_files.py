@@ -14,7 +14,7 @@ from pathlib import Path
 import httpx
 import pytest
 
-from kvorum.bulk.importer import SUFFIX, Failure, ImportState, job_of, save_state
+from kvorum.bulk.import_batches import SUFFIX, Failure, ImportState, job_of, save_state
 from tests.support.cli.command_line import CommandLine, ended
 from tests.support.nodes import NodeProcess
 from tests.support.ports import free_port

@@ -6,7 +6,7 @@ from typing import Any
 
 import pytest
 
-from kvorum.bulk.history import Scope
+from kvorum.bulk.past_states import Scope
 from kvorum.bulk.readers import Entry
 from kvorum.bulk.reconciling import Reconciler
 from kvorum.bulk.replacing import replace

@@ -2,7 +2,7 @@
 
 import pytest
 
-from kvorum.node.integrity.history import Comparison
+from kvorum.node.integrity.divergence import Comparison
 from kvorum.node.integrity.quarantine import Reporter, Reports
 from tests.support.node.fakes import OTHER, SELF, THIRD, node_context
 

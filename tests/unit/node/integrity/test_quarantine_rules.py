@@ -4,7 +4,7 @@ from itertools import combinations
 
 import pytest
 
-from kvorum.node.integrity.history import Comparison
+from kvorum.node.integrity.divergence import Comparison
 from kvorum.node.integrity.quarantine_rules import (
     HistoryFacts,
     Report,

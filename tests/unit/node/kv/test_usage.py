@@ -9,7 +9,7 @@ import pytest
 
 from kvorum.errors import Overloaded
 from kvorum.mvcc.commands import Command, Compact, Delete, Put
-from kvorum.mvcc.history import EVENT_BYTES
+from kvorum.mvcc.event_history import EVENT_BYTES
 from kvorum.mvcc.store import KEY_BYTES
 from kvorum.mvcc.types import prefix_range
 from kvorum.node.kv import usage

@@ -4,7 +4,7 @@ from types import SimpleNamespace
 
 import pytest
 
-from kvorum.bulk.history import ChangeHistory, Scope
+from kvorum.bulk.past_states import ChangeHistory, Scope
 from kvorum.client.history_calls import ChangesPage, WireChange
 from kvorum.client.request import Call
 from kvorum.util.reporting import ToolError

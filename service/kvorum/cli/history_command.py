@@ -4,7 +4,7 @@ import time
 from argparse import Namespace
 from collections.abc import Iterable, Sequence
 
-from kvorum.bulk.history import ChangeHistory, DatedChange, Scope
+from kvorum.bulk.past_states import ChangeHistory, DatedChange, Scope
 from kvorum.cli.change_set import change_fields, command_line, describe, positional, shows_values
 from kvorum.cli.console import Console
 from kvorum.cli.keys import prefix_hint

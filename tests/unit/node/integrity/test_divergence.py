@@ -5,7 +5,7 @@ from itertools import product
 import pytest
 
 from kvorum.mvcc.member_progress import MemberProgress, Position
-from kvorum.node.integrity.history import OwnHistory, PeerHistory, committed_entry, compare
+from kvorum.node.integrity.divergence import OwnHistory, PeerHistory, committed_entry, compare
 from tests.support.node.histories import log_of
 
 START = Position(2, 3)
