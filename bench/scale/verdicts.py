@@ -19,7 +19,7 @@ from typing import Any
 
 from bench.clusters.local_cluster import local_cluster
 from kvorum.client import AsyncClient, AsyncMirror
-from kvorum.client.mirror_record import Record
+from kvorum.client.mirror_record import MirrorRecord
 from kvorum.client.request import Call
 from kvorum.util.text import common_prefix
 
@@ -63,7 +63,7 @@ async def change(client: AsyncClient, workers: list[Worker], value: object) -> t
     """Return the most writes of one type for a change, and the seconds until all verdicts."""
     for worker in workers:
         worker.writes = 0
-    pending = {Record(PREFIX, APPLICATION, kind).verdict_key for kind in KINDS}
+    pending = {MirrorRecord(PREFIX, APPLICATION, kind).verdict_key for kind in KINDS}
     async with client.watch(prefix=common_prefix(pending)) as verdicts:
         start_s = time.monotonic()
         await client.put(f"{PREFIX}rate_limit", value)

@@ -48,7 +48,7 @@ class Cluster(Protocol):
     def put(self, key: str, value: dict[str, object]) -> None: ...
 
 
-class _Record(Struct):
+class _StoredMark(Struct):
     revision: int
     time: int = 0
 
@@ -58,7 +58,7 @@ def read_marks(cluster: Cluster) -> Marks:
     marks, records = [], []
     for key, value, created in sorted(cluster.records(), key=lambda record: record[2]):
         try:
-            record = msgspec.json.decode(value, type=_Record)
+            record = msgspec.json.decode(value, type=_StoredMark)
         except (msgspec.DecodeError, UnicodeDecodeError, RecursionError):
             continue
         if key in (LAST_KEY, RESTORABLE_KEY):

@@ -10,7 +10,7 @@ import msgspec
 
 from kvorum.client import Client
 from kvorum.client.errors import NotFound
-from kvorum.client.mirror_cache import Saved
+from kvorum.client.mirror_cache import SavedKeys
 from kvorum.client.model import KeyValue
 from kvorum.schemas.verdicts import COPY, RECORDS
 
@@ -60,7 +60,7 @@ def _copied_values(client: Client, folder: str, key: str) -> Iterator[bytes | No
     """Yield the value of a key in each copy that has it, and None for each incomplete copy."""
     for _, parts in groupby(client.range(prefix=folder), _copy_name):
         try:
-            saved = msgspec.msgpack.decode(b"".join(part.raw for part in parts), type=Saved)
+            saved = msgspec.msgpack.decode(b"".join(part.raw for part in parts), type=SavedKeys)
         except (msgspec.DecodeError, UnicodeDecodeError):
             yield None
         else:

@@ -37,7 +37,7 @@ class Reader(Protocol):
     def origin(self) -> Origin: ...
 
 
-class Saved(Struct):
+class SavedKeys(Struct):
     """The keys below ``prefix`` at one revision, which a mirror read at the Unix time ``time_s``.
 
     Release 0.6.0 wrote no ``origin``, and releases up to 0.10 no time.
@@ -59,10 +59,10 @@ class CacheFile:
         self._reader = reader
         self._is_failing = False
 
-    def load(self) -> Saved | None:
+    def load(self) -> SavedKeys | None:
         """Return the saved keys, or None if the file is missing, unusable or another cluster's."""
         try:
-            saved = from_json(self.path.read_bytes(), Saved)
+            saved = from_json(self.path.read_bytes(), SavedKeys)
         except FileNotFoundError:
             return None
         except (OSError, ValueError, msgspec.DecodeError) as error:
@@ -77,7 +77,7 @@ class CacheFile:
         _log.warning("ignoring the cache file %s: %s", self.path, reason)
         return None
 
-    def save(self, keys: Saved) -> None:
+    def save(self, keys: SavedKeys) -> None:
         """Replace the file atomically. Only its owner can read it, since keys may hold secrets."""
         origin = self._reader.origin()
         try:
@@ -98,7 +98,7 @@ class CacheFile:
 
     def _may_be_another_clusters(self, own: Origin) -> bool:
         with suppress(FileNotFoundError, ValueError, msgspec.DecodeError):
-            origin = from_json(self.path.read_bytes(), Saved).origin
+            origin = from_json(self.path.read_bytes(), SavedKeys).origin
             return origin is None or not origin.matches(own)
         return False
 

@@ -28,7 +28,7 @@ from msgspec.structs import replace
 from kvorum.client import txn
 from kvorum.client.calls import Range
 from kvorum.client.errors import InvalidRequest
-from kvorum.client.mirror_cache import Saved
+from kvorum.client.mirror_cache import SavedKeys
 from kvorum.client.model import KeyValue
 from kvorum.schemas.verdicts import COPY, VERDICT, StoredVerdict, record_folder
 from kvorum.util.text import printable
@@ -48,7 +48,7 @@ class Version(NamedTuple):
     digest: int
 
     @classmethod
-    def of(cls, keys: Saved) -> "Version":
+    def of(cls, keys: SavedKeys) -> "Version":
         items = sorted((item.key, item.mod_revision, item.raw) for item in keys.items)
         return cls(keys.revision, _digest(msgspec.msgpack.encode(items)))
 
@@ -67,15 +67,15 @@ def _digest(data: bytes) -> int:
     return int.from_bytes(blake2b(data, digest_size=6).digest())
 
 
-class Copy(NamedTuple):
+class StoredCopy(NamedTuple):
     """A complete stored copy. The revision of ``version`` is 0 if the cluster has lost it."""
 
     version: Version
     parts: list[KeyValue]
 
-    def decode(self) -> Saved:
+    def decode(self) -> SavedKeys:
         """Return its keys. Raises ``msgspec.DecodeError`` if a part was edited."""
-        saved = msgspec.msgpack.decode(b"".join(part.raw for part in self.parts), type=Saved)
+        saved = msgspec.msgpack.decode(b"".join(part.raw for part in self.parts), type=SavedKeys)
         return replace(saved, revision=self.version.revision)
 
 
@@ -104,7 +104,7 @@ def _is_plausible(revision: int, item: KeyValue) -> bool:
     return revision < item.mod_revision
 
 
-class Record:
+class MirrorRecord:
     """The keys of the record of one release and type."""
 
     def __init__(self, prefix: str, application: object, kind: object) -> None:
@@ -124,7 +124,7 @@ class Record:
         untyped = Range(start=f"{self._release_copies}0", end=f"{self._release_copies}:")
         return [Range(prefix=self.copies), untyped]
 
-    def newest_copy(self, items: Iterable[KeyValue]) -> Copy | None:
+    def newest_copy(self, items: Iterable[KeyValue]) -> StoredCopy | None:
         """Return the newest complete copy among the keys of one of ``copy_ranges``, in order."""
         groups: dict[tuple[int, ...], list[KeyValue]] = {}
         for item in items:
@@ -135,7 +135,7 @@ class Record:
         for (revision, digest, part_count), parts in groups.items():
             if len(parts) == part_count:
                 is_lost = not _is_plausible(revision, parts[0])
-                complete.append(Copy(Version(0 if is_lost else revision, digest), parts))
+                complete.append(StoredCopy(Version(0 if is_lost else revision, digest), parts))
         return max(complete, key=_recency, default=None)
 
     def put_verdict(self, verdict: StoredVerdict, replaced_revision: int) -> Batch:
@@ -143,7 +143,7 @@ class Record:
         unchanged = txn.key(self.verdict_key).mod_revision == replaced_revision
         return Batch([unchanged], [txn.put(self.verdict_key, verdict, ttl_s=VERDICT_TTL_S)])
 
-    def put_copy(self, keys: Saved, version: Version, part_bytes: int) -> list[Batch]:
+    def put_copy(self, keys: SavedKeys, version: Version, part_bytes: int) -> list[Batch]:
         """Return the transactions that store a copy.
 
         Each requires the part before it, so that the older copies are deleted only if this one is
@@ -166,7 +166,7 @@ class Record:
         return batches
 
 
-def _recency(copy: Copy) -> tuple[int, int]:
+def _recency(copy: StoredCopy) -> tuple[int, int]:
     return copy.version.revision, copy.parts[-1].mod_revision
 
 

@@ -19,9 +19,9 @@ from kvorum.client.errors import (
 from kvorum.client.feeds import WatchFeed, WatchOptions, silence_limit_s
 from kvorum.client.fields import Checked, Fields
 from kvorum.client.leasing import lease_clock
-from kvorum.client.mirror_cache import CacheFile, Reader, Saved
-from kvorum.client.mirror_record import Record
-from kvorum.client.mirror_review import Review, changed_keys, review_of
+from kvorum.client.mirror_cache import CacheFile, Reader, SavedKeys
+from kvorum.client.mirror_record import MirrorRecord
+from kvorum.client.mirror_report import ValidationReport, changed_keys, report_of
 from kvorum.client.model import MISSING, Change, KeyValue
 from kvorum.client.request import Response, whole_seconds
 from kvorum.schemas.verdicts import Remark, is_record
@@ -96,14 +96,14 @@ class MirrorState(Generic[T]):
         self._cache = None if cache_file is None else CacheFile(cache_file, self.prefix, reader)
         self._items: dict[str, KeyValue] = {}  # Kept only for the cache and the record.
         self._read_revision = 0
-        self._valid: Saved | None = None  # The keys of ``value``.
+        self._valid: SavedKeys | None = None  # The keys of ``value``.
         self._valid_revision = 0  # The last revision at which those were the stored keys.
         self._unlogged_source = ""  # The copy or file that ``value`` has just been taken from.
         self._warned: set[Remark] = set()
         if application is not None and kind is None:
             raise InvalidRequest("application requires a type, which validates the settings")
-        self.record = None if application is None else Record(self.prefix, application, kind)
-        self.review: Review | None = None
+        self.record = None if application is None else MirrorRecord(self.prefix, application, kind)
+        self.report: ValidationReport | None = None
 
     def current(self) -> T:
         """Return the value, or raise the reason why there is none."""
@@ -173,13 +173,13 @@ class MirrorState(Generic[T]):
         return self.publish(self._fields.check(self._kind))
 
     def publish(
-        self, checked: Checked, copies: Iterable[Saved] = (), *, is_first: bool = False
+        self, checked: Checked, copies: Iterable[SavedKeys] = (), *, is_first: bool = False
     ) -> list[Callback]:
         """Take the keys if they are valid, or else a newer copy. Return the callbacks."""
         previous = self.value
         previous_keys = self._valid
         items = list(self._items.values())
-        keys = Saved(self.prefix, self._read_revision, items, time_s=time.time())
+        keys = SavedKeys(self.prefix, self._read_revision, items, time_s=time.time())
         self._warn(checked.warnings)
         callbacks: list[Callback] = []
         if checked.error is None:
@@ -191,7 +191,7 @@ class MirrorState(Generic[T]):
             callbacks += self._reject(checked.error)
             self._log_source(keys)
         if self.record is not None:
-            self.review = review_of(self._kind, keys, checked, self._valid, self._valid_revision)
+            self.report = report_of(self._kind, keys, checked, self._valid, self._valid_revision)
         if not is_first and self._valid is not previous_keys and self.value != previous:
             callbacks += (partial(callback, self.value) for callback in self.on_change)
         return callbacks
@@ -203,7 +203,7 @@ class MirrorState(Generic[T]):
         elif self._cache is not None or self.record is not None:
             self._items[key] = item
 
-    def _take_newest(self, copies: Iterable[Saved]) -> None:
+    def _take_newest(self, copies: Iterable[SavedKeys]) -> None:
         """Take the newest valid copy, unless the mirror's own keys are at least as new."""
         for copy in sorted(copies, key=lambda copy: -copy.revision):
             is_newer = self._valid is None or copy.revision > self._valid.revision
@@ -211,7 +211,7 @@ class MirrorState(Generic[T]):
                 self._save(copy)
                 return
 
-    def _take(self, saved: Saved, source: str) -> bool:
+    def _take(self, saved: SavedKeys, source: str) -> bool:
         """Take saved keys if they are valid, and return whether they are."""
         checked = Fields(self.prefix, saved.items).check(self._kind)
         if checked.error is not None:
@@ -221,14 +221,14 @@ class MirrorState(Generic[T]):
         self._unlogged_source = source
         return True
 
-    def _accept(self, value: T, keys: Saved) -> None:
+    def _accept(self, value: T, keys: SavedKeys) -> None:
         self.value = value
         self.revision = keys.revision
         self._valid = keys
         self._valid_revision = keys.revision
         self._unlogged_source = ""
 
-    def _save(self, keys: Saved) -> None:
+    def _save(self, keys: SavedKeys) -> None:
         if self._cache is not None:
             self._cache.save(keys)
 
@@ -248,7 +248,7 @@ class MirrorState(Generic[T]):
                 _log.warning("below %r, %s", self.prefix, printable(warning.text))
         self._warned = set(warnings)
 
-    def _log_source(self, keys: Saved) -> None:
+    def _log_source(self, keys: SavedKeys) -> None:
         """Log once how far the copy or file that stands in for ``keys`` is behind them."""
         if self._valid is None or not self._unlogged_source:
             return
@@ -262,7 +262,7 @@ class MirrorState(Generic[T]):
         self._unlogged_source = ""
 
 
-def _age_text(saved: Saved, now_s: float) -> str:
+def _age_text(saved: SavedKeys, now_s: float) -> str:
     from kvorum.util.sizes import duration_text  # noqa: PLC0415  # It would slow every CLI start.
 
     if not saved.time_s:

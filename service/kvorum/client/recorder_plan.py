@@ -1,10 +1,10 @@
 """The decisions of a recorder, as a function of what it remembers and what has just happened.
 
 All workers of a release and type see each change at the same time, and only one should write the
-record. The verdict is replaced by compare-and-set, and only the worker that wins goes on to write
+record. The verdict is replaced by compare-and-set, and only the worker that wins then writes
 the copy, usually in the same transaction. To avoid lost races, the worker that wrote last writes at
 once. The others defer, and write only if the record is then still outdated. Few of their delays are
-short, so one usually finishes before the next begins, however many there are.
+short, so one usually finishes before the next starts, however many there are.
 
 For example, A wrote the record last, and stops before the second of two changes::
 
@@ -28,9 +28,16 @@ from typing import Literal, NamedTuple, assert_never
 from msgspec import Struct
 from msgspec.structs import replace
 
-from kvorum.client.mirror_cache import Saved
-from kvorum.client.mirror_record import Batch, Copy, Record, Version, covers, decode_verdict
-from kvorum.client.mirror_review import Review, bounded, version_of
+from kvorum.client.mirror_cache import SavedKeys
+from kvorum.client.mirror_record import (
+    Batch,
+    MirrorRecord,
+    StoredCopy,
+    Version,
+    covers,
+    decode_verdict,
+)
+from kvorum.client.mirror_report import ValidationReport, bounded, version_of
 from kvorum.client.model import KeyValue
 from kvorum.schemas.verdicts import StoredVerdict
 
@@ -56,25 +63,25 @@ class Stored(NamedTuple):
 class Memory(Struct, frozen=True):
     """What a recorder remembers between its steps."""
 
-    record: Record
+    record: MirrorRecord
     value_bytes: int = VALUE_BYTES
     """The size of the largest value that the recorder writes."""
     phase: Literal["starting", "running", "stopping"] = "starting"
     check_s: float = -math.inf
     """When the next check is due."""
-    attempted: Review | None = None
-    """The review that needs no further attempt before that check."""
-    recorded: Review | None = None
-    """The last review that is known to be in the record, with its valid keys."""
+    attempted: ValidationReport | None = None
+    """The report that needs no further attempt before that check."""
+    recorded: ValidationReport | None = None
+    """The last report that is known to be in the record, with its valid keys."""
     written: Stored | None = None
     """What this worker's last write left, if that succeeded."""
     is_failing: bool = False
 
 
 class Moment(NamedTuple):
-    """The mirror's newest review, the time, and a random number between 0 and 1."""
+    """The mirror's newest report, the time, and a random number between 0 and 1."""
 
-    review: Review
+    report: ValidationReport
     now_s: float
     chance: float
 
@@ -83,13 +90,13 @@ class Moment(NamedTuple):
 
 
 class Idle(Struct, frozen=True):
-    """Wait until there is a new review, or until the next check. The outcome is ``Woken``."""
+    """Wait until there is a new report, or until the next check. The outcome is ``Woken``."""
 
 
 class Defer(Struct, frozen=True):
-    """Wait for other workers to record ``review``, and read the verdict's key: ``Polled``."""
+    """Wait for other workers to record ``report``, and read the verdict's key: ``Polled``."""
 
-    review: Review
+    report: ValidationReport
     start_s: float
     delay_s: float
     slot_s: float
@@ -98,10 +105,10 @@ class Defer(Struct, frozen=True):
 class Read(Struct, frozen=True):
     """List the copies, and read the verdict's key last, to lose few races: ``Found``.
 
-    ``deferred`` is the review that was waited for, or None in a check.
+    ``deferred`` is the report that was waited for, or None in a check.
     """
 
-    deferred: Review | None
+    deferred: ValidationReport | None
 
 
 class Renewal(NamedTuple):
@@ -125,7 +132,7 @@ class Write(Struct, frozen=True):
     """
 
     batches: list[Batch]
-    review: Review
+    report: ValidationReport
     result: Stored
     can_shrink: bool
 
@@ -145,7 +152,7 @@ class Polled(Struct, frozen=True):
 
 class Found(Struct, frozen=True):
     step: Read
-    copy: Copy | None
+    copy: StoredCopy | None
     verdict: KeyValue | None
 
 
@@ -185,7 +192,7 @@ def next_step(memory: Memory, outcome: Outcome, moment: Moment) -> Decision:
     """Return what to remember and what to do next. Only a running recorder defers."""
     match outcome:
         case Woken():
-            decision = _begin(memory, moment)
+            decision = _start_due_work(memory, moment)
         case Stopping():
             decision = _stop(memory, moment)
         case Polled():
@@ -207,7 +214,7 @@ def next_step(memory: Memory, outcome: Outcome, moment: Moment) -> Decision:
     return decision
 
 
-def is_outdated(revision: int, copies: list[Saved]) -> bool:
+def is_outdated(revision: int, copies: list[SavedKeys]) -> bool:
     """Return whether the invalid keys of ``revision`` were fixed before the copies were read.
 
     The worker must then read the keys again. If it took such a copy, the changes after ``revision``
@@ -216,17 +223,17 @@ def is_outdated(revision: int, copies: list[Saved]) -> bool:
     return any(copy.revision > revision for copy in copies)
 
 
-def _begin(memory: Memory, moment: Moment) -> Decision:
-    """Start on whatever is due: a check, or a new review."""
+def _start_due_work(memory: Memory, moment: Moment) -> Decision:
+    """Start on whatever is due: a check, or a new report."""
     if moment.now_s >= memory.check_s:
         return _check(memory, moment)
-    if moment.review is memory.attempted:
+    if moment.report is memory.attempted:
         return _idle(memory)
-    memory = replace(memory, attempted=moment.review)
+    memory = replace(memory, attempted=moment.report)
     written = memory.written
-    if written is not None and not _has_verdict(written.verdict, moment.review):
+    if written is not None and not _has_verdict(written.verdict, moment.report):
         return _update(memory, written, moment)
-    return memory, _defer(moment.review, _SLOT_S, moment)
+    return memory, _defer(moment.report, _SLOT_S, moment)
 
 
 def _idle(memory: Memory) -> Decision:
@@ -234,14 +241,14 @@ def _idle(memory: Memory) -> Decision:
 
 
 def _stop(memory: Memory, moment: Moment) -> Decision:
-    if moment.review is memory.recorded or memory.is_failing:
+    if moment.report is memory.recorded or memory.is_failing:
         return _idle(memory)
     return _check(replace(memory, phase="stopping"), moment)
 
 
 def _check(memory: Memory, moment: Moment) -> Decision:
     check_s = _time_within(CHECK_S, moment)
-    return replace(memory, check_s=check_s, attempted=moment.review), Read(deferred=None)
+    return replace(memory, check_s=check_s, attempted=moment.report), Read(deferred=None)
 
 
 def _check_soon(memory: Memory, moment: Moment) -> Memory:
@@ -253,36 +260,36 @@ def _time_within(limit_s: float, moment: Moment) -> float:
     return moment.now_s + limit_s * (1 + moment.chance) / 2
 
 
-def _defer(review: Review, slot_s: float, moment: Moment) -> Defer:
+def _defer(report: ValidationReport, slot_s: float, moment: Moment) -> Defer:
     """Choose a delay of up to four slots. Each earlier slot gets a tenth as many workers."""
     delay_s = slot_s * math.log10(5 + 4995 * moment.chance)
-    return Defer(review, moment.now_s, delay_s, slot_s)
+    return Defer(report, moment.now_s, delay_s, slot_s)
 
 
 def _after_poll(memory: Memory, polled: Polled, moment: Moment) -> Decision:
     step = polled.step
     verdict = decode_verdict(polled.verdict)
-    if verdict is not None and _has_verdict(verdict, step.review):
-        return _leave_to_writer(memory, verdict, step.review, moment)
+    if verdict is not None and _has_verdict(verdict, step.report):
+        return _leave_to_writer(memory, verdict, step.report, moment)
     # A write takes about as long as this poll did. Unless a slot is longer, many workers overlap.
     latency_s = moment.now_s - step.start_s - step.delay_s
     slot_s = min(2 * latency_s, _SLOT_S_MAX)
     if slot_s > step.slot_s:
-        return memory, _defer(step.review, slot_s, moment)
-    return memory, Read(deferred=step.review)
+        return memory, _defer(step.report, slot_s, moment)
+    return memory, Read(deferred=step.report)
 
 
 def _leave_to_writer(
-    memory: Memory, verdict: StoredVerdict, review: Review, moment: Moment
+    memory: Memory, verdict: StoredVerdict, report: ValidationReport, moment: Moment
 ) -> Decision:
-    """Accept that another worker has written the verdict on a review."""
-    if covers(Version(verdict.copy_revision, verdict.copy_digest), review.valid_version):
-        return _finish(memory, review, moment)
-    return _begin(_check_soon(memory, moment), moment)
+    """Accept that another worker has written the verdict of a report."""
+    if covers(Version(verdict.copy_revision, verdict.copy_digest), report.valid_version):
+        return _finish(memory, report, moment)
+    return _start_due_work(_check_soon(memory, moment), moment)
 
 
-def _finish(memory: Memory, review: Review, moment: Moment) -> Decision:
-    return _begin(replace(memory, recorded=review, is_failing=False), moment)
+def _finish(memory: Memory, report: ValidationReport, moment: Moment) -> Decision:
+    return _start_due_work(replace(memory, recorded=report, is_failing=False), moment)
 
 
 def _after_read(memory: Memory, found: Found, moment: Moment) -> Decision:
@@ -290,59 +297,59 @@ def _after_read(memory: Memory, found: Found, moment: Moment) -> Decision:
     deferred = found.step.deferred
     if deferred is not None and verdict is not None and _has_verdict(verdict, deferred):
         return _leave_to_writer(memory, verdict, deferred, moment)
-    if memory.phase == "starting" and _contradicts(verdict, moment.review):
+    if memory.phase == "starting" and _contradicts(verdict, moment.report):
         verdict = None
     stored = Stored(
         mod_revision=0 if found.verdict is None else found.verdict.mod_revision,
         verdict=verdict,
         copy=None if found.copy is None else found.copy.version,
     )
-    if deferred is None and (renewals := _renewals(found, stored, moment.review)):
+    if deferred is None and (renewals := _renewals(found, stored, moment.report)):
         return memory, Renew(renewals, stored)
     return _update(memory, stored, moment)
 
 
-def _has_verdict(stored: StoredVerdict | None, review: Review) -> bool:
-    return stored is not None and covers(version_of(stored), review.version)
+def _has_verdict(stored: StoredVerdict | None, report: ValidationReport) -> bool:
+    return stored is not None and covers(version_of(stored), report.version)
 
 
-def _contradicts(stored: StoredVerdict | None, review: Review) -> bool:
+def _contradicts(stored: StoredVerdict | None, report: ValidationReport) -> bool:
     """Return whether a verdict on the same keys differs, as when a class changed in a release."""
-    own = review.verdict
+    own = report.verdict
     if stored is None or stored.digest != own.digest:
         return False
     return (stored.problems, stored.warnings) != (own.problems, own.warnings)
 
 
-def _renewals(found: Found, stored: Stored, review: Review) -> list[Renewal]:
+def _renewals(found: Found, stored: Stored, report: ValidationReport) -> list[Renewal]:
     """Return the leases of those keys of the record that are not about to be replaced."""
     renewals = []
-    if found.copy is not None and covers(stored.copy, review.valid_version):
+    if found.copy is not None and covers(stored.copy, report.valid_version):
         leases = [part.lease for part in found.copy.parts if part.lease]
         renewals.append(Renewal(leases, _COPY_RENEWAL_S))
-    if found.verdict is not None and found.verdict.lease and _has_verdict(stored.verdict, review):
+    if found.verdict is not None and found.verdict.lease and _has_verdict(stored.verdict, report):
         renewals.append(Renewal([found.verdict.lease], _VERDICT_RENEWAL_S))
     return [renewal for renewal in renewals if renewal.leases]
 
 
 def _update(memory: Memory, stored: Stored, moment: Moment) -> Decision:
-    """Write what the record lacks of the newest review."""
-    review = moment.review
-    memory = replace(memory, attempted=review)
-    if _has_verdict(stored.verdict, review) and covers(stored.copy, review.valid_version):
-        return _finish(memory, review, moment)
-    return replace(memory, written=None), _write(memory, stored, review)
+    """Write what the record lacks of the newest report."""
+    report = moment.report
+    memory = replace(memory, attempted=report)
+    if _has_verdict(stored.verdict, report) and covers(stored.copy, report.valid_version):
+        return _finish(memory, report, moment)
+    return replace(memory, written=None), _write(memory, stored, report)
 
 
-def _write(memory: Memory, stored: Stored, review: Review) -> Write:
+def _write(memory: Memory, stored: Stored, report: ValidationReport) -> Write:
     record = memory.record
     copy = stored.copy
     parts = [Batch([], [])]
-    if review.valid and review.valid_version and not covers(copy, review.valid_version):
-        copy = review.valid_version
-        parts = record.put_copy(review.valid, copy, memory.value_bytes)
+    if report.valid and report.valid_version and not covers(copy, report.valid_version):
+        copy = report.valid_version
+        parts = record.put_copy(report.valid, copy, memory.value_bytes)
 
-    verdict = review.verdict
+    verdict = report.verdict
     if stored.verdict is not None and stored.verdict.revision > verdict.revision:
         verdict = stored.verdict  # It is written again only to win the right to write the copy.
     complete = (copy if len(parts) == 1 else stored.copy) or Version(0, 0)
@@ -352,7 +359,7 @@ def _write(memory: Memory, stored: Stored, review: Review) -> Write:
     when, then = record.put_verdict(verdict, stored.mod_revision)
     batches = [Batch(when, [*then, *parts[0].then]), *parts[1:]]
     can_shrink = memory.value_bytes > _VALUE_BYTES_MIN
-    return Write(batches, review, Stored(0, verdict, copy), can_shrink)
+    return Write(batches, report, Stored(0, verdict, copy), can_shrink)
 
 
 def _after_write(memory: Memory, wrote: Wrote, moment: Moment) -> Decision:
@@ -360,18 +367,18 @@ def _after_write(memory: Memory, wrote: Wrote, moment: Moment) -> Decision:
     result = step.result._replace(mod_revision=step.result.mod_revision or wrote.revision)
     if rest := step.batches[1:]:
         return memory, replace(step, batches=rest, result=result)
-    return _finish(replace(memory, written=result), step.review, moment)
+    return _finish(replace(memory, written=result), step.report, moment)
 
 
 def _after_lost_race(memory: Memory, moment: Moment) -> Decision:
     """Try again, because the winner may have known less."""
     if memory.phase == "running":
-        return _begin(replace(memory, attempted=None), moment)
+        return _start_due_work(replace(memory, attempted=None), moment)
     return _check(memory, moment)
 
 
 def _after_failure(memory: Memory, failed: Failed, moment: Moment) -> Decision:
-    """Retry soon after an outage. A rejection is retried with the next review or check."""
+    """Retry soon after an outage. A rejection is retried with the next report or check."""
     if failed.is_outage:
         memory = _check_soon(memory, moment)
     return _idle(replace(memory, is_failing=True))

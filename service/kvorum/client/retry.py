@@ -198,7 +198,7 @@ def single_endpoint_router(endpoint: str, cluster: KnownCluster | None = None) -
 URN = "urn:kvorum:problem:"
 
 
-class Verdict(Enum):
+class RetryDecision(Enum):
     """The meaning of a response for the retry loop."""
 
     DONE = "success or a final error"
@@ -206,27 +206,29 @@ class Verdict(Enum):
     UNSURE = "retry with the same request ID: this attempt may have been applied"
 
 
-_VERDICTS: Mapping[int, Verdict] = {
-    408: Verdict.NOT_APPLIED,
-    429: Verdict.NOT_APPLIED,
-    500: Verdict.UNSURE,
-    502: Verdict.UNSURE,  # Sent by proxies, which can also send 504.
-    503: Verdict.NOT_APPLIED,
-    504: Verdict.UNSURE,
+_DECISIONS: Mapping[int, RetryDecision] = {
+    408: RetryDecision.NOT_APPLIED,
+    429: RetryDecision.NOT_APPLIED,
+    500: RetryDecision.UNSURE,
+    502: RetryDecision.UNSURE,  # Sent by proxies, which can also send 504.
+    503: RetryDecision.NOT_APPLIED,
+    504: RetryDecision.UNSURE,
 }
 
 
-def classify(response: Response, *, is_write: bool) -> Verdict:
+def classify(response: Response, *, is_write: bool) -> RetryDecision:
     """Decide whether a response is final and, if not, whether the attempt may have been applied.
 
     A write counts as not applied only if a node says so. Proxies also return 503 when the upstream
     connection broke after the request was sent.
     """
-    others = Verdict.UNSURE if response.status > 507 else Verdict.DONE  # Only proxies send these.
-    verdict = _VERDICTS.get(response.status, others)
-    if is_write and verdict is Verdict.NOT_APPLIED and not parse_problem(response).kind:
-        return Verdict.UNSURE
-    return verdict
+    others = (
+        RetryDecision.UNSURE if response.status > 507 else RetryDecision.DONE
+    )  # Only proxies send these.
+    decision = _DECISIONS.get(response.status, others)
+    if is_write and decision is RetryDecision.NOT_APPLIED and not parse_problem(response).kind:
+        return RetryDecision.UNSURE
+    return decision
 
 
 _BY_KIND: Mapping[str, type[ClientError]] = {
@@ -612,7 +614,10 @@ def _read_timeout_s(call: Call[Any], limits: Limits, left_s: float, endpoints: i
 
 
 def _record_probe(state: _RetryState[Any], endpoint: str, response: Response) -> None:
-    if "kvorum-cluster" in response.headers or classify(response, is_write=False) is Verdict.DONE:
+    if (
+        "kvorum-cluster" in response.headers
+        or classify(response, is_write=False) is RetryDecision.DONE
+    ):
         _is_own_cluster(state, endpoint, response, is_unknown=False)
     else:
         state.rejected(endpoint, response, is_unknown=False)
@@ -634,7 +639,7 @@ def _is_own_cluster(
 def _is_for_us(state: _RetryState[Any], endpoint: str, response: Response) -> bool:
     """Return whether the client's cluster handled the attempt. If not, prepare the next one."""
     tag = response.headers.get("kvorum-cluster", "")
-    if not tag and classify(response, is_write=False) is not Verdict.DONE:
+    if not tag and classify(response, is_write=False) is not RetryDecision.DONE:
         return True  # It may be from a proxy, and says nothing about the cluster.
     is_misdirected = response.status == 421 and bool(tag)
     # Only a write that was sent before any tag was known can have reached another cluster.
@@ -663,12 +668,12 @@ def _is_for_us(state: _RetryState[Any], endpoint: str, response: Response) -> bo
 def _is_final(state: _RetryState[Any], endpoint: str, response: Response) -> bool:
     """Record a response and return whether it ends the call. Raise if a retry cannot help."""
     _learn_leader(response, endpoint, state.router)
-    verdict = classify(response, is_write=state.call.is_write)
-    if verdict is Verdict.DONE:
+    decision = classify(response, is_write=state.call.is_write)
+    if decision is RetryDecision.DONE:
         state.router.served(endpoint)
         return True
     problem = parse_problem(response)
-    is_unknown = verdict is Verdict.UNSURE
+    is_unknown = decision is RetryDecision.UNSURE
     state.rejected(endpoint, response, is_unknown=is_unknown)
     if is_unknown and state.call.is_write and not state.call.is_repeatable:
         raise _unconfirmed(f"{endpoint} returned HTTP {response.status}: {problem.detail}", problem)

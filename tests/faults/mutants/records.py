@@ -1,7 +1,7 @@
 """Mutants of the recorder, which keeps a mirror's verdict and the copy of its settings."""
 
-from kvorum.client import mirror_record, mirror_review, recorder_plan
-from kvorum.client.mirror_record import Record
+from kvorum.client import mirror_record, mirror_report, recorder_plan
+from kvorum.client.mirror_record import MirrorRecord
 from tests.faults.mutants.mutant import Edit, Mutant
 
 
@@ -34,7 +34,7 @@ RECORDS = (
     _mutant(
         "types-share-a-record",
         "the types of a release overwrite each other's verdict and copy",
-        Edit(Record, "__init__", "type_name(kind)", "type_name(object)"),
+        Edit(MirrorRecord, "__init__", "type_name(kind)", "type_name(object)"),
     ),
     _mutant(
         "last-change-not-flushed",
@@ -49,6 +49,6 @@ RECORDS = (
     _mutant(
         "advice-undoes-valid-changes",
         "the advice rolls back every key that has changed since the last valid settings",
-        Edit(mirror_review, "_fix", "if len(changed) == 1", "if True"),
+        Edit(mirror_report, "_fix", "if len(changed) == 1", "if True"),
     ),
 )

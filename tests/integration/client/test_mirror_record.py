@@ -26,9 +26,9 @@ from kvorum.client import (
     txn,
 )
 from kvorum.client.aio import recorder as async_recorder
-from kvorum.client.mirror_cache import Saved
-from kvorum.client.mirror_record import Record, Version
-from kvorum.client.mirror_review import Review
+from kvorum.client.mirror_cache import SavedKeys
+from kvorum.client.mirror_record import MirrorRecord, Version
+from kvorum.client.mirror_report import ValidationReport
 from kvorum.client.sync import recorder as sync_recorder
 from kvorum.schemas.verdicts import StoredVerdict
 from tests.support.cli.command_line import CommandLine
@@ -197,18 +197,18 @@ async def test_each_type_has_its_own_verdict_and_copy(
 
 
 def test_late_and_interrupted_writers_do_no_harm(other: Client, prefix: str, url: str) -> None:
-    record = Record(prefix, V1, Settings)
+    record = MirrorRecord(prefix, V1, Settings)
 
-    def saved(rate: int) -> Saved:
+    def saved(rate: int) -> SavedKeys:
         revision = other.put(f"{prefix}rate", rate).revision
-        return Saved(prefix, revision, list(other.range(prefix=prefix)))
+        return SavedKeys(prefix, revision, list(other.range(prefix=prefix)))
 
     older = saved(1)
     newer = saved(2)
     worker(other, prefix).start(wait_s=60).stop()
     late = sync_recorder.Recorder(other._executor, record, lambda: True)
     verdict = StoredVerdict(older.revision, 1, older.revision, [], [])
-    late.report(Review(verdict, older, Version.of(older)))
+    late.submit(ValidationReport(verdict, older, Version.of(older)))
     late.stop()
     assert verdict_on(url, prefix)["revision"] >= newer.revision
 
@@ -230,7 +230,7 @@ async def test_many_workers_record_a_change_once(other: Client, url: str, prefix
             other.put(f"{prefix}rate", rate)
             await soon(lambda: verdict_on(url, prefix)["isCurrent"])
             await workers.pop(0).stop()  # The first of them was the writer.
-    record = Record(prefix, V1, Settings)
+    record = MirrorRecord(prefix, V1, Settings)
     assert other.get(record.verdict_key).version == 4
     assert other.count(prefix=record.copies) == 1
 
@@ -240,7 +240,7 @@ async def test_a_running_worker_renews_and_repairs_the_record(
 ) -> None:
     for name in ("CHECK_S", "_VERDICT_RENEWAL_S", "_COPY_RENEWAL_S"):
         tune(name, 0.2)
-    record = Record(prefix, V1, Settings)
+    record = MirrorRecord(prefix, V1, Settings)
     await call(worker(client, prefix).start, wait_s=60)
     for item in other.range(prefix=record.folder):
         left = [other.leases.show(item.lease).remaining_s]
@@ -262,7 +262,7 @@ def test_the_record_of_a_retired_release_expires(
 ) -> None:
     monkeypatch.setattr(mirror_record, "VERDICT_TTL_S", 1)
     monkeypatch.setattr(mirror_record, "COPY_TTL_S", 1)
-    folder = Record(prefix, V1, Settings).folder
+    folder = MirrorRecord(prefix, V1, Settings).folder
     with other.watch(prefix=folder) as changes:
         worker(other, prefix).start(wait_s=60).stop()
         assert len(next(changes).events) == 2
@@ -297,7 +297,7 @@ def test_a_write_that_times_out_is_repeated(url: str, prefix: str, tune: Tune) -
     tune("CHECK_S", 3600)
     with Client(url) as client:
         assert not worker(client, prefix).start(wait_s=60).is_stale
-        copies = Record(prefix, V1, Settings).copies
+        copies = MirrorRecord(prefix, V1, Settings).copies
         eventually("there is a copy", lambda: client.count(prefix=copies))
 
 

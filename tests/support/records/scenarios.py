@@ -216,7 +216,7 @@ class Accidents:
         assert copy is not None, "a running type has no copy"
         items = copy.decode().items
         assert _is_valid(worker.kind, items), "a copy is invalid"
-        own = self._store.revisions_with(worker.state.review.valid.items)
+        own = self._store.revisions_with(worker.state.report.valid.items)
         copied = self._store.revisions_with(items)
         if own and copied:
             assert copied[-1] >= own[0], "a copy lacks the last valid settings"

@@ -161,7 +161,7 @@ class Worker:
                     copies.append(copy.decode())
             if not plan.is_outdated(revision, copies):
                 self.state.publish(checked, copies)
-                is_in_order = self.state.review.verdict.valid_revision <= revision
+                is_in_order = self.state.report.verdict.valid_revision <= revision
                 assert is_in_order, "a worker uses newer settings than it has read"
                 return revision
         raise AssertionError("a worker reads the keys again and again")
@@ -200,15 +200,15 @@ class Worker:
         yield offline_s
 
     def _revisions_of_value(self) -> list[int]:
-        return self._store.revisions_with(self.state.review.valid.items)
+        return self._store.revisions_with(self.state.report.valid.items)
 
     # --- The recorder ---
 
     def _recorder(self) -> Process:
         while True:
             yield from self._proceed(plan.Woken())
-            review = self.state.review
-            yield Until(lambda seen=review: self.state.review is not seen, self._memory.check_s)
+            report = self.state.report
+            yield Until(lambda seen=report: self.state.report is not seen, self._memory.check_s)
 
     def _flush(self) -> Process:
         yield from self._proceed(plan.Stopping())
@@ -220,7 +220,7 @@ class Worker:
     def _proceed(self, outcome: plan.Outcome) -> Process:
         world = self._world
         while True:
-            moment = plan.Moment(self.state.review, world.now_s, world.random.random())
+            moment = plan.Moment(self.state.report, world.now_s, world.random.random())
             self._memory, step = plan.next_step(self._memory, outcome, moment)
             if isinstance(step, plan.Idle):
                 return

@@ -24,7 +24,7 @@ from kvorum.client.errors import (
 )
 from kvorum.client.feeds import Pager
 from kvorum.client.fields import Checked
-from kvorum.client.mirror_cache import Saved
+from kvorum.client.mirror_cache import SavedKeys
 from kvorum.client.mirror_state import Callback, MirrorState, Pulse
 from kvorum.client.model import MISSING, Duration
 from kvorum.client.recipes import Retries, current_worker, is_outage
@@ -59,14 +59,14 @@ class _MirrorWorker(Worker):
         if self.is_stopped:
             return []
         checked = self._state.load(items, pages.revision)
-        copies: list[Saved] = []
+        copies: list[SavedKeys] = []
         if checked.error is not None and self._recorder is not None:
             copies = await self._recorder.read_copies(timeout_s)
         if is_outdated(pages.revision, copies):
             return await self.read(timeout_s)
         return self._publish(checked, copies)
 
-    def _publish(self, checked: Checked, copies: list[Saved]) -> list[Callback]:
+    def _publish(self, checked: Checked, copies: list[SavedKeys]) -> list[Callback]:
         is_in_caller = current_worker.get() is not self
         is_first = is_in_caller or (self.is_awaited and not self.settled.is_set())
         return [] if self.is_stopped else self._state.publish(checked, copies, is_first=is_first)
@@ -96,14 +96,14 @@ class _MirrorWorker(Worker):
             self._fail_start(self._state.error)  # Defaults must not hide invalid keys.
         return callbacks if self.failure is None else []
 
-    async def _report(self) -> None:
-        if self._recorder and self._state.review and self.failure is None and not self.is_stopped:
-            await self._recorder.report(self._state.review)
+    async def _submit_report(self) -> None:
+        if self._recorder and self._state.report and self.failure is None and not self.is_stopped:
+            await self._recorder.submit(self._state.report)
 
     async def _load_and_watch(self, retries: Retries) -> None:
         served = tuple(self._waiting) if self.preloaded is None else ()
         callbacks = await self._load()
-        await self._report()
+        await self._submit_report()
         # The watch does not resume, because a recovered cluster may have reused its revisions.
         feed = self._state.feed(self.pulse)
         self._watch = Watch(self._executor, feed, timeout_s=None, outage_s=0)
@@ -132,7 +132,7 @@ class _MirrorWorker(Worker):
             async for change in changes:
                 if not self.is_stopped:
                     callbacks = self._state.apply(change)
-                    await self._report()
+                    await self._submit_report()
                     await self._notify(callbacks)
         except Unavailable:
             raise Unavailable("its watch was interrupted") from None
@@ -167,8 +167,8 @@ class _MirrorWorker(Worker):
 
     async def finish(self, _since_s: float) -> None:
         await self.close()
-        if self._recorder and self._state.review and not self._executor.is_closed:
-            await self._recorder.flush(self._state.review)
+        if self._recorder and self._state.report and not self._executor.is_closed:
+            await self._recorder.flush(self._state.report)
 
 
 class Mirror(Recipe[_MirrorWorker], Generic[T]):

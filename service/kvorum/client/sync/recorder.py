@@ -20,9 +20,9 @@ from kvorum.client.errors import DeadlineExceeded, LeaseNotFound, PermissionDeni
 from kvorum.client.feeds import Pager
 from kvorum.client.interruptions import raise_interruption
 from kvorum.client.leasing import lease_clock
-from kvorum.client.mirror_cache import Saved
-from kvorum.client.mirror_record import Copy, Record
-from kvorum.client.mirror_review import Review
+from kvorum.client.mirror_cache import SavedKeys
+from kvorum.client.mirror_record import MirrorRecord, StoredCopy
+from kvorum.client.mirror_report import ValidationReport
 from kvorum.client.recipes import is_outage
 from kvorum.client.request import Call
 from kvorum.client.sync.background import Background, contained
@@ -43,17 +43,19 @@ _random = SystemRandom()
 class Recorder:
     """One worker's share in keeping a record. Failures to write are logged once, not raised."""
 
-    def __init__(self, executor: Executor, record: Record, is_stopped: Callable[[], bool]) -> None:
+    def __init__(
+        self, executor: Executor, record: MirrorRecord, is_stopped: Callable[[], bool]
+    ) -> None:
         self._executor = executor
         self._record = record
         self._is_stopped = is_stopped
         self._background = Background()
         self._changed = threading.Event()
-        self._latest: Review | None = None
+        self._latest: ValidationReport | None = None
         self._memory = plan.Memory(record)
         self._logged: set[str] = set()  # The kinds of failure since the last success.
 
-    def read_copies(self, timeout_s: float | None) -> list[Saved]:
+    def read_copies(self, timeout_s: float | None) -> list[SavedKeys]:
         """Return the copies that a worker can start from. Raises ``ClientError`` in an outage."""
         copies = []
         for keys in self._record.copy_ranges:
@@ -64,10 +66,10 @@ class Recorder:
                 self._log_failure(error)
         return copies
 
-    def report(self, review: Review) -> None:
-        """Record a review: the first before this returns, and later ones in the background."""
+    def submit(self, report: ValidationReport) -> None:
+        """Record a report: the first before this returns, and later ones in the background."""
         is_first = self._latest is None
-        self._latest = review
+        self._latest = report
         if is_first:
             self._proceed(plan.Woken(), lease_clock() + FLUSH_S)
             self._background.start(self._work, f"kvorum: the record of {self._record.name}")
@@ -79,10 +81,10 @@ class Recorder:
         self._changed.set()
         self._background.stop()
 
-    def flush(self, review: Review) -> None:
-        """Record the last review if that is pending, because this may be the last worker."""
+    def flush(self, report: ValidationReport) -> None:
+        """Record the last report if that is pending, because this may be the last worker."""
         if self._latest is not None:
-            self._latest = review
+            self._latest = report
             self._proceed(plan.Stopping(), lease_clock() + FLUSH_S)
 
     def _work(self) -> None:
@@ -171,7 +173,7 @@ class Recorder:
             self._logged.clear()
         return plan.Wrote(step, result.revision)
 
-    def _newest_copy(self, keys: calls.Range, timeout_s: float | None) -> Copy | None:
+    def _newest_copy(self, keys: calls.Range, timeout_s: float | None) -> StoredCopy | None:
         pages = RangeItems(self._executor, Pager(keys.page), timeout_s)
         items = [item for item in pages]  # noqa: C416, RUF100  # for sync
         return self._record.newest_copy(items)

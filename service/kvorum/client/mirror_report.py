@@ -8,7 +8,7 @@ import msgspec
 from msgspec.structs import replace
 
 from kvorum.client.fields import Checked, Fields
-from kvorum.client.mirror_cache import Saved
+from kvorum.client.mirror_cache import SavedKeys
 from kvorum.client.mirror_record import Version
 from kvorum.client.model import MISSING, KeyValue
 from kvorum.schemas.verdicts import Remark, StoredVerdict
@@ -18,11 +18,11 @@ FIX_KEYS_MAX = 20
 """Each key of a fix takes a command of its own."""
 
 
-class Review(NamedTuple):
+class ValidationReport(NamedTuple):
     """A mirror's verdict on the keys that it validated last, and its last valid keys."""
 
     verdict: StoredVerdict
-    valid: Saved | None
+    valid: SavedKeys | None
     valid_version: Version | None
 
     @property
@@ -34,10 +34,10 @@ def version_of(verdict: StoredVerdict) -> Version:
     return Version(verdict.revision, verdict.digest)
 
 
-def review_of(
-    kind: Any, keys: Saved, checked: Checked, valid: Saved | None, valid_revision: int
-) -> Review:
-    """Review ``keys``. The keys ``valid`` were last the stored ones at ``valid_revision``."""
+def report_of(
+    kind: Any, keys: SavedKeys, checked: Checked, valid: SavedKeys | None, valid_revision: int
+) -> ValidationReport:
+    """Report on ``keys``. The keys ``valid`` were last the stored ones at ``valid_revision``."""
     version = Version.of(keys)
     written_at = {item.key: item.mod_revision for item in keys.items}
     # A long list is cut, and the writer must see the warning about the key that it has written.
@@ -56,8 +56,8 @@ def review_of(
     )
     verdict = bounded(verdict, keys.prefix, VERDICT_BYTES_MAX)
     if valid is None:
-        return Review(verdict, None, None)
-    return Review(verdict, valid, version if valid is keys else Version.of(valid))
+        return ValidationReport(verdict, None, None)
+    return ValidationReport(verdict, valid, version if valid is keys else Version.of(valid))
 
 
 # --- The fix ---------------------------------------------------------------------------------
@@ -71,7 +71,7 @@ def changed_keys(old: Iterable[KeyValue], new: Iterable[KeyValue]) -> list[str]:
 
 
 def _fix(
-    kind: Any, keys: Saved, problems: list[Remark], valid: Saved, valid_revision: int
+    kind: Any, keys: SavedKeys, problems: list[Remark], valid: SavedKeys, valid_revision: int
 ) -> list[str]:
     """Return the rejected keys if rolling back just those makes the settings valid, or else none.
 
@@ -96,7 +96,7 @@ def _fix(
     return rejected if fixed.error is None else []
 
 
-def _named_by(problems: list[Remark], changed: list[str], keys: Saved) -> list[str]:
+def _named_by(problems: list[Remark], changed: list[str], keys: SavedKeys) -> list[str]:
     """Return the changed keys that are invalid, or that were deleted from an invalid section."""
     named = {problem.key for problem in problems}
     present = {item.key for item in keys.items}

@@ -9,9 +9,9 @@ from typing import Annotated, Any, Literal, Optional
 import msgspec
 import pytest
 
-from kvorum.client.mirror_cache import Saved
-from kvorum.client.mirror_record import Record, Version, covers, type_name
-from kvorum.client.mirror_review import FIX_KEYS_MAX, VERDICT_BYTES_MAX, bounded
+from kvorum.client.mirror_cache import SavedKeys
+from kvorum.client.mirror_record import MirrorRecord, Version, covers, type_name
+from kvorum.client.mirror_report import FIX_KEYS_MAX, VERDICT_BYTES_MAX, bounded
 from kvorum.client.mirror_state import MirrorState
 from kvorum.client.model import KeyValue
 from kvorum.schemas.verdicts import RecordName, StoredVerdict, is_record, parse_verdict_key
@@ -55,7 +55,7 @@ def state_after(*versions: list[KeyValue], kind: Any = Settings) -> MirrorState[
 
 
 def verdict_after(changes: dict[str, Any]) -> StoredVerdict:
-    return state_after(items_of(VALID), items_of(VALID | changes)).review.verdict
+    return state_after(items_of(VALID), items_of(VALID | changes)).report.verdict
 
 
 # --- The fix ---------------------------------------------------------------------------------
@@ -93,19 +93,19 @@ def test_an_object_with_a_valid_change_is_rolled_back_only_to_undo_that_write(
     state = state_after(items_of({"db": {"host": "a", "port": 1}}))
     stored = KeyValue("app/db", json.dumps({"host": host, "port": "x"}).encode(), 1, written_at, 2)
     state.publish(state.load([stored], 9))
-    assert state.review.verdict.rollback_keys == fix
+    assert state.report.verdict.rollback_keys == fix
 
 
 def test_a_key_with_a_lease_has_no_fix() -> None:
     leased = items_of({"low": "x"}, lease="7")
-    assert not state_after(items_of(VALID), items_of(VALID) + leased).review.verdict.rollback_keys
+    assert not state_after(items_of(VALID), items_of(VALID) + leased).report.verdict.rollback_keys
 
 
 def test_a_revision_that_the_cluster_has_lost_is_not_advised() -> None:
     state = state_after()
     state.publish(state.load(items_of(VALID), 90))
     state.publish(state.load(items_of(VALID | {"high": "x"}), 5))
-    assert (state.review.verdict.valid_revision, state.review.verdict.rollback_keys) == (0, [])
+    assert (state.report.verdict.valid_revision, state.report.verdict.rollback_keys) == (0, [])
     assert state.current().high == 5
 
 
@@ -117,7 +117,7 @@ def test_a_start_from_a_copy_is_logged_once(
     time_s: float, age: str, caplog: pytest.LogCaptureFixture, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     monkeypatch.setattr("time.time", lambda: 1000.0 + 3 * 86_400)
-    copy = Saved("app/", 1, items_of(VALID), time_s=time_s)
+    copy = SavedKeys("app/", 1, items_of(VALID), time_s=time_s)
     state = state_after()
     for revision in (2, 3):
         stored = items_of(VALID | {"high": "x", "password": "new", "limits/\x1b": 1})
@@ -129,7 +129,7 @@ def test_a_start_from_a_copy_is_logged_once(
 
 def test_the_newest_copy_that_the_type_accepts_is_taken() -> None:
     copies = [
-        Saved("app/", revision, items_of(VALID | {"high": high}))
+        SavedKeys("app/", revision, items_of(VALID | {"high": high}))
         for revision, high in ((1, 1), (3, "x"), (2, 2))
     ]
     state = state_after()
@@ -139,9 +139,9 @@ def test_the_newest_copy_that_the_type_accepts_is_taken() -> None:
 
 def test_other_keys_of_the_same_age_and_number_are_not_covered() -> None:
     """After a restore, a worker may have stored a copy with keys that the cluster has lost."""
-    lost = Version.of(Saved("app/", 90, items_of({"a": 1})))
-    assert covers(lost, Version.of(Saved("app/", 10**9, items_of({"a": 1}))))
-    assert not covers(lost, Version.of(Saved("app/", 10**9, items_of({"a": 2}))))
+    lost = Version.of(SavedKeys("app/", 90, items_of({"a": 1})))
+    assert covers(lost, Version.of(SavedKeys("app/", 10**9, items_of({"a": 1}))))
+    assert not covers(lost, Version.of(SavedKeys("app/", 10**9, items_of({"a": 2}))))
 
 
 # --- The size --------------------------------------------------------------------------------
@@ -161,7 +161,7 @@ def test_a_verdict_is_bounded_and_counts_what_it_omits(bytes_max: int, name: str
 
 def test_the_warning_about_the_newest_key_is_kept() -> None:
     old = items_of(VALID | {f"other/{number}": 1 for number in range(1000)})
-    verdict = state_after([*old, KeyValue("app/zzz", b"1", 2, 2, 1)]).review.verdict
+    verdict = state_after([*old, KeyValue("app/zzz", b"1", 2, 2, 1)]).report.verdict
     assert verdict.omitted_warnings
     assert verdict.warnings[0].key == "app/zzz"
 
@@ -183,7 +183,7 @@ def test_the_warning_about_the_newest_key_is_kept() -> None:
 )
 def test_a_type_has_the_same_name_in_every_process(kind: Any, name: str) -> None:
     assert type_name(kind) == name
-    key = Record("a@b/", ("shop", "v/@1"), kind).verdict_key
+    key = MirrorRecord("a@b/", ("shop", "v/@1"), kind).verdict_key
     assert is_record(key)
     assert parse_verdict_key(key) == RecordName("a@b/", "shop", "v/@1", name)
 
