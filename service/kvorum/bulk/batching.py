@@ -28,13 +28,16 @@ def batches(entries: Iterable[tuple[int, Entry]], count_max: int) -> Iterator[Ba
     """Group entries into batches. A repeated key starts a new batch, so its last value wins."""
     waiting: list[Entry] = []
     keys: set[str] = set()
-    first = size_bytes = 0
+    first = 0
+    size_bytes = 0
     for number, entry in entries:
         entry_bytes = encoded_bytes(entry)
         is_full = len(waiting) == count_max or size_bytes + entry_bytes > BATCH_BYTES_MAX
         if waiting and (is_full or entry.key in keys):
             yield Batch(first, tuple(waiting), frozenset(keys))
-            waiting, keys, size_bytes = [], set(), 0
+            waiting = []
+            keys = set()
+            size_bytes = 0
         if not waiting:
             first = number
         waiting.append(entry)

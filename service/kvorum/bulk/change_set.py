@@ -28,9 +28,7 @@ class KeyChange(NamedTuple):
 
     @property
     def kind(self) -> Kind:
-        if self.old is None:
-            return "added"
-        return "deleted" if self.new is None else "changed"
+        return kind_of(self.old, self.new)
 
     @property
     def reverse(self) -> "KeyChange":
@@ -42,6 +40,13 @@ class KeyChange(NamedTuple):
         if self.new is None:
             return delete(self.key)
         return put(self.key, self.new.raw, content_type=self.new.content_type)
+
+
+def kind_of(old: object, new: object) -> Kind:
+    """Classify a change by its two sides. None stands for a missing one."""
+    if old is None:
+        return "added"
+    return "deleted" if new is None else "changed"
 
 
 def is_same(old: Value | None, new: Value | None) -> bool:

@@ -2,6 +2,12 @@
 
 A JSON document is compared by member and item, a text by line, and a long line by word. Each
 comparison takes linear time. It finds every difference, but not always the fewest.
+
+For example, ``{"db":{"ttl":1},"tags":["a"]}`` and ``{"db":{"ttl":2},"tags":["a","b"]}`` have two::
+
+    place     old    new
+    db.ttl    1      2
+    tags[1]   None   "b"
 """
 
 import re
@@ -12,6 +18,7 @@ from typing import NamedTuple, TypeVar
 import msgspec
 from msgspec import Raw
 
+from kvorum.bulk.change_set import Kind, kind_of
 from kvorum.util.text import ELLIPSIS, common_prefix, counted
 
 WIDTH = 60
@@ -33,6 +40,10 @@ class Difference(NamedTuple):
     place: str
     old: str | None
     new: str | None
+
+    @property
+    def kind(self) -> Kind:
+        return kind_of(self.old, self.new)
 
 
 def json_differences(old: bytes, new: bytes) -> list[Difference]:
@@ -124,6 +135,7 @@ def _of_words(place: str, old: str | None, new: str | None) -> Iterator[Differen
         old_part = range(old_offsets[old_run.start], old_offsets[old_run.stop])
         new_part = range(new_offsets[new_run.start], new_offsets[new_run.stop])
         changed = old[old_part.start : old_part.stop], new[new_part.start : new_part.stop]
+        # A word can be longer than an excerpt, so start at the first character that differs.
         same = len(common_prefix(changed))
         yield Difference(place, _excerpt(old, old_part[same:]), _excerpt(new, new_part[same:]))
 
@@ -153,15 +165,21 @@ def _changed_pairs(
         for old_index, new_index in zip_longest(old_run, new_run):
             if new_index is None:
                 yield old_index, old[old_index], None
+            elif old_index is None:
+                yield new_index, None, new[new_index]
             else:
-                yield new_index, None if old_index is None else old[old_index], new[new_index]
+                yield new_index, old[old_index], new[new_index]
 
 
 def _changed_runs(
     old: Sequence[_Element], new: Sequence[_Element]
 ) -> Iterator[tuple[range, range]]:
-    """Yield the indexes of each run of ``old`` that is replaced by a run of ``new``."""
-    old_at = new_at = 0
+    """Yield the indexes of each run of ``old`` that is replaced by a run of ``new``.
+
+    From ``a b c d`` to ``a x y c``, ``b`` is replaced by ``x y``, and ``d`` by an empty run.
+    """
+    old_at = 0
+    new_at = 0
     while old_at < len(old) or new_at < len(new):
         old_next, new_next = _next_match(old, new, old_at, new_at)
         if (old_next, new_next) != (old_at, new_at):
@@ -175,7 +193,9 @@ def _next_match(
 ) -> tuple[int, int]:
     """Return the indexes of the nearest element that both have, or else their lengths.
 
-    The search reads only as far as it skips, which keeps the whole comparison linear.
+    The search reads only as far as it skips, which keeps the whole comparison linear. It
+    advances on both sides in step: in ``b c d`` and ``x y c``, it remembers ``c`` in the second
+    step, and finds it on the other side in the third.
     """
     old_seen: dict[_Element, int] = {}
     new_seen: dict[_Element, int] = {}

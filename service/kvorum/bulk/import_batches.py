@@ -75,14 +75,19 @@ def load_state(path: Path, job: Job) -> ImportState:
     except (OSError, msgspec.DecodeError) as error:
         raise ToolError(f"{path} cannot be read: {error}. Use --again to start over") from error
     if state.job != job:
-        other = "cluster"
-        if state.job.cluster_id == job.cluster_id:
-            is_same = (state.job.prefix, state.job.form) == (job.prefix, job.form)
-            other = "file" if is_same else "prefix or format"
+        other = _what_differs(state.job, job)
         raise ToolError(
             f"{path} belongs to an interrupted import of another {other}. Use --again to start over"
         )
     return state
+
+
+def _what_differs(saved: Job, job: Job) -> str:
+    if saved.cluster_id != job.cluster_id:
+        return "cluster"
+    if (saved.prefix, saved.form) != (job.prefix, job.form):
+        return "prefix or format"
+    return "file"
 
 
 def save_state(path: Path, state: ImportState) -> None:
@@ -120,12 +125,11 @@ class Importer:
         pool = ThreadPoolExecutor(self.parallel, thread_name_prefix="import")
         try:
             for batch in batches:
-                while len(self._in_flight) >= self.parallel or not all(
-                    batch.keys.isdisjoint(other.keys) for other in self._in_flight.values()
-                ):
+                while not self._can_send(batch):
                     self._take_results(progress)
                 self._submitted = batch.first + len(batch.entries)
-                self._in_flight[pool.submit(self._put, batch.entries)] = batch
+                future = pool.submit(self._put, batch.entries)
+                self._in_flight[future] = batch
             while self._in_flight:
                 self._take_results(progress)
         except BaseException:
@@ -134,6 +138,11 @@ class Importer:
             raise
         finally:
             pool.shutdown(cancel_futures=True)
+
+    def _can_send(self, batch: Batch) -> bool:
+        if len(self._in_flight) >= self.parallel:
+            return False
+        return all(batch.keys.isdisjoint(other.keys) for other in self._in_flight.values())
 
     def _take_results(self, progress: Progress) -> None:
         finished, _ = wait(self._in_flight, return_when=FIRST_COMPLETED)
@@ -146,6 +155,8 @@ class Importer:
             self.state.imported += len(batch.entries) - len(failures) - deleted
             for failure in failures:
                 self.fail(failure)
+        # Batches finish in any order. If the entries 0-99 and 200-299 are stored, and 100-199 are
+        # in flight, a resumed import must start at 100.
         firsts = (batch.first for batch in self._in_flight.values())
         self.state.done = min(firsts, default=self._submitted)
         progress(self.state.done)

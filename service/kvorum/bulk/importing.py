@@ -111,6 +111,10 @@ def _written(entries: Entries) -> Entries:
     return {name: entry for name, entry in entries.items() if not entry.is_delete}
 
 
+def _is_skipped(entry: Entry) -> bool:
+    return entry.had_lease or entry.is_record
+
+
 class FileImport:
     """One import. It calls ``connect`` only once the file is validated, and only if needed."""
 
@@ -135,7 +139,8 @@ class FileImport:
 
     def run(self) -> ImportResult:
         """Import the file. Raises :class:`ToolError` or the client's errors."""
-        source, options = self._source, self._options
+        source = self._source
+        options = self._options
         if options.replace and (not source.folder or source.folder[-1].isalnum()):
             raise InvalidOption(
                 "--replace deletes all other keys that start with the prefix, so it requires a "
@@ -167,7 +172,8 @@ class FileImport:
         if not folder:
             raise InvalidOption("--type requires the settings' folder, as --prefix or --only")
         self._source.keep()  # The entries that are written must be those that were validated.
-        entries, kept = self._complete_entries(), []
+        entries = self._complete_entries()
+        kept = []
         self._skipped = Skipped()  # The import counts them again.
         if not self._options.replace:
             with self._connect() as client:
@@ -180,7 +186,8 @@ class FileImport:
         from kvorum.bulk.preview import Preview  # noqa: PLC0415  # Only this needs sqlite3.
 
         preview = Preview()
-        total = deleted = 0
+        total = 0
+        deleted = 0
         for entry in self._valid_entries():
             preview.add(entry)
             total += 1
@@ -219,7 +226,8 @@ class FileImport:
         self._source.warnings.add((entries[new].line, f"{text}. {hint}"))
 
     def _replace(self) -> ImportResult:
-        entries, prefix = _written(self._complete_entries()), self._source.folder
+        entries = _written(self._complete_entries())
+        prefix = self._source.folder
         check = partial(self._check_doubling, entries)
         with self._connect() as client:
             scope = Scope(prefix, is_prefix=True)
@@ -247,6 +255,9 @@ class FileImport:
 
     def _check_doubling(self, entries: Entries, found: Plan) -> None:
         """Reject a replacement that deletes the keys which the file names.
+
+        With ``--prefix app/``, an export's ``app/rate`` would become ``app/app/rate``, and the
+        stored ``app/rate`` would be deleted.
 
         A file that also has keys without the prefix may nest some on purpose. It is rejected only
         if no stored key would remain, as with an export of the whole store.
@@ -281,7 +292,9 @@ class FileImport:
             if isinstance(entry, InvalidEntry):
                 self._invalid += 1
                 self._reporter.failure("", entry.reason, entry.line)
-            elif not self._should_skip(entry):
+            elif _is_skipped(entry):
+                self._count_skipped(entry)
+            else:
                 yield entry
 
     def _load(self, client: Client, total: int | None) -> ImportResult:
@@ -313,7 +326,10 @@ class FileImport:
         """Yield the valid entries not yet imported, with their positions. Report invalid ones."""
         done = importer.state.done
         for number, entry in enumerate(self._source.entries()):
-            if (isinstance(entry, Entry) and self._should_skip(entry)) or number < done:
+            if isinstance(entry, Entry) and _is_skipped(entry):
+                self._count_skipped(entry)  # Also before ``done``: the state file lacks the count.
+                continue
+            if number < done:
                 continue
             if isinstance(entry, InvalidEntry):
                 importer.fail(Failure(entry.line, entry.reason))
@@ -321,11 +337,9 @@ class FileImport:
                 self._sent.add(entry.key)
                 yield number, entry
 
-    def _should_skip(self, entry: Entry) -> bool:
-        """Return whether to skip an entry as leased or internal, and count it if so."""
+    def _count_skipped(self, entry: Entry) -> None:
         self._skipped.leased += entry.had_lease
         self._skipped.records += entry.is_record
-        return entry.had_lease or entry.is_record
 
     def _state(self, client: Client) -> ImportState:
         source = self._source
@@ -356,8 +370,7 @@ class FileImport:
         put = (
             entry.key
             for entry in islice(self._source.entries(), state.done)
-            if isinstance(entry, Entry)
-            and not (entry.had_lease or entry.is_record or entry.is_delete)
+            if isinstance(entry, Entry) and not (_is_skipped(entry) or entry.is_delete)
         )
         last = deque((name for name in put if name not in rejected), LAST_KEYS)
         try:

@@ -41,6 +41,7 @@ def _classes(
     given = given if isinstance(given, dict) else {}
     if is_settings(kind):
         yield path, kind, given
+    # A field is listed once for each alias. Prefer the name that the keys use.
     names: dict[str, str] = {}
     for field in fields_of(kind) or ():
         if field.name in given or field.attribute not in names:
@@ -63,7 +64,11 @@ def _supplied(fields: Fields, kind: Any, given: dict[str, Any]) -> Iterator[tupl
 def _read_sources(
     fields: Fields, kind: Any, given: dict[str, Any]
 ) -> list[tuple[object, dict[str, Any]]]:
-    """Return the sources of a class with their values, in the order of their priority."""
+    """Return the sources of a class with their values, in the order of their priority.
+
+    pydantic-settings shows each source the values of the earlier ones. A subclass therefore adds
+    a last source, which collects those values and then aborts the constructor.
+    """
     read: list[tuple[object, dict[str, Any]]] = []
     sources: list[object] = []
 

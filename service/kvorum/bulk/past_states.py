@@ -147,7 +147,11 @@ class ChangeHistory:
         return f"the history reaches back to revision {self.oldest_revision} ({since})"
 
     def revision_at(self, time_ms: int) -> int:
-        """Return a revision that lacks exactly the changes after a time. Raises ``ToolError``."""
+        """Return a revision that lacks exactly the changes after a time. Raises ``ToolError``.
+
+        Suppose that the history starts at 13:00, with changes at 14:00 (revision 5) and at 15:00
+        (revision 9). Then 14:30 gives revision 5, 13:30 gives 4, and 12:30 is beyond the history.
+        """
         changes = self.read(values=False)
         undone = 0
         for past in changes:
@@ -208,6 +212,7 @@ def _dated(item: WireChange, sent_ms: int, received_ms: int) -> DatedChange:
         return DatedChange(
             item.revision, change, item.time_ms, item.time_ms, item.author, item.user
         )
+    # The node measured the ages at some moment between the request and the response.
     earliest_ms = None if item.age_max_ms is None else sent_ms - item.age_max_ms
     return DatedChange(item.revision, change, earliest_ms, received_ms - item.age_ms)
 

@@ -255,7 +255,8 @@ class Cursor:
 
     def _move_to(self, place: int) -> None:
         self.line += self._text.count("\n", self._counted_to, place)
-        self._at = self._counted_to = place
+        self._at = place
+        self._counted_to = place
 
 
 def read_stream(source: TextIO) -> Iterator[Entry | InvalidEntry]:
@@ -270,6 +271,7 @@ def read_stream(source: TextIO) -> Iterator[Entry | InvalidEntry]:
         if partial.is_interrupted_by(text):
             yield from partial.entries()
             partial = _PartialEntry()
+        # Most entries have one line, and need no counting of brackets.
         entry = _entry(number, text) if partial.is_empty else None
         if isinstance(entry, Entry):
             yield entry
@@ -361,7 +363,11 @@ class _PartialEntry:
         """Return whether the line ``text`` starts a new JSON entry while this one is unfinished."""
         if self.is_empty or not text.startswith("{"):
             return False
-        return self._texts[-1].rstrip()[-1:] not in (":" if self._depth == 1 else "[,:")
+        # A "{" continues the entry only where a value can follow. Directly inside the entry, a
+        # comma is followed by a name; deeper down, it may separate the items of an array.
+        before_value = ":" if self._depth == 1 else "[,:"
+        last_character = self._texts[-1].rstrip()[-1:]
+        return last_character not in before_value
 
     def entries(self) -> Sequence[Entry | InvalidEntry]:
         """Parse the buffered text. Only etcdctl output contains more than one entry."""
@@ -583,7 +589,8 @@ def _env_entries(text: str, warn: Warn) -> Iterator[Entry | InvalidEntry]:
         text = text.replace("\r\n" if "\n" in text else "\r", "\n")
     lines: dict[str, int] = {}
     for found in assignments(text):
-        name, line = found.name, found.line
+        name = found.name
+        line = found.line
         if found.value is None:
             is_open = found.shown.partition("=")[2].lstrip().startswith(("'", '"'))
             problem = (
@@ -687,12 +694,16 @@ class _YamlReader:
 
     def _document(self, events: Iterator[Any], chosen: int | None) -> dict[str, Entry]:
         """Consume the stream, and return the chosen document or the only one that is not empty."""
-        self._events, self._anchors, self._aliased_bytes = events, {}, 0
+        self._events = events
+        self._anchors = {}
+        self._aliased_bytes = 0
         found: dict[str, Entry] | None = None
         count = 0
         for event in self._events:
-            kind, line = type(event).__name__, event.start_mark.line + 1
+            kind = type(event).__name__
+            line = event.start_mark.line + 1
             count += kind == "DocumentStartEvent"
+            # Only the events that start a value have an anchor attribute.
             if chosen not in (None, count) or not hasattr(event, "anchor"):
                 continue
             if kind == "MappingStartEvent" and found is None:
@@ -721,8 +732,9 @@ class _YamlReader:
             line = event.start_mark.line + 1
             if not hasattr(event, "value"):
                 raise Unreadable(line, "a key must be text; put a value such as {{ x }} in quotes")
-            self._value(event, is_key=True)
-            key, raw = event.value, self._value(next(self._events))
+            self._value(event, is_key=True)  # A key can define an anchor too.
+            key = event.value
+            raw = self._value(next(self._events))
             if key == "<<" and not event.style:
                 sources = _decode_merged(raw)
                 for source in sources if isinstance(sources, list) else [sources]:
@@ -736,7 +748,8 @@ class _YamlReader:
 
     def _value(self, event: Any, *, is_key: bool = False) -> bytes:
         """Consume the node that starts with ``event``, and return it as JSON text."""
-        self._line, kind = event.start_mark.line + 1, type(event).__name__
+        self._line = event.start_mark.line + 1
+        kind = type(event).__name__
         if kind == "AliasEvent":
             if event.anchor not in self._anchors:
                 raise Unreadable(self._line, f"the alias *{event.anchor} is undefined or recursive")

@@ -6,6 +6,12 @@ deletes, so each key is also required to exist. If there are more keys than comp
 the plan changes come first, and the keys are counted just before the transaction. A delete that
 escapes both does not overlap the plan's writes, and has the same effect as one just after them.
 
+For example, ``app/a`` and ``app/b`` are stored, the newer one at revision 7. ``app/a`` is wanted as
+it is, and ``app/c`` instead of ``app/b``::
+
+    when   no key below app/ is newer than revision 7, app/b exists, and app/a exists
+    then   put app/c, and delete app/b
+
 Changes that do not fit are written in batches, without comparisons. The keys are read again
 afterwards, to detect other writers.
 """
@@ -124,7 +130,8 @@ class Reconciler:
         pairs: list[tuple[KeyValue | None, Entry | KeyValue | None]] = []
         first_keys: list[str] = []
         longest_key = max((item.key for item in missing.values()), key=len, default="")
-        stored = newest_revision = 0
+        stored = 0
+        newest_revision = 0
         items = self._stored()
         for item in items:
             stored += 1
@@ -137,6 +144,7 @@ class Reconciler:
                 pairs.append((item, wanted))
         pairs += [(None, wanted) for wanted in missing.values()]
         changes, leased = self._without_leased(pairs)
+        # Only a range reports the revision at which it was read.
         revision = getattr(items, "revision", newest_revision)
         return Plan(
             self.scope, revision, changes, leased, stored, newest_revision, first_keys, longest_key
@@ -159,7 +167,8 @@ class Reconciler:
         self, pairs: Iterable[tuple[KeyValue | None, Entry | KeyValue | None]]
     ) -> tuple[list[KeyChange], list[str]]:
         """Return the changes to make, and the keys that are left alone, both in key order."""
-        changes, leased = [], []
+        changes = []
+        leased = []
         for old, new in pairs:
             name = next(side.key for side in (old, new) if side is not None)
             items = [side for side in (old, new) if isinstance(side, KeyValue)]
@@ -191,6 +200,7 @@ class Reconciler:
 
     def _write_atomically(self, plan: Plan, changes: list[KeyChange]) -> int | None:
         plan.check_fits()
+        # Only a count can show that a key without a guard has been deleted.
         if plan.stored > len(plan.first_keys) and self.count() != plan.stored:
             return None
         try:
@@ -228,6 +238,7 @@ class Reconciler:
     def undo_fits(self) -> bool:
         """Whether undoing its writes is sure to fit one transaction, with the default limits."""
         changes = [change.reverse for change in self.changes]
+        # Assume the worst case: each change added a key, and each guard has the longest key.
         key_count = max((plan.stored for plan in self._written), default=0) + len(changes)
         longest_key = max((plan.longest_key for plan in self._written), key=len, default="")
         size_bytes = min(key_count, CHANGES_MAX) * encoded_bytes(Entry(0, longest_key, b""))

@@ -19,12 +19,15 @@ def first_overlap(client: Client, prefix: str, entries: Entries) -> tuple[str, s
     """Return a stored key and an imported one whose value it would keep a mirror from showing.
 
     A key below an imported one overrides its value. A key above one must be an object or null.
+    For example, a stored ``app/db/port`` hides the port in an imported object ``app/db``, and a
+    stored ``app/db`` with the value 5 cannot contain an imported ``app/db/port``.
     """
     if not entries:
         return None
     children = {parent: key for key in entries for parent in _parents(key, prefix)}
-    first, last = min([*entries, *children]), max(f"{key}0" for key in [*entries, *children])
-    for item in client.range(start=first, end=last, keys_only=True):  # "0" follows "/".
+    names = [*entries, *children]
+    end = max(f"{name}0" for name in names)  # "0" follows "/", so this includes the keys below.
+    for item in client.range(start=min(names), end=end, keys_only=True):
         if item.key in entries or item.key.endswith("/"):
             continue
         if parent := next((key for key in _parents(item.key, prefix) if key in entries), None):
@@ -35,8 +38,11 @@ def first_overlap(client: Client, prefix: str, entries: Entries) -> tuple[str, s
 
 
 def _parents(key: str, prefix: str) -> Iterator[str]:
-    while len(key := key.rpartition("/")[0]) > len(prefix):
-        yield key
+    """Yield the parents of a key: ``app/a/b`` and ``app/a`` for ``app/a/b/c`` in ``app/``."""
+    parent = key.rpartition("/")[0]
+    while len(parent) > len(prefix):
+        yield parent
+        parent = parent.rpartition("/")[0]
 
 
 def _is_section(client: Client, key: str) -> bool:
@@ -55,7 +61,9 @@ def replace(reconciler: Reconciler, check: Callable[[Plan], None]) -> int:
         plan = reconciler.plan()
         if not reconciler.revisions:
             check(plan)
-        revision = reconciler.write(plan, may_split=True) if plan.changes else plan.revision
+        if not plan.changes:
+            return plan.revision
+        revision = reconciler.write(plan, may_split=True)
         if revision is not None:
             return revision
     raise ToolError(

@@ -82,7 +82,8 @@ def _other_sources(fields: Fields, kind: Any, checked: Checked) -> Iterator[Rema
     except Exception as error:  # noqa: BLE001 - an application's source can raise anything
         if not checked.problems:
             reason = type(error).__name__
-            yield Remark(fields.prefix, f"cannot tell which fields came from elsewhere ({reason})")
+            text = f"cannot determine which fields came from other sources ({reason})"
+            yield Remark(fields.prefix, text)
         return
     for origin, names in found.items():
         yield Remark(fields.prefix, f"{', '.join(names)} came from {origin}, not from the keys")

@@ -1,9 +1,8 @@
-"""The rendering of a change set, and the command that undoes one.
+"""The rendering of a change set.
 
 Values may be secrets, so they are shown only on a terminal or with --values.
 """
 
-import shlex
 from argparse import Namespace
 from collections import Counter
 from collections.abc import Iterable, Iterator, Sequence
@@ -93,23 +92,23 @@ def _why_no_difference(old: KeyValue, new: KeyValue) -> str:
 
 def _difference_line(difference: Difference) -> str:
     place, old, new = difference
-    kind = "added" if old is None else "deleted" if new is None else "changed"
     label = f"{printable(shortened(place, 2 * WIDTH))}: " if place else ""
     sides = " -> ".join(_shown(side) for side in (old, new) if side is not None)
-    return f"{_SIGNS[kind]} {label}{sides}"
+    return f"{_SIGNS[difference.kind]} {label}{sides}"
 
 
-def change_counts(changes: Iterable[KeyChange]) -> str:
-    """Summarize a change set, as in ``1 added, 2 changed, 0 deleted``."""
+def change_counts(changes: Iterable[KeyChange], revisions: Sequence[int] = ()) -> str:
+    """Summarize a change set, as in ``1 added, 2 changed, 0 deleted, at revision 7``.
+
+    ``revisions`` are those of the transactions that wrote it, if any.
+    """
     counts = Counter(change.kind for change in changes)
-    return ", ".join(f"{counts[kind]} {kind}" for kind in KINDS)
-
-
-def when_written(revisions: Sequence[int]) -> str:
-    """Give the revision of a single write, or the number of several."""
+    parts = [f"{counts[kind]} {kind}" for kind in KINDS]
     if len(revisions) == 1:
-        return f"at revision {revisions[0]}"
-    return f"in {len(revisions)} transactions"
+        parts.append(f"at revision {revisions[0]}")
+    elif revisions:
+        parts.append(f"in {len(revisions)} transactions")
+    return ", ".join(parts)
 
 
 def change_fields(change: KeyChange, *, values: bool) -> dict[str, object]:
@@ -123,45 +122,3 @@ def change_fields(change: KeyChange, *, values: bool) -> dict[str, object]:
 
 def _as_item(value: Value) -> KeyValue:
     return KeyValue("", value.raw, 0, 0, 0, content_type=value.content_type)
-
-
-# --- Commands to copy ------------------------------------------------------------------------
-
-
-def command_line(arguments: Namespace, command: str, *words: str) -> str:
-    """Quote a command that reaches the same cluster, as the same user, as the running one."""
-    return shell_line(["kvorum", *command.split(), *arguments.connection_words, *words])
-
-
-def shell_line(words: Sequence[str]) -> str:
-    """Quote words for a shell. Unprintable characters become escapes in ``$'…'``."""
-    return " ".join(shlex.quote(word) if word.isprintable() else _escaped(word) for word in words)
-
-
-def _escaped(word: str) -> str:
-    raw = word.encode(errors="surrogateescape")
-    return "$'" + raw.decode("latin-1").encode("unicode_escape").decode().replace("'", r"\'") + "'"
-
-
-def option(name: str, value: str) -> list[str]:
-    return [f"{name}={value}"] if value.startswith("-") else [name, value]
-
-
-def positional(value: str, options: Sequence[str]) -> list[str]:
-    """Return a positional argument and options, in an order that the parser accepts."""
-    return [*options, "--", value] if value.startswith("-") else [value, *options]
-
-
-def rollback_command(
-    arguments: Namespace, name: str, revision: int, *, is_prefix: bool, fits: bool = True
-) -> str | None:
-    """Return the command that rolls a key or a prefix back to a revision.
-
-    ``fits`` says whether one transaction is enough. The result is None if the name has a NUL: an
-    argument ends there, so the command would select another key.
-    """
-    if "\0" in name:
-        return None
-    options = ["--to", str(revision)] if fits else ["--to", str(revision), "--batched"]
-    words = [*option("--prefix", name), *options] if is_prefix else positional(name, options)
-    return command_line(arguments, "rollback", *words)

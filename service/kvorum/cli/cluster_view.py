@@ -113,7 +113,10 @@ def take_sample(client: ToolClient, timeout_s: float, names: Mapping[str, str]) 
 
 
 def _status_of_old_node(run: Callable[[Call[Any]], Any]) -> ClusterStatus:
-    """Build the status of a node of release 0.2.0 or older from its state, members and metrics."""
+    """Build the status of a node of release 0.2.0 or older from its state, members and metrics.
+
+    The chart's hook needs the release of such a node, to reject a rolling upgrade from it.
+    """
     from kvorum.cli.node_metrics import METRICS  # noqa: PLC0415  # not in kvorum-client
 
     node, membership, metrics = run(calls.node_status()), run(calls.members()), run(METRICS)

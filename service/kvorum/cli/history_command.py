@@ -5,12 +5,13 @@ from argparse import Namespace
 from collections.abc import Iterable, Sequence
 
 from kvorum.bulk.past_states import ChangeHistory, DatedChange, Scope
-from kvorum.cli.change_set import change_fields, command_line, describe, positional, shows_values
+from kvorum.cli.change_set import change_fields, describe, shows_values
 from kvorum.cli.console import Console
 from kvorum.cli.keys import prefix_hint
 from kvorum.cli.output import columns, json_block, printable
 from kvorum.cli.parsers.retention import DEFAULT_AGE, DEFAULT_BYTES
 from kvorum.cli.session import with_client
+from kvorum.cli.shell_commands import command_line, positional
 from kvorum.client.history_calls import utc
 from kvorum.client.tool_client import ToolClient
 from kvorum.util.reporting import InvalidOption

@@ -16,15 +16,7 @@ from kvorum.bulk.importing import (
 from kvorum.bulk.reconciling import PartlyApplied
 from kvorum.bulk.source import Source, SourceOptions
 from kvorum.bulk.validating import load_type
-from kvorum.cli.change_set import (
-    change_counts,
-    change_fields,
-    change_lines,
-    rollback_command,
-    shell_line,
-    shows_values,
-    when_written,
-)
+from kvorum.cli.change_set import change_counts, change_fields, change_lines, shows_values
 from kvorum.cli.console import Console, Exit
 from kvorum.cli.credentials import password_file_of
 from kvorum.cli.errors import CommandFailed, partial_failure
@@ -32,6 +24,7 @@ from kvorum.cli.output import counted, json_block, json_block_with_list, printab
 from kvorum.cli.parsers.common import load
 from kvorum.cli.progress import ConsoleReporter
 from kvorum.cli.session import options_of, reports_errors
+from kvorum.cli.shell_commands import rollback_command, shell_line
 from kvorum.cli.signals import graceful_termination
 from kvorum.cli.verdicts import show_verdicts
 from kvorum.client.tool_client import ToolClient
@@ -188,7 +181,5 @@ def _effect(result: ImportResult, *, dry_run: bool) -> str:
         return f"; {result.deleted} deleted" if result.deleted else ""
     if not result.changes:
         return "; nothing would change" if dry_run else "; nothing changed"
-    counts = f"; {change_counts(result.changes)}"
-    if dry_run or result.replaced is None:
-        return counts
-    return f"{counts}, {when_written(result.replaced.writes)}"
+    revisions = result.replaced.writes if result.replaced else ()
+    return f"; {change_counts(result.changes, revisions)}"

@@ -76,7 +76,8 @@ def load(
     allow_incomplete: bool = False,
 ) -> Loaded:
     """Load a backup file, a data directory or a point of a continuous backup. Raises ToolError."""
-    where, revision, time_ms = arguments.source, arguments.until_revision, arguments.until
+    where = arguments.source
+    revision, time_ms = _chosen_point(arguments)
     if is_target(where, os.environ):
         if time_ms is None and revision is None:
             revision = default_revision
@@ -100,6 +101,14 @@ def load(
             "--allow-incomplete.",
         )
     return Loaded(backup, options=["--allow-incomplete"] if backup.damage else [])
+
+
+def _chosen_point(arguments: Namespace) -> tuple[int | None, int | None]:
+    """Return the revision and the time that the options select. Each is None unless given."""
+    if _uses_to(arguments):
+        revision, time_ms = arguments.to
+        return revision, time_ms
+    return arguments.until_revision, arguments.until
 
 
 def _uses_to(arguments: Namespace) -> bool:
@@ -148,10 +157,10 @@ def _load_point(
     return Loaded(point.backup, fields, options, (revision, archive.highest_revision))
 
 
-def keys_of(arguments: Namespace, console: Console) -> BackupKeys:
-    """Load the keys that `kvorum export --from` selects."""
+def keys_of(arguments: Namespace, console: Console, *, prefix: str | None = None) -> BackupKeys:
+    """Load the keys of the backup in --from that start with ``prefix``, by default --prefix."""
     backup = load(arguments, console, Users.NONE, allow_incomplete=True).backup
-    return BackupKeys(backup, arguments.prefix)
+    return BackupKeys(backup, arguments.prefix if prefix is None else prefix)
 
 
 # --- snapshot status -------------------------------------------------------------------------

@@ -7,12 +7,12 @@ from contextlib import contextmanager
 from typing import NamedTuple
 
 from kvorum.bulk.mirror_copies import ReleaseCopy, copies_of
-from kvorum.cli.change_set import command_line, option, positional
 from kvorum.cli.console import Console, Exit
 from kvorum.cli.errors import CommandFailed
 from kvorum.cli.output import columns, counted, json_block, printable
 from kvorum.cli.parsers.retention import DEFAULT_AGE, DEFAULT_BYTES, UNLIMITED, age_s, budget_bytes
 from kvorum.cli.session import with_client
+from kvorum.cli.shell_commands import command_line, option, positional
 from kvorum.client import Client, txn
 from kvorum.client.errors import ClientError
 from kvorum.client.model import RetainedPrefix, RetentionResult
@@ -106,7 +106,8 @@ def _point_text(revision: int | None, time_ms: int | None) -> str:
 
 def _discarded(preview: RetentionResult) -> list[str]:
     """Describe the retained changes that a dry run would lose, if there are any."""
-    lost, retention = preview.discards, preview.retention
+    lost = preview.discards
+    retention = preview.retention
     if lost is None or retention is None or not lost.changes:
         return []
     until = _point_text(lost.until_revision, lost.until_time_ms)
@@ -145,7 +146,8 @@ def _fields(
 
 @with_client
 def run_set(client: Client, arguments: Namespace, console: Console) -> None:
-    prefix, name = arguments.prefix, printable(arguments.prefix)
+    prefix = arguments.prefix
+    name = printable(prefix)
     present = Limits.of(retained_prefixes(client).get(prefix))
     limits = present.with_given(arguments.age, arguments.bytes)
     preview = limits.write(client, prefix, dry_run=True)
@@ -180,7 +182,8 @@ def _row(item: RetainedPrefix) -> tuple[str, ...]:
 
 @with_client
 def run_remove(client: Client, arguments: Namespace, console: Console) -> None:
-    prefix, name = arguments.prefix, printable(arguments.prefix)
+    prefix = arguments.prefix
+    name = printable(prefix)
     with _requiring_retention():
         preview = client.retention.remove(prefix, dry_run=True)
     _confirm(_discarded(preview), arguments, console)
@@ -192,7 +195,8 @@ def run_remove(client: Client, arguments: Namespace, console: Console) -> None:
 
 @with_client
 def run_forget(client: Client, arguments: Namespace, console: Console) -> None:
-    key, name = arguments.key, printable(arguments.key)
+    key = arguments.key
+    name = printable(key)
     with _requiring_retention():
         preview = client.retention.forget(key, dry_run=True)
     exists = client.txn(when=txn.key(key).exists).succeeded

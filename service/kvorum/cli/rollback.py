@@ -6,21 +6,14 @@ from typing import NamedTuple
 
 from kvorum.bulk.past_states import BeyondHistory, ChangeHistory, Scope
 from kvorum.bulk.reconciling import DoesNotFit, PartlyApplied, Plan, Reconciler
-from kvorum.cli.change_set import (
-    change_counts,
-    change_fields,
-    change_lines,
-    rollback_command,
-    shell_line,
-    shows_values,
-    when_written,
-)
+from kvorum.cli.change_set import change_counts, change_fields, change_lines, shows_values
 from kvorum.cli.console import Console, Exit
 from kvorum.cli.errors import CommandFailed, partial_failure
 from kvorum.cli.history_command import retention_advice, scope_of, scope_warnings
 from kvorum.cli.keys import key_not_found_error, prefix_hint
 from kvorum.cli.output import counted, json_block, printable
 from kvorum.cli.session import with_client
+from kvorum.cli.shell_commands import rollback_command, shell_line
 from kvorum.cli.verdicts import show_verdicts
 from kvorum.client.model import KeyValue
 from kvorum.client.tool_client import ToolClient
@@ -90,9 +83,7 @@ def _from_backup(
         raise InvalidOption("give only one of --to, --until and --until-revision")
     # Fail now if the cluster cannot be read, and not after loading the backup.
     Reconciler(client, scope, (), keeps_leased=True).count()
-    revision, time_ms = arguments.to or until
-    chosen = {"prefix": scope.name, "until_revision": revision, "until": time_ms}
-    keys = keys_of(Namespace(**vars(arguments) | chosen), console)
+    keys = keys_of(arguments, console, prefix=scope.name)
     if not keys.is_complete:
         raise ToolError(
             f"{arguments.source} is damaged, and may lack writes. Nothing was changed",
@@ -106,7 +97,7 @@ def _from_backup(
 
 
 class _Rollback(NamedTuple):
-    """The dialogue about a plan that returns the keys to the revision ``target``."""
+    """Previews, confirms and writes a plan that returns the keys to the revision ``target``."""
 
     reconciler: Reconciler
     plan: Plan
@@ -139,7 +130,8 @@ class _Rollback(NamedTuple):
             raise
 
     def _preview(self, *, asks: bool) -> None:
-        plan, console = self.plan, self.console
+        plan = self.plan
+        console = self.console
         # The preview belongs with the question, also if standard output is redirected.
         say, stream = (console.warn, console.stderr) if asks else (console.log, console.stdout)
         if asks or self.arguments.output not in ("json", "raw"):
@@ -153,26 +145,29 @@ class _Rollback(NamedTuple):
                 console.warn(f"warning: {warning}")
 
     def _write(self) -> int:
-        scope, is_batched = self.plan.scope, self.arguments.batched
+        scope = self.plan.scope
+        is_batched = self.arguments.batched
         # Batches have no comparisons, so check that the preview is still right.
         if is_batched and self.reconciler.plan().changes != self.plan.changes:
             raise _outdated(scope)
         try:
             revision = self.reconciler.write(self.plan, may_split=is_batched)
         except PartlyApplied as partly:
-            raise partial_failure(partly.error, str(partly), hint=self._ways_on()) from partly.error
+            raise partial_failure(
+                partly.error, str(partly), hint=self._next_steps()
+            ) from partly.error
         except KeyboardInterrupt:
             if self.reconciler.revisions:
-                self.console.warn(f"kvorum: {scope} was partly rolled back\n  {self._ways_on()}")
+                self.console.warn(f"kvorum: {scope} was partly rolled back\n  {self._next_steps()}")
             raise
         if revision is not None:
             return self.reconciler.revisions[-1]
         if self.reconciler.revisions:
             text = f"{scope} was rolled back, but another client has changed it meanwhile"
-            raise CommandFailed(Exit.CONFLICT, text, hint=self._ways_on())
+            raise CommandFailed(Exit.CONFLICT, text, hint=self._next_steps())
         raise _outdated(scope)
 
-    def _ways_on(self) -> str:
+    def _next_steps(self) -> str:
         return f"To finish it: {self._batched_command()}\n  To undo it: {self._undo(fits=False)}"
 
     def _command(self, revision: int, *, fits: bool) -> str | None:
@@ -192,14 +187,15 @@ class _Rollback(NamedTuple):
         return shell_line(["kvorum", *words])
 
     def print_result(self, revision: int | None) -> None:
-        plan, arguments = self.plan, self.arguments
-        scope, counts = plan.scope, change_counts(plan.changes)
+        plan = self.plan
+        arguments = self.arguments
+        scope = plan.scope
+        counts = change_counts(plan.changes, self.reconciler.revisions)
         state = f"revision {self.target}" + ("" if arguments.source is None else " of the backup")
         undo = None
         if revision is not None:
             undo = self._undo(fits=self.reconciler.undo_fits or not scope.is_prefix)
-            when = when_written(self.reconciler.revisions)
-            text = f"rolled back {scope} to {state}: {counts}, {when}\nTo undo it: {undo}"
+            text = f"rolled back {scope} to {state}: {counts}\nTo undo it: {undo}"
         elif plan.changes:
             text = f"would roll back {scope} to {state}: {counts}"
         elif plan.leased:

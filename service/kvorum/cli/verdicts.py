@@ -7,8 +7,9 @@ from contextlib import suppress
 
 from msgspec import Struct
 
-from kvorum.cli.change_set import LISTED_MAX, rollback_command
+from kvorum.cli.change_set import LISTED_MAX
 from kvorum.cli.console import Console
+from kvorum.cli.shell_commands import rollback_command
 from kvorum.client.calls import read_call, reader
 from kvorum.client.errors import ClientError
 from kvorum.client.request import Query

@@ -189,4 +189,6 @@ class Fields:
                     name = ".".join(folder)
                     detail = f"key {key!r} is below the field {name!r}, which is not an object"
                     raise TypeMismatch(detail, key=key, field=printable(name))
-                folders[folder] = parent[folder[-1]] = dict(found or {})
+                section = dict(found or {})  # A copy, so that the stored value stays unchanged.
+                parent[folder[-1]] = section
+                folders[folder] = section

@@ -81,7 +81,8 @@ class HistoryPager(Pager[PastChange]):
         call = changes(self._selection, cursor, limit, values=self._values)
 
         def read(response: Response) -> Page[PastChange]:
-            page = self.last = call.read(response)
+            page = call.read(response)
+            self.last = page
             return Page(tuple(item.change() for item in page.items), page.cursor, page.revision)
 
         return read_call(call.operation, call.path, read, call.query)

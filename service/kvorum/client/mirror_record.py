@@ -121,6 +121,7 @@ class MirrorRecord:
     @property
     def copy_ranges(self) -> list[Range]:
         """The copies that a worker can start from: its type's own, and those of release 0.10."""
+        # The keys of 0.10 continue with a revision, and ":" follows "9".
         untyped = Range(start=f"{self._release_copies}0", end=f"{self._release_copies}:")
         return [Range(prefix=self.copies), untyped]
 
@@ -130,7 +131,8 @@ class MirrorRecord:
         for item in items:
             name = item.key.removeprefix(self.copies).removeprefix(self._release_copies)
             if numbers := _PART.fullmatch(name):
-                groups.setdefault(tuple(map(int, numbers.groups())), []).append(item)
+                identity = tuple(map(int, numbers.groups()))
+                groups.setdefault(identity, []).append(item)
         complete = []
         for (revision, digest, part_count), parts in groups.items():
             if len(parts) == part_count:
@@ -148,6 +150,11 @@ class MirrorRecord:
 
         Each requires the part before it, so that the older copies are deleted only if this one is
         complete. Two workers may write the same parts, which then differ only in the time.
+
+        A copy of three parts takes two transactions::
+
+            put parts 0 and 1
+            if part 1 exists: put part 2, and delete the copies of earlier revisions
         """
         items = sorted(keys.items, key=lambda item: item.key)
         data = msgspec.msgpack.encode(replace(keys, items=items, origin=None))

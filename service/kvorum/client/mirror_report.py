@@ -75,9 +75,12 @@ def _fix(
 ) -> list[str]:
     """Return the rejected keys if rolling back just those makes the settings valid, or else none.
 
-    Other keys may have changed for a good reason, such as a revoked password.
+    Other keys may have changed for a good reason, such as a revoked password. If ``rate`` became
+    invalid and ``password`` changed afterwards, the result is ``rate`` alone. If both are members
+    of one JSON object, there is no fix, because a rollback would bring the old password back.
     """
     changed = changed_keys(valid.items, keys.items)
+    # A single changed key is the cause, even if the problem names another key or the whole prefix.
     rejected = changed if len(changed) == 1 else _named_by(problems, changed, keys)
     if not 0 < len(rejected) <= FIX_KEYS_MAX:
         return []
@@ -89,7 +92,7 @@ def _fix(
         is_undo = item.mod_revision == valid_revision + 1
         if not is_undo and _has_valid_changes(old.get(key), item, problems):
             return []
-    if rejected == changed:
+    if rejected == changed:  # The result would be ``valid``, which needs no validation.
         return rejected
     kept = [item for item in keys.items if item.key not in rejected]
     fixed = Fields(keys.prefix, [*kept, *old.values()]).check(kind)
@@ -145,6 +148,7 @@ def bounded(verdict: StoredVerdict, prefix: str, bytes_max: int) -> StoredVerdic
     rejection always keeps a problem, because that is what makes it a rejection.
     """
     has_room = _size_bytes(verdict.rollback_keys) <= bytes_max // 2
+    # Measure the verdict without remarks, and with the largest counts that it can have.
     frame = replace(
         verdict,
         problems=[],

@@ -118,10 +118,10 @@ class MirrorState(Generic[T]):
 
     def feed(self, pulse: Pulse) -> WatchFeed:
         """Return the feed of the changes after the last ones that were applied."""
-        first, heartbeat_s = self._read_revision + 1, self._heartbeat_s
-        return _MirrorFeed(
-            WatchOptions(prefix=self.prefix, from_revision=first, heartbeat_s=heartbeat_s), pulse
+        options = WatchOptions(
+            prefix=self.prefix, from_revision=self._read_revision + 1, heartbeat_s=self._heartbeat_s
         )
+        return _MirrorFeed(options, pulse)
 
     def checkpoint(self) -> Callable[[], None]:
         """Return a function that undoes all later reads, for the pytest plugin."""
@@ -167,6 +167,7 @@ class MirrorState(Generic[T]):
         if not events:
             return []
         if self.error is None:
+            # The keys were valid until now. Their own revision may have been compacted long ago.
             self._valid_revision = change.revision - 1
         for event in events:
             self._set(event.key, event.item)
@@ -206,8 +207,10 @@ class MirrorState(Generic[T]):
     def _take_newest(self, copies: Iterable[SavedKeys]) -> None:
         """Take the newest valid copy, unless the mirror's own keys are at least as new."""
         for copy in sorted(copies, key=lambda copy: -copy.revision):
-            is_newer = self._valid is None or copy.revision > self._valid.revision
-            if is_newer and self._take(copy, "the copy in the cluster"):
+            if self._valid is not None and copy.revision <= self._valid.revision:
+                return
+            is_taken = self._take(copy, "the copy in the cluster")
+            if is_taken:
                 self._save(copy)
                 return
 

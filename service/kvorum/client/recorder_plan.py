@@ -232,6 +232,7 @@ def _start_due_work(memory: Memory, moment: Moment) -> Decision:
     memory = replace(memory, attempted=moment.report)
     written = memory.written
     if written is not None and not _has_verdict(written.verdict, moment.report):
+        # The last writer neither defers nor reads. Its comparison fails if the record has changed.
         return _update(memory, written, moment)
     return memory, _defer(moment.report, _SLOT_S, moment)
 
@@ -261,7 +262,10 @@ def _time_within(limit_s: float, moment: Moment) -> float:
 
 
 def _defer(report: ValidationReport, slot_s: float, moment: Moment) -> Defer:
-    """Choose a delay of up to four slots. Each earlier slot gets a tenth as many workers."""
+    """Choose a delay of up to four slots. Each earlier slot gets a tenth as many workers.
+
+    Of 1,000 workers, about 1 wakes in the first slot, 18 in the second, and 180 in the third.
+    """
     delay_s = slot_s * math.log10(5 + 4995 * moment.chance)
     return Defer(report, moment.now_s, delay_s, slot_s)
 
@@ -298,6 +302,7 @@ def _after_read(memory: Memory, found: Found, moment: Moment) -> Decision:
     if deferred is not None and verdict is not None and _has_verdict(verdict, deferred):
         return _leave_to_writer(memory, verdict, deferred, moment)
     if memory.phase == "starting" and _contradicts(verdict, moment.report):
+        # Only at the start, or workers that disagree would keep overwriting each other.
         verdict = None
     stored = Stored(
         mod_revision=0 if found.verdict is None else found.verdict.mod_revision,
@@ -352,7 +357,10 @@ def _write(memory: Memory, stored: Stored, report: ValidationReport) -> Write:
     verdict = report.verdict
     if stored.verdict is not None and stored.verdict.revision > verdict.revision:
         verdict = stored.verdict  # It is written again only to win the right to write the copy.
-    complete = (copy if len(parts) == 1 else stored.copy) or Version(0, 0)
+    # The verdict is in the first transaction, and may name only a copy that is complete by then.
+    complete = copy if len(parts) == 1 else stored.copy
+    if complete is None:
+        complete = Version(0, 0)
     verdict = replace(verdict, copy_revision=complete.revision, copy_digest=complete.digest)
     verdict = bounded(verdict, record.prefix, memory.value_bytes)
 
@@ -364,7 +372,9 @@ def _write(memory: Memory, stored: Stored, report: ValidationReport) -> Write:
 
 def _after_write(memory: Memory, wrote: Wrote, moment: Moment) -> Decision:
     step = wrote.step
-    result = step.result._replace(mod_revision=step.result.mod_revision or wrote.revision)
+    result = step.result
+    if not result.mod_revision:  # This was the first transaction, which has the verdict.
+        result = result._replace(mod_revision=wrote.revision)
     if rest := step.batches[1:]:
         return memory, replace(step, batches=rest, result=result)
     return _finish(replace(memory, written=result), step.report, moment)

@@ -5,7 +5,7 @@ object has a table of the acquisitions that it can stand for, and two rules appl
 
 1. ``acquire()`` returns a new object, whose table has only that acquisition.
 2. On the shared object, the task or thread that made an acquisition gets that one. Any other caller
-   is unknown, and gets the answer that is safe for every acquisition that it could own.
+   is unknown, and gets the result that is safe for every acquisition that it could own.
 
 Unknown callers are common. ``asyncio.wait_for`` acquires in a task of its own on Python 3.11, a
 pool runs each job in any thread, and frameworks enter a block in one thread and exit it in another.
@@ -177,7 +177,7 @@ class Acquisition:
         return True
 
     def may_be_taken_over(self, earlier: "Acquisition") -> bool:
-        """Return whether the owner of ``earlier`` may have gone on to use this one."""
+        """Return whether the owner of ``earlier`` may now be using this one."""
         return self.is_live and (self.origin.has_finished or self.continues(earlier))
 
     def continues(self, earlier: "Acquisition") -> bool:
@@ -343,7 +343,7 @@ class Acquisitions(Generic[A]):
         return None
 
     def _pass_on_doubt(self, chosen: A, candidates: list[A], confirmed: Collection[A]) -> None:
-        """Record that the owner of ``chosen`` may go on working in the place of another owner."""
+        """Record that the owner of ``chosen`` may keep working in place of another owner."""
         others = [each for each in candidates if each is not chosen]
         if others and chosen.is_live:
             chosen.was_chosen = True

@@ -166,7 +166,8 @@ def _check_model(values: Any, build: _Build) -> list[Failure]:
                 stored = parent[failure.path[-1]]
                 if isinstance(stored, ExpectedNumber) and failure.reason == _IS_REJECTED:
                     continue
-                parent[failure.path[-1]] = text = _as_text(stored)
+                text = _as_text(stored)
+                parent[failure.path[-1]] = text
                 is_changed |= text is not stored and text != stored
         if not is_changed:
             return failures
@@ -241,11 +242,14 @@ def _parts_raising(
 
 
 def _pydantic_failure(details: dict[str, Any], values: Any) -> Failure:
-    kind, message, location = details["type"], details["msg"], details["loc"]
+    kind = details["type"]
+    message = details["msg"]
+    location = details["loc"]
     path: FieldPath = ()
     for name in location[:-1] if kind == "missing" else location:
         if _has(values, name):  # A location also names the alternatives of unions.
-            path, values = (*path, name), values[name]
+            path = (*path, name)
+            values = values[name]
     if kind == "missing":
         return Failure((*path, *location[-1:]), _IS_MISSING)
     path = path or location[:1]  # The value is a default, or comes from another source.

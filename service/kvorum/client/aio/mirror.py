@@ -67,9 +67,12 @@ class _MirrorWorker(Worker):
         return self._publish(checked, copies)
 
     def _publish(self, checked: Checked, copies: list[SavedKeys]) -> list[Callback]:
+        if self.is_stopped:
+            return []
+        # The value that a caller waits for at the start is not a change, so on_change is skipped.
         is_in_caller = current_worker.get() is not self
         is_first = is_in_caller or (self.is_awaited and not self.settled.is_set())
-        return [] if self.is_stopped else self._state.publish(checked, copies, is_first=is_first)
+        return self._state.publish(checked, copies, is_first=is_first)
 
     async def work(self) -> None:
         retries = Retries(f"{self.name} is disconnected", f"{self.name} is connected again")
@@ -101,6 +104,7 @@ class _MirrorWorker(Worker):
             await self._recorder.submit(self._state.report)
 
     async def _load_and_watch(self, retries: Retries) -> None:
+        # A read serves only those calls of catch_up() that were made before it started.
         served = tuple(self._waiting) if self.preloaded is None else ()
         callbacks = await self._load()
         await self._submit_report()
@@ -118,6 +122,7 @@ class _MirrorWorker(Worker):
         async with self._watch:
             retries.succeeded()
             await self._announce(callbacks, served)
+            # A later call needs another read, which work() starts as soon as this returns.
             if all(caught_up.is_set() for caught_up in tuple(self._waiting)):
                 await self._apply(self._watch)
 
@@ -142,7 +147,8 @@ class _MirrorWorker(Worker):
 
         The watch cannot show that nothing is pending, except with its next heartbeat.
         """
-        self._waiting.append(caught_up := asyncio.Event())
+        caught_up = asyncio.Event()
+        self._waiting.append(caught_up)
         try:
             if self._watch is not None:
                 await self._watch.close()

@@ -110,6 +110,7 @@ class Recorder:
                 continue
             if isinstance(step, plan.Defer):
                 await self._background.pause(step.delay_s)
+            # A copy is useless without its last part, so a stop does not interrupt its writes.
             is_completing_copy = isinstance(outcome, plan.Wrote) and len(outcome.step.batches) > 1
             if self._has_stopped() and not is_completing_copy:
                 return
@@ -153,6 +154,7 @@ class Recorder:
 
     async def _renew(self, renewal: plan.Renewal, deadline_s: float) -> None:
         with suppress(LeaseNotFound):  # The keys have just been replaced.
+            # Every worker checks, but a renewal is a write. Skip it if another has just made one.
             last = await self._run(calls.show_lease(renewal.leases[-1]), deadline_s)
             if last.ttl_s - last.remaining_s >= renewal.after_s:
                 for lease in renewal.leases:

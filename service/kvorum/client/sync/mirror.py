@@ -68,9 +68,12 @@ class _MirrorWorker(Worker):
         return self._publish(checked, copies)
 
     def _publish(self, checked: Checked, copies: list[SavedKeys]) -> list[Callback]:
+        if self.is_stopped:
+            return []
+        # The value that a caller waits for at the start is not a change, so on_change is skipped.
         is_in_caller = current_worker.get() is not self
         is_first = is_in_caller or (self.is_awaited and not self.settled.is_set())
-        return [] if self.is_stopped else self._state.publish(checked, copies, is_first=is_first)
+        return self._state.publish(checked, copies, is_first=is_first)
 
     def work(self) -> None:
         retries = Retries(f"{self.name} is disconnected", f"{self.name} is connected again")
@@ -102,6 +105,7 @@ class _MirrorWorker(Worker):
             self._recorder.submit(self._state.report)
 
     def _load_and_watch(self, retries: Retries) -> None:
+        # A read serves only those calls of catch_up() that were made before it started.
         served = tuple(self._waiting) if self.preloaded is None else ()
         callbacks = self._load()
         self._submit_report()
@@ -119,6 +123,7 @@ class _MirrorWorker(Worker):
         with self._watch:
             retries.succeeded()
             self._announce(callbacks, served)
+            # A later call needs another read, which work() starts as soon as this returns.
             if all(caught_up.is_set() for caught_up in tuple(self._waiting)):
                 self._apply(self._watch)
 
@@ -143,7 +148,8 @@ class _MirrorWorker(Worker):
 
         The watch cannot show that nothing is pending, except with its next heartbeat.
         """
-        self._waiting.append(caught_up := threading.Event())
+        caught_up = threading.Event()
+        self._waiting.append(caught_up)
         try:
             if self._watch is not None:
                 self._watch.close()
