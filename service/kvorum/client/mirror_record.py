@@ -74,7 +74,10 @@ class StoredCopy(NamedTuple):
     parts: list[KeyValue]
 
     def decode(self) -> SavedKeys:
-        """Return its keys. Raises ``msgspec.DecodeError`` if a part was edited."""
+        """Return its keys.
+
+        An edited part raises ``msgspec.DecodeError``, or ``UnicodeDecodeError`` with msgspec 0.21.
+        """
         saved = msgspec.msgpack.decode(b"".join(part.raw for part in self.parts), type=SavedKeys)
         return replace(saved, revision=self.version.revision)
 

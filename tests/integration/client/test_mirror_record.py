@@ -150,6 +150,16 @@ def test_a_copy_larger_than_a_request_survives_a_restore(tmp_path: Path) -> None
         node.close()
 
 
+@pytest.mark.parametrize("damage", [b"/rat\xff", b""], ids=["not UTF-8", "too short"])
+def test_a_damaged_copy_is_ignored(other: Client, prefix: str, damage: bytes) -> None:
+    worker(other, prefix).start(wait_s=60).stop()
+    [part] = other.range(prefix=MirrorRecord(prefix, V1, Settings).copies)
+    other.put(part.key, part.raw.replace(b"/rate", damage))
+    other.put(f"{prefix}rate", "many")
+    with pytest.raises(TypeMismatch, match="rate"), worker(other, prefix):
+        pass
+
+
 def test_the_copy_replaces_an_older_cache_file(other: Client, prefix: str, tmp_path: Path) -> None:
     worker(other, prefix, cache_file=tmp_path / "cache").start(wait_s=60).stop()
     other.put(f"{prefix}rate", 2)

@@ -62,7 +62,7 @@ class Recorder:
             try:
                 if (copy := self._newest_copy(keys, timeout_s)) is not None:
                     copies.append(copy.decode())
-            except (PermissionDenied, msgspec.DecodeError) as error:
+            except (PermissionDenied, msgspec.DecodeError, UnicodeDecodeError) as error:
                 self._log_failure(error)
         return copies
 
