@@ -72,7 +72,7 @@ def load_state(path: Path, job: Job) -> ImportState:
         state = msgspec.json.decode(path.read_bytes(), type=ImportState)
     except FileNotFoundError:
         return ImportState(job)
-    except (OSError, msgspec.DecodeError) as error:
+    except (OSError, msgspec.DecodeError, UnicodeDecodeError) as error:
         raise ToolError(f"{path} cannot be read: {error}. Use --again to start over") from error
     if state.job != job:
         other = _what_differs(state.job, job)

@@ -729,7 +729,7 @@ def _learn_leader(response: Response, endpoint: str, router: Router) -> None:
         return
     try:
         parsed = from_json(response.body, _Leadership)
-    except msgspec.DecodeError:
+    except (msgspec.DecodeError, UnicodeDecodeError):
         return  # Call.read reports the malformed body.
     if parsed.leader_id or parsed.is_leader:
         router.observe_leader(endpoint, is_leader=parsed.is_leader, leader_id=parsed.leader_id)

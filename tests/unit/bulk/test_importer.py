@@ -195,3 +195,10 @@ class TestState:
         save_state(tmp_path / "s", ImportState(JOB, done=3))
         with pytest.raises(ToolError, match=words):
             load_state(tmp_path / "s", other)
+
+
+def test_a_state_file_that_is_not_utf8_is_reported(tmp_path: Path) -> None:
+    path = tmp_path / "state"
+    path.write_bytes(b'{"job": {"prefix": "\xff"}}')
+    with pytest.raises(ToolError, match="Use --again"):
+        load_state(path, Job(0, 0, "", "jsonl", ""))

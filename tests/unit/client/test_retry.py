@@ -57,6 +57,11 @@ def course() -> Course:
     return Course()
 
 
+def test_a_leader_name_that_is_not_utf8_is_ignored(course: Course) -> None:
+    garbled = Response(200, {}, b'{"value": 1, "leaderId": "\xff"}')
+    assert course.run(calls.get("k"), in_turn(garbled)).value == 1
+
+
 @pytest.mark.parametrize("failure", [REFUSED, BROKEN, SILENT, NO_LEADER, UNKNOWN])
 def test_another_endpoint_is_asked_at_once(course: Course, failure: Reply) -> None:
     written = course.run(calls.put("k", 1), by_endpoint(a=failure, b=DONE, c=DONE))
