@@ -31,12 +31,13 @@ from tests.faults.chaos.places import Loopback, Namespaces, why_no_namespaces
 from tests.faults.chaos.processes import SERVICE, Processes
 from tests.support.client.scripted import call, client_of, entered
 from tests.support.fake_dns import FakeDns, Mode, fake_dns
-from tests.support.wait import eventually_async
+from tests.support.wait import eventually_async, soon
 
 NODES = (1, 2, 3)
 KINDS = ("sync", "async", "async")
 """One more application than the semaphore has permits."""
 SETTINGS = {"OUTCOMES_AGE_S_MAX": "20", "SNAPSHOT_ENTRIES": "2000", "ALLOWED_HOSTS": "*"}
+POLL_S = 0.02
 WAIT_S = 90.0
 PEER_LINKS = {
     "between the followers": ((1, 2), (2, 1)),
@@ -50,13 +51,6 @@ _THREADS = 32  # Each activity of a sync client blocks one.
 Fault = Callable[[], Awaitable[None]]
 Meanwhile = Callable[[], AbstractAsyncContextManager[None]]
 """Further checks or faults, which are entered before a fault and left before it is healed."""
-
-
-async def until(what: str, condition: Callable[[], object]) -> None:
-    async def holds() -> bool:
-        return bool(condition())
-
-    await eventually_async(what, holds, within_s=WAIT_S)
 
 
 class Faults:
@@ -102,7 +96,11 @@ class Faults:
             for each in self._applications
             for name in names or each.activities
         ]
-        await until("progress", lambda: all(each.successes[name] > n for each, name, n in before))
+        await soon(
+            lambda: all(each.successes[name] > n for each, name, n in before),
+            within_s=WAIT_S,
+            poll_s=POLL_S,
+        )
 
     async def _hold_requests(self) -> str:
         """Hold back first attempts, and return the id of a write that followed their retries."""
@@ -144,7 +142,11 @@ class Faults:
     async def _lose_responses(self) -> None:
         for each in self._applications:
             each.proxy.loss, each.proxy.lost = 0.3, 0
-        await until("losses", lambda: all(each.proxy.lost >= 20 for each in self._applications))
+        await soon(
+            lambda: all(each.proxy.lost >= 20 for each in self._applications),
+            within_s=WAIT_S,
+            poll_s=POLL_S,
+        )
         for each in self._applications:
             each.proxy.loss = 0.0
             self.injected["lost response"] += each.proxy.lost
@@ -156,9 +158,11 @@ class Faults:
     async def _cut_off(self, holder: Application, kind: str) -> None:
         """Cut an application off while it holds, until another has taken over."""
         others = [each for each in self._applications if each is not holder]
-        await until(f"{holder.name} holds the {kind}", lambda: kind in holder.holding)
+        await soon(lambda: kind in holder.holding, within_s=WAIT_S, poll_s=POLL_S)
         holder.proxy.is_up.clear()
-        await until("a takeover", lambda: any(kind in each.holding for each in others))
+        await soon(
+            lambda: any(kind in each.holding for each in others), within_s=WAIT_S, poll_s=POLL_S
+        )
         await self._progress_of(others[0], kind)
         holder.proxy.is_up.set()
         self.injected["holder cut off"] += 1
@@ -231,16 +235,18 @@ class Faults:
                 assert not any(one.lost.is_set() for one in leases), "a lease was lost"
                 return all(time.monotonic() + one.remaining_s > renewed_s for one in leases)
 
-            await until("the leases are renewed", are_renewed)
+            await soon(are_renewed, within_s=WAIT_S, poll_s=POLL_S)
 
     async def _mirrors_follow(self) -> None:
         revision = (await self._direct.put("data/mirrored/marker", 0)).revision
         mirrors = [each.mirror for each in self._applications]
-        await until("the mirrors follow", lambda: all(m.revision >= revision for m in mirrors))
+        await soon(
+            lambda: all(m.revision >= revision for m in mirrors), within_s=WAIT_S, poll_s=POLL_S
+        )
 
     async def _progress_of(self, application: Application, name: str) -> None:
         before = application.successes[name]
-        await until(f"progress of {name}", lambda: application.successes[name] > before)
+        await soon(lambda: application.successes[name] > before, within_s=WAIT_S, poll_s=POLL_S)
 
 
 async def play(
@@ -296,8 +302,8 @@ async def _all_changes(direct: AsyncClient) -> list[Change]:
 
 async def _finish_reading(application: Application, history: ClientHistory) -> None:
     last, watched = history.changes[-1], history.watches[application.name]
-    await until("the mirror is current", lambda: application.mirror.revision >= last.revision)
-    await until("the watch is current", lambda: last in watched[-1:])
+    await soon(lambda: application.mirror.revision >= last.revision, within_s=WAIT_S, poll_s=POLL_S)
+    await soon(lambda: last in watched[-1:], within_s=WAIT_S, poll_s=POLL_S)
     application.record_mirror()
     await call(application.watch.close)
 

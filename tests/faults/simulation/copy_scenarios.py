@@ -53,6 +53,8 @@ class Harness:
         return all(node is not None and node.service.is_ready()[0] for node in nodes)
 
     async def until(self, condition, what, timeout_s=TIMEOUT_S):
+        """Wait as the cluster does, and check the scenario's invariants at each poll."""
+
         def checked():
             for check in self.checks:
                 check()

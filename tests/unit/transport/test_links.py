@@ -1,7 +1,6 @@
 """The set of outgoing links as membership changes."""
 
 import asyncio
-import time
 from collections.abc import AsyncIterator
 from typing import cast
 
@@ -11,6 +10,7 @@ from kvorum.raft.types import NodeId
 from kvorum.transport.links import LinkSet, OutgoingLink
 from tests.support.tasks import cancel_and_join
 from tests.support.transport.parties import ONE, THREE, TWO
+from tests.support.wait import soon
 
 FAREWELL_S = 0.05
 
@@ -48,11 +48,8 @@ class Bench:
         self.made.append(FakeLink(member, self.log))
         return cast(OutgoingLink, self.made[-1])  # it has all that LinkSet needs
 
-    async def until(self, *log: str) -> None:
-        end_s = time.monotonic() + 60
-        while self.log != list(log):
-            assert time.monotonic() < end_s, self.log
-            await asyncio.sleep(0)
+    async def expect(self, *log: str) -> None:
+        await soon(lambda: self.log == list(log), poll_s=0)
         self.log.clear()
 
 
@@ -61,22 +58,22 @@ async def bench() -> AsyncIterator[Bench]:
     bench = Bench()
     bench.links.keep([TWO])
     running = asyncio.create_task(bench.links.run())
-    await bench.until(f"run {TWO}")
+    await bench.expect(f"run {TWO}")
     yield bench
     await cancel_and_join(running)
 
 
 async def test_unchanged_links_are_kept(bench: Bench) -> None:
     bench.links.keep([TWO, THREE])
-    await bench.until(f"run {THREE}")
+    await bench.expect(f"run {THREE}")
     bench.links.keep([THREE])
-    await bench.until(f"retire {TWO}", f"end {TWO}")
+    await bench.expect(f"retire {TWO}", f"end {TWO}")
     assert list(bench.links.by_member) == [THREE]
 
 
 async def test_a_retired_link_gets_a_bounded_time_to_finish(bench: Bench) -> None:
     bench.links.keep([TWO, THREE])
-    await bench.until(f"run {THREE}")
+    await bench.expect(f"run {THREE}")
     two, three = bench.made
     two.is_up = three.is_up = True
     start_s = asyncio.get_running_loop().time()
@@ -85,8 +82,8 @@ async def test_a_retired_link_gets_a_bounded_time_to_finish(bench: Bench) -> Non
     assert bench.log == [f"retire {TWO}", f"retire {THREE}"]
     bench.log.clear()
     three.done_talking.set()
-    await bench.until(f"end {THREE}")
-    await bench.until(f"end {TWO}")
+    await bench.expect(f"end {THREE}")
+    await bench.expect(f"end {TWO}")
     assert asyncio.get_running_loop().time() - start_s >= FAREWELL_S
 
 
@@ -95,9 +92,9 @@ async def test_a_second_link_to_a_member_waits_for_the_end_of_the_first(bench: B
     bench.made[0].is_up = True
     bench.links.keep([])
     bench.links.keep([TWO])
-    await bench.until(f"retire {TWO}")
+    await bench.expect(f"retire {TWO}")
     bench.made[0].done_talking.set()
-    await bench.until(f"end {TWO}", f"run {TWO}")
+    await bench.expect(f"end {TWO}", f"run {TWO}")
     assert len(bench.made) == 2
 
 
@@ -106,7 +103,7 @@ async def test_links_made_before_running_and_after_the_end_do_not_run() -> None:
     bench.links.keep([ONE, TWO])
     bench.links.keep([TWO])
     running = asyncio.create_task(bench.links.run())
-    await bench.until(f"run {TWO}")
+    await bench.expect(f"run {TWO}")
     running.cancel()
     with pytest.raises(asyncio.CancelledError):
         await running

@@ -28,6 +28,7 @@ def client(node: NodeProcess) -> Iterator[Client]:
         yield client
         for item in client.retention.list():
             client.retention.remove(item.prefix)
+        client.delete_range(prefix="_mirrors/")  # Tests of exports count the node's internal keys.
 
 
 def compact(client: Client) -> None:

@@ -35,8 +35,8 @@ async def test_leader_is_announced_and_a_signal_stops_everything(
     fakes: FakeNodes, start_dev: StartDev
 ) -> None:
     dev = await start_dev()
-    await dev.until("Node-2 is the leader in term 4")
-    await dev.until("Ctrl-C to stop all nodes")
+    await dev.read_until("Node-2 is the leader in term 4")
+    await dev.read_until("Ctrl-C to stop all nodes")
     pids = [await fakes.pid(number) for number in (1, 2, 3)]
     assert all(is_alive(pid) for pid in pids)
     dev.process.send_signal(signal.SIGHUP)
@@ -53,10 +53,10 @@ async def test_dev_under_nohup_outlives_its_terminal(fakes: FakeNodes, start_dev
         dev = await start_dev()
     finally:
         signal.signal(signal.SIGHUP, before)
-    await dev.until("Ctrl-C to stop all nodes")
+    await dev.read_until("Ctrl-C to stop all nodes")
     dev.process.send_signal(signal.SIGHUP)
     os.kill(await fakes.pid(1), signal.SIGKILL)
-    await dev.until("2 of 3 nodes are running")
+    await dev.read_until("2 of 3 nodes are running")
     dev.process.send_signal(signal.SIGTERM)
     assert await dev.end() == 0
     assert dev.seen.endswith("kvorum: all nodes have stopped\n")
@@ -67,14 +67,14 @@ async def test_next_steps_use_the_real_addresses(
 ) -> None:
     monkeypatch.setenv("PATH", "/usr/bin:/bin")
     dev = await start_dev()
-    await dev.until("Ctrl-C to stop all nodes")
+    await dev.read_until("Ctrl-C to stop all nodes")
     first, second, _ = fakes.rest_ports
     assert f"curl -X POST http://127.0.0.1:{first}/key/greeting" in dev.seen
     assert f"curl http://127.0.0.1:{second}/key/greeting" in dev.seen
     assert f"http://127.0.0.1:{first}/swagger/index.html" in dev.seen
     assert f'    export PATH="{Path(sys.executable).parent}:$PATH"' in dev.seen
     assert f"    export KVORUM_ENDPOINT=http://127.0.0.1:{first}" in dev.seen
-    etcd = (await dev.until("export ETCDCTL_ENDPOINTS=(.*)"))[1].split(",")
+    etcd = (await dev.read_until("export ETCDCTL_ENDPOINTS=(.*)"))[1].split(",")
     way_back = f"Restart it:        ETCD_ADDRESS={etcd[1]} {fakes.path}/run2.sh"
     assert f"kill -9 {await fakes.pid(2)}\n  {way_back}" in dev.seen
     assert f"tail -f {fakes.path}/data/*.log" in dev.seen
@@ -87,7 +87,7 @@ async def test_logs_use_the_human_format_and_the_previous_one_is_kept(
     old.parent.mkdir()
     old.write_text("the run before\n")
     dev = await start_dev()
-    await dev.until("is the leader")
+    await dev.read_until("is the leader")
     assert await fakes.in_log(1, r"format (\w+)") == "human"
     assert old.with_name("Node-1.log.old").read_text() == "the run before\n"
 
@@ -96,10 +96,10 @@ async def test_a_killed_node_is_reported_and_the_others_keep_running(
     fakes: FakeNodes, start_dev: StartDev
 ) -> None:
     dev = await start_dev()
-    await dev.until("Ctrl-C to stop all nodes")
+    await dev.read_until("Ctrl-C to stop all nodes")
     os.kill(await fakes.pid(3), signal.SIGKILL)
-    await dev.until("Node-3 was killed by SIGKILL; 2 of 3 nodes are running")
-    await dev.until("restart it with: ETCD_ADDRESS=\\S+ /.*/run3\\.sh")
+    await dev.read_until("Node-3 was killed by SIGKILL; 2 of 3 nodes are running")
+    await dev.read_until("restart it with: ETCD_ADDRESS=\\S+ /.*/run3\\.sh")
     assert is_alive(await fakes.pid(1))
 
 
@@ -110,7 +110,7 @@ async def test_nodes_with_users_are_asked_by_their_sockets(
         command = f"exec {sys.executable} {FAKE_NODE} {port} Node-2 data/Node-{number}/kvorum.sock"
         directory.write_script(number, command)
     dev = await start_dev()
-    await dev.until("Node-2 is the leader in term 4")
+    await dev.read_until("Node-2 is the leader in term 4")
 
 
 async def test_failed_nodes_stop_dev_and_show_their_last_log_lines(
@@ -143,10 +143,10 @@ async def test_second_signal_kills_what_does_not_stop(
 ) -> None:
     fakes.write_script(1, "trap '' TERM; echo pid $$; while :; do sleep 0.1; done")
     dev = await start_dev()
-    await dev.until("is the leader")
+    await dev.read_until("is the leader")
     stubborn = await fakes.pid(1)
     dev.process.send_signal(signal.SIGINT)
-    await dev.until("stopping")
+    await dev.read_until("stopping")
     assert is_alive(stubborn)
     dev.process.send_signal(signal.SIGINT)
     assert await dev.end() == 0

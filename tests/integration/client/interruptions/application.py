@@ -101,7 +101,9 @@ class Application(ABC):
         """Return the tasks or threads that have started during this run, and not yet ended."""
 
     async def until(self, what: str, condition: Callable[[], object], within_s: float) -> None:
-        deadline_s, pause_s = time.monotonic() + within_s, 0.01
+        """Wait with this application's own sleep, because it may have no event loop."""
+        deadline_s = time.monotonic() + within_s
+        pause_s = 0.01
         while not condition():
             assert time.monotonic() < deadline_s, (
                 f"not within {within_s} s: {what}. The node has {self.node.leased_keys}, and the "
