@@ -6,6 +6,15 @@ often the same certificate. The server must therefore report the very cluster th
 before it gets a request, and a restore is followed only at an address that DNS has just returned.
 
 That probe may take as long as the request, whose timeout starts again once the probe has passed.
+
+These cases remain exposed to a DNS outage:
+
+- Without TLS, a cluster that has no UID yet cannot be verified. Only leases survive then, because
+  their connections are already open.
+- ``timeout_s`` does not cover the lookups of a ``transport`` that is passed to ``Client``, or those
+  in uWSGI's master process.
+- Under gevent, a watch cannot connect while the application's own lookups occupy all of gevent's
+  resolver threads.
 """
 
 from collections.abc import Iterator, Sequence

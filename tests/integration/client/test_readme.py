@@ -18,6 +18,7 @@ from tests.support.ports import free_port
 from tests.support.wait import eventually
 
 README = Path(__file__).resolve().parents[3] / "README.md"
+TIME = re.compile(r"\d{4}-\d\d-\d\d \d\d:\d\d:\d\d")
 
 
 def code_blocks(language: str) -> list[str]:
@@ -60,7 +61,8 @@ def test_a_setting_is_rejected_and_rolled_back(tmp_path: Path) -> None:
             for command, expected in commands(block):
                 printed, code = run_in_shell(command, environ)
                 assert code == 0, printed
-                assert fits(expected, printed), f"$ {command}\n{printed}"
+                is_as_shown = fits(TIME.sub("<time>", expected), TIME.sub("<time>", printed))
+                assert is_as_shown, f"$ {command}\n{printed}"
 
 
 def etcdctl_get(address: str, key: str) -> str:
