@@ -119,18 +119,8 @@ class NodeProcess:
             return False
 
     def readiness(self) -> str:
-        """Wait for a response to ``/readyz``, and return its text.
-
-        A node that stops serving closes its idle connections, including one just accepted.
-        """
-
-        def text() -> str:
-            try:
-                return self.request("GET", "/readyz").text
-            except (httpx.ReadError, httpx.RemoteProtocolError):
-                return ""
-
-        return eventually(f"{self.url} responds", text)
+        """Return the text of the response to ``/readyz``."""
+        return self.request("GET", "/readyz").text
 
     def await_ready(self, *, within_s: float = 60.0) -> None:
         """Wait until ``/readyz`` succeeds. Fail at once if the process exits."""

@@ -107,10 +107,13 @@ class HttpProtocol(DetailedErrorProtocol):
     - Only a few pipelined requests are parsed ahead.
     - Input waits for a later loop iteration if other connections have used up this one.
     - A request is cancelled when its client disconnects.
+    - A shutdown waits ``FIRST_REQUEST_S`` for the first request of a new connection. Clients expect
+      that a connection which they reuse may be closed, but report a failure for a new one.
     """
 
     REQUEST_TIMEOUT_S: ClassVar[float] = 30.0
     UNREAD_S: ClassVar[float] = 60.0
+    FIRST_REQUEST_S: ClassVar[float] = 3.0
 
     def __init__(
         self,
@@ -138,6 +141,7 @@ class HttpProtocol(DetailedErrorProtocol):
         self._requires_certificate = requires_certificate and not is_admin_socket
         self.unread = limiter.unread
         self._is_late = False  # Accepted above the connection limit.
+        self._awaits_last_request = False  # The connection closes after the next response.
         self._fast_path = fast_path
         self._is_draining = is_draining
         self._fast_cycle = _FastCycle()
@@ -197,7 +201,7 @@ class HttpProtocol(DetailedErrorProtocol):
             return
         if not self.pipeline:
             self._served = self.cycle
-        if self._is_late or self._is_draining():
+        if self._is_late or self._awaits_last_request or self._is_draining():
             self.cycle.keep_alive = False
 
     def on_message_complete(self) -> None:
@@ -291,9 +295,38 @@ class HttpProtocol(DetailedErrorProtocol):
             self._parse(data)
 
     def shutdown(self) -> None:
+        """Close the connection after responding to any request that is pending or expected."""
         self._receive_delayed()
         self._parse_partial()  # Its request has started, so it must be served.
-        super().shutdown()
+        if self not in self.connections:  # That input has upgraded it to a WebSocket.
+            return
+        if self._is_new() or (self._in_head and not self._is_responding()):
+            self._await_last_request()
+        else:
+            super().shutdown()
+
+    def _is_new(self) -> bool:
+        """Return whether the head of the first request has yet to arrive."""
+        return cast("RequestResponseCycle | None", self.cycle) is None
+
+    def _await_last_request(self) -> None:
+        if self._awaits_last_request:
+            return
+        self._awaits_last_request = True
+        self._fast_cycle.keep_alive = False
+        if self._idle_timer is not None:
+            self._idle_timer.cancel()
+        self._idle_timer = self.loop.call_later(self.FIRST_REQUEST_S, self._close_if_unused)
+
+    def _close_if_unused(self) -> None:
+        """Close the connection unless a request has started, which has its own deadline."""
+        self._idle_timer = None
+        self._receive_delayed()
+        if self in self.connections and not self._is_busy():
+            self.transport.close()
+
+    def _is_busy(self) -> bool:
+        return self._in_message or bool(self._partial) or self._is_responding()
 
     def _parse_partial(self) -> None:
         data, self._partial = self._partial, b""
@@ -401,8 +434,7 @@ class HttpProtocol(DetailedErrorProtocol):
 
     def _on_idle_timer(self) -> None:
         idle_s = self.loop.time() - self._responded_s
-        is_busy = self._in_message or bool(self._partial) or self._is_responding()
-        if is_busy or self.timeout_keep_alive_task is not None:  # uvicorn's timer applies.
+        if self._is_busy() or self.timeout_keep_alive_task is not None:  # uvicorn's timer applies.
             self._watch_idleness(self.timeout_keep_alive)
         elif idle_s < self.timeout_keep_alive:
             self._watch_idleness(self.timeout_keep_alive - idle_s)

@@ -159,7 +159,7 @@ class WebServer(uvicorn.Server):
         yield
 
     def shed_clients(self) -> None:
-        """Close idle connections now and busy ones after their response. Keep accepting."""
+        """Close idle connections now, and new or busy ones after a response. Keep accepting."""
         for connection in tuple(self.server_state.connections):
             connection.shutdown()
 
