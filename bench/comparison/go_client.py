@@ -88,12 +88,17 @@ def _command(system: System, load: str, keys: Keys, *options: str) -> list[str]:
     return [*generator_command(urls, load, keys), *options]
 
 
+def fill_system(system: System, keys: Keys) -> None:
+    """Write the pods and node leases, and wait until the nodes are idle."""
+    subprocess.run(_command(system, "fill", keys), check=True, stdout=subprocess.DEVNULL)
+    system.rest()
+
+
 def fill(pair: ClusterPair, keys: Keys) -> None:
     """Write the pods and node leases to both systems, unless they already have them."""
     if keys not in pair.filled:
         for system in pair.systems.values():
-            subprocess.run(_command(system, "fill", keys), check=True, stdout=subprocess.DEVNULL)
-            system.rest()
+            fill_system(system, keys)
         pair.filled.add(keys)
 
 
