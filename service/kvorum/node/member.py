@@ -42,6 +42,7 @@ from kvorum.node.ports import (
 from kvorum.node.restrictions import Restrictions
 from kvorum.node.service import KvService
 from kvorum.node.status.empty_node import explain_empty_node
+from kvorum.node.status.readiness import Serving
 from kvorum.node.status.wiring import Status
 from kvorum.raft.messages import Message, StateHash, StatusNote
 from kvorum.raft.types import NodeId, RandomTicks
@@ -164,6 +165,13 @@ class Member:
         self.status.tick()
         self.kv.tick()
         self.users.tick()
+
+    def is_starting(self) -> bool:
+        return (
+            self.status.availability.state is Serving.STARTING
+            or self.bootstrap.first_revision.is_awaited
+            or self.bootstrap.cluster_uid.is_awaited
+        )
 
     def on_role_changed(self) -> None:
         self.status.on_role_changed()

@@ -435,7 +435,7 @@ USAGE_INTERVAL_S: Final = 60.0
 USAGE_BATCH_MAX: Final = 500
 """Tokens per log entry. Applying a full entry blocks each node for a few milliseconds."""
 USAGE_PAUSE_S: Final = 0.1
-"""The delay between such entries. The maximum number of tokens takes under half a minute."""
+"""The least delay between such entries. The maximum number of tokens takes under a minute."""
 
 
 class TokenUsage:

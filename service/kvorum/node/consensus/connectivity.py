@@ -174,7 +174,7 @@ class Links:
         return connectivity.margin() if connectivity.leader in self._reports() else None
 
     def publish(self) -> None:
-        """Send the reports to all members if one has changed or they are due. Call it each tick."""
+        """Send the reports to all members if one has changed or they are due."""
         state, now_s = self._raft, self._clock.monotonic_s()
         if not state.membership.is_voter(state.node):
             return

@@ -7,8 +7,8 @@ when a log write completes, or when a tick is due. A step does only the work tha
 1. Finish the log write that completed. This releases the votes and acknowledgements that depend on
    it (thesis §3.8).
 2. Install or register snapshots, and pass received messages to the core.
-3. Tick, and run all periodic work. Messages come first, so that a stalled event loop does not look
-   like a silent leader.
+3. Tick, and once per heartbeat run the components' periodic work. Messages come first, so that a
+   stalled event loop does not look like a silent leader.
 4. Propose the queued writes, and request a read index for the queued reads.
 5. Process ``Ready``: send messages, apply committed entries and serve reads.
 6. Start the next log write. It overlaps with replication (§10.2.1).
@@ -52,7 +52,7 @@ from kvorum.node.consensus.monitoring import (
     replication_sample,
 )
 from kvorum.node.consensus.proposals import SMALL_BATCH_BYTES, Admission, Proposals
-from kvorum.node.consensus.scheduler import BatchDelay, Scheduler, Ticker
+from kvorum.node.consensus.scheduler import BatchDelay, PeriodicSchedule, Scheduler, Ticker
 from kvorum.node.consensus.snapshots import (
     Backups,
     SnapshotReceiver,
@@ -86,15 +86,15 @@ from kvorum.raft.types import EntryKind, Index, NodeId, Role, Term
 _log = logging.getLogger("kvorum.node")
 
 
-_SLOW_BATCH_TICKS = 4
+_SLOW_BATCH_TICKS: Final = 4
 """How long writes wait for others while commits are slow, when a missed batch costs a sync."""
 
-_NOTICE_DELAY_TICKS = 0.1
+_NOTICE_DELAY_TICKS: Final = 0.1
 """How long the leader waits for an append to carry a new commit index, before it sends a notice.
 
 A client that writes again at once thus causes no additional messages.
 """
-_TIMER_RESOLUTION_S = 0.001
+_TIMER_RESOLUTION_S: Final = 0.001
 
 _FOR_THE_CORE: Final = frozenset((ProposeResponse, ReadIndex, ReadIndexResponse))
 """Frequent messages that no other component needs to see."""
@@ -103,7 +103,13 @@ _FOR_THE_CORE: Final = frozenset((ProposeResponse, ReadIndex, ReadIndexResponse)
 class Subscribers(Protocol):
     """The events that the driver reports to higher subpackages, once it runs."""
 
-    def on_tick(self) -> None: ...
+    def on_tick(self) -> None:
+        """Run periodic work. The interval varies between one tick and one heartbeat."""
+        ...
+
+    def is_starting(self) -> bool:
+        """Return whether clients still wait for a start-up step that periodic work takes."""
+        ...
 
     def on_role_changed(self) -> None:
         """Note this node's role. It may also be called without a change."""
@@ -149,6 +155,9 @@ class Driver:
         self._build_requests(context, admission)
         self._build_snapshots(context)
         self._ticker = Ticker(context.clock, self._options.tick_s, self._options.heartbeat_ticks)
+        self._periodic = PeriodicSchedule(self._options.heartbeat_ticks)
+        self._periodic_leader: NodeId | None = None  # as the periodic work last saw it
+        self._is_starting = True
         self._loop = asyncio.get_running_loop()
         self._inbox: list[Message] = []
         self._saving: Save | None = None
@@ -315,10 +324,11 @@ class Driver:
         scheduler.is_batch_in_flight = self._is_batch_in_flight()
         if self.proposals.writes.by_id or self.reads.pending:
             scheduler.idle_ticks = 1  # Requests time out on ticks.
+            self._periodic.is_busy = True
         elif has_ticked or (scheduler.idle_ticks > 1 and state.leader in (None, state.node)):
             # Sleeping saves CPU when idle. One heartbeat is what the ticker can catch up on, and
             # bounds how late a lease can expire. Only a tick brings a follower's timeout closer.
-            scheduler.idle_ticks = min(quiet_ticks(state), self._options.heartbeat_ticks)
+            scheduler.idle_ticks = min(quiet_ticks(state), self._periodic.ticks_left)
 
     def _feed_core(self) -> bool:
         """Pass all pending input to the core, and return whether that included a tick."""
@@ -369,6 +379,7 @@ class Driver:
             match message:
                 case _ if type(message) in _FOR_THE_CORE:  # Faster than failing each pattern.
                     core.step(message)
+                    self._periodic.is_busy = True
                 case AppendResponse():
                     core.step(message)
                     self._timing.on_append_response(message)
@@ -429,20 +440,34 @@ class Driver:
         self._queued_ticks = self._queued_ticks + 1 if self.proposals.queue else 0
         self.proposals.expire()
         self.reads.expire()
-        self._tick_components()
-        self._subscribers.on_tick()
-        self._is_slow = self._monitor.is_slow()
+        self._measure_delays()
+        has_same_leader = state.leader is not None and state.leader == self._periodic_leader
+        if self._periodic.take_due(due, may_skip=has_same_leader and not self._is_starting):
+            self._run_periodic_work()
 
-    def _tick_components(self) -> None:
+    def _measure_delays(self) -> None:
+        """Time the event loop, the disk and the peers, and adapt timeouts and log time to them.
+
+        This needs every tick: an election timeout can be as short as two heartbeats, so samples
+        that are a heartbeat apart would make a healthy cluster look slow.
+        """
         monitor = self._monitor
         self.stall.tick(self._ticker.late_s)
         monitor.tick(self.stall.writing_s())
         self._lease_grace.tick(latency_s=monitor.commit_s, waiting_s=monitor.commit_wait_s)
+        self._leadership.check_connection()
+        self._is_slow = monitor.is_slow()
+
+    def _run_periodic_work(self) -> None:
         self._empty_batches.tick()
         self.membership_changes.expire()
         self._sender.tick()
         self._log_memory.tick()
         self.links.publish()
+        self._subscribers.on_tick()
+        self._periodic_leader = self._leadership.leader
+        if self._is_starting:
+            self._is_starting = self._subscribers.is_starting()
 
     def _probe_freshness(self) -> None:
         """Request a read index to measure how stale this node is (:mod:`.leader`)."""
@@ -577,6 +602,7 @@ class Driver:
         if self._tracing is not None:
             self._tracing.saving(save.entries, self._written)
         self._ticks_since_batch = 0
+        self._periodic.is_busy = True
         self.stall.write_started()
         self._written.add_done_callback(self._scheduler.step_now)
 

@@ -222,15 +222,21 @@ class KnownLeader:
             return False
         return self.leaderless_s() > self._grace_s + 2 * self.latency.extra_election_s()
 
-    def leader_unreachable_s(self) -> float:
-        """Return how long this node has been unable to send to its leader, or 0 if it can.
+    def check_connection(self) -> bool:
+        """Return False if there is a leader to which this node cannot send.
 
-        The result is only accurate if this is called on every tick.
+        The driver calls this on every tick, which records when a loss of the connection began.
         """
-        now_s = self._clock.monotonic_s()
         if self.leader is None or self.is_leader or self._is_connected(self.leader):
-            self._reached_s = now_s
-        return now_s - self._reached_s
+            self._reached_s = self._clock.monotonic_s()
+            return True
+        return False
+
+    def leader_unreachable_s(self) -> float:
+        """Return how long this node has been unable to send to its leader, or 0 if it can."""
+        if self.check_connection():
+            return 0.0
+        return self._clock.monotonic_s() - self._reached_s
 
     def is_leader_unreachable(self) -> bool:
         """Return whether the leader has been unreachable for longer than a reconnect takes."""

@@ -71,7 +71,7 @@ class _PendingChange(Struct, eq=False):
 class MembershipChanges:
     """Proposes membership changes, retries them, and reports their outcomes.
 
-    The driver must pass it all receipts, and call ``expire`` on each tick, and ``settle`` after
+    The driver must pass it all receipts, and call ``expire`` periodically, and ``settle`` after
     each step while changes are ``pending``.
     """
 
@@ -84,7 +84,7 @@ class MembershipChanges:
         self._leadership = context.leadership
         self._last_ticket = context.options.incarnation + _TICKET_OFFSET
         self.pending: dict[Ticket, _PendingChange] = {}
-        self._retries: list[_PendingChange] = []  # not appended; retried on the next tick
+        self._retries: list[_PendingChange] = []  # not appended; expire() retries them
         self._replicas = RecurrenceTracker(context.clock.monotonic_s)  # that ask to be added
         self._asked: dict[str, float] = {}  # by peer: the earliest time of the next proposal
         self._to_promote: dict[str, float] = {}  # by address: until when it may still be added

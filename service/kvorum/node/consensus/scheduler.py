@@ -209,3 +209,28 @@ class Ticker:
         due = int(late_s / self._tick_s) + 1
         self.next_s += due * self._tick_s
         return min(due, self._catch_up_max)
+
+
+class PeriodicSchedule:
+    """Decides on which ticks the components' periodic work runs: at least once per heartbeat.
+
+    An idle node wakes about once per heartbeat, and runs it every time. A busy node takes each tick
+    separately, and would spend a tenth of its CPU time on that work, so it skips the ticks between.
+
+    The driver sets ``is_busy`` when it works on a request, and sleeps for at most ``ticks_left``.
+    """
+
+    def __init__(self, heartbeat_ticks: int) -> None:
+        self._heartbeat_ticks = heartbeat_ticks
+        self.ticks_left = heartbeat_ticks
+        self.is_busy = False  # since the last tick
+
+    def take_due(self, ticks: int, *, may_skip: bool) -> bool:
+        """Count ``ticks`` that have elapsed, and return whether the periodic work must run now."""
+        self.ticks_left -= ticks
+        is_skipped = may_skip and self.is_busy and self.ticks_left > 0
+        self.is_busy = False
+        if is_skipped:
+            return False
+        self.ticks_left = self._heartbeat_ticks
+        return True

@@ -284,8 +284,8 @@ class SnapshotSender(_Component):
     """Reads and sends the snapshot chunks that the leader's core requests, one per follower.
 
     The whole file is verified before its first chunk is sent, and again if a follower restarts a
-    completed transfer. A corrupt file is not sent. ``request_snapshot`` is then called on every
-    tick until a replacement exists.
+    completed transfer. A corrupt file is not sent. ``request_snapshot`` is then called
+    periodically until a replacement exists.
     """
 
     def __init__(self, context: NodeContext, *, request_snapshot: Callable[[Index], None]) -> None:

@@ -42,7 +42,7 @@ class _Process(Struct, frozen=True):
 
 
 class ProgressTracker:
-    """One node's knowledge of how far the members have come. Call ``tick`` on every tick."""
+    """One node's knowledge of how far the members have come. Call ``tick`` periodically."""
 
     def __init__(self, context: NodeContext, driver: Driver) -> None:
         self._options = context.options

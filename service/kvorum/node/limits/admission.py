@@ -6,6 +6,7 @@ through it, once half of the limit is used, and applies the reserve before it pr
 
 from collections import deque
 from collections.abc import Callable
+from math import ceil
 from typing import Final, Generic, TypeVar
 
 from kvorum.mvcc.commands import LeaseGrant, decode_command
@@ -17,7 +18,9 @@ from kvorum.node.consensus.context import NodeContext
 from kvorum.node.limits.memory import LARGE_WRITE_BYTES, MemoryGuard
 
 _Id = TypeVar("_Id")
-_SWEPT_PER_TICK: Final = 256
+_SWEPT_PER_S: Final = 25_600
+_SWEPT_MAX: Final = 2560
+"""The most objects that one sweep checks, since it blocks the event loop."""
 _QUOTA_SHARE_MIN: Final = 10
 """Leases are not blamed for a full store unless they take a tenth of the quota."""
 
@@ -35,6 +38,7 @@ class Ledger(Generic[_Id]):
         self._holders: dict[_Id, Holder] = {}
         self._pending: deque[tuple[float, _Id]] = deque()  # may not have been created yet
         self._created: deque[_Id] = deque()
+        self._swept_s = context.clock.monotonic_s()
 
     def admit(self, identifier: _Id, holder: Holder) -> None:
         """Count a new object, or raise ``Overloaded`` if its holder may not have another."""
@@ -51,7 +55,9 @@ class Ledger(Generic[_Id]):
         now_s = self._clock.monotonic_s()
         while self._pending and self._pending[0][0] <= now_s:
             self._created.append(self._pending.popleft()[1])
-        for _ in range(min(len(self._created), _SWEPT_PER_TICK)):
+        due = ceil((now_s - self._swept_s) * _SWEPT_PER_S)
+        self._swept_s = now_s
+        for _ in range(min(len(self._created), due, _SWEPT_MAX)):
             if self._exists(self._created[0]):
                 self._created.rotate(-1)
             else:

@@ -61,7 +61,7 @@ class Availability:
         self._on_changed.append(action)
 
     def tick(self) -> None:
-        """Re-evaluate whether this node should accept client connections. Call it on every tick."""
+        """Re-evaluate whether this node should accept client connections."""
         previous, self.state = self.state, self._next_state()
         if self.state is previous:
             return

@@ -29,10 +29,10 @@ from kvorum.mvcc.format_level import NEWEST_LEVEL, RECENT_HISTORY_LEVEL
 from kvorum.mvcc.state_machine import StateMachine
 from kvorum.mvcc.thresholds import Thresholds
 from kvorum.mvcc.types import EVERYTHING, KeyRange, prefix_range, single_key
-from kvorum.net.shared_limits import PEER, Holder
+from kvorum.net.shared_limits import PEER, Holder, SharedLimit, current_holder
 from kvorum.node.consensus.linearizable import LONG_COUNTS_MAX, LongCounts
 from kvorum.node.kv.writes import WriteRequest
-from kvorum.node.limits.admission import LockWaiters
+from kvorum.node.limits.admission import Ledger, LockWaiters
 from kvorum.node.limits.limit_monitor import CHECK_S, LINGER_S
 from kvorum.node.limits.memory import LARGE_READ_BYTES
 from kvorum.node.member import Member, Ports
@@ -108,6 +108,26 @@ class LimitsBench:
 
 
 # --- Reserves -------------------------------------------------------------------------
+
+
+@pytest.mark.parametrize("sweeps", [1, 8])
+async def test_a_ledger_is_swept_at_the_same_rate_however_often_it_runs(sweeps) -> None:
+    node = LimitsBench()
+    checked = []
+    limit = SharedLimit("leases", "leases", lambda: (50_000, 100_000))
+    ledger = Ledger(node.member.context, limit, lambda number: checked.append(number) or True)
+    with sent_by(LEAKER):
+        for number in range(5000):
+            ledger.admit(number, current_holder())
+    node.clock.advance(60)
+    ledger.sweep()
+    assert len(checked) == 2560, "one sweep is bounded"
+
+    checked.clear()
+    for _ in range(sweeps):
+        node.clock.advance(0.0625 / sweeps)
+        ledger.sweep()
+    assert len(checked) == 1600
 
 
 def watch_key(node: LimitsBench, name: str) -> object:
