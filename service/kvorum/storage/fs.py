@@ -458,7 +458,12 @@ class OsFile:
         starts = range(0, len(content), WINDOW_BYTES)
         parts = ((start, content[start : start + WINDOW_BYTES]) for start in starts)
         with _naming(self._path):
-            return all(os.pread(self._descriptor, len(part), at) == part for at, part in parts)
+            is_equal = all(os.pread(self._descriptor, len(part), at) == part for at, part in parts)
+            # Readahead has cached the file in large folios. Each small write to one would make
+            # ext4 walk all of its blocks, which adds a quarter to the write's CPU time.
+            if hasattr(os, "posix_fadvise"):  # macOS lacks it.
+                os.posix_fadvise(self._descriptor, 0, 0, os.POSIX_FADV_DONTNEED)
+        return is_equal
 
     def is_at(self, path: Path) -> bool:
         try:

@@ -198,6 +198,16 @@ def test_shows_compares_with_the_page_cache(tmp_path: Path) -> None:
     file.close()
 
 
+def test_shows_drops_the_pages_that_it_has_read(tmp_path, monkeypatch) -> None:
+    (tmp_path / "f").write_bytes(CONTENT)
+    file = OsFileSystem().open(tmp_path / "f")
+    advice = []
+    monkeypatch.setattr(os, "posix_fadvise", lambda _descriptor, *rest: advice.append(rest))
+    assert file.shows(CONTENT)
+    file.close()
+    assert advice == [(0, 0, os.POSIX_FADV_DONTNEED)]
+
+
 @pytest.mark.parametrize("missing", ["in the kernel", "in Python"])
 def test_without_the_combined_call_data_is_synced_separately(
     tmp_path: Path, monkeypatch: pytest.MonkeyPatch, missing: str
