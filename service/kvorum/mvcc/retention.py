@@ -192,7 +192,7 @@ class Retention:
                 place = place + 1 if event.revision == revision else 0
                 revision = event.revision
                 table = self.table_of(event.key)
-                # A revision that exceeds the budget by itself has become the start.
+                # A single revision that exceeds the budget has become the start.
                 if table is not None and revision > table.start.revision:
                     _copy(table, event, place, time_ms, attributions)
                     if table not in touched:

@@ -1,7 +1,7 @@
 """Whether a project uses a fixture of the pytest plugin.
 
 A run collects only some tests, and the application may write as soon as it is imported. So the
-answer comes from syntax trees, without running any of the project's code. A name is *requested* by
+result comes from syntax trees, without running any of the project's code. A name is *requested* by
 a parameter of a test or fixture, or by a string. The request is a use unless the project *supplies*
 the name where pytest would look for it. Only plain ways of supplying are recognized: a needless
 redirection is reported and can be turned off, while a missing one writes to the real cluster.

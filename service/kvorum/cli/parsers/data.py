@@ -277,9 +277,10 @@ To resume an interrupted import, run the same command again: its position is sav
 FILE.kvorum-import. If the most recently imported keys have since been deleted, it starts over.
 
 With --replace, the keys under --prefix become equal to the file: changed keys are written, and the
-others, also those with a lease, are deleted. This is one transaction if at most 512 keys differ and
-they fit in one request. If the file has an invalid line or no keys, nothing is changed. If its keys
-have the prefix already, as after `kvorum export --prefix`, use --only instead of --prefix.
+others, also those with a lease, are deleted. This is one transaction if at most 511 keys differ,
+they fit in one request, and the prefix has at most 10,000 keys. If the file has an invalid line or
+no keys, nothing is changed. If its keys have the prefix already, as after `kvorum export --prefix`,
+use --only instead of --prefix.
 
 --replace and --dry-run list the keys that are added (+), changed (~) and deleted (-). Without a
 cluster, or if it would have to prompt for a password, a plain --dry-run only checks the file.
