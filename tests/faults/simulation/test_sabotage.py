@@ -5,8 +5,9 @@ works.
 """
 
 import pickle
+import re
 from asyncio import Future
-from collections.abc import Callable
+from collections.abc import Callable, Iterator
 from typing import Any
 
 import pytest
@@ -80,9 +81,18 @@ def believes_old_rights(monkeypatch: pytest.MonkeyPatch) -> None:
 def test_each_sabotage_is_detected(
     sabotage: Callable[[pytest.MonkeyPatch], None], verdict: str, monkeypatch: pytest.MonkeyPatch
 ) -> None:
+    """A bug can break several guarantees, and the seed decides which check fails first."""
     sabotage(monkeypatch)
-    with pytest.raises(Failed, match=verdict):
-        hunt()
+    assert any(re.search(verdict, violation) for violation in violations())
+
+
+def violations() -> Iterator[str]:
+    """Yield the first violation of each seed that has one."""
+    for seed in SEEDS:
+        try:
+            run_seed(seed, seconds=SECONDS, focus=Focus(workloads=()))
+        except Failed as failure:
+            yield str(failure)
 
 
 def hunt(**focus: Any) -> None:
