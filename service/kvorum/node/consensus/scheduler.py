@@ -215,7 +215,7 @@ class PeriodicSchedule:
     """Decides on which ticks the components' periodic work runs: at least once per heartbeat.
 
     An idle node wakes about once per heartbeat, and runs it every time. A busy node takes each tick
-    separately, and would spend a tenth of its CPU time on that work, so it skips the ticks between.
+    separately, and saves CPU time by skipping that work until a heartbeat interval has passed.
 
     The driver sets ``is_busy`` when it works on a request, and sleeps for at most ``ticks_left``.
     """
