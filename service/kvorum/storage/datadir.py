@@ -11,6 +11,7 @@ the operation or, for a restore, refuses to start.
 
 from collections.abc import AsyncIterator, Awaitable, Callable, Iterable, Iterator, Sequence
 from contextlib import aclosing, closing, contextmanager, suppress
+from functools import partial
 from itertools import count
 from pathlib import Path
 from typing import Generic, TypeVar
@@ -34,6 +35,7 @@ from kvorum.storage.fs import (
     make_empty,
     move_files,
 )
+from kvorum.storage.install_mark import mark_install
 from kvorum.storage.layout import (
     FORMAT_VERSION,
     IDENTITY,
@@ -506,6 +508,7 @@ async def open_storage(
             snapshot_worker,
             directory.identity.cluster_id,
             reclaimer=reclaimer,
+            on_install=partial(mark_install, fs, directory.wal_path),
         )
         snapshot, state, damage = await _load_newest(snapshots, load)
         base = ORIGIN if snapshot is None else snapshot.last

@@ -39,6 +39,7 @@ from msgspec.structs import replace
 from kvorum.errors import CorruptLog, DataDirectoryError
 from kvorum.raft.types import ORIGIN, Entry, EntryId, HardState, Index, Term
 from kvorum.storage.fs import TEMPORARY_SUFFIX, Content, File, FileSystem, Reader
+from kvorum.storage.install_mark import install_mark_name
 from kvorum.storage.segment import (
     ALIGNMENT,
     CHAIN_START,
@@ -406,6 +407,11 @@ class Replay:
         """Whether the replay has not reached the snapshot's last entry yet."""
         return self._end < self._snapshot.index
 
+    @property
+    def last_index(self) -> Index:
+        """The last entry that the log has held. Read this before :meth:`settle`."""
+        return max(self._end, self.hard_state.commit)  # All entries may have been released.
+
     def skip(self, damage: CorruptLog) -> None:
         """Forget all that precedes damaged records, and continue with the records after them.
 
@@ -601,13 +607,14 @@ def recover(
         scan = SegmentScan(path, FileContent(reader), checksum)
         scan.check_unsealed()
         _replay_segment(scan, None, replay, partial(scan.check_tail, is_last_copy=is_last_copy))
+        outdated = _old_log_warnings(directory, names, replay.last_index, base)
         void = replay.settle(path, scan.offset)
         _repair(fs, directory, scan, [name for name in names if name.endswith(TEMPORARY_SUFFIX)])
     if not sealed:
         with closing(fs.open(segment_path(directory, firsts[-2]))) as file:
             seal_segment(file, firsts[-1])
     tail = Tail(path, scan.offset, scan.header.size_bytes, scan.sequence, scan.checksum)
-    warnings = [*map(_describe_skipped, replay.skipped), *scan.warnings]
+    warnings = [*map(_describe_skipped, replay.skipped), *scan.warnings, *outdated]
     return Recovered(base, replay.hard_state, replay.entries, warnings, tail, void, replay.usage)
 
 
@@ -654,12 +661,27 @@ def salvage(fs: FileSystem, directory: Path, base: EntryId, *, is_last_copy: boo
         if error.errno != errno.EIO:
             raise
         damage = f"{path}: it cannot be read: {error.strerror}"
+    if not damage:
+        warnings += _old_log_warnings(directory, names, replay.last_index, base)
     try:
         replay.settle(path, offset)
     except CorruptLog as corrupt:  # The records that were read do not continue the snapshot.
         return Salvaged([], base.index, [], damage or _describe(corrupt))
     warnings = [*map(_describe_skipped, replay.skipped), *warnings]
     return Salvaged(replay.entries, replay.hard_state.commit, warnings, damage)
+
+
+def _old_log_warnings(directory: Path, names: list[str], end: Index, base: EntryId) -> list[str]:
+    """Warn of a log that ends before the snapshot, unless that snapshot was being installed."""
+    if end >= base.index or install_mark_name(base) in names:
+        return []
+    warning = (
+        f"{directory}: the log ends before the snapshot (entry {end}, not {base.index}), so its "
+        "entries are dropped. If it is an old copy, as below a missing mount, the writes after the "
+        "snapshot are missing. Check that the log's disk is mounted, and see "
+        "docs/runbooks/quarantined.md."
+    )
+    return [warning]
 
 
 def _describe(damage: CorruptLog) -> str:

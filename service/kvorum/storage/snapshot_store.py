@@ -10,7 +10,7 @@ import asyncio
 import errno
 from asyncio import Future
 from collections import Counter
-from collections.abc import AsyncGenerator, Iterable, Sequence
+from collections.abc import AsyncGenerator, Callable, Iterable, Sequence
 from contextlib import closing
 from functools import partial
 from operator import attrgetter
@@ -193,6 +193,9 @@ def _named(name: str) -> tuple[EntryId, int] | None:
 AHEAD_BYTES = 1 << 20
 """Bytes read per worker job. A job per block would make the two threads wait for each other."""
 
+OnInstall = Callable[[EntryId], None]
+"""Runs on the worker with a received snapshot's last entry, before a restart can find that file."""
+
 
 def open_snapshots(
     fs: FileSystem,
@@ -201,6 +204,7 @@ def open_snapshots(
     cluster_id: str,
     *,
     reclaimer: SpaceReclaimer | None = None,
+    on_install: OnInstall = lambda _last: None,
 ) -> "Snapshots":
     """Open the snapshot directory. Call ``remove_stale_files`` once the node is sure to start.
 
@@ -209,7 +213,7 @@ def open_snapshots(
     make_directory_synced(fs, directory)
     fs.sync_directory(directory)  # An earlier process may have died before syncing it.
     files = SnapshotFiles(fs, directory, cluster_id)
-    return Snapshots(files, worker, reclaimer or SpaceReclaimer())
+    return Snapshots(files, worker, reclaimer or SpaceReclaimer(), on_install)
 
 
 class Snapshots:
@@ -218,11 +222,13 @@ class Snapshots:
     It is used by one event loop. The caller owns the worker and closes it.
     """
 
-    def __init__(self, files: SnapshotFiles, worker: Worker, reclaimer: SpaceReclaimer) -> None:
+    def __init__(
+        self, files: SnapshotFiles, worker: Worker, reclaimer: SpaceReclaimer, on_install: OnInstall
+    ) -> None:
         self._files = files
         self._worker = worker
         self._readers = _Readers(files)
-        self._inbound = _Inbound(files, reclaimer)
+        self._inbound = _Inbound(files, reclaimer, on_install)
         self._reclaimer = reclaimer
         reclaimer.on_disk_full(partial(worker.submit, self._reclaim))
 
@@ -545,8 +551,11 @@ class _Inbound:
     state that this release cannot read.
     """
 
-    def __init__(self, files: SnapshotFiles, reclaimer: SpaceReclaimer) -> None:
+    def __init__(
+        self, files: SnapshotFiles, reclaimer: SpaceReclaimer, on_install: OnInstall
+    ) -> None:
         self._files = files
+        self._on_install = on_install
         self._reclaimer = reclaimer
         self._name = ""
         self._file: SequentialFile | None = None
@@ -602,6 +611,7 @@ class _Inbound:
             return False
         assert snapshot == self._complete, "only what was verified is adopted"
         self.close()
+        self._on_install(snapshot.last)
         self._files.adopt(path, snapshot)
         return True
 

@@ -70,8 +70,9 @@ _MAY_JOIN = (RejectionKind.OTHER_CLUSTER, RejectionKind.NOT_A_MEMBER, RejectionK
 _BOTH_HAVE_DATA = (
     "either may hold acknowledged writes that the other lacks, so keep both data directories, and "
     f"check that all volumes are mounted; then follow `kvorum status` and {RUNBOOK}. If the nodes "
-    "were just restored from one backup with different values of `--restore-id`, move their "
-    "directories away, and restore them again with the same value"
+    "were just restored from one backup with different values of `--restore-id`, stop them, and "
+    "restore them again with `--replace`: the first without an ID, and the others with the ID that "
+    "it prints"
 )
 _NEVER_FORMED = (
     "neither node has ever had a leader, and each keeps the OTHER_NODES of its first start: if "

@@ -11,12 +11,21 @@ from kvorum.raft.messages import Snapshot
 from kvorum.raft.types import Index
 from kvorum.storage.datadir import open_storage
 from kvorum.storage.fs import OsFileSystem
+from kvorum.storage.recovery import salvage
 from kvorum.storage.snapshot_file import snapshot_name
 from kvorum.storage.worker import Worker
 from kvorum.testing.memory_fs import MemoryFileSystem
 from tests.support.storage.inline_worker import InlineWorker
 from tests.support.storage.logs import entry, flipped, state
-from tests.support.storage.opening import Opened, directory, load, opened, segments, with_entries
+from tests.support.storage.opening import (
+    WAL_PATH,
+    Opened,
+    directory,
+    load,
+    opened,
+    segments,
+    with_entries,
+)
 from tests.support.storage.snaps import SNAPSHOTS, a_snapshot, adopted, at, fails_with, snaps, taken
 
 
@@ -150,6 +159,7 @@ async def test_another_clusters_snapshot_is_rejected() -> None:
 
 
 FOREIGN = a_snapshot(3, cluster_id="c2")
+EARLIER = a_snapshot(40, [b"state of 40"], term=3)
 THEIRS = a_snapshot(50, [b"state of 50"], term=3)
 
 
@@ -181,6 +191,7 @@ async def test_a_snapshot_installed_just_before_a_crash_is_used() -> None:
     assert storage.recovered.void
     assert (storage.state, indexes(storage)) == ([b"state of 50"], [])
     assert storage.recovered.hard_state == state(3, None, 50), "no vote in that term was given"
+    assert storage.warnings == []
     await storage.log.append(state(4, "v", 50), [entry(51, term=4)])
     await storage.close()
     storage = await opened(fs)
@@ -188,6 +199,52 @@ async def test_a_snapshot_installed_just_before_a_crash_is_used() -> None:
     assert indexes(storage) == [51]
     assert storage.recovered.hard_state == state(4, "v", 50)
     await storage.close()
+
+
+@pytest.mark.parametrize("is_received", [False, True])
+async def test_an_old_copy_of_the_log_is_dropped_with_a_warning(is_received: bool) -> None:
+    fs = await with_entries(until=2)
+    old_copy = {name: fs.read(WAL_PATH / name) for name in fs.names(WAL_PATH)}
+    storage = await opened(fs)
+    if is_received:
+        await adopted(storage.snapshots, *THEIRS)
+    else:
+        await taken(storage.snapshots, at(50, term=3))
+    await storage.log.append(state(3, None, 51), [entry(51, term=3)], at(50, term=3))
+    await storage.close()
+    for name in fs.names(WAL_PATH):
+        if name in old_copy:
+            fs.replace(WAL_PATH / name, old_copy[name])
+        else:
+            fs.remove(WAL_PATH / name)
+
+    [warning] = salvage(fs, WAL_PATH, at(50, term=3), is_last_copy=False).warnings
+    assert "the log ends before the snapshot (entry 2, not 50)" in warning
+    storage = await opened(fs)
+    assert storage.warnings == [warning]
+    await storage.close()
+
+
+async def test_a_mark_excuses_only_its_own_snapshot_and_replaces_the_last_one() -> None:
+    fs = await with_entries(until=2)
+    storage = await opened(fs)
+    await adopted(storage.snapshots, *EARLIER)
+    await adopted(storage.snapshots, *THEIRS)
+    await taken(storage.snapshots, at(60, term=3))
+    await storage.close()
+    assert sum(name.startswith("installing-") for name in fs.names(WAL_PATH)) == 1
+    storage = await opened(fs)
+    assert "(entry 2, not 60)" in storage.warnings[0]
+    await storage.close()
+
+
+async def test_a_snapshot_is_installed_although_its_mark_cannot_be_written(caplog) -> None:
+    fs = await with_entries(until=2)
+    storage = await opened(fs)
+    fs.fault = fails_with(errno.ENOSPC, "create", ".tmp")
+    await installed(fs, storage)
+    assert storage.snapshots.newest == THEIRS[0]
+    assert "cannot mark a snapshot as being installed" in caplog.text
 
 
 async def test_conflicting_entries_after_the_snapshot_are_discarded() -> None:
