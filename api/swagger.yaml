@@ -8881,6 +8881,9 @@ components:
           type: array
           items:
             $ref: '#/components/schemas/Peer'
+        restoreOrigin:
+          description: The restore that created the cluster, if it was recorded.
+          $ref: '#/components/schemas/RestoreOrigin'
       required:
       - nodeId
       - clusterId
@@ -9401,6 +9404,38 @@ components:
       required:
       - key
       - text
+    RestoreOrigin:
+      title: RestoreOrigin
+      description: The restore that created a cluster.
+      type: object
+      properties:
+        clusterId:
+          description: Id of the restored cluster.
+          examples:
+          - 5f0c2a9e3b7d1846
+          type: string
+        firstRevision:
+          description: Revision at which it started.
+          examples:
+          - 1000009120
+          type: integer
+          format: int64
+        backupClusterId:
+          description: Id of the backup's cluster.
+          examples:
+          - 743e7173a74fcb7b
+          type: string
+        backupRevision:
+          description: Revision of the backup.
+          examples:
+          - 9120
+          type: integer
+          format: int64
+      required:
+      - clusterId
+      - firstRevision
+      - backupClusterId
+      - backupRevision
     RetentionBody:
       title: RetentionBody
       description: The limits of a prefix's history. The oldest revisions beyond either one are discarded.

@@ -6,14 +6,16 @@ from kvorum.bulk.lost_writes import source_side
 from kvorum.bulk.merging import RESTORE_GAP, Merge
 from kvorum.bulk.past_states import Scope
 from kvorum.client.model import KeyValue
+from kvorum.schemas.restore_origin import RestoreOrigin
 
 
 class ModelStore:
-    """It implements ``SourceKeys`` and ``SourceHistory``. A value of None deletes a key."""
+    """It implements ``SourceHistory``. A value of None deletes a key."""
 
     def __init__(self, **values):
         self.cluster_id = "first"
         self.revision = self.oldest_revision = 0
+        self.origin = None
         self.items = {}
         self.touched = set()
         """The keys that were written or deleted since this store was copied."""
@@ -43,9 +45,13 @@ class ModelStore:
         self.oldest_revision = self.revision if revision is None else revision
         return self
 
-    def restore(self, above=0):
+    def restore(self, above=0, *, is_recorded=True):
+        backup = self.cluster_id, self.revision
         self.revision = max(self.revision, above) + RESTORE_GAP
         self.cluster_id = f"restored at {self.revision}"
+        self.origin = (
+            RestoreOrigin(self.cluster_id, self.revision, *backup) if is_recorded else None
+        )
         return self.compact()
 
     def __iter__(self):
@@ -53,13 +59,6 @@ class ModelStore:
 
     def events(self):
         return (event for event in self._events if event[0] > self.oldest_revision)
-
-    def get(self, key, revision):
-        assert self.oldest_revision <= revision <= self.revision
-        for at, old, new in reversed(self._events):
-            if at <= revision and (old or new).key.encode() == key:
-                return new
-        return None
 
 
 def merged(source, cluster, prefix=""):

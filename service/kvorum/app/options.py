@@ -35,6 +35,7 @@ def node_options(settings: Settings, identity: Identity, *, has_open_peers: bool
         member=NodeId(identity.member_id),
         uid=identity.uid,
         initial_cluster_uid=identity.inherited_uid or settings.initial_cluster_uid,
+        restore_origin=identity.restore_origin,
         incarnation=secrets.randbits(INCARNATION_BITS),
         internal_key=settings.executed_commands_key.encode(),
         tick_s=tick_ms / 1000,

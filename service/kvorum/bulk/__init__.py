@@ -9,7 +9,6 @@
 - ``reconciling``: making a key or prefix equal to a file or to its earlier state.
 - ``past_states``: the past changes and states of a key or prefix.
 - ``mirror_copies``: the mirrors' copies of a key whose history is erased.
-- ``comparing``: the keys that differ between a backup and the cluster.
 - ``merging``, ``lost_writes``: the three-way comparison that finds the writes a cluster missed.
 
 This package is part of kvorum-client, so it must not import the server's dependencies.

@@ -1,13 +1,18 @@
-"""Reading both sides of a three-way comparison, and selecting the changes to export."""
+"""Reading both sides of a three-way comparison, and selecting the keys to export."""
 
 import time
 from collections.abc import Callable, Collection, Iterable, Iterator
 from typing import NamedTuple, Protocol, TypeVar
 
+from msgspec import Struct
+
 from kvorum.bulk.merging import Merge, Side, Transition
 from kvorum.bulk.past_states import ChangeHistory, Scope
+from kvorum.client.calls import reader
 from kvorum.client.model import KeyValue
+from kvorum.client.request import Call
 from kvorum.client.tool_client import ToolClient
+from kvorum.schemas.restore_origin import RestoreOrigin
 from kvorum.util.reporting import InvalidOption, Reporter, ToolError
 from kvorum.util.text import printable
 
@@ -20,6 +25,7 @@ class SourceHistory(Protocol):
     cluster_id: str
     revision: int
     oldest_revision: int
+    origin: RestoreOrigin | None
 
     def __iter__(self) -> Iterator[KeyValue]: ...
 
@@ -31,19 +37,28 @@ def source_side(source: SourceHistory, scope: Scope) -> Side:
     events = ((revision, Transition(old, new)) for revision, old, new in source.events())
     return Side(
         source.cluster_id,
-        (item for item in source if scope.covers(item.key)),
-        ((revision, event) for revision, event in events if scope.covers(event.item.key)),
+        source,
+        events,
         oldest_revision=source.oldest_revision,
         revision=source.revision,
+        origin=source.origin,
+        is_tracked=scope.covers,
     )
+
+
+class _NodeInfo(Struct, rename="camel"):
+    cluster_id: str
+    restore_origin: RestoreOrigin | None = None
+
+
+class _InfoResponse(Struct):
+    info: _NodeInfo
 
 
 def cluster_side(client: ToolClient, scope: Scope, reporter: Reporter, timeout_s: float) -> Side:
     """Read the cluster's keys, and then the history up to their revision."""
     listing = client.range(prefix=scope.name, timeout_s=timeout_s)
-    items = [
-        item for item in _counting(listing, "reading keys", reporter) if scope.covers(item.key)
-    ]
+    items = list(_counting(listing, "reading keys", reporter))
     revision = listing.revision or 0
     history = ChangeHistory(client, scope, time.time)
     try:
@@ -51,13 +66,22 @@ def cluster_side(client: ToolClient, scope: Scope, reporter: Reporter, timeout_s
         oldest_revision = min(history.oldest_revision, revision)
     except ToolError as error:
         reporter.warn(f"{error}; comparing without it")
-        changes, oldest_revision = [], revision
+        changes = []
+        oldest_revision = revision
     events = (
         (past.revision, Transition(_stored(past.change.old), _stored(past.change.new)))
         for past in changes
     )
-    cluster_id = client.cluster.members().cluster_id
-    return Side(cluster_id, items, events, oldest_revision=oldest_revision, revision=revision)
+    info = client.executor.run(Call("info", "GET", "/cluster/info", reader(_InfoResponse))).info
+    return Side(
+        info.cluster_id,
+        items,
+        events,
+        oldest_revision=oldest_revision,
+        revision=revision,
+        origin=info.restore_origin,
+        is_tracked=scope.covers,
+    )
 
 
 def _stored(value: object) -> KeyValue | None:
@@ -87,8 +111,12 @@ def select(
     chosen = Selection(list(merge.changes), [], [])
     for steps, left in ((merge.conflicts, chosen.conflicts), (merge.uncertain, chosen.uncertain)):
         for step in steps:
-            if is_covered(step.item):
-                (chosen.taken if takes_all or step.item.key in keys else left).append(step)
+            if not is_covered(step.item):
+                continue
+            if takes_all or step.item.key in keys:
+                chosen.taken.append(step)
+            else:
+                left.append(step)
     if unknown := set(keys).difference(step.item.key for step in chosen.taken):
         raise InvalidOption(
             f"--take {printable(min(unknown))}: this key has no conflict. Run the command without "
@@ -96,3 +124,33 @@ def select(
         )
     chosen.taken.sort(key=lambda step: step.item.key)
     return chosen
+
+
+class KeysToReview(Struct, rename="camel"):
+    """The keys that an import of all differing ones (`export --diff`) may leave wrong."""
+
+    conflicts: list[str] = []  # The import overwrites a value that the source has not seen.
+    deleted: list[str] = []  # The source has deleted the version that the cluster serves.
+    possibly_deleted: list[str] = []  # Only the cluster has them, and may have written them later.
+    revived: list[str] = []  # The cluster may have deleted them.
+
+
+def keys_to_review(merge: Merge, is_covered: Callable[[KeyValue], bool]) -> KeysToReview:
+    """Name the differing keys that pass ``is_covered``, except those that are safe to import.
+
+    Such an import also writes old values. So it does not matter who changed a key after the common
+    point, but whether the source has seen the version that the cluster would lose.
+    """
+    named = KeysToReview(revived=[step.item.key for step in merge.revived if is_covered(step.item)])
+    for step in merge.differing:
+        served = step.old
+        if served is None or not is_covered(step.item):
+            continue
+        if merge.source.has_seen(served):
+            if step.new is None:
+                named.deleted.append(served.key)
+        elif step.new is not None:
+            named.conflicts.append(served.key)
+        elif not merge.source.lacks_creation(served):
+            named.possibly_deleted.append(served.key)
+    return named

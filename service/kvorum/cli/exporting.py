@@ -7,16 +7,15 @@ from pathlib import Path
 
 from msgspec import to_builtins
 
-from kvorum.bulk.comparing import Difference, KeysToReview, compare
 from kvorum.bulk.exporting import FileExport, Listing, list_prefix, list_ranges, write_file
-from kvorum.bulk.lost_writes import cluster_side, select, source_side
+from kvorum.bulk.lost_writes import KeysToReview, cluster_side, keys_to_review, select, source_side
 from kvorum.bulk.merging import Merge
 from kvorum.bulk.past_states import Scope
 from kvorum.bulk.readers import UNSUPPORTED, format_of
 from kvorum.cli.change_set import change_counts, shows_values
 from kvorum.cli.console import Console, Exit
 from kvorum.cli.keys import own_ranges
-from kvorum.cli.lost_writes import merge_fields, merge_lines
+from kvorum.cli.lost_writes import merge_fields, merge_lines, merge_notes, other_copies_note
 from kvorum.cli.output import counted, json_block, printable
 from kvorum.cli.parsers.common import load
 from kvorum.cli.parsers.data import Everything
@@ -95,45 +94,58 @@ def _export_backup(export: FileExport, arguments: Namespace, console: Console) -
             client.count(prefix=arguments.prefix)  # Fail now, and not after loading the source.
             keys = keys_of(arguments, console)
             cluster = cluster_side(client, scope, export.reporter, _page_timeout_s(arguments))
-            merge = Merge(source_side(keys, scope), cluster)
-            if arguments.changes:
-                code = _export_changes(export, merge, arguments, console)
-            else:
-                served = client.range(prefix=arguments.prefix, timeout_s=_page_timeout_s(arguments))
-                difference = compare(keys, served, export.covers)
-                code = _export_difference(export, difference, merge, arguments, console)
+        merge = Merge(source_side(keys, scope), cluster)
+        source_notes = []
+        if keys.has_other_copies:
+            last = keys.last_entry
+            source_notes.append(other_copies_note(keys.cluster_id, last.term, last.index))
+        if arguments.changes:
+            code = _export_changes(export, merge, source_notes, arguments, console)
+        else:
+            code = _export_differing(export, merge, source_notes, arguments, console)
     return code if keys.is_complete else Exit.FAILED
 
 
-def _export_difference(
-    export: FileExport, difference: Difference, merge: Merge, arguments: Namespace, console: Console
+def _export_differing(
+    export: FileExport,
+    merge: Merge,
+    source_notes: list[str],
+    arguments: Namespace,
+    console: Console,
 ) -> int:
-    difference.named.revived = [step.item.key for step in merge.revived if export.covers(step.item)]
     if arguments.output != "json":
         console.warn("warning: --diff includes old values. To get lost writes back, use --changes")
-    listing = Listing(merge.source.revision, len(difference.items), difference.items)
-    return _export(export, listing, arguments, console, difference)
+        for note in source_notes:
+            console.warn(note)
+    items = [step.new for step in merge.differing if step.new is not None]
+    listing = Listing(merge.source.revision, len(items), items)
+    return _export(export, listing, arguments, console, keys_to_review(merge, export.covers))
 
 
 def _export_changes(
-    export: FileExport, merge: Merge, arguments: Namespace, console: Console
+    export: FileExport,
+    merge: Merge,
+    source_notes: list[str],
+    arguments: Namespace,
+    console: Console,
 ) -> int:
     selection = select(merge, export.covers, set(arguments.take), takes_all=arguments.take_all)
     with graceful_termination():
         written = export.run_changes(selection.taken, partial(_write, arguments.file, console))
     selection = selection._replace(taken=written)
+    notes = [*merge_notes(merge, selection), *source_notes]
     is_piped = arguments.file in STANDARD_OUTPUTS
     say = console.warn if is_piped else console.say
     if arguments.output == "json":
         counts = {"exported": export.exported, "leftOut": export.skipped.count}
         fields = merge_fields(merge, selection, values=arguments.values)
-        say(json_block({**counts, "revision": merge.source.revision, **fields}))
+        say(json_block({**counts, "revision": merge.source.revision, **fields, "notes": notes}))
     else:
         where = "" if is_piped else f" to {printable(arguments.file)}"
         kinds = change_counts([step.change for step in written])
         say(f"exported {counted(len(written), 'change')}{where}: {kinds}{export.skipped.summary}")
         values = shows_values(arguments, console.stderr if is_piped else console.stdout)
-        say("\n".join(merge_lines(merge, selection, values=values)))
+        say("\n".join([*merge_lines(selection, values=values), *notes]))
     return Exit.FAILED if export.skipped.not_utf8 else Exit.DONE
 
 
@@ -142,13 +154,13 @@ def _export(
     listing: Listing,
     arguments: Namespace,
     console: Console,
-    difference: Difference | None = None,
+    review: KeysToReview | None = None,
 ) -> int:
     with graceful_termination():
         revision = export.run(listing, partial(_write, arguments.file, console))
-    if difference is None and not export.exported:
+    if review is None and not export.exported:
         _warn_of_empty_export(export, arguments, console)
-    _print_result(export, revision, difference, arguments, console)
+    _print_result(export, revision, review, arguments, console)
     return Exit.FAILED if export.skipped.not_utf8 else Exit.DONE
 
 
@@ -191,7 +203,7 @@ def _write(file: str, console: Console, parts: Iterable[bytes]) -> None:
 def _print_result(
     export: FileExport,
     revision: int,
-    difference: Difference | None,
+    review: KeysToReview | None,
     arguments: Namespace,
     console: Console,
 ) -> None:
@@ -199,14 +211,14 @@ def _print_result(
     say = console.warn if arguments.file in STANDARD_OUTPUTS else console.say
     if arguments.output == "json":
         counts = {"exported": export.exported, "leftOut": export.skipped.count}
-        named = {} if difference is None else to_builtins(difference.named)
+        named = {} if review is None else to_builtins(review)
         say(json_block({**counts, "revision": revision, **named}))
         return
-    keys = counted(export.exported, "key" if difference is None else "differing key")
+    keys = counted(export.exported, "key" if review is None else "differing key")
     where = "" if arguments.file in STANDARD_OUTPUTS else f" to {printable(arguments.file)}"
     say(f"exported {keys} at revision {revision}{where}{export.skipped.summary}")
-    if difference is not None:
-        for line in _review_lines(difference.named):
+    if review is not None:
+        for line in _review_lines(review):
             say(line)
 
 

@@ -64,6 +64,7 @@ class NodeOptions(Struct, frozen=True, kw_only=True):
     snapshot_keep_entries: int  # entries kept before a snapshot, for lagging followers
     state_check_interval_s: float  # 0 disables the comparison of state hashes
     initial_cluster_uid: str = ""  # proposed instead of a random one, if the cluster has none
+    restore_origin: str = ""  # a record of kvorum.schemas.restore_origin, to be replicated
     has_memory_guard: bool = True
     history_age_s_min: int = 0
     history_recent_bytes_max: int = 0

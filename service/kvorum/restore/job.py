@@ -39,6 +39,7 @@ from kvorum.restore.survey import Survey
 from kvorum.restore.undo import copy_to_bring_back
 from kvorum.restore.users import reset_initial_users
 from kvorum.schemas.peer_releases import explain_old_peers
+from kvorum.schemas.restore_origin import RestoreOrigin
 from kvorum.settings import Settings
 from kvorum.settings.credentials import read_users
 from kvorum.storage.fs import OsFileSystem
@@ -258,7 +259,10 @@ class _Agents:
         )
         earlier = survey.history | parse_history(backup.history)
         history = first_history(options.attempt.request, earlier, record)
-        history |= RestoreHistory(first_revisions=frozenset({revision}))
+        origin = RestoreOrigin(cluster_id, revision, backup.head.cluster_id, former)
+        history |= RestoreHistory(
+            first_revisions=frozenset({revision}), origins=frozenset({origin})
+        )
         records = {RECORD + text: Introduction("", "") for text in history.records()}
         directories = {
             voter: Introduction(directory, "")

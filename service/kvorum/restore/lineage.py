@@ -10,6 +10,7 @@ a cluster ID                a cluster that this one continues; its ID shows whic
 ``replaced-ID,OLD,…``       the cluster ID replaced the cluster OLD, and with which data
 ``switched-ID,OLD,…``       when a node left OLD for the cluster ID, and at which revision
 ``revision-N``              a restored cluster started at revision N
+``origin-ID,N,FROM,M``      revision N of the cluster ID is a backup of cluster FROM at revision M
 ==========================  =====================================================================
 
 A history only grows. Each node keeps it in a file, which needs no quorum, and copies it to and from
@@ -26,6 +27,8 @@ from urllib.parse import quote, unquote
 
 from msgspec import Struct
 from msgspec.structs import replace
+
+from kvorum.schemas.restore_origin import RestoreOrigin
 
 _OPENING = re.compile(r"open-([0-9a-f]+)(?:\.([^+]+))?(?:\+(.+))?")
 _CLOSED = "closed-"
@@ -107,6 +110,7 @@ class RestoreHistory(Struct, frozen=True, kw_only=True):
     failures: frozenset[Failure] = frozenset()
     switches: frozenset[NodeSwitch] = frozenset()
     first_revisions: frozenset[int] = frozenset()
+    origins: frozenset[RestoreOrigin] = frozenset()
 
     def __or__(self, other: Self) -> "RestoreHistory":
         return RestoreHistory(
@@ -118,6 +122,7 @@ class RestoreHistory(Struct, frozen=True, kw_only=True):
             failures=self.failures | other.failures,
             switches=self.switches | other.switches,
             first_revisions=self.first_revisions | other.first_revisions,
+            origins=self.origins | other.origins,
         )
 
     @property
@@ -152,14 +157,15 @@ class RestoreHistory(Struct, frozen=True, kw_only=True):
         closed = (_CLOSED + digest for digest in self.closed)
         requested = (_REQUESTED + cluster_id for cluster_id in self.requested)
         revisions = (f"revision-{revision}" for revision in self.first_revisions)
-        others = map(str, (*self.openings, *self.replacements, *self.failures, *self.switches))
-        return frozenset((*self.clusters, *closed, *requested, *revisions, *others))
+        others = (*self.openings, *self.replacements, *self.failures, *self.switches, *self.origins)
+        return frozenset((*self.clusters, *closed, *requested, *revisions, *map(str, others)))
 
 
 @lru_cache(maxsize=256)
 def parse_history(records: frozenset[str]) -> RestoreHistory:
     clusters, closed, openings, replacements = set(), set(), set(), set()
     requested, failures, switches, first_revisions = set(), set(), set(), set()
+    origins = set()
     for record in records:
         if found := _OPENING.fullmatch(record):
             openings.add(Opening(*found.groups("")))
@@ -175,6 +181,8 @@ def parse_history(records: frozenset[str]) -> RestoreHistory:
             switches.add(NodeSwitch(new, former, int(time_s), int(revision)))
         elif found := _REVISION.fullmatch(record):
             first_revisions.add(int(found[1]))
+        elif origin := RestoreOrigin.parse(record):
+            origins.add(origin)
         elif record.startswith(_REQUESTED):
             requested.add(record.removeprefix(_REQUESTED))
         elif record.startswith(_CLOSED):
@@ -190,4 +198,5 @@ def parse_history(records: frozenset[str]) -> RestoreHistory:
         failures=frozenset(failures),
         switches=frozenset(switches),
         first_revisions=frozenset(first_revisions),
+        origins=frozenset(origins),
     )

@@ -35,6 +35,7 @@ from kvorum.mvcc.retention import as_members
 from kvorum.mvcc.state_machine import StateMachine
 from kvorum.raft.membership import Membership, decode_membership
 from kvorum.raft.types import ORIGIN, Entry, EntryId, EntryKind, Index, NodeId, Term
+from kvorum.schemas.restore_origin import RestoreOrigin
 from kvorum.storage.datadir import restore_directory
 from kvorum.storage.fs import FileSystem, Opener, OsReader, Reader
 from kvorum.storage.layout import Identity, bootstrap_cluster_id, format_at
@@ -440,15 +441,20 @@ def _replayed(fs: FileSystem, path: Path, data: SurvivingData, progress: Progres
         size_bytes += len(entry.data)
     # Members whose logs end with the same entry get the same digest, whatever their snapshots.
     state = f"{identity.cluster_id} {data.last.term}.{data.last.index} {machine.state_hash}"
-    inherited = identity.inherited_uid if isinstance(identity, Identity) else ""
+    cluster_uid = machine.cluster_uid
+    history = machine.restore_history | {identity.cluster_id}
+    if isinstance(identity, Identity):  # A restored node may not have replicated these yet.
+        cluster_uid = cluster_uid or identity.inherited_uid
+        if identity.restore_origin:
+            history |= {identity.restore_origin}
     return Backup(
         Head(identity.cluster_id, data.last, membership),
         machine,
         size_bytes,
         hashlib.sha256(state.encode()).hexdigest(),
         warnings=tuple(data.warnings),
-        cluster_uid=machine.cluster_uid or inherited,
-        history=machine.restore_history | {identity.cluster_id},
+        cluster_uid=cluster_uid,
+        history=history,
         log_end=LogEnd(log.commit, log.damage),
     )
 
@@ -564,7 +570,10 @@ def restore_backup(
     head = Head(cluster_id, last, Membership(voters))
     machine.rebase(revision - former_revision, with_users=with_users)
     identity = Identity(format_at(machine.level), node_id, address, uid, cluster_id, ())
-    identity = replace(identity, inherited_uid=inherited_uid(backup, members))
+    origin = RestoreOrigin(cluster_id, revision, backup.head.cluster_id, former_revision)
+    identity = replace(
+        identity, inherited_uid=inherited_uid(backup, members), restore_origin=str(origin)
+    )
     with closing(machine.freeze()) as frozen:
         blocks = reporting(frozen.blocks(), on_written)
         restore_directory(fs, data_dir, identity, head, blocks, segment_bytes=segment_bytes)

@@ -91,7 +91,8 @@ class Identity(
     re-created one can be detected. ``members`` is the initial membership, and is empty if the node
     joined an existing cluster. ``inherited_uid`` is the cluster UID that a restore or ``kvorum
     recover`` carried over, for the new cluster to propose if its state has none.
-    ``has_marked_parts`` is explained in :mod:`kvorum.storage.ownership`.
+    ``has_marked_parts`` is explained in :mod:`kvorum.storage.ownership`, and ``restore_origin`` in
+    :mod:`kvorum.schemas.restore_origin`.
 
     Three fields mark an operation in progress: ``rescue`` a ``kvorum recover``,
     ``restoring`` a restore from a backup (nothing in the directory is valid yet), and
@@ -109,6 +110,7 @@ class Identity(
     putting_aside: PendingArchive | None = None
     inherited_uid: str = ""
     has_marked_parts: bool = False
+    restore_origin: str = ""
 
 
 class FormerIdentity(Struct, frozen=True, gc=False):

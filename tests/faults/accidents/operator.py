@@ -116,7 +116,7 @@ class Operator:
         return False
 
     async def import_lost_writes(self):
-        """Write the rescued keys that the cluster lacks, as with `kvorum export --diff`."""
+        """Write the rescued keys that the cluster lacks, as with `kvorum export --changes`."""
         site = self._site
         leader = site.cluster.leader
         if lost := self.rescued - keys_of(leader.node.machine):
@@ -285,13 +285,15 @@ class Operator:
     def _require_no_restart_left(self):
         """Fail if data is replaced before a node has been restarted on its mounted volume.
 
-        A restart brings nothing back if the node has caught up without that volume.
+        A restart brings nothing back if the node has caught up without that volume. A key that
+        was never acknowledged may be on the volume alone, and need not come back.
         """
+        acknowledged = self._site.acknowledged
         late = [
             machine.name
             for machine in self._site.machines
             if machine.runs_under_mount()
-            and not keys_in_directory(machine.fs) <= keys_of(machine.node.machine)
+            and not keys_in_directory(machine.fs) & acknowledged <= keys_of(machine.node.machine)
         ]
         require(not late, HARMLESS_FIRST, *late)
 

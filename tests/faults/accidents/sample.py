@@ -69,6 +69,7 @@ SAMPLE = {
     "no_wait empty_disk:b@3 damage_memory:ab old_image:ab": Outcome.OPERATOR,
     "restored start_unmounted:b damage_memory:b empty_disk:ac": Outcome.OPERATOR,
     "grown add_member:abc old_image:b@2 start_unmounted:ac": Outcome.OPERATOR,
+    "grown add_member:abc old_image:b@2 late_mount:ab": Outcome.OPERATOR,
     "grown add_member:abc old_image:b@2 rehearsal_copy:ab": Outcome.OPERATOR,
     "no_wait damage_log:b@2 away:ab empty_disk:ac": Outcome.OPERATOR,
     "restored empty_disk:a old_image:b@2 old_image:ac": Outcome.NO_COPY_LEFT,

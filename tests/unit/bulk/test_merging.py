@@ -5,7 +5,9 @@ from random import Random
 import pytest
 
 from kvorum.bulk.change_set import is_same
+from kvorum.bulk.lost_writes import select
 from kvorum.bulk.merging import RESTORE_GAP
+from kvorum.cli.lost_writes import merge_notes
 from kvorum.cli.parsers.node import BUMP
 from tests.support.forks import ModelStore, merged, names
 
@@ -19,21 +21,21 @@ def write_randomly(store, random):
     return store
 
 
-def parted(scenario, random, *, ends_with_kept_key):
+def parted(scenario, random, *, ends_with_kept_key, is_recorded=True):
     """Return the common state, the source and the cluster."""
     base = write_randomly(ModelStore(), random)
     if random.random() < 0.3:
-        base.restore()
+        base.restore(is_recorded=is_recorded)
     write_randomly(base, random)
     if ends_with_kept_key:
         base.write(a_kept=0)
     source, cluster = base.copy(), base.copy()
     if scenario == "undo":
         write_randomly(cluster, random)
-        source.restore(above=cluster.revision)
+        source.restore(above=cluster.revision, is_recorded=is_recorded)
     write_randomly(source, random)
     if scenario != "fork":
-        cluster.restore(above=source.revision)
+        cluster.restore(above=source.revision, is_recorded=is_recorded)
     return base, source, write_randomly(cluster, random)
 
 
@@ -49,9 +51,12 @@ def traceless_keys(base, store):
 
 @pytest.mark.parametrize("prefix", ["", "a"])
 @pytest.mark.parametrize("scenario", ["fork", "restore", "undo"])
-def test_exactly_the_sources_own_changes_are_taken(scenario, prefix):
+@pytest.mark.parametrize("is_recorded", [True, False])
+def test_exactly_the_sources_own_changes_are_taken(scenario, prefix, is_recorded):
     for seed in SEEDS:
-        base, source, cluster = parted(scenario, Random(seed), ends_with_kept_key=True)
+        base, source, cluster = parted(
+            scenario, Random(seed), ends_with_kept_key=True, is_recorded=is_recorded
+        )
         merge = merged(source, cluster, prefix)
         missed = {key for key in missed_keys(source, cluster) if key.startswith(prefix)}
         contested = cluster.touched - traceless_keys(base, cluster)
@@ -63,10 +68,13 @@ def test_exactly_the_sources_own_changes_are_taken(scenario, prefix):
 
 
 @pytest.mark.parametrize("scenario", ["fork", "restore", "undo"])
-def test_with_compacted_histories_no_value_is_lost_or_overwritten_unnoticed(scenario):
+@pytest.mark.parametrize("is_recorded", [True, False])
+def test_with_compacted_histories_no_value_is_lost_or_overwritten_unnoticed(scenario, is_recorded):
     for seed in SEEDS:
         random = Random(seed)
-        base, source, cluster = parted(scenario, random, ends_with_kept_key=False)
+        base, source, cluster = parted(
+            scenario, random, ends_with_kept_key=False, is_recorded=is_recorded
+        )
         for store in (source, cluster):
             store.compact(random.randint(store.oldest_revision, store.revision))
         merge, missed = merged(source, cluster), missed_keys(source, cluster)
@@ -75,7 +83,8 @@ def test_with_compacted_histories_no_value_is_lost_or_overwritten_unnoticed(scen
             if key in cluster.touched:  # Only a delete that has left no trace can be overlooked.
                 assert key.encode() not in merge.cluster.versions, seed
                 assert cluster.oldest_revision > merge.earliest, seed
-            if scenario != "restore" or step.old:
+                assert scenario == "undo" or not merge.knows_cluster_deletes, seed
+            if is_recorded or scenario != "restore" or step.old:
                 assert key in missed, seed
         listed = names(merge.changes + merge.conflicts + merge.uncertain + merge.possibly_deleted)
         for key in missed - listed - traceless_keys(base, source):
@@ -117,3 +126,45 @@ def test_a_restore_before_a_fork_does_not_revive_a_key():
 
 def test_a_default_restore_leaves_a_gap():
     assert BUMP >= RESTORE_GAP
+
+
+@pytest.mark.parametrize("prefix", ["", "a"])
+@pytest.mark.parametrize("restores", [1, 2, 3])
+def test_a_source_that_is_older_than_the_restored_backup_has_no_changes(restores, prefix):
+    for seed in SEEDS:
+        random = Random(seed)
+        source, _, cluster = parted("fork", random, ends_with_kept_key=False)
+        for _ in range(restores):
+            write_randomly(cluster.restore(), random)
+        assert merged(source, cluster, prefix).changes == [], seed
+
+
+def test_the_origin_is_only_a_bound_because_a_fork_has_the_same_cluster_id():
+    source = ModelStore(shared=0, late=1)
+    merge = merged(source, ModelStore(shared=0, lost=2, also_lost=2).restore())
+    assert (merge.latest, names(merge.changes)) == (1, {"late"})
+
+
+def notes(source, cluster):
+    merge = merged(source, cluster)
+    return list(merge_notes(merge, select(merge, lambda _item: True, (), takes_all=False)))
+
+
+@pytest.mark.parametrize("scenario", ["restore", "undo"])
+def test_a_plain_restore_or_undo_has_no_caveat(scenario):
+    for seed in SEEDS:
+        _, source, cluster = parted(scenario, Random(seed), ends_with_kept_key=False)
+        [note] = notes(source, cluster)
+        assert note.startswith("The histories parted"), seed
+
+
+def test_each_caveat_appears_where_it_applies():
+    base = ModelStore(kept=0, job=0)
+    emptied = base.copy().write(job=None)
+    added = base.copy().write(order=1)
+    assert "may be outdated" in notes(base, emptied.copy().restore())[-1]
+    assert "may have deleted 1 key" in notes(emptied.copy().compact(), base)[-1]
+    assert "had and deleted" in notes(added, base.copy().restore().write(x=0).compact())[-1]
+    assert "had and deleted" in notes(added, base.copy().restore(is_recorded=False))[-1]
+    assert "do not count as its changes" in notes(added.copy().restore(), base)[-1]
+    assert "belongs to this cluster" in notes(ModelStore(other=0), base)[0]

@@ -5,6 +5,7 @@ from kvorum.node.bootstrap.first_revision import FirstRevision
 from kvorum.node.bootstrap.first_users import FirstUsers
 from kvorum.node.bootstrap.format_level import FormatLevel
 from kvorum.node.bootstrap.introduction import SelfIntroduction
+from kvorum.node.bootstrap.restore_origin import OriginRecord
 from kvorum.node.consensus.context import NodeContext
 from kvorum.node.consensus.driver import Driver
 from kvorum.node.consensus.internal_writes import InternalWrites
@@ -14,6 +15,7 @@ class Bootstrap:
     def __init__(self, context: NodeContext, driver: Driver) -> None:
         uid_writes = InternalWrites("cluster-uid", context.options, driver.proposals)
         self._introduction = SelfIntroduction(context, proposals=driver.proposals)
+        self._origin = OriginRecord(context, proposals=driver.proposals)
         self._format_level = FormatLevel(context, propose=driver.propose_level)
         self.cluster_uid = ClusterUid(context, propose=uid_writes.write)
         self.first_revision = FirstRevision(context, proposals=driver.proposals)
@@ -21,6 +23,7 @@ class Bootstrap:
 
     def tick(self) -> None:
         self._introduction.tick()
+        self._origin.tick()
         self._format_level.tick()
         self.cluster_uid.tick()
         self.first_revision.tick()

@@ -15,6 +15,7 @@ from kvorum.node.options import NodeOptions
 from kvorum.raft.membership import Membership, decode_membership
 from kvorum.raft.types import Entry, EntryKind, Index, NodeId
 from kvorum.raft.view import LogView, RaftView
+from kvorum.schemas.restore_origin import RestoreOrigin, find_origin
 
 
 class Leadership(Struct, frozen=True, gc=False):
@@ -47,6 +48,7 @@ class ClusterInfo(Struct, frozen=True):
     revision: int
     members: tuple[str, ...]  # peer addresses, including this node's
     peers: tuple[PeerProgress, ...]
+    restore_origin: RestoreOrigin | None = None
 
 
 class StoreInfo(Struct, frozen=True):
@@ -75,6 +77,7 @@ def cluster_info(
         PeerProgress(name_of(peer), address_of(peer), progress.next, progress.match)
         for peer, progress in state.progress.items()
     )
+    restore_records = (options.restore_origin, *machine.restore_history)
     return ClusterInfo(
         node_id=options.node_id,
         cluster_id=options.cluster_id,
@@ -87,6 +90,7 @@ def cluster_info(
         revision=machine.revision,
         members=tuple(map(address_of, state.membership.members)),
         peers=peers,
+        restore_origin=find_origin(restore_records, options.cluster_id),
     )
 
 

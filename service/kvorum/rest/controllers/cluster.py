@@ -29,6 +29,7 @@ from kvorum.rest.openapi import BODY_ERRORS, Json, errors
 from kvorum.rest.schemas import Model, NodeResponse, RequestBody, Revision, doc, leader_fields
 from kvorum.schemas import member_status
 from kvorum.schemas.load_report import ROWS_MAX, ClusterLoad
+from kvorum.schemas.restore_origin import RestoreOrigin
 from kvorum.schemas.retention import RetentionItem
 from kvorum.util.addresses import canonical_address, peer_address
 
@@ -76,6 +77,9 @@ class NodeInfo(Model, frozen=True, kw_only=True):
     match_index: Annotated[list[int], doc("On the leader: last log index of each of `members`.")]
     members: Annotated[list[str], doc("Peer addresses of all members.", ["localhost:8001"])]
     peers: Annotated[list[Peer], doc("On the leader: its followers. Empty on other nodes.")]
+    restore_origin: Annotated[
+        RestoreOrigin | UnsetType, doc("The restore that created the cluster, if it was recorded.")
+    ] = UNSET
 
 
 class StoreItem(Model, frozen=True, kw_only=True):
@@ -200,6 +204,7 @@ class ClusterController(Controller):
         progress = [peers.get(member) for member in info.members] if leader["is_leader"] else []
         same = asdict(info)
         same["peers"] = convert(info.peers, list[Peer], from_attributes=True)
+        same["restore_origin"] = info.restore_origin or UNSET
         node = NodeInfo(
             **same,
             cluster_uid=kv.cluster_uid.value,

@@ -6,13 +6,17 @@ from pathlib import Path
 
 import pytest
 
+from kvorum.backup.keys import BackupKeys
 from kvorum.client import Client, history_calls
 from kvorum.client.calls import read_call
+from kvorum.restore.load import load_backup
+from kvorum.storage.fs import OsFileSystem
 from tests.integration.cli.backup.conftest import PATIENT
 from tests.support.backup.directories import data_of, fork, restore, served, write
 from tests.support.backup.following import await_revision, following, offline
 from tests.support.cli.command_line import CommandLine
 from tests.support.nodes import NodeProcess
+from tests.support.wait import eventually
 
 
 @pytest.fixture
@@ -77,13 +81,35 @@ def test_the_writes_between_a_restore_and_its_undo(node: NodeProcess, tmp_path: 
 
     assert "may have deleted:\n  revoked\n" in kvorum(*export, "--diff").out
     text = kvorum(*export, "--changes").out
-    assert "unknown whether it had and deleted" in text
+    assert text.splitlines()[-1] == "The histories parted after revision 5."
     assert "rescued" not in text
     result = kvorum(*export, "--changes", "-o", "json").json
     assert result["conflicts"] == [{"key": "both", "change": "changed"}]
     assert (result["exported"], result["leftOut"], result["uncertain"]) == (3, 1, [])
     kvorum("import", file)
     assert served(node) == {"price": 2, "both": 2, "rescued": 2, "stock": 1, "order": 1}
+
+
+def test_a_source_from_before_the_backup_revives_no_key(node: NodeProcess, tmp_path: Path) -> None:
+    kvorum = CommandLine(node.url)
+    older, backup, later = (tmp_path / name for name in ("older", "backup", "later"))
+    node.start()
+    write(node, config=0, job=0)
+    kvorum("snapshot", "save", str(older))
+    write(node, job=None)
+    kvorum("snapshot", "save", str(backup))
+    switch(node, backup, "original")
+    ran = kvorum("export", "--from", str(older), "--changes")
+    assert ran.out == ""
+    assert "before the backup from which the cluster was restored (3)" in ran.err
+
+    def replicated_origin():
+        kvorum("snapshot", "save", str(later))
+        return BackupKeys(load_backup(OsFileSystem(), later, lambda *_: None), "").origin
+
+    with closing(NodeProcess(tmp_path)) as learner:
+        kvorum("member", "add", learner.environ["SELF_ADDRESS"])  # This drops the record.
+        assert eventually("backups have the origin", replicated_origin).backup_revision == 3
 
 
 def test_the_writes_that_only_a_continuous_backup_has(node: NodeProcess, tmp_path: Path) -> None:
