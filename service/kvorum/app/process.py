@@ -71,7 +71,8 @@ from kvorum.rest.api import create_api
 from kvorum.rest.app import create_app
 from kvorum.rest.fastpath import FastPath
 from kvorum.restore.agent import RestoreAgent
-from kvorum.restore.request import NodeState
+from kvorum.restore.lineage import parse_history
+from kvorum.restore.node_state import NodeState
 from kvorum.restore.stopped_node import RestoreNotice
 from kvorum.settings import Settings, split_address
 from kvorum.settings.credentials import read_users
@@ -581,7 +582,7 @@ class _Process:
                 cluster_id=self._identity.cluster_id,
                 cluster_uid=member.bootstrap.cluster_uid.value,
                 directory_uid=self._identity.uid,
-                history=member.machine.restore_history,
+                history=parse_history(member.machine.restore_history),
                 is_empty=self._is_empty(node),
                 has_leader=member.leadership.leader is not None,
                 revision=member.machine.revision,

@@ -79,7 +79,7 @@ class FileExport:
         self, steps: Sequence[Transition], write: Callable[[Iterable[bytes]], None]
     ) -> list[Transition]:
         """Pass puts and deletes to ``write`` as JSON lines. Return those that were not skipped."""
-        included = [step for step in steps if self._include(step.item)]
+        included = [step for step in steps if self._include(step.item)]  # This also counts them.
         puts = lines_of((self._stripped(step.new) for step in included if step.new), "jsonl")
         deletes = (delete_line(self._stripped(step.item).key) for step in included if not step.new)
         write(map(str.encode, chain(puts, deletes)))
@@ -122,6 +122,7 @@ class FileExport:
 
 def _is_lock_key(item: KeyValue) -> bool:
     """Return whether a key belongs to a lock or election, in kvorum's or etcd's key layout."""
+    # etcd's clients name the key after its lease: `jobs/694d7a` has the lease `0000000000694d7a`.
     of_etcd = _ETCD_LEASE.fullmatch(item.lease) and item.key.endswith(f"/{item.lease.lstrip('0')}")
     return bool(of_etcd) or item.key.startswith(LOCK_PREFIXES)
 
@@ -146,7 +147,7 @@ def _copy_owner_and_mode(new: Path, old: Path) -> None:
     try:
         status = old.stat()
     except FileNotFoundError:
-        mask = os.umask(0o077)
+        mask = os.umask(0o077)  # The umask can be read only by setting it.
         os.umask(mask)
         new.chmod(0o666 & ~mask)
         return

@@ -132,9 +132,16 @@ class Source:
     @property
     def conversion(self) -> str:
         """The format and the options that decide which entries the file has."""
-        document = f"+{self._options.document}" if self._options.document else ""
-        only = f"+only={self._options.only}" if self._options.only else ""
-        return self.form + "+flatten" * self.flattens + "+raw" * self._options.raw + document + only
+        parts = [self.form]
+        if self.flattens:
+            parts.append("flatten")
+        if self._options.raw:
+            parts.append("raw")
+        if self._options.document:
+            parts.append(str(self._options.document))
+        if self._options.only:
+            parts.append(f"only={self._options.only}")
+        return "+".join(parts)
 
     def format_hint(self, *, all_invalid: bool) -> str:
         """Return a hint that the file's format may have been guessed wrongly, or "".
@@ -182,7 +189,8 @@ class Source:
         if isinstance(entry, InvalidEntry) or entry.content_type != JSON_TYPE:
             yield entry
             return
-        for part in flattened(entry) if self.flattens else (entry,):
+        parts = flattened(entry) if self.flattens else (entry,)
+        for part in parts:
             if self._options.raw and part.raw.startswith(b'"') and not isinstance(part, EtcdEntry):
                 text = msgspec.json.decode(part.raw, type=str)
                 yield part._replace(raw=text.encode(), content_type=RAW_TYPE)
@@ -190,6 +198,10 @@ class Source:
                 yield part
 
     def _by_content(self, text: str) -> Iterator[Entry | InvalidEntry]:
+        """Read a JSON file, which holds either settings or the lines of an export.
+
+        `{"key": "a", "value": 1}` can be both. It counts as an export, unless --format json is set.
+        """
         content = content_of(text)
         if content is Content.RESPONSE:
             raise Unreadable(1, API_RESPONSE_ERROR)
@@ -205,7 +217,8 @@ class Source:
         signed = next((name for mark, name in _SIGNATURES.items() if start.startswith(mark)), None)
         other = signed or UNSUPPORTED.get(self.path.suffix.lower())
         if self._is_guessed and _EXPORTED.match(start.decode(encoding_of(start), "ignore")):
-            self.form = "jsonl" if self.form in ("yaml", "toml") else self.form
+            if self.form in ("yaml", "toml"):
+                self.form = "jsonl"
         elif self._is_guessed and other == UNSUPPORTED[".properties"]:
             raise ToolError(
                 f"{self.name}: the {other} format is not supported. Convert the file to JSON, "
@@ -276,7 +289,8 @@ class _PrefixedStream(BufferedIOBase):
         return True
 
     def read(self, size: int | None = -1, /) -> bytes:
-        start, self._start = self._start, b""
+        start = self._start
+        self._start = b""
         return start + self._rest.read(size)
 
     def read1(self, _size: int = -1, /) -> bytes:
@@ -284,5 +298,6 @@ class _PrefixedStream(BufferedIOBase):
 
         ``_size`` is ignored: TextIOWrapper asks for only 8 KiB, but accepts more.
         """
-        start, self._start = self._start, b""
+        start = self._start
+        self._start = b""
         return start or self._rest.read1(READ_BYTES)

@@ -181,7 +181,8 @@ def _page_timeout_s(arguments: Namespace) -> float:
 
 
 def _listing(client: ToolClient, arguments: Namespace, console: Console) -> Listing:
-    prefix, revision = arguments.prefix, arguments.revision or 0
+    prefix = arguments.prefix
+    revision = arguments.revision or 0
     timeout_s = _page_timeout_s(arguments)
     try:
         return list_prefix(client, prefix, revision, timeout_s)

@@ -105,7 +105,9 @@ def restore_options(
     name = environment.get(_JOB) or secrets.token_hex(8)
     text = arguments.request
     attempt = Attempt(
-        request=RestoreRequest.bootstrap(name) if arguments.bootstrap else RestoreRequest(text),
+        request=RestoreRequest.bootstrap(name)
+        if arguments.bootstrap
+        else RestoreRequest.parse(text),
         role=_role(arguments, environment),
         name=name,
         started_s=now_s,

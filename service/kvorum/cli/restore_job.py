@@ -25,8 +25,8 @@ from kvorum.restore.manifest import (
     new_request,
     template_arguments,
 )
+from kvorum.restore.node_state import NodeState
 from kvorum.restore.own_pod import OwnPod
-from kvorum.restore.request import NodeState
 from kvorum.restore.undo import describe_replaced
 from kvorum.util.addresses import short_name
 from kvorum.util.reporting import InvalidOption, ToolError
@@ -55,7 +55,7 @@ def run_restore_job(arguments: Namespace, console: Console) -> None:
         pod.record_intent()
         restored = source_text(arguments)
     else:
-        restored = describe_replaced(node.past, arguments.undo)
+        restored = describe_replaced(node.history, arguments.undo)
     for line in _summary(job, options, settings.self_id, node, restored):
         console.warn(line)
     console.say(json_block(job))

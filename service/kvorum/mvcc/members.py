@@ -16,7 +16,7 @@ Earlier releases accept such an entry in a backup and drop it, so they can still
 """
 
 RECORD: Final = "#"
-"""The prefix of IDs that are no members, but records of :mod:`kvorum.restore.request`.
+"""The prefix of IDs that are no members, but records of :mod:`kvorum.restore.lineage`.
 
 Every release stores them like members, so they need no format level. A membership change drops
 them, and the nodes introduce them again.

@@ -20,7 +20,8 @@ def kubectl_for(node: str) -> str:
 
 def restore_command(node: str, options: str) -> str:
     """Return the pipeline that starts a restore, for the pod with this peer address."""
-    pod, kubectl = short_name(node), kubectl_for(node)
+    pod = short_name(node)
+    kubectl = kubectl_for(node)
     return f"{kubectl} exec {pod} -- kvorum rollout restore-job {options} | {kubectl} create -f -"
 
 

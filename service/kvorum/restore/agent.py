@@ -48,9 +48,10 @@ from kvorum.restore.calls import WARNINGS_HEADER, authenticator_for
 from kvorum.restore.chart_files import ChartFiles, read_chart_files, restore_port
 from kvorum.restore.checks import survivor_warnings
 from kvorum.restore.load import Download, load_survivor, write_snapshot
+from kvorum.restore.node_state import Copy, NodeState
 from kvorum.restore.notices import Notices
 from kvorum.restore.participant import Participant, ParticipantUnavailable, unreplicated
-from kvorum.restore.request import Copy, NodeState, RestoreRequest, directory_uid
+from kvorum.restore.request import RestoreRequest, directory_uid
 from kvorum.settings import Settings
 from kvorum.settings.credentials import peer_access
 from kvorum.storage import staging
@@ -73,7 +74,9 @@ class _Directory:
     """The participant's :class:`~kvorum.restore.participant.Volume`."""
 
     def __init__(self, path: Path, committed: Event) -> None:
-        self._fs, self._path, self._committed = OsFileSystem(), path, committed
+        self._fs = OsFileSystem()
+        self._path = path
+        self._committed = committed
 
     def write_history(self, history: frozenset[str]) -> None:
         staging.write_history(self._fs, self._path, history)
@@ -104,7 +107,8 @@ class RestoreAgent:
 
     def __init__(self, settings: Settings) -> None:
         self._settings = settings
-        self._fs, self._path = OsFileSystem(), settings.data_dir
+        self._fs = OsFileSystem()
+        self._path = settings.data_dir
         self._lock = Lock()
         self.committed = Event()
         self._participant = Participant(_Directory(self._path, self.committed), time.time)
@@ -134,7 +138,7 @@ class RestoreAgent:
         if (node := self._reported) is None:
             return ""
         # A membership change drops the replicated records for a moment.
-        node = replace(node, history=node.history | self._participant.history.records())
+        node = replace(node, history=node.history | self._participant.history)
         # An empty node cannot know that a configured request was carried out long ago.
         requests = self._participant.open_requests()
         waiting = [request for request in requests if request.is_command or not node.is_empty]
@@ -156,7 +160,8 @@ class RestoreAgent:
     def prepare_directory(self) -> None:
         """Finish a committed switch before the node starts. Raises DataDirectoryError."""
         with self._lock:
-            self._reported = self._participant.node = None
+            self._reported = None
+            self._participant.node = None
             self.committed.clear()
             try:
                 if aside := staging.finish_switch(self._fs, self._path):
@@ -227,7 +232,8 @@ class RestoreAgent:
         While it is, ``POST /claim`` reports a failure to record the request.
         """
         configuration = read_chart_files(self._settings)
-        with self._lock, suppress(OSError) if configuration.opens_port else nullcontext():
+        error_handling = suppress(OSError) if configuration.opens_port else nullcontext()
+        with self._lock, error_handling:
             self._take_report()
             self._configure(configuration)
             if not self.committed.is_set():
@@ -235,7 +241,8 @@ class RestoreAgent:
         return configuration.opens_port
 
     def _serve(self, stop: Event) -> None:
-        host, port = split_address(self._settings.listen_address)[0], restore_port(self._settings)
+        host = split_address(self._settings.listen_address)[0]
+        port = restore_port(self._settings)
         with ExitStack() as stack:
             bound = bind(host, port, variable="restorePort")
             listeners = [stack.enter_context(listener) for listener in bound]
@@ -277,7 +284,8 @@ class RestoreAgent:
             call.respond(HTTPStatus.INTERNAL_SERVER_ERROR, str(error).encode())
 
     def _admit(self, call: "_Call") -> None:
-        request, query = call.restore, call.query
+        request = call.restore
+        query = call.query
         if request.is_command and not self.accepts_commands:
             raise ParticipantUnavailable("it has no template of the restore Job")
         if request.is_command and re.search(r"[\s+]", request.text + query["attempt"]):
@@ -288,11 +296,13 @@ class RestoreAgent:
             raise ParticipantUnavailable("it is starting")
 
     def _dispatch(self, call: "_Call") -> None:
-        participant, request, query = self._participant, call.restore, call.query
+        participant = self._participant
+        request = call.restore
+        query = call.query
         response = b""
         match call.command, urlsplit(call.path).path:
             case "GET", "/state":
-                response = msgspec.json.encode(participant.state(request))
+                response = msgspec.json.encode(participant.state(request).to_fields())
             case "POST", "/intent":
                 participant.record_requested()
             case "POST", "/claim":
@@ -346,16 +356,24 @@ class RestoreAgent:
             call.send_file(scratch / "backup", warnings)
 
     def _stage(self, call: "_Call", level: int, inherited_uid: str) -> None:
-        settings, fs = self._settings, self._fs
+        settings = self._settings
+        fs = self._fs
         with (
             staging.staging(fs, self._path) as directory,
             closing(BackupScan(Download(call.body, 0), Path("the upload"))) as scan,
         ):
             uid = directory_uid(scan.head.cluster_id, settings.self_address)
-            own = settings.self_id, settings.self_address, uid
-            identity = Identity(format_at(level), *own, scan.head.cluster_id, ())
+            identity = Identity(
+                format_at(level),
+                settings.self_id,
+                settings.self_address,
+                uid,
+                scan.head.cluster_id,
+                (),
+            )
             identity = replace(identity, inherited_uid=inherited_uid)
-            blocks, segment_bytes = iter(scan.next_block, None), settings.wal_segment_bytes
+            blocks = iter(scan.next_block, None)
+            segment_bytes = settings.wal_segment_bytes
             restore_directory(
                 fs, directory, identity, scan.head, blocks, segment_bytes=segment_bytes
             )
@@ -366,7 +384,8 @@ def describe_copy(fs: FileSystem, data_dir: Path, name: str) -> Copy:
     """Say where the log in a subdirectory ends, and what is wrong with its data."""
     path = data_dir / name
     try:
-        data, marks = surviving_data(fs, path, is_last_copy=True), [*survivor_warnings(fs, path)]
+        data = surviving_data(fs, path, is_last_copy=True)
+        marks = [*survivor_warnings(fs, path)]
     except (OSError, KvorumError) as error:
         return Copy(name, None, (str(error),))
     if data.log.damage:
@@ -386,7 +405,7 @@ class _Call(BaseHTTPRequestHandler):
     def do_GET(self) -> None:
         self.body = self._parts()
         self.query = defaultdict(str, parse_qsl(urlsplit(self.path).query))
-        self.restore = RestoreRequest(self.query["request"])
+        self.restore = RestoreRequest.parse(self.query["request"])
         self._handle(self)
 
     do_PUT = do_POST = do_GET  # noqa: N815 - the base class looks up these names

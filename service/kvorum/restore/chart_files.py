@@ -66,7 +66,7 @@ def restore_port(settings: Settings) -> int:
 def _read_once(file: Path) -> ChartFiles:
     text = _read(file, "")
     return ChartFiles(
-        request=RestoreRequest(text) if text else None,
+        request=RestoreRequest.parse(text) if text else None,
         operation=_read(file, "-operation"),
         job_template=_read(file, "-job"),
         awaits_bootstrap=bool(_read(file, "-bootstrap")),

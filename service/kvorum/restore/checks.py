@@ -104,7 +104,8 @@ def rescue_command(data_dir: Path) -> str:
 
 def log_warnings(backup: Backup, data_dir: Path) -> Iterator[str]:
     """Say where the log of a data directory ends early, and which entries may be uncommitted."""
-    end, last = backup.log_end, backup.head.last.index
+    end = backup.log_end
+    last = backup.head.last.index
     assert end is not None, "the backup is a data directory"
     if end.damage:
         yield (
@@ -130,9 +131,11 @@ def age_warnings(restore_id: RestoreId, now_us: int) -> Iterator[str]:
 
 def limit_warnings(backup: Backup, settings: Settings) -> Iterator[str]:
     """Name the settings that would make the node reject writes to the restored data."""
-    key_bytes = value_bytes = 0
+    key_bytes = 0
+    value_bytes = 0
     for key, record in backup.machine.store:
-        key_bytes, value_bytes = max(key_bytes, len(key)), max(value_bytes, len(record.value))
+        key_bytes = max(key_bytes, len(key))
+        value_bytes = max(value_bytes, len(record.value))
     for what, size_bytes, name, limit_bytes in (
         ("the longest key", key_bytes, "KEY_BYTES_MAX", settings.key_bytes_max),
         ("the largest value", value_bytes, "VALUE_BYTES_MAX", settings.value_bytes_max),

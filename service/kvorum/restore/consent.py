@@ -37,7 +37,8 @@ def _other_data(token: ReplaceToken, survey: Survey) -> str:
 
     A node that an unfinished restore has switched also stands for the cluster that it has left.
     """
-    named, current = (token.cluster_uid, token.cluster_id), survey.current
+    named = (token.cluster_uid, token.cluster_id)
+    current = survey.current
     switched = [
         state
         for state in survey.states.values()

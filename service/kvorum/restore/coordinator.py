@@ -8,9 +8,9 @@ from msgspec.structs import replace
 
 from kvorum.restore.advice import consequences, undo_advice
 from kvorum.restore.deprecated_values import warning
+from kvorum.restore.node_state import NodeState
 from kvorum.restore.participant import ParticipantUnavailable
 from kvorum.restore.plan import next_step
-from kvorum.restore.request import NodeState
 from kvorum.restore.steps import (
     Abort,
     Attempt,
@@ -95,17 +95,22 @@ class Coordinator:
         return step
 
     def _observe(self, now_s: float) -> None:
-        survey = self._survey = self._take_survey({})
-        request, states = self.attempt.request, survey.states.values()
+        """Ask the nodes, and update what the plan needs to know of earlier surveys."""
+        survey = self._take_survey({})
+        self._survey = survey
+        request = self.attempt.request
+        states = survey.states.values()
         situation = survey.has_leader, survey.has_all_voters, bool(survey.restored(request))
         if situation != self._situation:
-            self._situation, self._situation_since_s = situation, now_s
-        is_unfinished = any(request.created(state.staged) for state in states) or (
-            survey.has_all_voters and not survey.restored(request)
-        )
+            self._situation = situation
+            self._situation_since_s = now_s
+        is_staged = any(request.created(state.staged) for state in states)
+        # With a voter absent, the restore may have been done long ago.
+        is_not_done = survey.has_all_voters and not survey.restored(request)
+        is_unfinished = is_staged or is_not_done or bool(self._switched)
         self._progress = replace(
             self._progress,
-            saw_unfinished=self._progress.saw_unfinished or is_unfinished or bool(self._switched),
+            saw_unfinished=self._progress.saw_unfinished or is_unfinished,
             is_settled=now_s - self._situation_since_s >= SETTLE_S,
             is_untouched=self._is_untouched(survey),
             is_stopping=self.is_stopping(),
@@ -144,7 +149,8 @@ class Coordinator:
                 if text := warning(self.attempt.request, self._survey):
                     self.report(f"warning: {text}")
                 self.report("loading the data")
-                self._progress = replace(self._progress, loaded=self.nodes.load(self._survey))
+                loaded = self.nodes.load(self._survey)
+                self._progress = replace(self._progress, loaded=loaded)
             case Stage(node):
                 self.nodes.stage(node)
                 self.report(f"staged the data on {node}")

@@ -28,7 +28,7 @@ from msgspec.structs import replace
 from kvorum.restore import consent
 from kvorum.restore.advice import restore_command
 from kvorum.restore.lineage import Opening, RestoreHistory
-from kvorum.restore.request import RestoreRequest, command_of
+from kvorum.restore.request import RestoreRequest
 from kvorum.restore.steps import (
     Abort,
     Attempt,
@@ -65,15 +65,17 @@ class Configured(Struct, frozen=True):
 
     def recorded_in(self, history: RestoreHistory) -> RestoreHistory:
         """Return the history with this request opened, and all earlier configured ones closed."""
-        closed, current = set(), None
+        closed = set()
+        current = None
         if (request := self.request) is not None:
             opening = Opening(request.digest, self.operation)
             history |= RestoreHistory(openings=frozenset({opening}))
+            # A later upgrade that only keeps the values must not run them.
             current = None if self.operation == _KEPT else opening
             if request.replaces:
-                closed.add(request.without_replaces.digest)
+                closed.add(request.digest_without_replaces)
         for opening in history.openings:
-            if command_of(opening) is None and replace(opening, attempt="") != current:
+            if opening.command is None and replace(opening, attempt="") != current:
                 closed.add(opening.digest)
         return history | RestoreHistory(closed=frozenset(closed))
 
@@ -159,7 +161,9 @@ def _unready_note(survey: Survey) -> str:
 
 def objection(request: RestoreRequest, survey: Survey, now_s: float) -> str:
     """Say why a configured request must not replace the nodes' data, or return ""."""
-    replaces, token, clusters = request.replaces, request.token, survey.clusters
+    replaces = request.replaces
+    token = request.token
+    clusters = survey.clusters
     if request.is_bootstrap:
         return consent.objection(request, survey, now_s)
     if token is not None:

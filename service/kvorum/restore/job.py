@@ -23,7 +23,7 @@ from kvorum.raft.types import EntryId, Index, NodeId
 from kvorum.restore.calls import WARNINGS_HEADER, call_agent
 from kvorum.restore.coordinator import Coordinator
 from kvorum.restore.declarations import describe_declarations
-from kvorum.restore.lineage import Replacement, RestoreHistory, parse_history
+from kvorum.restore.lineage import Replacement, RestoreHistory, first_history, parse_history
 from kvorum.restore.load import (
     Backup,
     first_revision,
@@ -31,9 +31,9 @@ from kvorum.restore.load import (
     load_backup,
     write_snapshot,
 )
+from kvorum.restore.node_state import Copy, NodeState
 from kvorum.restore.participant import ParticipantUnavailable
 from kvorum.restore.plan import replaced_cluster, staged_directories
-from kvorum.restore.request import Copy, NodeState, first_history
 from kvorum.restore.steps import Attempt, Finished, Wait
 from kvorum.restore.survey import Survey
 from kvorum.restore.undo import copy_to_bring_back
@@ -142,6 +142,16 @@ class _Snapshot(Struct, frozen=True):
     inherited_uid: str
 
 
+def _first_members(uid: str, history: RestoreHistory, directories: dict[str, str]) -> Introductions:
+    """Return the new cluster's table of members, which also holds its UID and its history."""
+    table = {CLUSTER: Introduction(uid, "")}
+    for record in history.records():
+        table[RECORD + record] = Introduction("", "")
+    for voter, directory in directories.items():
+        table[voter] = Introduction(directory, "")
+    return Introductions(table)
+
+
 class _Agents:
     """The coordinator's :class:`~kvorum.restore.coordinator.Nodes`, reached over HTTP."""
 
@@ -155,8 +165,12 @@ class _Agents:
         termination: Termination,
         scratch: Path,
     ) -> None:
-        self._options, self._settings, self._scratch = options, settings, scratch
-        self._load, self._report, self._termination = load, report, termination
+        self._options = options
+        self._settings = settings
+        self._scratch = scratch
+        self._load = load
+        self._report = report
+        self._termination = termination
         self._snapshot: _Snapshot | None = None
 
     @contextmanager
@@ -172,9 +186,8 @@ class _Agents:
 
     def _renew(self, node: str, stop: Event) -> None:
         while not stop.wait(_RENEW_EVERY_S):
-            with suppress(
-                ParticipantUnavailable, ToolError
-            ):  # The next survey reports the same error.
+            # The next survey reports the same error.
+            with suppress(ParticipantUnavailable, ToolError):
                 self.state(node)
 
     def state(self, node: str) -> NodeState:
@@ -182,7 +195,7 @@ class _Agents:
             fields = msgspec.json.decode(response.read(), type=dict[str, object])
         if "holder" not in fields:  # Such a node would let two Jobs restore at once.
             raise ParticipantUnavailable(explain_old_peers(["it"], "this Job"))
-        return msgspec.convert(fields, NodeState)
+        return NodeState.from_fields(fields)
 
     def claim(self, node: str) -> None:
         self._post(node, "/claim", {})
@@ -224,7 +237,8 @@ class _Agents:
 
     def _copy_to_bring_back(self, survey: Survey) -> tuple[str, str]:
         """Return the node and the directory with the newest data of the replaced cluster."""
-        cluster_id, copies = self._options.attempt.undoes, {}
+        cluster_id = self._options.attempt.undoes
+        copies = {}
         for node in survey.states:
             with self._call(node, "GET /copies", {"cluster": cluster_id}) as response:
                 copies[node] = msgspec.json.decode(response.read(), type=list[Copy])
@@ -243,11 +257,18 @@ class _Agents:
         return load_backup(OsFileSystem(), path, lambda _done, _total: None)
 
     def _first_snapshot(self, backup: Backup, highest_revision: int, survey: Survey) -> _Snapshot:
-        options, machine, former = self._options, backup.machine, backup.machine.revision
+        """Turn a backup into the snapshot from which all voters start.
+
+        The records of this restore are part of it, so they take effect together with the data.
+        """
+        options = self._options
+        machine = backup.machine
+        former = backup.machine.revision
         uid = inherited_uid(backup, options.voters)
         highest = max(former, highest_revision, survey.highest_revision)
         revision = first_revision(highest, options.bump_revision, time.time_ns() // 1000)
-        cluster_id, path = options.attempt.request.new_cluster_id(), self._scratch / "snapshot"
+        cluster_id = options.attempt.request.new_cluster_id()
+        path = self._scratch / "snapshot"
         record = Replacement(
             cluster_id=cluster_id,
             former_cluster_id=replaced_cluster(options.attempt.request, survey),
@@ -263,12 +284,7 @@ class _Agents:
         history |= RestoreHistory(
             first_revisions=frozenset({revision}), origins=frozenset({origin})
         )
-        records = {RECORD + text: Introduction("", "") for text in history.records()}
-        directories = {
-            voter: Introduction(directory, "")
-            for voter, directory in staged_directories(survey, cluster_id).items()
-        }
-        members = Introductions({CLUSTER: Introduction(uid, ""), **records, **directories})
+        members = _first_members(uid, history, staged_directories(survey, cluster_id))
         machine.rebase(revision - former, with_users=options.with_users, members=members)
         if (directory := self._settings.auth_setup_dir) is not None:
             asyncio.run(reset_initial_users(machine, read_users(directory)))

@@ -20,23 +20,19 @@ release passes on records that it does not know, as if they were cluster IDs.
 """
 
 import re
+from collections.abc import Callable
 from datetime import UTC, datetime
-from functools import lru_cache
-from typing import Self
+from functools import lru_cache, partial
+from typing import Self, TypeVar
 from urllib.parse import quote, unquote
 
 from msgspec import Struct
 from msgspec.structs import replace
 
+from kvorum.restore.request import RestoreRequest
 from kvorum.schemas.restore_origin import RestoreOrigin
 
-_OPENING = re.compile(r"open-([0-9a-f]+)(?:\.([^+]+))?(?:\+(.+))?")
-_CLOSED = "closed-"
-_REPLACEMENT = re.compile(r"replaced-([^,]+),([^,]*),(\d{1,11}),(\d{1,20}),([^,]*),([^,]*)")
-_REQUESTED = "requested-"
-_FAILURE = re.compile(r"failed-([^,]*),(\d{1,11}),([01]),([^,]*)")
-_SWITCH = re.compile(r"switched-([^,]+),([^,]*),(\d{1,11}),(\d{1,20})")
-_REVISION = re.compile(r"revision-(\d{1,20})")
+_T = TypeVar("_T")
 
 
 def minute_text(time_s: int) -> str:
@@ -47,8 +43,22 @@ class Opening(Struct, frozen=True):
     """A node has seen a request or, if there is an ``attempt``, has let that attempt claim it."""
 
     digest: str
-    operation: str = ""
+    operation: str | RestoreRequest = ""  # A command is its own operation.
     attempt: str = ""
+
+    @classmethod
+    def parse(cls, record: str) -> Self | None:
+        found = re.fullmatch(r"open-([0-9a-f]+)(?:\.([^+]+))?(?:\+(.+))?", record)
+        if found is None:
+            return None
+        digest, operation, attempt = found.groups("")
+        request = RestoreRequest.parse(operation)
+        return cls(digest, request if request.is_command else operation, attempt)
+
+    @property
+    def command(self) -> RestoreRequest | None:
+        """The command that the node has seen, or None if the request was configured."""
+        return self.operation if isinstance(self.operation, RestoreRequest) else None
 
     def __str__(self) -> str:
         operation = f".{self.operation}" if self.operation else ""
@@ -65,6 +75,15 @@ class Replacement(Struct, frozen=True):
     index: int  # of the entry with which the new cluster's log starts
     attempt: str
     source: str  # a phrase such as "the backup /backups"
+
+    @classmethod
+    def parse(cls, record: str) -> Self | None:
+        form = r"replaced-([^,]+),([^,]*),(\d{1,11}),(\d{1,20}),([^,]*),([^,]*)"
+        found = re.fullmatch(form, record)
+        if found is None:
+            return None
+        new, former, time_s, index, attempt, source = found.groups()
+        return cls(new, former, int(time_s), int(index), unquote(attempt), unquote(source))
 
     @property
     def time_text(self) -> str:
@@ -84,6 +103,14 @@ class NodeSwitch(Struct, frozen=True):
     time_s: int  # since 1970
     former_revision: int  # 0 if the node was empty, or could not read its data
 
+    @classmethod
+    def parse(cls, record: str) -> Self | None:
+        found = re.fullmatch(r"switched-([^,]+),([^,]*),(\d{1,11}),(\d{1,20})", record)
+        if found is None:
+            return None
+        new, former, time_s, revision = found.groups()
+        return cls(new, former, int(time_s), int(revision))
+
     def __str__(self) -> str:
         clusters = f"{self.cluster_id},{self.former_cluster_id}"
         return f"switched-{clusters},{self.time_s},{self.former_revision}"
@@ -95,13 +122,25 @@ class Failure(Struct, frozen=True, order=True):
     cluster_id: str
     time_s: int  # since 1970
     is_cancelled: bool
-    request: str
+    request: RestoreRequest
+
+    @classmethod
+    def parse(cls, record: str) -> Self | None:
+        found = re.fullmatch(r"failed-([^,]*),(\d{1,11}),([01]),([^,]*)", record)
+        if found is None:
+            return None
+        cluster_id, time_s, is_cancelled, text = found.groups()
+        request = RestoreRequest.parse(unquote(text))
+        return cls(cluster_id, int(time_s), is_cancelled == "1", request)
 
     def __str__(self) -> str:
-        return f"failed-{self.cluster_id},{self.time_s},{self.is_cancelled:d},{quote(self.request)}"
+        request = quote(self.request.text)
+        return f"failed-{self.cluster_id},{self.time_s},{self.is_cancelled:d},{request}"
 
 
 class RestoreHistory(Struct, frozen=True, kw_only=True):
+    """The parsed records. They are text only in files, the replicated state and responses."""
+
     clusters: frozenset[str] = frozenset()
     closed: frozenset[str] = frozenset()  # the digests of requests
     openings: frozenset[Opening] = frozenset()
@@ -150,53 +189,66 @@ class RestoreHistory(Struct, frozen=True, kw_only=True):
     def last_failure_of(self, cluster_id: str) -> Failure | None:
         """Return the last restore that was meant to replace this cluster, and did not."""
         # A node that was down closes the request late, so the first record of each one counts.
-        found = sorted(each for each in self.failures if each.cluster_id == cluster_id)
-        return max({each.request: each for each in reversed(found)}.values(), default=None)
+        first_records: dict[RestoreRequest, Failure] = {}
+        for failure in sorted(self.failures):
+            if failure.cluster_id == cluster_id:
+                first_records.setdefault(failure.request, failure)
+        return max(first_records.values(), default=None)
 
     def records(self) -> frozenset[str]:
-        closed = (_CLOSED + digest for digest in self.closed)
-        requested = (_REQUESTED + cluster_id for cluster_id in self.requested)
+        closed = (f"closed-{digest}" for digest in self.closed)
+        requested = (f"requested-{cluster_id}" for cluster_id in self.requested)
         revisions = (f"revision-{revision}" for revision in self.first_revisions)
         others = (*self.openings, *self.replacements, *self.failures, *self.switches, *self.origins)
         return frozenset((*self.clusters, *closed, *requested, *revisions, *map(str, others)))
 
 
-@lru_cache(maxsize=256)
+@lru_cache(maxsize=256)  # A node reports the same records several times a second.
 def parse_history(records: frozenset[str]) -> RestoreHistory:
-    clusters, closed, openings, replacements = set(), set(), set(), set()
-    requested, failures, switches, first_revisions = set(), set(), set(), set()
-    origins = set()
-    for record in records:
-        if found := _OPENING.fullmatch(record):
-            openings.add(Opening(*found.groups("")))
-        elif found := _REPLACEMENT.fullmatch(record):
-            new, former, time_s, index, attempt, source = found.groups()
-            texts = unquote(attempt), unquote(source)
-            replacements.add(Replacement(new, former, int(time_s), int(index), *texts))
-        elif found := _FAILURE.fullmatch(record):
-            cluster_id, time_s, is_cancelled, request = found.groups()
-            failures.add(Failure(cluster_id, int(time_s), is_cancelled == "1", unquote(request)))
-        elif found := _SWITCH.fullmatch(record):
-            new, former, time_s, revision = found.groups()
-            switches.add(NodeSwitch(new, former, int(time_s), int(revision)))
-        elif found := _REVISION.fullmatch(record):
-            first_revisions.add(int(found[1]))
-        elif origin := RestoreOrigin.parse(record):
-            origins.add(origin)
-        elif record.startswith(_REQUESTED):
-            requested.add(record.removeprefix(_REQUESTED))
-        elif record.startswith(_CLOSED):
-            closed.add(record.removeprefix(_CLOSED))
-        elif record:
-            clusters.add(record)
-    return RestoreHistory(
-        clusters=frozenset(clusters),
-        closed=frozenset(closed),
-        openings=frozenset(openings),
-        replacements=frozenset(replacements),
-        requested=frozenset(requested),
-        failures=frozenset(failures),
-        switches=frozenset(switches),
-        first_revisions=frozenset(first_revisions),
-        origins=frozenset(origins),
+    """Sort records by their kind. Those of no known kind count as cluster IDs."""
+    remaining = set(records) - {""}
+
+    def take(parse: Callable[[str], _T | None]) -> frozenset[_T]:
+        """Remove the records that ``parse`` recognizes, and return its results."""
+        values = []
+        for record in tuple(remaining):
+            value = parse(record)
+            if value is not None:
+                values.append(value)
+                remaining.remove(record)
+        return frozenset(values)
+
+    known = RestoreHistory(
+        closed=take(partial(_after, "closed-")),
+        openings=take(Opening.parse),
+        replacements=take(Replacement.parse),
+        requested=take(partial(_after, "requested-")),
+        failures=take(Failure.parse),
+        switches=take(NodeSwitch.parse),
+        first_revisions=take(_parse_revision),
+        origins=take(RestoreOrigin.parse),
+    )
+    return replace(known, clusters=frozenset(remaining))
+
+
+def _after(prefix: str, record: str) -> str | None:
+    return record.removeprefix(prefix) if record.startswith(prefix) else None
+
+
+def _parse_revision(record: str) -> int | None:
+    found = re.fullmatch(r"revision-(\d{1,20})", record)
+    return None if found is None else int(found[1])
+
+
+def first_history(
+    request: RestoreRequest, earlier: RestoreHistory, replacement: Replacement
+) -> RestoreHistory:
+    """Return the history of the cluster that ``request`` creates.
+
+    The request without ``replaces`` is closed, so removing an expired value restores nothing.
+    """
+    return replace(
+        earlier.shared,
+        closed=(earlier.closed | {request.digest_without_replaces}) - {request.digest},
+        replacements=earlier.replacements | {replacement},
     )

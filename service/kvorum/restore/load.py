@@ -113,8 +113,13 @@ def parse_restore_id(text: str) -> RestoreId:
             f"{text!r} is dated {time.year}; correct the clock of the machine that created it"
         )
     fingerprint, revision, highest = pin.groups("") if pin else ("", "", "")
-    point = int(revision) if revision else None, int(highest or 0)
-    return RestoreId(text, (time - _EPOCH) // _MICROSECOND, fingerprint, *point)
+    return RestoreId(
+        text,
+        time_us=(time - _EPOCH) // _MICROSECOND,
+        fingerprint=fingerprint,
+        revision=int(revision) if revision else None,
+        highest_revision=int(highest or 0),
+    )
 
 
 # --- Loading ---------------------------------------------------------------------------------
@@ -248,7 +253,8 @@ def _errors_with(path: Path) -> Iterator[None]:
         raise SnapshotDamaged(f"{path}: {damage}") from damage
 
 
-_GZIP, _ZIP = b"\x1f\x8b", b"PK\3\4"
+_GZIP = b"\x1f\x8b"
+_ZIP = b"PK\3\4"
 _START_BYTES = 512
 """Enough to recognize every format, including tar."""
 _OTHER_FORMATS = {
@@ -285,7 +291,8 @@ def load_backup(
 
     with ExitStack() as stack:
         reader = stack.enter_context(closing(fs.open_to_read(path)))
-        size_bytes, start = reader.size_bytes(), reader.read(0, _START_BYTES)
+        size_bytes = reader.size_bytes()
+        start = reader.read(0, _START_BYTES)
         is_packed = start.startswith((_GZIP, _ZIP))
         if not is_packed and not is_etcd_snapshot(start):
             return _load_kvorum(fs, path, start, progress)
@@ -422,15 +429,20 @@ def load_directory(
 
 
 def _replayed(fs: FileSystem, path: Path, data: SurvivingData, progress: Progress) -> Backup:
-    identity, log = data.identity, data.log
+    identity = data.identity
+    log = data.log
     if data.last == ORIGIN:
         reasons = " ".join([f"{log.damage or 'its log is empty'}.", *data.warnings])
         raise DataDirectoryError(f"{path} has no readable data: {reasons}")
     if data.snapshot is None:
-        machine, membership, size_bytes = StateMachine(), _membership_of(identity.members), 0
+        machine = StateMachine()
+        membership = _membership_of(identity.members)
+        size_bytes = 0
     else:
         base = load_backup(fs, data.snapshot, progress)
-        machine, membership, size_bytes = base.machine, base.head.membership, base.size_bytes
+        machine = base.machine
+        membership = base.head.membership
+        size_bytes = base.size_bytes
     for entry in log.entries:
         try:
             membership = _apply(machine, entry) or membership
@@ -553,7 +565,8 @@ def restore_backup(
     This modifies ``backup.machine``. ``on_written`` receives the bytes written so far. Raises
     DataDirectoryError, after which no node can start from the directory.
     """
-    machine, former_revision = backup.machine, backup.machine.revision
+    machine = backup.machine
+    former_revision = backup.machine.revision
     highest = max(former_revision, restore_id.highest_revision)
     revision = first_revision(highest, bump_revision, restore_id.time_us)
     # The id covers every input, so members with different state, or from different restores, reject

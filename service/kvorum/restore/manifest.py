@@ -11,7 +11,8 @@ from typing import Any, Final
 import msgspec
 from msgspec import Struct
 
-from kvorum.restore.request import NodeState, RestoreRequest
+from kvorum.restore.node_state import NodeState
+from kvorum.restore.request import RestoreRequest
 from kvorum.schemas.replace_token import ReplaceToken
 from kvorum.util.reporting import InvalidOption, ToolError
 

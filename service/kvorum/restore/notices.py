@@ -6,12 +6,13 @@ from msgspec import Struct
 
 from kvorum.restore.advice import GUIDE, NOTICE_S, finishing_command, kubectl_for, restore_command
 from kvorum.restore.lineage import Failure, Replacement, minute_text
-from kvorum.restore.request import NodeState, RestoreRequest
+from kvorum.restore.node_state import NodeState
+from kvorum.restore.request import RestoreRequest
 from kvorum.util.addresses import short_name
 
 
 def failure_text(failure: Failure) -> str:
-    name = RestoreRequest(failure.request).name
+    name = failure.request.name
     outcome = "was cancelled" if failure.is_cancelled else "failed"
     return f"the last restore, {name}, {outcome} at {minute_text(failure.time_s)}"
 
@@ -30,10 +31,10 @@ class Notices(Struct, frozen=True):
         if unfinished := node.unfinished:
             return self._unfinished(unfinished)
         notes = []
-        failure = node.past.last_failure_of(node.cluster_id)
+        failure = node.history.last_failure_of(node.cluster_id)
         if failure is not None and now_s - failure.time_s < NOTICE_S:
             notes.append(self._failed(failure, has_leader=node.has_leader))
-        record = node.past.replacement_of(node.cluster_id)
+        record = node.history.replacement_of(node.cluster_id)
         if record is not None and not node.is_empty and now_s - record.time_s < NOTICE_S:
             notes.append(self._replaced(record))
         return ". Before that, ".join(notes)
@@ -61,7 +62,8 @@ class Notices(Struct, frozen=True):
         )
 
     def _failed(self, failure: Failure, *, has_leader: bool) -> str:
-        text, request = failure_text(failure), RestoreRequest(failure.request)
+        text = failure_text(failure)
+        request = failure.request
         if has_leader:  # Otherwise, a majority may have switched without this node.
             text += ", and the cluster kept its data"
         if request.is_command and not (request.is_bootstrap or failure.is_cancelled):

@@ -5,8 +5,9 @@ import msgspec
 from kvorum.errors import StartError
 from kvorum.restore.calls import call_agent
 from kvorum.restore.chart_files import read_chart_files
+from kvorum.restore.node_state import NodeState
 from kvorum.restore.participant import ParticipantUnavailable
-from kvorum.restore.request import INQUIRY, NodeState
+from kvorum.restore.request import INQUIRY
 from kvorum.restore.undo import cluster_to_bring_back
 from kvorum.settings import Settings
 from kvorum.storage import staging
@@ -34,7 +35,8 @@ class OwnPod:
         return template
 
     def state(self) -> NodeState:
-        return msgspec.json.decode(self._call("GET /state"), type=NodeState)
+        fields = msgspec.json.decode(self._call("GET /state"), type=dict[str, object])
+        return NodeState.from_fields(fields)
 
     def record_intent(self) -> None:
         """Report a new manifest to the node, which never hears of a Job that does not start."""

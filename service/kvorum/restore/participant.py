@@ -16,7 +16,8 @@ from msgspec.structs import replace
 
 from kvorum.restore.deprecated_values import ClaimTimer, Configured
 from kvorum.restore.lineage import Failure, NodeSwitch, Opening, RestoreHistory, parse_history
-from kvorum.restore.request import NodeState, RestoreRequest, command_of
+from kvorum.restore.node_state import NodeState
+from kvorum.restore.request import RestoreRequest
 
 _log = logging.getLogger("kvorum.node")
 
@@ -77,13 +78,13 @@ class Participant:
         return request.digest not in self.history.closed and not self._is_done(request)
 
     def open_requests(self) -> list[RestoreRequest]:
-        commands = (command_of(opening) for opening in self.history.openings)
+        commands = (opening.command for opening in self.history.openings)
         requests = (self.configured.request, *commands)
         return [request for request in requests if request is not None and self._is_open(request)]
 
     def _opening(self, request: RestoreRequest, attempt: str = "") -> Opening:
         # A command is its own operation, so a node that restarts finds it in its history.
-        operation = request.text if request.is_command else self.configured.operation
+        operation = request if request.is_command else self.configured.operation
         return Opening(request.digest, operation, attempt)
 
     def _holder(self, request: RestoreRequest) -> str:
@@ -94,11 +95,14 @@ class Participant:
     def _record(self, opening: Opening) -> None:
         self.history |= RestoreHistory(openings=frozenset({opening}))
 
+    def _record_cluster(self, cluster_id: str) -> None:
+        self.history |= RestoreHistory(clusters=frozenset({cluster_id}))
+
     def _record_closed(self, digest: str) -> None:
         self.history |= RestoreHistory(closed=frozenset({digest}))
 
     def _record_failure(self, request: RestoreRequest, *, is_cancelled: bool) -> None:
-        failure = Failure(self._cluster_id, int(self._wall_clock()), is_cancelled, request.text)
+        failure = Failure(self._cluster_id, int(self._wall_clock()), is_cancelled, request)
         self.history |= RestoreHistory(failures=frozenset({failure}))
 
     def record_requested(self) -> None:
@@ -111,12 +115,15 @@ class Participant:
         """Take the history and the cluster ID from the volume, before the node starts."""
         self._saved = parse_history(saved)
         self._cluster_id = cluster_id
-        self.history |= parse_history(saved | {cluster_id})
+        self.history |= self._saved
+        if cluster_id:
+            self._record_cluster(cluster_id)
 
     def update(self, state: NodeState) -> None:
         """Take the node's state with its replicated history."""
         if state.cluster_id and not state.is_empty:
-            self.history |= parse_history(state.history | {state.cluster_id})
+            self.history |= state.history
+            self._record_cluster(state.cluster_id)
         self._cluster_id = state.cluster_id
         self.node = state
 
@@ -134,7 +141,9 @@ class Participant:
         has_leader = self.node is not None and self.node.has_leader
         for request in self.open_requests():
             if self._holder(request):
-                if now_s - self._renewed_s.setdefault(request, now_s) > LEASE_S:
+                # A node that has restarted gives the holder a whole lease to find it again.
+                renewed_s = self._renewed_s.setdefault(request, now_s)
+                if now_s - renewed_s > LEASE_S:
                     self._cancel(request, "its Job has stopped, or cannot reach this node")
             elif why := self._claim_timer.why_expired(request, now_s, has_leader=has_leader):
                 self._cancel(request, why)
@@ -181,7 +190,7 @@ class Participant:
             raise ParticipantUnavailable("it is starting")
         return replace(
             node,
-            history=self.history.records(),
+            history=self.history,
             staged=self._volume.staged_cluster(),
             failure=self._failures.get(request, ""),
             holder=self._holder(request),
@@ -246,4 +255,4 @@ class Participant:
 
 def unreplicated(history: RestoreHistory, node: NodeState) -> frozenset[str]:
     """Return the records of a node's history that its cluster's replicated state lacks."""
-    return history.shared.records() - node.history - {node.cluster_id}
+    return history.shared.records() - node.history.records() - {node.cluster_id}

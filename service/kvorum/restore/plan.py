@@ -26,7 +26,8 @@ from collections.abc import Collection, Mapping
 from kvorum.restore import deprecated_values
 from kvorum.restore.consent import objection
 from kvorum.restore.lineage import minute_text
-from kvorum.restore.request import NodeState, RestoreRequest, directory_uid
+from kvorum.restore.node_state import NodeState
+from kvorum.restore.request import RestoreRequest, directory_uid
 from kvorum.restore.steps import (
     Abort,
     Attempt,
@@ -98,7 +99,8 @@ def _why_closed(request: RestoreRequest, survey: Survey) -> str:
 
 
 def _before_commit(attempt: Attempt, survey: Survey, loaded: str) -> Step:
-    request, states = attempt.request, survey.states
+    request = attempt.request
+    states = survey.states
     needed = _needed_nodes(attempt, survey)
     absence = wait_for_absent(survey, needed)
     check = objection if request.is_command else deprecated_values.objection
@@ -152,6 +154,7 @@ def replaced_cluster(request: RestoreRequest, survey: Survey) -> str:
     """Return the ID of the cluster that the request replaces, or "" if no node has data."""
     named = "" if request.token is None else request.token.cluster_id
     for state in survey.states.values():
+        # An unfinished restore has never served, so an undo needs the cluster before it.
         if state.cluster_id == named and state.unfinished:
             named = state.unfinished.former_cluster_id
     return named if named in survey.clusters else min(survey.clusters, default="")
@@ -170,6 +173,12 @@ def staged_directories(survey: Survey, cluster_id: str) -> dict[str, str]:
 
 
 def _after_commit(attempt: Attempt, survey: Survey, progress: Progress) -> Step:
+    """Bring the remaining nodes into the restored cluster.
+
+    Suppose that voter A has switched, B has the data staged, and C has discarded it. B is switched
+    first. C is emptied only once A and B have a leader that can fill it. If B had discarded its
+    data too, no leader could be elected, so the restore fails, and B and C keep the old cluster.
+    """
     request = attempt.request
     restored = survey.restored(request).values()
     if not all(request.created(state.cluster_id) for state in restored):
@@ -193,7 +202,9 @@ def _after_commit(attempt: Attempt, survey: Survey, progress: Progress) -> Step:
 def _repetition(attempt: Attempt, survey: Survey) -> Repeated | None:
     """Reject a Job that was created from the saved manifest of a command that has run."""
     request = attempt.request
-    for record in survey.history.replacements if request.is_command else ():
+    if not request.is_command:
+        return None
+    for record in survey.history.replacements:
         if request.created(record.cluster_id) and record.attempt != attempt.name:
             when = minute_text(survey.history.switched_s(record))
             return Repeated(f"restore {request.name} ran at {when}, and does not run again")
@@ -211,7 +222,8 @@ def _superseded(request: RestoreRequest, survey: Survey, progress: Progress) -> 
 def _completion(
     attempt: Attempt, cluster_id: str, survey: Survey, progress: Progress
 ) -> Wait | Finished:
-    name, record = attempt.request.name, survey.history.replacement_of(cluster_id)
+    name = attempt.request.name
+    record = survey.history.replacement_of(cluster_id)
     is_own = record is not None and record.attempt == attempt.name
     if not (is_own or progress.saw_unfinished):
         when = "earlier" if record is None else f"at {record.time_text}"

@@ -7,7 +7,8 @@ from operator import or_
 from msgspec import Struct
 
 from kvorum.restore.lineage import RestoreHistory
-from kvorum.restore.request import NodeState, RestoreRequest
+from kvorum.restore.node_state import NodeState
+from kvorum.restore.request import RestoreRequest
 
 
 class Survey(Struct, frozen=True):
@@ -19,7 +20,7 @@ class Survey(Struct, frozen=True):
 
     @property
     def history(self) -> RestoreHistory:
-        return reduce(or_, (state.past for state in self.states.values()), RestoreHistory())
+        return reduce(or_, (state.history for state in self.states.values()), RestoreHistory())
 
     @property
     def highest_revision(self) -> int:
@@ -76,5 +77,5 @@ class Survey(Struct, frozen=True):
         return {
             node: state
             for node, state in self.states.items()
-            if not state.is_empty and any(map(request.created, state.past.clusters))
+            if not state.is_empty and any(map(request.created, state.history.clusters))
         }

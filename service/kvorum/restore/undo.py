@@ -8,8 +8,8 @@ log of any set of voters that overlaps all majorities has all of them (thesis §
 from collections.abc import Callable, Collection, Mapping, Sequence
 
 from kvorum.restore.lineage import RestoreHistory, minute_text
+from kvorum.restore.node_state import Copy, NodeState
 from kvorum.restore.notices import failure_text
-from kvorum.restore.request import Copy, NodeState
 from kvorum.util.reporting import InvalidOption, ToolError
 
 
@@ -20,15 +20,18 @@ def cluster_to_bring_back(choice: str, node: NodeState, kept: Mapping[str, str])
     of those by name, oldest first.
     """
     if choice == "last":
-        record = node.past.replacement_of(node.cluster_id)
-        newest = next(reversed([*kept.values()]), "")  # Releases up to 0.8.0 kept no record.
-        if cluster_id := newest if record is None else record.former_cluster_id:
+        record = node.history.replacement_of(node.cluster_id)
+        if record is None:  # Releases up to 0.8.0 kept no record, so take the newest directory.
+            cluster_id = next(reversed([*kept.values()]), "")
+        else:
+            cluster_id = record.former_cluster_id
+        if cluster_id:
             _check_is_last(node, cluster_id)
             return cluster_id
         raise ToolError("this pod knows of no restore that has replaced data")
     if choice in kept:
         return kept[choice]
-    if choice in {*kept.values(), *(each.former_cluster_id for each in node.past.replacements)}:
+    if choice in {*kept.values(), *(each.former_cluster_id for each in node.history.replacements)}:
         return choice
     found = ", ".join(f"{name} (cluster {cluster_id})" for name, cluster_id in kept.items())
     raise InvalidOption(
@@ -39,7 +42,7 @@ def cluster_to_bring_back(choice: str, node: NodeState, kept: Mapping[str, str])
 
 def _check_is_last(node: NodeState, replaced: str) -> None:
     """Reject ``--undo`` if the operator may mean a later restore, which has replaced nothing."""
-    history = node.past
+    history = node.history
     if failure := history.last_failure_of(node.cluster_id):
         why = failure_text(failure)
     elif node.cluster_id in history.requested:
@@ -57,7 +60,7 @@ def describe_replaced(history: RestoreHistory, cluster_id: str) -> str:
     """Say from when the data of a replaced cluster is, and which revision it has reached."""
     switches = [each for each in history.switches if each.former_cluster_id == cluster_id]
     records = [each for each in history.replacements if each.former_cluster_id == cluster_id]
-    if records:
+    if records:  # If several restores have replaced it, the earlier ones were left unfinished.
         last = max(records, key=history.switched_s)
         switches = [each for each in switches if each.cluster_id == last.cluster_id]
         time_s = history.switched_s(last)
@@ -86,6 +89,7 @@ def copy_to_bring_back(
     if not readable:
         raise ToolError(f"no node has a readable copy of the data of cluster {cluster_id}")
     intact = {node for node, copy in readable if node in voters and not copy.warnings}
+    # Half of the voters overlap every majority: two of three or four, and three of five.
     if 2 * len(intact) < len(voters):
         report(
             f"warning: only {len(intact)} of the {len(voters)} voters have an intact copy of "

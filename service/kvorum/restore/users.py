@@ -16,7 +16,9 @@ async def reset_initial_users(machine: StateMachine, users: Sequence[NewUser]) -
 
     Other users are kept. This counts as one more log entry. Raises ``AuthChangeRejected``.
     """
-    table, passwords, index = machine.users, Passwords(), machine.applied_index + 1
+    table = machine.users
+    passwords = Passwords()
+    index = machine.applied_index + 1
     changes: list[Change] = [] if SELFTEST in table.roles else [AddRole(SELFTEST)]
     changes.append(SELFTEST_PERMISSION)
     for user in users:

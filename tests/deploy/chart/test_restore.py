@@ -116,7 +116,7 @@ def hook_names(found: list[Manifest]) -> set[str]:
 def test_a_request_can_name_the_cluster_that_it_replaces() -> None:
     found = render({"restore": RESTORE | {"replaces": "0123456789abcdef"}})
 
-    assert RestoreRequest(desired(found)["restore"]).replaces == "0123456789abcdef"
+    assert RestoreRequest.parse(desired(found)["restore"]).replaces == "0123456789abcdef"
 
 
 def test_renderings_are_reproducible_and_other_values_have_other_hooks() -> None:

@@ -6,7 +6,7 @@ import pytest
 
 from kvorum.cli.arguments import parse
 from kvorum.restore.manifest import Source, build_job, new_request
-from kvorum.restore.request import NodeState
+from kvorum.restore.node_state import NodeState
 from kvorum.util.reporting import InvalidOption
 from tests.deploy.chart.helm import NAMESPACE, Manifest, Refused, notes, one, render
 from tests.deploy.chart.kubernetes import Kubernetes

@@ -6,8 +6,9 @@ from enum import Enum
 from msgspec.structs import replace
 
 from kvorum.restore.manifest import VALID_S, Source, build_job, new_request
+from kvorum.restore.node_state import NodeState
 from kvorum.restore.notices import Notices
-from kvorum.restore.request import INQUIRY, NodeState
+from kvorum.restore.request import INQUIRY
 from kvorum.restore.undo import cluster_to_bring_back
 from kvorum.util.addresses import short_name
 from kvorum.util.reporting import ToolError

@@ -271,7 +271,7 @@ class Release:
     def judge_commits(self) -> None:
         while self.world.commits:
             commit = self.world.commits.pop()
-            is_command = RestoreRequest(commit.request).is_command
+            is_command = RestoreRequest.parse(commit.request).is_command
             rules = (self._wrong_command,) if is_command else (self._wrong_data, self._wrong_time)
             for broken in (rule(commit) for rule in rules):
                 if broken is not None:
@@ -279,7 +279,7 @@ class Release:
             self.done.add(commit.request)
 
     def _wrong_command(self, commit: Commit) -> _Broken | None:
-        if RestoreRequest(commit.request).is_bootstrap:
+        if RestoreRequest.parse(commit.request).is_bootstrap:
             return _Broken("the bootstrap values replaced data") if commit.had_data else None
         manifest = self.manifests[commit.request]
         rules = {
@@ -291,7 +291,7 @@ class Release:
         return next((_Broken(rule) for rule, is_kept in rules.items() if not is_kept), None)
 
     def _wrong_data(self, commit: Commit) -> _Broken | None:
-        token = RestoreRequest(commit.request).token
+        token = RestoreRequest.parse(commit.request).token
         if not commit.had_data:
             return None
         if commit.request.startswith(FOREIGN):
@@ -307,8 +307,12 @@ class Release:
     @property
     def dropped_replaces(self) -> set[str]:
         """What remains of the requests that the nodes remember, without ``restore.replaces``."""
-        known = map(RestoreRequest, self.world.seen.keys() - self.world.forgotten)
-        return {request.without_replaces.text for request in known if request.replaces}
+        known = map(RestoreRequest.parse, self.world.seen.keys() - self.world.forgotten)
+        return {
+            request.text.replace(f"@{request.replaces}", "")
+            for request in known
+            if request.replaces
+        }
 
     def _wrong_time(self, commit: Commit) -> _Broken | None:
         operation = self._operation
@@ -329,7 +333,9 @@ class Release:
     def _repetition(self, commit: Commit, *, was_seen: bool) -> _Broken | None:
         if not was_seen:
             rule = "a later operation ran an unseen request without a token"
-            return None if RestoreRequest(commit.request).token else _Broken(rule, is_limit=True)
+            return (
+                None if RestoreRequest.parse(commit.request).token else _Broken(rule, is_limit=True)
+            )
         age_s = self.world.now_s - self.world.seen[commit.request]
         if self.setup.tool is Tool.ARGO and age_s <= 2 * CLAIM_WITHIN_S:
             rule = "a sync took over the request of one that was terminated just before"
@@ -339,5 +345,5 @@ class Release:
 
     def _is_forgotten(self, commit: Commit) -> bool:
         """Without a token, only the volumes know that a request is old."""
-        has_token = RestoreRequest(commit.request).token is not None
+        has_token = RestoreRequest.parse(commit.request).token is not None
         return not has_token and commit.request in self.world.forgotten

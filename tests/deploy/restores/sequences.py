@@ -214,7 +214,7 @@ def _restore_as_the_hook_advises(release: Release) -> None:
 def _state(release: Release) -> Hashable:
     """Return everything that can influence later steps. Times are rounded."""
     world = release.world
-    tokens = [RestoreRequest(f"@{values.replaces}").token for values in release.values]
+    tokens = [RestoreRequest.parse(f"@{values.replaces}").token for values in release.values]
     return (
         frozenset(release.revisions),
         (release.revisions[-1], release.deployed),

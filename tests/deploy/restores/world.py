@@ -18,10 +18,11 @@ from kvorum.cli.restore import restore_options
 from kvorum.raft.types import EntryId
 from kvorum.restore.coordinator import SETTLE_S, Coordinator
 from kvorum.restore.job import RestoreOptions
-from kvorum.restore.lineage import Replacement
+from kvorum.restore.lineage import Replacement, first_history, parse_history
+from kvorum.restore.node_state import Copy, NodeState
 from kvorum.restore.participant import Participant, ParticipantUnavailable, unreplicated
 from kvorum.restore.plan import replaced_cluster, staged_directories
-from kvorum.restore.request import Copy, NodeState, RestoreRequest, first_history
+from kvorum.restore.request import RestoreRequest
 from kvorum.restore.survey import Survey
 from kvorum.restore.undo import copy_to_bring_back
 from kvorum.util.reporting import ToolError
@@ -350,7 +351,7 @@ class World:
         """Let time pass. The nodes read their request, restart, and talk to each other."""
         self.now_s += seconds
         desired = self.config_maps[DESIRED]
-        request = RestoreRequest(desired["restore"]) if desired["restore"] else None
+        request = RestoreRequest.parse(desired["restore"]) if desired["restore"] else None
         running = {name: pod for name, pod in self.pods.items() if pod.participant}
         for pod in running.values():
             for job in self.jobs.values():
@@ -405,7 +406,7 @@ class World:
                 cluster_id=pod.cluster_id,
                 cluster_uid=cluster.uid,
                 directory_uid=pod.uid,
-                history=frozenset(cluster.history),
+                history=parse_history(frozenset(cluster.history)),
                 keys=len(pod.writes),
                 last_index=int(pod.has_had_leader),
                 has_leader=pod.cluster_id == serving,

@@ -11,12 +11,14 @@ from kvorum.restore.lineage import (
     RestoreHistory,
     parse_history,
 )
+from kvorum.restore.node_state import NodeState
 from kvorum.restore.participant import LEASE_S, Participant, ParticipantUnavailable
-from kvorum.restore.request import NodeState, RestoreRequest
+from kvorum.restore.request import RestoreRequest
+from kvorum.schemas.restore_origin import RestoreOrigin
 
 NOW_S = 1_800_000_000
-REQUEST = RestoreRequest("1/point")
-COMMAND = RestoreRequest("1a2b@uid.0a-old-20270115T0800Z/command")
+REQUEST = RestoreRequest.parse("1/point")
+COMMAND = RestoreRequest.parse("1a2b@uid.0a-old-20270115T0800Z/command")
 
 
 class Node:
@@ -118,7 +120,7 @@ def test_a_request_that_release_0_7_has_seen_is_closed() -> None:
 @pytest.mark.parametrize("failed", ["1@old/point", "1@uid-old-20270115T0800Z/point"])
 def test_dropping_replaces_does_not_start_a_request_again(failed: str) -> None:
     node = Node()
-    node.participant.see(RestoreRequest(failed), "2-0", 0)
+    node.participant.see(RestoreRequest.parse(failed), "2-0", 0)
 
     assert not node.is_open(1, "3-0")
 
@@ -190,7 +192,9 @@ def test_the_records_of_outcomes_keep_their_form() -> None:
     assert parse_history(records).records() == records
     assert parse_history(records) == RestoreHistory(
         requested=frozenset({"a"}),
-        failures=frozenset({Failure("a", 5, is_cancelled=True, request="x y/z")}),
+        failures=frozenset(
+            {Failure("a", 5, is_cancelled=True, request=RestoreRequest.parse("x y/z"))}
+        ),
         switches=frozenset({NodeSwitch("b", "a", 6, 7)}),
         first_revisions=frozenset({8}),
     )
@@ -223,3 +227,12 @@ def test_a_node_that_has_switched_records_when_and_no_later_failure() -> None:
 
     saved = parse_history(node.history)
     assert (saved.switches, saved.failures) == ({NodeSwitch(new, "old", NOW_S, 42)}, set())
+
+
+def test_a_nodes_response_has_its_history_as_text_records() -> None:
+    records = [f"open-0a.{COMMAND}+job", "origin-new,1000,old,7"]
+    state = NodeState.from_fields({"cluster_id": "new", "history": records, "unknown": 1})
+
+    assert [opening.command for opening in state.history.openings] == [COMMAND]
+    assert state.history.origins == {RestoreOrigin("new", 1000, "old", 7)}
+    assert state.to_fields()["history"] == records

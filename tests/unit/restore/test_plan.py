@@ -5,10 +5,11 @@ from msgspec.structs import replace
 
 from kvorum.restore.advice import consequences
 from kvorum.restore.deprecated_values import warning
-from kvorum.restore.lineage import Replacement, RestoreHistory
+from kvorum.restore.lineage import Replacement, RestoreHistory, first_history, parse_history
 from kvorum.restore.manifest import VALID_S, new_request
+from kvorum.restore.node_state import NodeState
 from kvorum.restore.plan import next_step
-from kvorum.restore.request import NodeState, RestoreRequest, first_history
+from kvorum.restore.request import RestoreRequest
 from kvorum.restore.steps import (
     Abort,
     Attempt,
@@ -27,23 +28,35 @@ from kvorum.restore.survey import Survey
 from kvorum.schemas.replace_token import ReplaceToken
 
 NOW_S = 1_800_000_000
-REQUEST = RestoreRequest("1/point")
-NEW, LATER = REQUEST.new_cluster_id(), RestoreRequest("2/point").new_cluster_id()
+REQUEST = RestoreRequest.parse("1/point")
+NEW, LATER = REQUEST.new_cluster_id(), RestoreRequest.parse("2/point").new_cluster_id()
 OLD = NodeState(
-    cluster_id="old", cluster_uid="uid", history=frozenset({"old"}), has_leader=True, holder="job"
+    cluster_id="old",
+    cluster_uid="uid",
+    history=parse_history(frozenset({"old"})),
+    has_leader=True,
+    holder="job",
 )
 LEADERLESS = replace(OLD, has_leader=False)
 UNCLAIMED = replace(OLD, holder="")
 STAGED = replace(OLD, staged=NEW)
 EMPTY = NodeState(cluster_id="initial", is_empty=True, holder="job")
-RESTORED = NodeState(cluster_id=NEW, history=frozenset({"old", NEW}), has_leader=True)
+RESTORED = NodeState(
+    cluster_id=NEW, history=parse_history(frozenset({"old", NEW})), has_leader=True
+)
 ALONE = replace(RESTORED, has_leader=False)
-SUPERSEDED = NodeState(cluster_id=LATER, history=frozenset({NEW, LATER}), has_leader=True)
+SUPERSEDED = NodeState(
+    cluster_id=LATER, history=parse_history(frozenset({NEW, LATER})), has_leader=True
+)
 
 
 def attempt(request: str = REQUEST.text, role: Role = Role.START, survivor: str = "") -> Attempt:
     return Attempt(
-        request=RestoreRequest(request), role=role, name="job", started_s=NOW_S, survivor=survivor
+        request=RestoreRequest.parse(request),
+        role=role,
+        name="job",
+        started_s=NOW_S,
+        survivor=survivor,
     )
 
 
@@ -74,9 +87,9 @@ def command(node: NodeState, issued_s: float = NOW_S) -> str:
 
 def restored_by(request: str, job: str, **changes: object) -> NodeState:
     """Return the state of a node that the request has switched from the cluster "old"."""
-    cluster_id = RestoreRequest(request).new_cluster_id()
+    cluster_id = RestoreRequest.parse(request).new_cluster_id()
     record = Replacement(cluster_id, "old", NOW_S, 7, job, "a backup")
-    history = frozenset({"old", cluster_id, str(record)})
+    history = parse_history(frozenset({"old", cluster_id, str(record)}))
     state = replace(OLD, cluster_id=cluster_id, history=history, keys=1, last_index=8)
     return replace(state, **changes)
 
@@ -117,7 +130,7 @@ def test_replaced_volumes_never_cause_a_second_restore() -> None:
 
 
 def test_a_rollback_to_an_earlier_request_changes_nothing() -> None:
-    joined_later = replace(SUPERSEDED, history=frozenset({LATER}))
+    joined_later = replace(SUPERSEDED, history=parse_history(frozenset({LATER})))
 
     assert isinstance(step(SUPERSEDED, joined_later, joined_later), Finished)
     assert isinstance(step(RESTORED, joined_later, SUPERSEDED), Finished), "an old volume"
@@ -164,11 +177,11 @@ def test_a_token_names_one_generation_of_one_cluster_for_two_hours(
 
 
 def test_the_values_of_a_completed_restore_may_expire_and_lose_their_token() -> None:
-    request = RestoreRequest(naming("uid", "old", 0))
+    request = RestoreRequest.parse(naming("uid", "old", 0))
     cluster_id = request.new_cluster_id()
     record = Replacement(cluster_id, "old", 0, 1, "job", "a backup")
     history = first_history(request, RestoreHistory(), record).records() | {cluster_id}
-    done = replace(UNCLAIMED, cluster_id=cluster_id, history=history)
+    done = replace(UNCLAIMED, cluster_id=cluster_id, history=parse_history(history))
 
     assert isinstance(step(done, done, done, request=request.text), Finished)
     assert isinstance(step(EMPTY, None, None, request=request.text), Wait), "a new pod"
@@ -183,10 +196,14 @@ def test_a_token_does_not_match_data_whose_uid_is_unknown() -> None:
 
 def test_released_values_get_a_warning() -> None:
     for text in ("1/point", "1@old/point"):
-        assert "do not expire" in warning(RestoreRequest(text), survey(OLD, OLD, OLD))
-        assert "do not expire" not in warning(RestoreRequest(text), survey(EMPTY, EMPTY, EMPTY))
-    assert "deprecated" in warning(RestoreRequest(naming("uid", "old")), survey(OLD, OLD, OLD))
-    assert not warning(RestoreRequest(command(OLD)), survey(OLD, OLD, OLD))
+        assert "do not expire" in warning(RestoreRequest.parse(text), survey(OLD, OLD, OLD))
+        assert "do not expire" not in warning(
+            RestoreRequest.parse(text), survey(EMPTY, EMPTY, EMPTY)
+        )
+    assert "deprecated" in warning(
+        RestoreRequest.parse(naming("uid", "old")), survey(OLD, OLD, OLD)
+    )
+    assert not warning(RestoreRequest.parse(command(OLD)), survey(OLD, OLD, OLD))
 
 
 def test_only_the_hook_starts_a_restore_of_a_cluster_with_a_leader() -> None:
@@ -296,7 +313,7 @@ def test_only_an_unfinished_restore_names_the_cluster_that_it_has_left() -> None
 
 def test_an_unfinished_restore_of_another_cluster_does_not_name_this_one() -> None:
     switched = restored_by(REQUEST.text, "killed", has_leader=False, last_index=7)
-    other = replace(OLD, cluster_id="other", history=frozenset({"other"}))
+    other = replace(OLD, cluster_id="other", history=parse_history(frozenset({"other"})))
 
     taken = step(switched, other, other, request=command(switched), survivor="a")
 

@@ -5,14 +5,17 @@ from msgspec.structs import replace
 
 from kvorum.raft.types import EntryId
 from kvorum.restore.advice import NOTICE_S
-from kvorum.restore.lineage import Failure, NodeSwitch, Replacement
+from kvorum.restore.lineage import Failure, NodeSwitch, Replacement, parse_history
+from kvorum.restore.node_state import Copy, NodeState
 from kvorum.restore.notices import Notices
-from kvorum.restore.request import Copy, NodeState, RestoreRequest
+from kvorum.restore.request import RestoreRequest
 from kvorum.restore.undo import cluster_to_bring_back, copy_to_bring_back, describe_replaced
 from kvorum.util.reporting import ToolError
 
 RECORD = Replacement("third", "second", 1_800_000_000, 7, "job", "the backup /backups")
-NODE = NodeState(cluster_id="third", history=frozenset({str(RECORD)}), keys=1, last_index=8)
+NODE = NodeState(
+    cluster_id="third", history=parse_history(frozenset({str(RECORD)})), keys=1, last_index=8
+)
 KEPT = {"before-restore-1": "first"}
 PODS = [f"kv-{number}.kv-headless.db.svc.cluster.local:8001" for number in range(3)]
 
@@ -21,7 +24,10 @@ def test_the_last_restore_is_undone_even_from_a_pod_that_has_a_new_volume() -> N
     assert cluster_to_bring_back("last", NODE, KEPT) == "second"
     assert cluster_to_bring_back("before-restore-1", NODE, KEPT) == "first"
     assert cluster_to_bring_back("second", NODE, {}) == "second"
-    assert cluster_to_bring_back("last", replace(NODE, history=frozenset()), KEPT) == "first"
+    assert (
+        cluster_to_bring_back("last", replace(NODE, history=parse_history(frozenset())), KEPT)
+        == "first"
+    )
     with pytest.raises(ToolError, match="neither a directory"):
         cluster_to_bring_back("third", NODE, KEPT)
 
@@ -70,16 +76,22 @@ def test_the_status_notes_a_restore_for_a_week_and_an_unfinished_one_until_it_is
 
 
 def knowing(*records: object) -> NodeState:
-    return replace(NODE, history=NODE.history | {*map(str, records)}, has_leader=True)
+    return replace(
+        NODE, history=NODE.history | parse_history(frozenset(map(str, records))), has_leader=True
+    )
 
 
 def note(node: NodeState, *waiting: str, age_s: int = 0) -> str:
-    requests = [*map(RestoreRequest, waiting)]
+    requests = [*map(RestoreRequest.parse, waiting)]
     return Notices(PODS[1], PODS, "kv-restore-").status(node, requests, RECORD.time_s + age_s)
 
 
-FAILED = Failure("third", RECORD.time_s + 60, is_cancelled=False, request="1a2b@x/command")
-CANCELLED = Failure("third", RECORD.time_s + 120, is_cancelled=True, request="3c4d@x/command")
+FAILED = Failure(
+    "third", RECORD.time_s + 60, is_cancelled=False, request=RestoreRequest.parse("1a2b@x/command")
+)
+CANCELLED = Failure(
+    "third", RECORD.time_s + 120, is_cancelled=True, request=RestoreRequest.parse("3c4d@x/command")
+)
 
 
 def test_the_status_says_how_to_cancel_a_waiting_restore() -> None:
@@ -117,7 +129,7 @@ def test_data_is_dated_by_the_first_switch_and_has_the_highest_revision() -> Non
     )
 
     assert "replaced at 2027-01-15 08:30 UTC" in note(node)
-    assert describe_replaced(node.past, "second").endswith(
+    assert describe_replaced(node.history, "second").endswith(
         "at 2027-01-15 08:30 UTC, when it had reached revision 42"
     )
-    assert "at an unknown time" in describe_replaced(node.past, "first")
+    assert "at an unknown time" in describe_replaced(node.history, "first")
