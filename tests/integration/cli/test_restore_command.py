@@ -121,6 +121,8 @@ def test_an_undo_brings_back_every_write_and_can_be_undone(three: Jobs) -> None:
             code, log = three.run(issued.json)
     assert (code, colour(three)) == (0, "green"), log
     assert f"with the backup {backup}" in await_status(three, 1, "the data was replaced at")
+    info = httpx.get(f"{three.release.pods.url(1)}/cluster/info").json()["info"]
+    assert info["restoreOrigin"]["backupRevision"] == 1
     code, output = three.run(issued.json)
     assert (code, "does not run again" in output) == (1, True), output
 

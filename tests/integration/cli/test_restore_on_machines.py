@@ -15,6 +15,7 @@ import pytest
 from kvorum.client import Client
 from kvorum.storage.fs import OsFileSystem
 from tests.faults.chaos.places import why_no_tmpfs
+from tests.support.backup.directories import served, write
 from tests.support.backup.following import offline
 from tests.support.cli.command_line import CommandLine
 from tests.support.nodes import NodeProcess, ProcessCluster
@@ -333,3 +334,94 @@ def test_the_node_that_holds_lost_writes_is_restored_as_the_status_says(tmp_path
         assert operator.write("new") == {"shared", "lost", "leased", "late", "new"}
         assert "app" in serving("user", "list").out
         assert lease in serving("lease", "list").out
+
+
+def kvorum_commands(page, heading):
+    return re.findall(r"^ *kvorum (.*)", section(page, heading), re.MULTILINE)
+
+
+@pytest.mark.timeout(300)
+def test_lost_writes_come_back_from_the_copy_that_the_guide_finds(tmp_path, monkeypatch):
+    monkeypatch.chdir(tmp_path)
+    [status] = commands("Find the newest copy")
+    export, import_file = kvorum_commands("restore.md", "Get lost writes back")
+
+    def run_on(node, command):
+        words = shlex.split(command.replace("/var/lib/kvorum", str(data_of(node))))
+        return CommandLine(node.url)(*words).out
+
+    def end_of_log(node):
+        fields = dict(re.findall(r"^(term|index) +(\d+)", run_on(node, status), re.MULTILINE))
+        return int(fields["term"]), int(fields["index"])
+
+    with ProcessCluster(tmp_path, **SMALL) as cluster:
+        cluster.start_all()
+        operator, first = Operator(cluster), cluster.nodes[0]
+        operator.write("precious")
+        operator.kvorum("snapshot", "save", "night.snapshot")
+        operator.kvorum("del", "precious")
+        first.stop()
+        operator.write("late")
+        operator.restore("night.snapshot")
+
+        term, index = end_of_log(first)
+        assert f"index {index} of term {term}. Other nodes may have later" in run_on(first, export)
+        newest = max(cluster.nodes, key=end_of_log)
+        assert "  + late\n  - precious\n" in run_on(newest, export)
+        file = Path("lost.jsonl")
+        file.write_text(re.sub(r".*precious.*\n", "", file.read_text()))
+        run_on(newest, import_file)
+        assert served(first).keys() == {"precious", "late"}
+
+
+def test_a_log_is_moved_to_another_disk_and_its_old_copy_is_noticed(tmp_path):
+    """Renames stand in for the mounts."""
+    guide = section("operate.md", "Move the log to another disk")
+    [script] = re.findall(r"```sh\n(.*?)```", guide, re.DOTALL)
+    with closing(NodeProcess(tmp_path)) as node:
+        node.environ |= SMALL | {"SNAPSHOT_ENTRIES": "40"}
+        data, disk, saved = data_of(node), tmp_path / "disk", str(tmp_path / "saved")
+        node.start()
+        node.stop()
+        disk.mkdir()
+        script = script.replace("/var/lib/kvorum", str(data)).replace("/mnt/new", str(disk))
+        subprocess.run(["sh", "-c", script], check=True)
+        disk.rename(data / "wal")  # This fails unless the mount point is empty.
+        node.start()
+        write(node, **{f"key/{number}": number for number in range(40)})
+        eventually("a snapshot", lambda: list(data.glob("snapshots/*.snap")))
+        write(node, last=1)
+        node.stop()
+
+        (data / "wal").rename(disk)
+        (data / "wal.old").rename(data / "wal")
+        node.start()
+        assert "last" not in served(node)
+        write(node, meanwhile=1)
+        node.stop()
+        assert "the log ends before the snapshot" in node.log
+
+        offline("snapshot", "save", saved, "--from", str(data))
+        (data / "wal").rename(data / "wal.old")
+        disk.rename(data / "wal")
+        node.start()
+        kvorum = CommandLine(node.url)
+        kvorum("import", "-", stdin=kvorum("export", "--from", saved, "--changes").raw)
+        assert {"last", "meanwhile"} <= served(node).keys()
+
+
+def test_keys_are_rolled_back_with_and_without_the_newer_ones(tmp_path, monkeypatch):
+    monkeypatch.chdir(tmp_path)
+    accounts = {f"acct/{number}": number for number in range(5)}
+    with closing(NodeProcess(tmp_path)) as node:
+        node.environ |= SMALL
+        node.start()
+        write(node, **accounts)
+        write(node, **{"acct/0": None, "acct/new": 1})
+        for page, heading, expected in (
+            ("roll-back.md", "Keep newer keys", accounts | {"acct/new": 1}),
+            ("restore.md", "Roll keys back", accounts),
+        ):
+            for command in kvorum_commands(page, heading):
+                CommandLine(node.url)(*shlex.split(command))
+            assert served(node) == expected
