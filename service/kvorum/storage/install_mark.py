@@ -5,7 +5,7 @@ between, its log ends before its snapshot. So does an old copy of a log, such as
 mount, and then acknowledged writes may be lost. Recovery warns unless it finds the mark.
 
 The mark is an empty file next to the segments, so an older copy of the log lacks it. Its name is
-that of a temporary file, which every release removes when it starts. It is not synced, because
+that of a temporary file, so a later start of any release removes it. It is not synced, because
 losing it only causes a needless warning.
 """
 

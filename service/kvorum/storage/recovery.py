@@ -609,7 +609,10 @@ def recover(
         _replay_segment(scan, None, replay, partial(scan.check_tail, is_last_copy=is_last_copy))
         outdated = _old_log_warnings(directory, names, replay.last_index, base)
         void = replay.settle(path, scan.offset)
-        _repair(fs, directory, scan, [name for name in names if name.endswith(TEMPORARY_SUFFIX)])
+        # The mark is needed until the base is written, and this start may fail before that.
+        kept = install_mark_name(base) if void else ""
+        leftovers = [name for name in names if name.endswith(TEMPORARY_SUFFIX) and name != kept]
+        _repair(fs, directory, scan, leftovers)
     if not sealed:
         with closing(fs.open(segment_path(directory, firsts[-2]))) as file:
             seal_segment(file, firsts[-1])

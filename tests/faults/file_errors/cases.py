@@ -18,6 +18,7 @@ from kvorum.restore.load import load_backup
 from kvorum.storage import staging
 from kvorum.storage.datadir import restore_directory
 from kvorum.storage.fs import UNREADABLE_SUFFIX
+from kvorum.storage.install_mark import mark_install
 from kvorum.storage.layout import read_identity
 from kvorum.storage.ownership import data_files
 from kvorum.storage.recover_cluster import force_new_cluster
@@ -73,6 +74,7 @@ async def with_snapshot_ahead(path: Path) -> None:
     async with started(path) as node:
         await write(node, KEYS)
         assert await node.member.driver.taker.take()
+        mark_install(FS, path.parent / "wal", node.storage.snapshots.newest.last)
     shutil.rmtree(path / "wal")
     shutil.move(path.parent / "wal", path / "wal")
 

@@ -11,7 +11,7 @@ from kvorum.raft.messages import Snapshot
 from kvorum.raft.types import Index
 from kvorum.storage.datadir import open_storage
 from kvorum.storage.fs import OsFileSystem
-from kvorum.storage.recovery import salvage
+from kvorum.storage.recovery import recover, salvage
 from kvorum.storage.snapshot_file import snapshot_name
 from kvorum.storage.worker import Worker
 from kvorum.testing.memory_fs import MemoryFileSystem
@@ -187,6 +187,7 @@ async def test_an_installed_snapshot_resets_the_log() -> None:
 async def test_a_snapshot_installed_just_before_a_crash_is_used() -> None:
     fs = await with_entries(until=9)
     await installed(fs, await opened(fs))
+    recover(fs, WAL_PATH, at(50, term=3))  # This start ends before it writes the base.
     storage = await opened(fs)
     assert storage.recovered.void
     assert (storage.state, indexes(storage)) == ([b"state of 50"], [])
