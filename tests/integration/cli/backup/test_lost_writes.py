@@ -104,7 +104,7 @@ def test_a_source_from_before_the_backup_revives_no_key(node: NodeProcess, tmp_p
     assert "before the backup from which the cluster was restored (3)" in ran.err
 
     def replicated_origin():
-        kvorum("snapshot", "save", str(later))
+        kvorum("snapshot", "save", str(later), "--force")
         return BackupKeys(load_backup(OsFileSystem(), later, lambda *_: None), "").origin
 
     with closing(NodeProcess(tmp_path)) as learner:
