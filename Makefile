@@ -87,7 +87,7 @@ ci: ## run everything that CI runs, on Debian as root (up to 45 minutes on two c
 
 coverage: setup programs ## run all tests and report line coverage
 	@rm -f .coverage .coverage.*
-	@$(BIN)/pytest --cov --cov-report=term --cov-report=html $(ARGS)
+	@$(BIN)/pytest -p pytest_cov --cov --cov-report=term --cov-report=html $(ARGS)
 
 etcd: setup $(SELECTED_PACKAGE) ## compare etcd and kvorum, then test programs written for etcd (ARGS="watches" selects cases)
 	@$(SELECTED_ENV) $(BIN)/python -m tests.compat.etcd $(ARGS)

@@ -16,6 +16,8 @@ ROOT = Path(__file__).resolve().parents[3]
 CHART = ROOT / "deploy" / "helm" / "kvorum"
 HELM = Path(sys.prefix) / "bin" / "helm"
 NAMESPACE = "data"
+FEWER_COLLECTIONS = {"GOGC": "400"}
+"""By default, Go's garbage collector takes over a quarter of Helm's CPU time."""
 
 Manifest = dict[str, Any]
 
@@ -33,7 +35,7 @@ def helm(*arguments: str) -> str:
             text=True,
             check=False,
             timeout=60,
-            env={"HOME": home, "KUBECONFIG": os.devnull},
+            env={"HOME": home, "KUBECONFIG": os.devnull, **FEWER_COLLECTIONS},
         )
     if done.returncode:
         raise Refused(done.stderr)

@@ -38,6 +38,8 @@ from schemathesis.specs.openapi.checks import (
 from kvorum.rest.api import openapi_document
 from tests.support.nodes import NodeProcess
 
+pytest_plugins = ["schemathesis.pytest.plugin"]
+
 EXAMPLES = 15
 WAIT_S_MAX = 0.02
 STREAMS = ["watchKeys", "observeElection"]
