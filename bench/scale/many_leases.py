@@ -28,7 +28,8 @@ def slow(call):
 os.pwritev, os.fdatasync = slow(os.pwritev), slow(os.fdatasync)
 """
 """A ``sitecustomize`` module for the nodes. The log syncs with one of these two calls."""
-DEFAULT_TIMEOUTS = {
+DEFAULT_SETTINGS = {
+    "WAL_SEGMENT_BYTES": "64MiB",
     "BROADCAST_TIME_MS": "100",
     "MIN_ELECTION_TIMEOUT_MS": "500",
     "MAX_ELECTION_TIMEOUT_MS": "700",
@@ -48,7 +49,7 @@ def main() -> None:
         source = SLOW_SYNCS.format(flag=str(flag), seconds=arguments.sync_s)
         Path(name, "sitecustomize.py").write_text(source)
         with ProcessCluster(
-            Path(name), arguments.nodes, PYTHONPATH=name, **DEFAULT_TIMEOUTS
+            Path(name), arguments.nodes, PYTHONPATH=name, **DEFAULT_SETTINGS
         ) as nodes:
             for node in nodes.nodes:
                 node.environ["ETCD_ADDRESS"] = f"localhost:{free_port()}"

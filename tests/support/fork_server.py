@@ -2,12 +2,16 @@
 
 import gc
 import os
+from functools import cache
 from importlib import import_module
 
+from kvorum.cli import arguments
 from kvorum.cli.serve import GRPC_ENVIRONMENT
 
 os.environ.update(GRPC_ENVIRONMENT)  # before gRPC is imported
-for name in ("app.process", "cli.arguments", "cli.errors", "cli.node_setup"):
+for name in ("app.process", "cli.errors", "cli.node_setup"):
     import_module(f"kvorum.{name}")
 import_module("kvorum.rest.api").create_api()
+arguments.make_parser = cache(arguments.make_parser)
+arguments.parse(["serve"], {})
 gc.freeze()

@@ -18,7 +18,7 @@ from pathlib import Path
 from kvorum.cli.main import main
 
 _SERVER = multiprocessing.get_context("forkserver")
-_SERVER.set_forkserver_preload(["__main__", "tests.support.fork_server"])
+_SERVER.set_forkserver_preload(["__main__", __name__, "tests.support.fork_server"])
 _ENVIRON = dict(os.environ)
 
 

@@ -30,6 +30,11 @@ SLOW = {
     "MAX_ELECTION_TIMEOUT_MS": "300000",
 }
 """Settings that make requests wait for a leader much longer than :data:`EXIT_S_MAX`."""
+SEGMENT_BYTES = 2 << 20
+"""The size of WAL segments. Reading one of the default size takes half of a forked node's start.
+
+Nodes with a ``command``, such as those of the end-to-end tests and benchmarks, keep the default.
+"""
 PYTHON = os.environ.get("KVORUM_NODE_PYTHON", sys.executable)
 """The nodes' interpreter. `make installs` sets it when the tests have only the client package."""
 SERVE = (PYTHON, "-m", "kvorum.cli.main", "serve")
@@ -87,7 +92,8 @@ class NodeProcess:
 
     def launch(self, **changes: str) -> None:
         """Start the process without waiting for it."""
-        environ = {**os.environ, **self.environ, **changes}
+        defaults = {"WAL_SEGMENT_BYTES": str(SEGMENT_BYTES)} if self.command is None else {}
+        environ = {**defaults, **os.environ, **self.environ, **changes}
         terminal = self.terminal
         take_terminal = None if terminal is None else partial(ioctl, terminal, TIOCSCTTY, 0)
         node_logs.watch(self.log_file, lambda: self.is_running)

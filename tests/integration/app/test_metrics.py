@@ -19,7 +19,7 @@ from kvorum.transport.pb import kvorum_pb2 as pb
 from kvorum.transport.pb import kvorum_pb2_grpc, raft_pb2, raft_pb2_grpc
 from tests.support.certificates import Authority
 from tests.support.dead_endpoint import dead_endpoint
-from tests.support.nodes import NodeProcess, ProcessCluster
+from tests.support.nodes import SEGMENT_BYTES, NodeProcess, ProcessCluster
 from tests.support.wait import eventually
 from tools.generate_metrics import DOCUMENT, SERIES_MAX
 
@@ -242,6 +242,6 @@ def test_metrics_reflect_the_work_done(nodes: ProcessCluster) -> None:
     assert total("kvorum_grpc_streams", method="raft_protocol.RaftService/Stream") == 5 * 4
     assert {_value(text, "kvorum_backup_last_revision") for text in shown} == {60}
     for text in shown:
-        assert (_value(text, "kvorum_wal_size_bytes") or 0) >= 64 << 20
+        assert (_value(text, "kvorum_wal_size_bytes") or 0) >= SEGMENT_BYTES
         free, size = (_value(text, f"kvorum_data_{which}_bytes") or 0 for which in ("free", "size"))
         assert 0 < free < size
