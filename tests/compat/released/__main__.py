@@ -9,7 +9,7 @@ import time
 from collections.abc import Sequence
 from pathlib import Path
 
-from tests.compat.released.kept import PEERS, Released, unpack_for_nodes
+from tests.compat.released.kept import PEERS, Released, unpack_program, with_bytecode
 from tests.compat.released.upgrade import NODES, go_back, upgrade, upgrade_at_random
 from tests.faults.chaos.arena import FAILURES, Row, Scenario, play
 from tests.faults.chaos.places import Loopback
@@ -24,7 +24,7 @@ def main() -> int:
     rows: list[Row] = []
     ends_s = time.monotonic() + arguments.time
     with tempfile.TemporaryDirectory() as directory:
-        peers = [unpack_for_nodes(commit.name, Path(directory)) for commit in PEERS]
+        peers = [with_bytecode(unpack_program(commit.name, Path(directory))) for commit in PEERS]
         rounds = [(make(peer), peer) for make in (upgrade, upgrade_at_random) for peer in peers]
         while time.monotonic() < ends_s or len(rows) < len(rounds):
             scenario, released = rounds[len(rows) % len(rounds)]

@@ -1,6 +1,7 @@
 """Fixtures that unpack and run the programs of released commits."""
 
 from collections.abc import Iterator
+from functools import cache
 from pathlib import Path
 
 import pytest
@@ -10,34 +11,40 @@ from tests.compat.released.kept import (
     V_0_1,
     V_0_3,
     Released,
-    unpack_for_nodes,
+    Unpacker,
     unpack_program,
+    with_bytecode,
 )
 from tests.compat.released.mixed import PODS, MixedCluster
 from tests.support.nodes import PodCluster
 
 
 @pytest.fixture(scope="session")
-def first_release(tmp_path_factory: pytest.TempPathFactory) -> Released:
-    return unpack_program(V_0_1.name, tmp_path_factory.mktemp(V_0_1.name))
+def unpacked(tmp_path_factory: pytest.TempPathFactory) -> Unpacker:
+    """Unpack each commit only once, so that all tests share its bytecode."""
+    directory = tmp_path_factory.mktemp("releases")
+    return cache(lambda commit: unpack_program(commit.name, directory))
 
 
 @pytest.fixture(scope="session")
-def release_with_users(tmp_path_factory: pytest.TempPathFactory) -> Released:
-    return unpack_program(V_0_3.name, tmp_path_factory.mktemp(V_0_3.name))
+def first_release(unpacked: Unpacker) -> Released:
+    return unpacked(V_0_1)
 
 
 @pytest.fixture(scope="session")
-def latest_release(tmp_path_factory: pytest.TempPathFactory) -> Released:
-    return unpack_for_nodes(COMMITS[-1].name, tmp_path_factory.mktemp(COMMITS[-1].name))
+def release_with_users(unpacked: Unpacker) -> Released:
+    return unpacked(V_0_3)
 
 
 @pytest.fixture(scope="session")
-def old_release(
-    request: pytest.FixtureRequest, tmp_path_factory: pytest.TempPathFactory
-) -> Released:
+def latest_release(unpacked: Unpacker) -> Released:
+    return with_bytecode(unpacked(COMMITS[-1]))
+
+
+@pytest.fixture(scope="session")
+def old_release(request: pytest.FixtureRequest, unpacked: Unpacker) -> Released:
     """Unpack the commit that a test passes as an indirect parameter."""
-    return unpack_for_nodes(request.param.name, tmp_path_factory.mktemp(request.param.name))
+    return with_bytecode(unpacked(request.param))
 
 
 @pytest.fixture

@@ -3,6 +3,7 @@
 import json
 import lzma
 import tarfile
+from collections.abc import Callable
 from compileall import compile_dir
 from pathlib import Path
 from typing import Any, NamedTuple
@@ -36,6 +37,9 @@ class Released(NamedTuple):
     level: int
 
 
+Unpacker = Callable[[Path], Released]
+"""Returns the program of one of the ``COMMITS``."""
+
 LEVELS = {
     V_0_1.name: FIRST_LEVEL,
     V_0_3.name: USERS_LEVEL,
@@ -67,9 +71,8 @@ def unpack_program(name: str, directory: Path) -> Released:
     return Released(unpack(HERE / "programs.tar.xz", directory, name) / name, LEVELS[name])
 
 
-def unpack_for_nodes(name: str, directory: Path) -> Released:
-    """Unpack and byte-compile a package, so that three nodes do not all compile it at once."""
-    released = unpack_program(name, directory)
+def with_bytecode(released: Released) -> Released:
+    """Byte-compile a package, so that three nodes do not all compile it at once."""
     assert compile_dir(released.path, quiet=1), "it compiles"
     return released
 

@@ -2,8 +2,6 @@
 
 import itertools
 import json
-import subprocess
-import sys
 from collections.abc import Iterator
 from contextlib import closing
 from pathlib import Path
@@ -22,6 +20,7 @@ from tests.compat.released.kept import HERE, V_0_3, decompress, read, unpack
 from tests.compat.released.tiers import marks_of
 from tests.compat.released.users_in_log import TOKEN_ID
 from tests.support.backup.following import offline
+from tests.support.cli.command_line import CommandLine
 from tests.support.nodes import NodeProcess, ProcessCluster
 from tests.support.ports import shipped_ports
 from tests.support.wait import eventually
@@ -83,16 +82,7 @@ def kept(request: pytest.FixtureRequest) -> Kept:
 
 def kvorum(*words: str, endpoint: str = "") -> str:
     """Run a command that must succeed and return its output."""
-    done = subprocess.run(
-        [sys.executable, "-m", "kvorum.cli.main", *words],
-        env={"PATH": "/usr/bin:/bin", "KVORUM_ENDPOINT": endpoint},
-        capture_output=True,
-        text=True,
-        timeout=60,
-        check=False,
-    )
-    assert done.returncode == 0, done.stderr
-    return done.stdout
+    return CommandLine(endpoint)(*words).out
 
 
 @pytest.fixture(scope="module")

@@ -11,7 +11,7 @@ from kvorum.restore.stopped_node import RestoreNotice
 from kvorum.storage.fs import OsFileSystem
 from kvorum.storage.layout import PARTS, read_identity
 from tests.compat.released.answers import all_keys
-from tests.compat.released.kept import HERE, V_0_9, unpack, unpack_program
+from tests.compat.released.kept import HERE, V_0_9, unpack
 from tests.support.backup.following import offline
 from tests.support.nodes import NodeProcess
 
@@ -48,8 +48,8 @@ def test_the_recorded_parts_cannot_be_exchanged(recorded, part):
 
 
 @pytest.mark.timeout(300)
-def test_a_node_is_rolled_back_and_upgraded_again(tmp_path):
-    released = {"PYTHONPATH": str(unpack_program(V_0_9.name, tmp_path).path)}
+def test_a_node_is_rolled_back_and_upgraded_again(unpacked, tmp_path):
+    released = {"PYTHONPATH": str(unpacked(V_0_9).path)}
     data, written = tmp_path / "data", set()
 
     def serve(key, **environ):

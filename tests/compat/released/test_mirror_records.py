@@ -10,7 +10,7 @@ from pathlib import Path
 import pytest
 
 from kvorum.client import Client
-from tests.compat.released.kept import V_0_10, Released, unpack_program
+from tests.compat.released.kept import V_0_10, Released, Unpacker
 from tests.support.cli.command_line import CommandLine
 from tests.support.nodes import SERVE, NodeProcess
 
@@ -36,8 +36,8 @@ class Settings:
 
 
 @pytest.fixture(scope="module")
-def release(tmp_path_factory: pytest.TempPathFactory) -> Released:
-    return unpack_program(V_0_10.name, tmp_path_factory.mktemp("release"))
+def release(unpacked: Unpacker) -> Released:
+    return unpacked(V_0_10)
 
 
 @pytest.fixture

@@ -14,7 +14,7 @@ from uuid import uuid4
 
 import pytest
 
-from tests.compat.released.kept import COMMITS, HERE, PEERS, V_0_8, V_0_9, Released, unpack_program
+from tests.compat.released.kept import COMMITS, HERE, PEERS, V_0_8, V_0_9, Released, Unpacker
 from tests.support.nodes import NodeProcess
 
 RELEASES = COMMITS[-2:]
@@ -41,9 +41,8 @@ def node(tmp_path_factory: pytest.TempPathFactory) -> Iterator[NodeProcess]:
 
 
 @pytest.fixture(scope="module")
-def packages(tmp_path_factory: pytest.TempPathFactory) -> dict[Path, Path]:
-    directory = tmp_path_factory.mktemp("packages")
-    return {release: unpack_program(release.name, directory).path for release in RELEASES}
+def packages(unpacked: Unpacker) -> dict[Path, Path]:
+    return {release: unpacked(release).path for release in RELEASES}
 
 
 def result_of(program: Path, node: NodeProcess, **environ: str) -> tuple[int, str]:

@@ -40,7 +40,7 @@ from kvorum.mvcc.commands import (
 from kvorum.mvcc.format_level import USERS_LEVEL
 from kvorum.mvcc.types import prefix_range
 from tests.compat.released import state_hashes
-from tests.compat.released.kept import COMMITS, unpack_program
+from tests.compat.released.kept import COMMITS, Unpacker
 from tests.compat.released.tiers import in_tiers
 from tests.faults.mutants import twin_kit
 
@@ -60,8 +60,10 @@ TEXTS = (
 
 
 @pytest.mark.parametrize("commit", in_tiers(COMMITS, older=pytest.mark.long))
-def test_a_log_gives_the_same_state_hashes_as_in_each_release(commit: Path, tmp_path: Path) -> None:
-    released = unpack_program(commit.name, tmp_path)
+def test_a_log_gives_the_same_state_hashes_as_in_each_release(
+    commit: Path, unpacked: Unpacker
+) -> None:
+    released = unpacked(commit)
     logs = [_log(Random(seed), released.level) for seed in range(LOGS)]
     found = subprocess.run(
         [sys.executable, state_hashes.__file__],
