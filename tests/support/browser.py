@@ -20,6 +20,9 @@ FLAGS = (
     "--disable-component-update",
     "--disable-sync",
     "--no-first-run",
+    # Reuse renderer processes. Starting one for each page nearly doubles the cost of loading it.
+    "--disable-site-isolation-trials",
+    "--disable-features=BackForwardCache,RenderDocument,SpareRendererForSitePerProcess",
 )
 _NAMES = "MAP * ~NOTFOUND, EXCLUDE localhost, EXCLUDE 127.*"
 BLANK = {"session": {"restore_on_startup": 4, "startup_urls": ["about:blank"]}}
