@@ -38,8 +38,12 @@ class Place:
         return await self.ask("POST", "/auth/login", body, timeout_s=timeout_s)
 
     async def use(self, token: str, ends: asyncio.Event) -> list[float]:
-        """Write and read until ``ends`` is set, and return each request's latency in seconds."""
+        """Write and read until ``ends`` is set, and return each request's latency in seconds.
+
+        The requests slow down, or they would starve the password checks that the test waits for.
+        """
         took_s = []
+        pause_s = 0.005
         with RestClient(self._addresses, Access(authorization=f"Bearer {token}")) as client:
             while not ends.is_set():
                 for method, body in (("PUT", {"value": 1}), ("GET", None)):
@@ -47,7 +51,8 @@ class Place:
                     response = await client.ask(0, method, "/key/k", body, timeout_s=60)
                     took_s.append(time.monotonic() - start_s)
                     assert response.status == 200, response
-                await asyncio.sleep(0.005)
+                await asyncio.sleep(pause_s)
+                pause_s = min(1.1 * pause_s, 0.5)
         return took_s
 
 
