@@ -57,7 +57,7 @@ LEVELS = {
 
 def unpack(archive: Path, directory: Path, only: str = "") -> Path:
     """Extract the archive, or ``only`` one directory of it, and return ``directory``."""
-    with tarfile.open(archive, "r|xz") as files:
+    with tarfile.open(archive, "r:xz") as files:
         if hasattr(tarfile, "data_filter"):  # older patch releases of Python 3.11 have none
             files.extraction_filter = tarfile.data_filter
         for member in files:

@@ -4,6 +4,7 @@ import json
 import re
 from collections.abc import Mapping
 from dataclasses import dataclass
+from functools import cache
 from pathlib import Path
 from typing import Any
 
@@ -174,6 +175,7 @@ NEVER_WORKED = ("values.image.repository: pattern",)
 """Values that never worked and may be rejected, such as invalid image names."""
 
 
+@cache
 def _given() -> set[str]:
     """Return the "must be given" messages to ignore, because Helm fills in those defaults."""
     defaults = _flat(yaml.safe_load((CHART / "values.yaml").read_text()))
