@@ -441,6 +441,7 @@ class Driver:
         self.proposals.expire()
         self.reads.expire()
         self._measure_delays()
+        self._empty_batches.tick()  # A heartbeat interval can be longer than a lease's TTL.
         has_same_leader = state.leader is not None and state.leader == self._periodic_leader
         if self._periodic.take_due(due, may_skip=has_same_leader and not self._is_starting):
             self._run_periodic_work()
@@ -459,7 +460,6 @@ class Driver:
         self._is_slow = monitor.is_slow()
 
     def _run_periodic_work(self) -> None:
-        self._empty_batches.tick()
         self.membership_changes.expire()
         self._sender.tick()
         self._log_memory.tick()

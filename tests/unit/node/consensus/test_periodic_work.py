@@ -6,7 +6,7 @@ from itertools import pairwise, product
 import pytest
 
 from kvorum.node.consensus.scheduler import PeriodicSchedule
-from tests.support.node.fakes import OPTIONS, OTHER, THIRD, batch, eid, entry
+from tests.support.node.fakes import OPTIONS, OTHER, THIRD, batch, eid, entry, options
 from tests.unit.node.driver_bench import DriverBench, append_from
 
 HEARTBEAT = OPTIONS.heartbeat_ticks
@@ -154,3 +154,29 @@ async def test_a_lost_connection_to_the_leader_is_timed_from_its_loss(node, phas
     node.peers.levels[OTHER] = 0
     await node.tick(3)
     assert node.leadership.leader_unreachable_s() == pytest.approx(3 * OPTIONS.tick_s, abs=1e-4)
+
+
+@pytest.fixture
+async def leader() -> AsyncIterator[DriverBench]:
+    async with DriverBench(node_options=options(lease_checkpoint_s=60.0)) as bench:
+        await bench.lead()
+        yield bench
+
+
+@pytest.mark.parametrize("phase", range(HEARTBEAT))
+async def test_a_busy_leader_ends_a_lease_within_a_tick(leader, phase) -> None:
+    ttl_ticks = 100 + phase
+    log = leader.core.state.log
+    _ = await leader.put("first revision")
+    granted = leader.service.grant_lease("grant", "lease", round(ttl_ticks * OPTIONS.tick_s * 1000))
+    for _ in range(2):
+        await leader.saved()
+        await leader.acknowledge(OTHER, log.last_index)
+    assert granted.result().success
+    reading = leader.service.get("pending", b"k")
+
+    await leader.tick(ttl_ticks - 1)
+    assert log.last_index == log.applied
+    await leader.tick(2)
+    assert log.last_index == log.applied + 1
+    reading.cancel()
