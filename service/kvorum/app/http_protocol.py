@@ -107,8 +107,9 @@ class HttpProtocol(DetailedErrorProtocol):
     - Only a few pipelined requests are parsed ahead.
     - Input waits for a later loop iteration if other connections have used up this one.
     - A request is cancelled when its client disconnects.
-    - A shutdown waits ``FIRST_REQUEST_S`` for the first request of a new connection. Clients expect
-      that a connection which they reuse may be closed, but report a failure for a new one.
+    - :meth:`shutdown` gives a new connection ``FIRST_REQUEST_S`` for its first request, unless the
+      server exits sooner. Clients expect that a connection which they reuse may be closed, but
+      report a failure for a new one.
     """
 
     REQUEST_TIMEOUT_S: ClassVar[float] = 30.0

@@ -23,6 +23,7 @@ _CONNECTIONS_MAX = 1 << 20
 _DESCRIPTORS_RESERVED = 128
 """Kept for the log, the peers and everything else that must work when clients are many."""
 _GRACE_S = 1
+_HANDSHAKES_S = _GRACE_S / 2
 _FLUSH_S = 1
 _POLL_S = 0.005
 _DATE_S = 1
@@ -130,13 +131,26 @@ class WebServer(uvicorn.Server):
 
     async def shutdown(self, sockets: list[socket.socket] | None = None) -> None:
         """Stop accepting, and abort the connections that are still busy after a grace period."""
-        if self._gate is not None:
-            self._gate.close()
+        for listener in self.servers:
+            listener.close()
+        self.shed_clients()
         timer = asyncio.get_running_loop().call_later(_GRACE_S, self._abort_all)
         try:
+            await self._finish_handshakes()
             await super().shutdown(sockets)
         finally:
             timer.cancel()
+
+    async def _finish_handshakes(self) -> None:
+        """Give the connections that were just accepted a moment to negotiate TLS."""
+        if self._gate is None:
+            return
+        with suppress(TimeoutError):
+            async with asyncio.timeout(_HANDSHAKES_S):
+                await asyncio.sleep(_POLL_S)  # The last accepted ones have yet to reach the gate.
+                while self._gate.is_negotiating:  # noqa: ASYNC110 - only polled during a shutdown
+                    await asyncio.sleep(_POLL_S)
+        self._gate.close()
 
     def _abort_all(self) -> None:
         """Abort all connections, which cancels their requests."""

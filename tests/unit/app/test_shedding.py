@@ -2,12 +2,16 @@
 
 import asyncio
 from collections.abc import Iterator
-from contextlib import contextmanager
+from contextlib import closing, contextmanager
 
 import pytest
 
 from kvorum.app.http_protocol import HttpProtocol
+from kvorum.app.web import WebServer
+from kvorum.net.listen import bind
+from kvorum.net.tls.connection import Gate, Handshakes, Rules
 from tests.support.net.http1_wire import MemoryTransport, connected
+from tests.support.net.memory_network import on_memory_network
 from tests.support.rest.connections import fast_path, framework_app, put
 from tests.support.rest.fake_service import FakeService
 from tests.support.virtual_time import in_virtual_time
@@ -88,3 +92,26 @@ async def test_a_later_request_whose_head_has_started_gets_its_response(sent) ->
         protocol.shutdown()
         protocol.data_received(sent[5:])
         await expect_last_response(transport)
+
+
+@pytest.mark.parametrize(("sent", "status_line"), [(PROBE, b"HTTP/1.1 200 OK\r\n"), (b"", b"")])
+@on_memory_network
+async def test_a_stopping_server_waits_briefly_for_connections_at_its_tls_gate(sent, status_line):
+    """Plain text passes through the gate too, and needs no certificates."""
+    loop = asyncio.get_running_loop()
+    rules = Rules(lambda: None, None, lambda _is_tls: None, close_on_expiry=False)
+    gate = Gate(rules, Handshakes(loop.call_later, loop.time))
+    server = WebServer(framework_app(FakeService()), connections_max=10, make_gate=lambda _: gate)
+    sockets = bind("127.0.0.1", 0)
+    serving = asyncio.create_task(server.serve(sockets=sockets))
+    await soon(lambda: server.started)
+    reader, writer = await asyncio.open_connection(*sockets[0].getsockname())
+    await soon(lambda: gate.is_negotiating)
+
+    server.should_exit = True
+    with closing(writer):
+        async with asyncio.timeout(1):
+            await asyncio.sleep(0.3)
+            writer.write(sent)
+            assert await reader.readline() == status_line
+            await serving

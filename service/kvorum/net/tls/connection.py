@@ -383,6 +383,11 @@ class Gate:
         if timer is not None:
             timer.cancel()
 
+    @property
+    def is_negotiating(self) -> bool:
+        """Whether an accepted connection has yet to reach the server."""
+        return bool(self._pending)
+
     def close(self) -> None:
         """Abort the connections that are still negotiating TLS, because the server is stopping."""
         for transport in tuple(self._pending):
