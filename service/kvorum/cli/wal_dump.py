@@ -21,7 +21,7 @@ from kvorum.storage.inspection import (
     FoundRecord,
     FoundSegment,
     FoundSnapshot,
-    Verdict,
+    StartPrediction,
     predict_start,
     read_log,
     read_snapshots,
@@ -237,7 +237,7 @@ def damage_line(damage: Damage) -> Line:
     return fields, [f"  DAMAGED {path.name} at byte {offset}: {reason}"]
 
 
-def verdict_line(verdict: Verdict) -> Line:
+def verdict_line(verdict: StartPrediction) -> Line:
     """Describe whether a node would start from the directory, and with which state."""
     fields: Fields = {"found": "verdict", "starts": verdict.recovered is not None}
     recovered, wrong = verdict.recovered, ""
@@ -333,7 +333,9 @@ def _dump_directory(fs: FileSystem, path: Path, first: int, last: int | None) ->
     if isinstance(identity, Identity) and identity.restoring:
         identity, problem = None, "a backup was not restored completely"
     yield verdict_line(
-        predict_start(fs, path, snapshots, identity) if identity else Verdict(None, ORIGIN, problem)
+        predict_start(fs, path, snapshots, identity)
+        if identity
+        else StartPrediction(None, ORIGIN, problem)
     )
 
 

@@ -79,7 +79,7 @@ class FoundSnapshot(Struct, frozen=True):
     damage: str
 
 
-class Verdict(Struct, frozen=True):
+class StartPrediction(Struct, frozen=True):
     """The predicted result of starting a node. ``start_error`` is the reason if it would not start.
 
     ``wrong_at`` is the index at which the node's state diverged from the majority's.
@@ -230,7 +230,7 @@ def _read_snapshot(fs: FileSystem, path: Path) -> FoundSnapshot:
 
 def predict_start(
     fs: FileSystem, path: Path, snapshots: list[FoundSnapshot], identity: Identity | FormerIdentity
-) -> Verdict:
+) -> StartPrediction:
     """Predict whether a node would start from the data directory ``path``.
 
     A file that changes while it is read can look damaged, so a failure is reported only if two
@@ -257,7 +257,7 @@ def _predict_once(
     identity: Identity | FormerIdentity,
     *,
     is_last_copy: bool = False,
-) -> Verdict:
+) -> StartPrediction:
     """Dry-run recovery of the data directory once, and return whether a node would start.
 
     ``damage`` caches each snapshot's defect and is updated in place.
@@ -278,14 +278,14 @@ def _predict_once(
                 if not damage[file]:
                     base = kept.last
         is_last_copy = is_last_copy or rescue is not None
-        return Verdict(recover(FrozenLog(fs), log, base, is_last_copy=is_last_copy), base)
+        return StartPrediction(recover(FrozenLog(fs), log, base, is_last_copy=is_last_copy), base)
     except FileNotFoundError as gone:
-        return Verdict(None, base, f"{gone.filename} is missing")
+        return StartPrediction(None, base, f"{gone.filename} is missing")
     except (ForeignFile, ForeignPart) as foreign:
-        return Verdict(None, base, str(foreign))
+        return StartPrediction(None, base, str(foreign))
     except CorruptLog as error:
         reason = f"{error.file}: damaged at byte {error.offset}: {error.reason}"
-        return Verdict(None, base, reason)
+        return StartPrediction(None, base, reason)
 
 
 class FrozenLog(DryRun):

@@ -14,7 +14,7 @@ from kvorum.storage.inspection import (
     Damage,
     FoundRecord,
     FoundSegment,
-    Verdict,
+    StartPrediction,
     predict_start,
     read_log,
     read_snapshots,
@@ -47,7 +47,7 @@ def damage(fs: MemoryFileSystem) -> list[Damage]:
     return [one for one in read_log(fs, WAL_PATH) if isinstance(one, Damage)]
 
 
-def verdict(fs: MemoryFileSystem, cluster: str = "c1") -> Verdict:
+def verdict(fs: MemoryFileSystem, cluster: str = "c1") -> StartPrediction:
     return predict_start(fs, DATA, list(read_snapshots(fs, SNAPSHOTS)), of_cluster(cluster))
 
 

@@ -225,7 +225,7 @@ class KnownLeader:
     def check_connection(self) -> bool:
         """Return False if there is a leader to which this node cannot send.
 
-        The driver calls this on every tick, which records when a loss of the connection began.
+        The driver calls this on every tick, which records when the connection last worked.
         """
         if self.leader is None or self.is_leader or self._is_connected(self.leader):
             self._reached_s = self._clock.monotonic_s()
