@@ -12,8 +12,6 @@ import httpx
 from grpc_health.v1 import health_pb2, health_pb2_grpc
 
 PAUSE_S = 0.03
-HEALTH_PAUSE_S = 0.5
-"""A health check opens a new channel, which costs far more than a request."""
 WATCH_S = 1.0
 
 
@@ -37,13 +35,13 @@ class Load:
                 for _ in range(self._clients):
                     clients.create_task(self._forever(self._keys(client, node)))
                 clients.create_task(self._forever(self._watches(client, node)))
-                clients.create_task(self._forever(self._health_checks(node), HEALTH_PAUSE_S))
+                clients.create_task(self._forever(self._health_checks(node)))
 
-    async def _forever(self, turns: "Turns", pause_s: float = PAUSE_S) -> None:
+    async def _forever(self, turns: "Turns") -> None:
         for turn in turns:
             with suppress(httpx.TransportError, grpc.aio.AioRpcError):
                 await turn
-            await asyncio.sleep(pause_s)  # Paces the client and synchronises nothing.
+            await asyncio.sleep(PAUSE_S)  # Paces the client and synchronises nothing.
 
     def _keys(self, client: httpx.AsyncClient, node: int) -> "Turns":
         for number in itertools.count():
