@@ -40,7 +40,7 @@ _PROBE_S = 2.0
 """The timeout of the liveness probe before a download. A shorter --timeout overrides it."""
 
 
-class SavedBackup(Struct, frozen=True, rename="camel"):
+class SaveResult(Struct, frozen=True, rename="camel"):
     """The summary of a saved and verified backup file."""
 
     file: str
@@ -108,7 +108,7 @@ def _save_cluster(client: ToolClient, arguments: Namespace, console: Console) ->
                 _, got = store_download(
                     backup, directory, lambda _: file.name, recipients, reporter
                 )
-                saved = SavedBackup(str(file), got.size_bytes, *astuple(got)[2:])
+                saved = SaveResult(str(file), got.size_bytes, *astuple(got)[2:])
             else:
                 with progress(console, "downloading", backup.head.size_bytes) as on_progress:
                     saved = save(OsFileSystem(), file, backup, on_progress)
@@ -126,7 +126,7 @@ def _explaining_errors(path: Path, source: Path | str) -> Iterator[None]:
         raise ToolError(f"the backup from {source} is damaged: {damage}") from damage
 
 
-def _report_saved(path: Path, saved: SavedBackup, arguments: Namespace, console: Console) -> None:
+def _report_saved(path: Path, saved: SaveResult, arguments: Namespace, console: Console) -> None:
     console.say(
         json_block(saved)
         if arguments.output == "json"
@@ -207,13 +207,13 @@ def _check_destination(path: Path, *, force: bool) -> None:
         raise ToolError(f"{path.parent} is not a directory")
 
 
-def save(fs: FileSystem, path: Path, parts: Iterable[bytes], on_progress: Progress) -> SavedBackup:
+def save(fs: FileSystem, path: Path, parts: Iterable[bytes], on_progress: Progress) -> SaveResult:
     """Write, sync and verify a backup, then rename it. Raises OSError or SnapshotDamaged."""
     with written(fs, path, reporting(parts, on_progress)) as unfinished:
         return _verify(fs, unfinished, path)
 
 
-def _verify(fs: FileSystem, unfinished: Path, path: Path) -> SavedBackup:
+def _verify(fs: FileSystem, unfinished: Path, path: Path) -> SaveResult:
     """Read a new backup back from the disk, and summarize it under its final name."""
     with closing(SnapshotScan(fs, unfinished, None)) as scan:
         first = scan.next_block()
@@ -226,7 +226,7 @@ def _verify(fs: FileSystem, unfinished: Path, path: Path) -> SavedBackup:
         while scan.next_block() is not None:  # verifies each block's checksum, as a node does
             pass
     counts = head.revision, head.key_count, head.lease_count
-    return SavedBackup(
+    return SaveResult(
         str(path), scan.size_bytes, scan.head.cluster_id, scan.head.last.index, *counts
     )
 
