@@ -23,6 +23,11 @@ FLAGS = (
     # Reuse renderer processes. Starting one for each page nearly doubles the cost of loading it.
     "--disable-site-isolation-trials",
     "--disable-features=BackForwardCache,RenderDocument,SpareRendererForSitePerProcess",
+    # Save the messages between Chromium's processes, and the frames of scrolling and fading.
+    "--enable-features=NetworkServiceInProcess2",
+    "--in-process-gpu",
+    "--disable-smooth-scrolling",
+    "--force-prefers-reduced-motion",
 )
 _NAMES = "MAP * ~NOTFOUND, EXCLUDE localhost, EXCLUDE 127.*"
 BLANK = {"session": {"restore_on_startup": 4, "startup_urls": ["about:blank"]}}

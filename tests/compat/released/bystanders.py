@@ -84,7 +84,7 @@ class EtcdCounter:
         async with httpx.AsyncClient(timeout=30) as http:
             while not self.is_over:
                 value = await self._raise(http, value)
-                await asyncio.sleep(0.05)  # This limits the load.
+                await asyncio.sleep(0.15)  # This limits the load.
 
     async def _raise(self, http: httpx.AsyncClient, value: int) -> int:
         """Try to replace ``value`` with the next number, and return the counter's value."""

@@ -46,7 +46,8 @@ def cluster(latest_release: Released, request: pytest.FixtureRequest) -> Iterato
 @pytest.fixture(scope="module")
 def upgraded(cluster: Processes, latest_release: Released) -> Row:
     """Upgrade the cluster under load and return the result."""
-    return asyncio.run(play(upgrade(latest_release), cluster, seconds=0.0, seed=1))
+    scenario = upgrade(latest_release, think_s=0.1)
+    return asyncio.run(play(scenario, cluster, seconds=0.0, seed=1))
 
 
 def test_a_cluster_is_upgraded_under_load(upgraded: Row) -> None:

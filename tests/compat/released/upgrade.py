@@ -146,13 +146,13 @@ def upgrade_at_random(released: Released) -> Scenario:
     )
 
 
-def upgrade(released: Released) -> Scenario:
+def upgrade(released: Released, *, think_s: float = 0.03) -> Scenario:
     """Return the upgrade scenario, in which no request may fail for clients that retry once."""
     return Scenario(
         "upgrade",
         (one_by_one(released),),
         workload_options=WorkloadOptions(
-            clients=4, think_s=0.03, attempts=2, give_up=0.0, twice=0.0
+            clients=4, think_s=think_s, attempts=2, give_up=0.0, twice=0.0
         ),
         judge=no_failed_requests,
     )

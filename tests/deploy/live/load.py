@@ -11,7 +11,6 @@ import grpc.aio
 import httpx
 from grpc_health.v1 import health_pb2, health_pb2_grpc
 
-PAUSE_S = 0.03
 WATCH_S = 1.0
 
 
@@ -22,11 +21,15 @@ class Load:
     """
 
     def __init__(
-        self, rest: Mapping[int, str], peers: Mapping[int, str], *, clients: int = 1
+        self, rest: Mapping[int, str], peers: Mapping[int, str], *, pause_s: float, clients: int = 1
     ) -> None:
-        """Create the load, with ``clients`` readers and writers per node."""
+        """Create the load, with ``clients`` readers and writers per node.
+
+        Each client waits for ``pause_s`` after every request.
+        """
         self._rest = rest
         self._peers = peers
+        self._pause_s = pause_s
         self._clients = clients
 
     async def run(self) -> None:
@@ -41,7 +44,7 @@ class Load:
         for turn in turns:
             with suppress(httpx.TransportError, grpc.aio.AioRpcError):
                 await turn
-            await asyncio.sleep(PAUSE_S)  # Paces the client and synchronises nothing.
+            await asyncio.sleep(self._pause_s)  # Paces the client and synchronises nothing.
 
     def _keys(self, client: httpx.AsyncClient, node: int) -> "Turns":
         for number in itertools.count():

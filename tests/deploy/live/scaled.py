@@ -2,7 +2,10 @@
 
 Every ``for`` and every window is divided by ``PACE``, but ``for`` stays long enough for an election
 and its scrapes. Thresholds are unchanged. Counts within a window are therefore harder to reach than
-in real time, while ratios and quantiles are unaffected.
+in real time, while ratios are unaffected.
+
+Latency rules use the median. The 99th percentile of so short a window is its slowest sample, so one
+stall of the host in each window would fire an alert. :mod:`tests.deploy.rules` tests the real rules.
 """
 
 import re
@@ -15,6 +18,8 @@ PACE = 30
 FOR_S_MIN = 4
 WINDOW_S_MIN = 10
 _UNITS = {"s": 1, "m": 60, "h": 3600, "d": 86_400}
+_P99 = "histogram_quantile(0.99,"
+_MEDIAN = "histogram_quantile(0.5,"
 _SPAN = re.compile(r"(?<=\[)(\d+)([smhd])(?=\])|(?<=offset )(\d+)([smhd])\b")
 
 
@@ -23,7 +28,7 @@ def scaled(source: Path, target: Path) -> Path:
     document: dict[str, Any] = yaml.safe_load(source.read_text(encoding="utf-8"))
     for group in document["groups"]:
         for rule in group["rules"]:
-            rule["expr"] = _SPAN.sub(_quicker, rule["expr"])
+            rule["expr"] = _SPAN.sub(_quicker, rule["expr"]).replace(_P99, _MEDIAN)
             if "for" in rule:
                 rule["for"] = f"{max(FOR_S_MIN, seconds(rule['for']) // PACE)}s"
     target.write_text(yaml.safe_dump(document, sort_keys=False), encoding="utf-8")

@@ -26,7 +26,7 @@ from tests.support.wait import eventually_async
 
 VALUES = {"__rate_interval": "10s", "namespace": ".*", "job": "kvorum", "node": ".*"}
 SETTINGS = {
-    "SNAPSHOT_ENTRIES": "1000",
+    "SNAPSHOT_ENTRIES": "30",  # Every window must have a snapshot, even at a low rate of writes.
     "STATE_CHECK_INTERVAL_S": "2",
     "MIN_ELECTION_TIMEOUT_MS": "1000",  # The host may be busy.
     "MAX_ELECTION_TIMEOUT_MS": "1400",
@@ -138,7 +138,7 @@ async def monitored_cluster(directory: Path) -> AsyncIterator[MonitoredCluster]:
         rules = scaled(RULES, directory / "rules.yaml")
         async with Prometheus(directory, watcher_port, targets_of(rest), rules) as watcher:
             await prepare(f"http://{rest[leader]}", await watcher.now_s())
-            load = asyncio.create_task(Load(rest, peers).run())
+            load = asyncio.create_task(Load(rest, peers, pause_s=0.3).run())
             try:
                 yield MonitoredCluster(nodes, watcher)
             finally:

@@ -15,7 +15,7 @@ from tests.faults.chaos.rest_client import Access, Broken, NotSent, RestClient, 
 from tests.support.tasks import cancel_and_join
 
 _PREFIX = "traffic/"
-_PAUSE_S = 0.005
+_PAUSE_S = 0.02
 _REQUEST_S = 5.0
 _LISTED = 1000
 

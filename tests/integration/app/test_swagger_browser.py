@@ -20,8 +20,8 @@ from tests.support.tls_proxy import make_certificate, tls_proxy
 
 pytestmark = pytest.mark.deploy
 
-DEADLINE_S = 30
-
+DEADLINE_S = 60
+"""Opening an operation resolves the OpenAPI document, which takes up to 10 s of CPU time."""
 
 OUTSIDE = "kv.example"
 """The name at which an ingress serves the node."""
@@ -29,7 +29,7 @@ OUTSIDE = "kv.example"
 
 @pytest.fixture
 def browser(tmp_path: Path) -> Iterator[Chrome]:
-    with open_browser(tmp_path / "profile", here=OUTSIDE) as chrome:
+    with open_browser(tmp_path / "profile", "1280,800", here=OUTSIDE) as chrome:
         yield chrome
 
 
@@ -71,11 +71,10 @@ class Page:
 
     def shows(self, operations: set[str]) -> None:
         """Wait until the page, which renders gradually, shows exactly these operations."""
-        selector = (By.CLASS_NAME, "opblock")
+        ids = "return [...document.querySelectorAll('.opblock')].map((element) => element.id)"
 
-        def difference(browser: Chrome) -> set[str | None]:
-            shown = {element.get_attribute("id") for element in browser.find_elements(*selector)}
-            return shown ^ operations
+        def difference(browser: Chrome) -> set[str]:
+            return set(browser.execute_script(ids)) ^ operations
 
         try:
             self._wait.until(lambda browser: not difference(browser))
@@ -93,18 +92,6 @@ def operations_of(document: dict[str, Any]) -> set[str]:
     }
 
 
-def test_try_it_out_writes_a_key(browser: Chrome, node: NodeProcess) -> None:
-    node.start()
-    page = Page(browser, f"http://{node.environ['REST_ADDRESS']}")
-    assert page.put("swagger/kéy", '{"value": {"from": "browser"}}').startswith("200")
-    assert node.request("GET", "/key/swagger/kéy").json()["value"] == {"from": "browser"}
-
-    urls = requested(browser)
-    assert "/key/swagger%2Fk%C3%A9y" in {urlsplit(url).path for url in urls}
-    assert hosts(urls) == {"localhost"}
-    assert errors(browser) == []
-
-
 def test_try_it_out_behind_an_ingress(browser: Chrome, node: NodeProcess, tmp_path: Path) -> None:
     """The ingress terminates TLS under its own host name, which the node must allow."""
     node_port = int(node.environ["REST_ADDRESS"].rpartition(":")[2])
@@ -112,10 +99,14 @@ def test_try_it_out_behind_an_ingress(browser: Chrome, node: NodeProcess, tmp_pa
         origin = f"https://{OUTSIDE}:{port}"
         node.start(ALLOWED_HOSTS=OUTSIDE, ALLOWED_ORIGINS=origin)
         page = Page(browser, origin)
-        assert page.put("colour", '{"value": "green"}').startswith("200")
+        assert page.put("swagger/kéy", '{"value": {"from": "browser"}}').startswith("200")
         assert page.find(".servers select").text.startswith(f"{origin} - ")
-    assert node.request("GET", "/key/colour").json()["value"] == "green"
-    assert hosts(requested(browser)) == {OUTSIDE}
+    assert node.request("GET", "/key/swagger/kéy").json()["value"] == {"from": "browser"}
+
+    urls = requested(browser)
+    assert "/key/swagger%2Fk%C3%A9y" in {urlsplit(url).path for url in urls}
+    assert hosts(urls) == {OUTSIDE}
+    assert errors(browser) == []
 
 
 def test_every_operation_is_shown(browser: Chrome, node: NodeProcess) -> None:
@@ -124,3 +115,6 @@ def test_every_operation_is_shown(browser: Chrome, node: NodeProcess) -> None:
     document = node.request("GET", "/swagger/openapi.json").json()
     page.shows(operations_of(document))
     assert browser.find_elements(By.CLASS_NAME, "errors-wrapper") == []
+    assert page.find(".servers select").text.startswith(f"{page.origin} - ")
+    assert hosts(requested(browser)) == {"localhost"}
+    assert errors(browser) == []

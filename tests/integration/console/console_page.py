@@ -23,7 +23,19 @@ const done = arguments[arguments.length - 1];
 axe.run(document, {resultTypes: ["violations"]}).then((found) => done(found.violations.map(
   (one) => `${one.id}: ${one.nodes.map((node) => node.target.join(" ")).join(", ")}`)));
 """
-_BUTTON = "//*[self::button or self::a][normalize-space()={0} or @aria-label={0}]"
+# WebDriver's `is_displayed` sends a large script for each element, so the page does the filtering.
+_DEFINE_VISIBLE = """
+const visible = (css) => [...document.querySelectorAll(css)].filter(
+  (element) => element.checkVisibility({opacityProperty: true, visibilityProperty: true}));
+"""
+_VISIBLE = _DEFINE_VISIBLE + "return visible(arguments[0]);"
+_BUTTON = (
+    _DEFINE_VISIBLE
+    + r"""
+const labels = (element) => [element.textContent.trim().replace(/\s+/g, " "), element.ariaLabel];
+return visible("button, a").findLast((element) => labels(element).includes(arguments[0]));
+"""
+)
 
 
 class ConsolePage:
@@ -47,7 +59,7 @@ class ConsolePage:
         waiting = WebDriverWait(
             self.browser,
             DEADLINE_S,
-            poll_frequency=0.05,
+            poll_frequency=0.1,
             ignored_exceptions=(StaleElementReferenceException,),
         )
         try:
@@ -69,24 +81,21 @@ class ConsolePage:
         return self.wait(css, lambda: next(iter(self.all(css)), None))
 
     def all(self, css: str) -> list[WebElement]:
-        shown = self.browser.find_elements(By.CSS_SELECTOR, css)
-        return [element for element in shown if element.is_displayed()]
+        """Return the visible elements that match a selector."""
+        return self.browser.execute_script(_VISIBLE, css)
 
     def button(self, label: str) -> WebElement:
         """Find a button or link by its label, even if it is disabled."""
-        path = _BUTTON.format(f'"{label}"')
-
-        def shown() -> WebElement | None:
-            found = self.browser.find_elements(By.XPATH, path)
-            return next((one for one in reversed(found) if one.is_displayed()), None)
-
-        return self.wait(f"button {label}", shown)
+        return self.wait(f"button {label}", lambda: self.browser.execute_script(_BUTTON, label))
 
     def click(self, label: str) -> None:
-        self.wait(f"{label} can be pressed", lambda: self.button(label).is_enabled())
-        button = self.button(label)
+        button = self.wait(f"{label} can be pressed", lambda: self._enabled_button(label))
         self.browser.execute_script("arguments[0].scrollIntoView({block: 'nearest'})", button)
         button.click()
+
+    def _enabled_button(self, label: str) -> WebElement | None:
+        button = self.button(label)
+        return button if button.is_enabled() else None
 
     def button_after(self, text: str, label: str) -> WebElement:
         """Find the first button with this label after ``text``, as in a row of a list."""
