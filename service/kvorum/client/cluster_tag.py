@@ -141,7 +141,8 @@ class KnownCluster:
     def _switch_to(self, endpoint: str, tag: str) -> None:
         if tag and self.tag and cluster_id_of(tag) != cluster_id_of(self.tag):
             _log.warning(
-                "%s: cluster %s was restored or recovered as %s. Following it",
+                "%s: the cluster has changed from %s to %s, "
+                "one of which was restored or recovered from the other. Following it",
                 *(endpoint, self.tag, tag),
             )
             self.after_index = 0  # Its log may be shorter.

@@ -188,7 +188,7 @@ async def test_a_restore_is_followed_only_at_an_address_that_dns_has_returned(
 
     dns.mode = "slow"
     await use(client)
-    assert f"was restored or recovered as {tag}" in caplog.text
+    assert f"to {tag}, one of which was restored or recovered" in caplog.text
 
 
 @pytest.mark.parametrize("use", [write, watch])
