@@ -108,10 +108,12 @@ def test_five_nodes_tolerate_two_failures_and_reject_writes_after_three(
     assert cluster.get(left[0], "refused").status_code == 404, "a 503 was certainly not applied"
 
 
-def test_all_killed_at_once_and_restarted(cluster: ShippedCluster) -> None:
+def test_keys_terms_and_outcomes_survive_a_kill_of_all_nodes(cluster: ShippedCluster) -> None:
     entries = {f"all/{n}": {"n": n, "text": "ю" * n} for n in range(50)}
     for key, value in entries.items():
         put_until_acknowledged(cluster, key, value)
+    first = cluster.put(1, "kept", "a", request_id="before-restart")
+    assert first is not None
     terms = {node: cluster.term(node) for node in NODES}
     cluster.kill(NODES)
     cluster.start()
@@ -119,6 +121,10 @@ def test_all_killed_at_once_and_restarted(cluster: ShippedCluster) -> None:
     assert_all_present(cluster, entries)
     for node in NODES:
         assert cluster.term(node) >= terms[node], "terms never go back"
+    again = cluster.put(3, "kept", "b", request_id="before-restart")
+    assert again is not None
+    assert again.json()["revision"] == first.json()["revision"]
+    assert cluster.get(2, "kept").json()["value"] == "a"
 
 
 def test_one_request_id_applies_once_across_a_leader_change(cluster: ShippedCluster) -> None:
@@ -138,18 +144,6 @@ def test_one_request_id_applies_once_across_a_leader_change(cluster: ShippedClus
         command = cluster.request("GET", node, "/command/once").json()
         assert command["info"]["found"]
         assert command["info"]["success"]
-
-
-def test_outcomes_survive_a_restart_of_all(cluster: ShippedCluster) -> None:
-    first = cluster.put(1, "kept", "a", request_id="before-restart")
-    assert first is not None
-    cluster.kill(NODES)
-    cluster.start()
-    cluster.leader()
-    again = cluster.put(3, "kept", "b", request_id="before-restart")
-    assert again is not None
-    assert again.json()["revision"] == first.json()["revision"]
-    assert cluster.get(2, "kept").json()["value"] == "a"
 
 
 def test_a_stale_follower_rejoins_without_deposing_the_leader(cluster: ShippedCluster) -> None:
