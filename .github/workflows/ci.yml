@@ -31,6 +31,20 @@ jobs:
       - run: git config --system --add safe.directory '*'
       - run: PATH="/usr/bin:$PATH" make ci
 
+  oldest:
+    name: Unit tests on the oldest Python
+    runs-on: ubuntu-24.04
+    timeout-minutes: 30
+    container:
+      image: python:3.11-bookworm
+      options: --init
+    steps:
+      - uses: actions/checkout@3d3c42e5aac5ba805825da76410c181273ba90b1 # v7.0.1
+        with:
+          persist-credentials: false
+      - run: git config --system --add safe.directory '*'
+      - run: make test
+
   release:
     name: Release files and workflows
     runs-on: ubuntu-24.04

@@ -50,3 +50,8 @@ def test_the_manual_names_the_same_range(page: str) -> None:
 def test_the_setup_and_the_locks_start_at_the_oldest() -> None:
     assert "{}.{}".format(*bootstrap.PYTHON_MIN) == OLDEST
     assert lock.COMMON_OPTIONS[lock.COMMON_OPTIONS.index("--python-version") + 1] == OLDEST
+
+
+def test_ci_runs_the_unit_tests_on_the_oldest_and_the_newest() -> None:
+    assert f"\nnewest={NEWEST}\n" in (ROOT / ".ci/run").read_text()
+    assert f"image: python:{OLDEST}-" in (ROOT / ".github/workflows/ci.yml").read_text()

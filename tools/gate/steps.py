@@ -83,6 +83,8 @@ It is never recorded, so that no run can test a package of another commit.
 STEPS = (
     Step("check-workflows", Lane.PROCESSES),
     Step("ci", Lane.ALONE, requires=(root_user, programs("apt-get"))),
+    # `ci` runs this tier only on the newest Python, and leaves Debian's in the environment.
+    Step("test", Lane.ALONE),
     COMPILE,
     Step("release", Lane.BUILDS, Build.COMPILED_IMAGE, (release_engine,)),
     Step(
