@@ -5,7 +5,7 @@ and its scrapes. Thresholds are unchanged. Counts within a window are therefore 
 in real time, while ratios are unaffected.
 
 Latency rules use the median. The 99th percentile of so short a window is its slowest sample, so one
-stall of the host in each window would fire an alert. :mod:`tests.deploy.rules` tests the real rules.
+stall of the host in each window would fire an alert. ``tests/deploy/rules`` tests the real rules.
 """
 
 import re

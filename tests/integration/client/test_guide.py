@@ -163,8 +163,10 @@ def test_jobs_that_fail_do_not_stop_the_others(
     client.put("jobs/4", 21)
     Thread(target=guide["keep_working"], daemon=True).start()
     eventually("the last job is done", lambda: client.value("done/jobs/4", None) == 42)
+    # The guide has started a worker of its own, which may still hold an earlier job.
+    failures = {f"jobs/{number} failed" for number in (1, 2, 3)}
+    eventually("the failures are logged", lambda: failures <= set(caplog.messages))
     assert [item.key for item in client.range(prefix="jobs/")] == ["jobs/1", "jobs/2", "jobs/3"]
-    assert {f"jobs/{number} failed" for number in (1, 2, 3)} <= set(caplog.messages)
     assert client.get("done/jobs/4").lease  # It expires eventually.
 
 
