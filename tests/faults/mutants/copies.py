@@ -167,7 +167,7 @@ COPIES = (
     _mutant(
         "progress-credited-to-another-process",
         "a process is credited with what another one acknowledged",
-        Edit(ProgressTracker, "_observe", "(term, progress.match) > process.inherited", "True"),
+        Edit(ProgressTracker, "_last_acknowledgement", "(term, match) > process.inherited", "True"),
     ),
     _mutant(
         "progress-records-loop",

@@ -252,6 +252,30 @@ async def image_under_a_new_leader(harness):
     await _image_is_repaired(harness, image)
 
 
+async def image_from_before_a_late_commit(harness):
+    """Restart a member between its acknowledgement and the commit, which slow disks delay."""
+    leader, (victim, *others) = harness.leader.node, harness.followers
+    tracker, state = leader.member.integrity.progress, leader.core.state
+    image, usual_s = take_image(victim), others[0].disk.sync_s
+    for machine in others:
+        machine.disk.sync_s = (0.5, 0.5)
+    index = state.log.last_index + 1
+    write = asyncio.create_task(harness.write(1))
+    await harness.until(lambda: state.progress[image.member].match >= index, "the acknowledgement")
+    former = tracker._processes[image.member]
+    harness.restart(victim)
+    await harness.until(lambda: tracker._processes[image.member] != former, "the restart")
+    victim.crash(power=True)
+    require(state.log.commit < index, "the entry is not committed yet")
+    require(state.progress[image.member].match == index, "the new process acknowledges no more")
+    for machine in others:
+        machine.disk.sync_s = usual_s
+    await write
+    await harness.rest(1)
+    harness.roll_back(image)
+    await _image_is_repaired(harness, image)
+
+
 async def image_of_the_leader(harness):
     image = take_image(harness.leader)
     await harness.write()
@@ -470,12 +494,18 @@ SCENARIOS = (
     snapshot_that_does_not_fit_beside_the_old_state,
     divergence,
     divergence_that_a_restart_heals,
+    image_from_before_a_late_commit,
+)
+WITH_FIVE_NODES = (
+    damage_of_two_members,
+    damage_while_a_replaced_voter_is_down,
+    image_from_before_a_late_commit,
 )
 
 
 def play(scenario, seed):
     """Run a scenario in virtual time. Raises ``InvariantBroken`` if it fails."""
-    nodes = 5 if scenario in (damage_of_two_members, damage_while_a_replaced_voter_is_down) else 3
+    nodes = 5 if scenario in WITH_FIVE_NODES else 3
     options = ClusterOptions(nodes=nodes, node=replace(NODE_OPTIONS, snapshot_entries=1 << 40))
     run_in_harness(scenario, lambda trace: Harness(SimulatedCluster(options, Random(seed), trace)))
 

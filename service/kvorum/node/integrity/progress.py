@@ -14,7 +14,7 @@ from contextlib import suppress
 from math import inf
 
 from msgspec import Struct
-from msgspec.structs import astuple
+from msgspec.structs import astuple, replace
 
 from kvorum.mvcc.commands import Command, RecordProgress, decode_batch
 from kvorum.mvcc.format_level import PROGRESS_LEVEL
@@ -58,6 +58,7 @@ class ProgressTracker:
         self.incarnation = context.options.incarnation
         self.started_at = self._position()
         self._processes: dict[NodeId, _Process] = {}
+        self._acknowledged: dict[NodeId, MemberProgress] = {}  # possibly beyond the commit index
         self._observed: dict[NodeId, Records] = {}  # while this node was the leader
         self._sampled: tuple[int, ...] = ()  # the inputs of the last observation
         self._is_entry_wanted = False
@@ -168,13 +169,23 @@ class ProgressTracker:
         self._sampled = sampled
         own = Position(term, min(commit, state.log.stable))
         self._note(state.node, MemberProgress(options.uid, options.incarnation, own))
-        for member, progress in state.progress.items():
-            process = self._processes.get(member)
-            if process is None or not progress.match:
-                continue
-            if (term, progress.match) > process.inherited:
-                position = Position(term, min(commit, progress.match))
-                self._note(member, MemberProgress(process.uid, process.incarnation, position))
+        for member in state.progress:
+            acknowledged = self._last_acknowledgement(member)
+            if acknowledged is not None and acknowledged.position.term == term:
+                position = Position(term, min(commit, acknowledged.position.last_index))
+                self._note(member, replace(acknowledged, position=position))
+
+    def _last_acknowledgement(self, member: NodeId) -> MemberProgress | None:
+        """Return a member's last acknowledgement, with the process that sent it.
+
+        It is kept after that process has exited, because its entries may be committed only later.
+        """
+        term, match = self._state.term, self._state.progress[member].match
+        process = self._processes.get(member)
+        if process is not None and match and (term, match) > process.inherited:
+            position = Position(term, match)
+            self._acknowledged[member] = MemberProgress(process.uid, process.incarnation, position)
+        return self._acknowledged.get(member)
 
     def _note(self, member: NodeId, record: MemberProgress) -> None:
         self._observed[member] = merge_progress((*self._observed.get(member, ()), record))
@@ -191,6 +202,9 @@ class ProgressTracker:
             member: process
             for member, process in self._processes.items()
             if member in kept or member in committed or added_at_index(member) >= commit
+        }
+        self._acknowledged = {
+            member: record for member, record in self._acknowledged.items() if member in kept
         }
         self._observed = {
             member: records for member, records in self._observed.items() if member in kept
