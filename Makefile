@@ -108,7 +108,7 @@ object-stores: setup ## test backups against MinIO and SeaweedFS, which it downl
 console-scale: setup programs $(SELECTED_PACKAGE) ## test the console with 100,000 keys and nine browser tabs (minutes)
 	@$(SELECTED_ENV) $(BIN)/pytest -s tests/integration/console/try_scale.py
 
-bench: setup ## benchmark kvorum against etcd, 100 minutes (TABLE=1: 50; QUICK=1: two; ONLY="put get", ROUNDS, SECONDS, TRIALS)
+bench: setup ## benchmark kvorum against etcd, 100 minutes (TABLE=1: 60; QUICK=1: two; ONLY="put get", ROUNDS, SECONDS, TRIALS)
 	@$(BIN)/python -m bench run $(if $(QUICK),--quick) $(if $(TABLE),--table) $(if $(ROUNDS),--rounds $(ROUNDS)) \
 	  $(if $(SECONDS),--seconds $(SECONDS)) $(if $(TRIALS),--trials $(TRIALS)) $(if $(ONLY),--only $(ONLY))
 

@@ -1,7 +1,7 @@
 """kvorum beside etcd, on this machine, in one run: ``python -m bench`` (``make bench``).
 
     python -m bench run                   all loads (about 100 minutes)
-    python -m bench run --table           those of the manual's table (50 minutes)
+    python -m bench run --table           those of the manual's table (about an hour)
     python -m bench run --quick           the essential ones, in two minutes
     python -m bench run --only put get    some loads
     python -m bench run --resume FILE     with the same options: the steps that FILE lacks
