@@ -5,7 +5,7 @@ from pathlib import Path
 from statistics import median
 
 from matplotlib.axes import Axes
-from matplotlib.figure import Figure
+from matplotlib.figure import Figure, FigureBase
 from msgspec.structs import replace
 
 from bench.clusters.systems import ETCD, ETCD_GRPC, KVORUM
@@ -23,10 +23,14 @@ def draw(results: Results, to: Path) -> Sequence[Path]:
     results = replace(results, rows=[row for run in runs for row in run.rows])
     ratios = _rates_of_both(results)
     lower = max(4.0, 0.21 * len(ratios))
-    figure = Figure(figsize=(13, 4.5 + lower), layout="constrained", facecolor="white")
-    [[above], [below]] = figure.subfigures(2, 1, height_ratios=(4.5, lower), squeeze=False)
-    for number, load in enumerate(TITLES, start=1):
-        _by_connections(above.add_subplot(1, 2, number), results, load)
+    http_rows = {load: rows for load in TITLES if (rows := _rows_by_connections(results, load))}
+    upper = 4.5 if http_rows else 0.0
+    figure = Figure(figsize=(13, upper + lower), layout="constrained", facecolor="white")
+    below: FigureBase = figure
+    if http_rows:
+        [[above], [below]] = figure.subfigures(2, 1, height_ratios=(upper, lower), squeeze=False)
+        for number, (load, rows) in enumerate(http_rows.items(), start=1):
+            _by_connections(above.add_subplot(1, len(http_rows), number), rows, load)
     grid = below.add_gridspec(1, 3)
     _ratios(below.add_subplot(grid[0, :2]), ratios)
     _pauses(below.add_subplot(grid[0, 2]), results)
@@ -47,14 +51,17 @@ def _connections(row: Row) -> int | None:
     return int(count) if rest in {"connection", "connections"} else None
 
 
-def _by_connections(axes: Axes, results: Results, load: str) -> None:
-    rows = {
+def _rows_by_connections(results: Results, load: str) -> dict[int, Row]:
+    return {
         count: row
         for row in results.rows
         if row.load == load
         and row.measure == "per second"
         and (count := _connections(row)) is not None
     }
+
+
+def _by_connections(axes: Axes, rows: Mapping[int, Row], load: str) -> None:
     places = {count: at for at, count in enumerate(sorted(rows))}
     for number, (name, colour) in enumerate(COLOURS.items()):
         of_name = {count: row.values[name] for count, row in rows.items() if name in row.values}
@@ -75,8 +82,7 @@ def _by_connections(axes: Axes, results: Results, load: str) -> None:
     axes.margins(y=0.12)
     axes.yaxis.set_major_formatter(lambda value, _: f"{value:,.0f}")
     _tidy(axes)
-    if places:
-        axes.legend(loc="upper left", frameon=False)
+    axes.legend(loc="upper left", frameon=False)
 
 
 def _rates_of_both(results: Results) -> list[tuple[str, Ratio]]:
