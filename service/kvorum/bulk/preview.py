@@ -26,7 +26,8 @@ class Preview:
     """Takes the entries of a file, compares them with a cluster, and then yields the changes."""
 
     def __init__(self) -> None:
-        self._database = sqlite3.connect("")
+        # The finalizer closes it in whichever thread runs the garbage collector.
+        self._database = sqlite3.connect("", check_same_thread=False)
         self._database.executescript(_TABLES)
         self._failure = ""
         weakref.finalize(self, self._database.close)

@@ -83,9 +83,9 @@ def test_its_memory_does_not_grow_with_the_file(
 def test_the_file_is_checked_although_the_temporary_disk_is_full(
     kvorum: CommandLine, own: str, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    small = sqlite3.connect("")
+    small = sqlite3.connect("", check_same_thread=False)
     small.execute("PRAGMA max_page_count = 10")
-    monkeypatch.setattr(sqlite3, "connect", lambda _name: small)
+    monkeypatch.setattr(sqlite3, "connect", lambda _name, **_options: small)
     ran = kvorum("import", "-", "--dry-run", stdin=large_file(own, 100) + b"{}\n", code=1)
     assert ran.lines[0] == "would import 100 keys from -; 1 failed"
     assert "a temporary file cannot be written (database or disk is full)" in ran.lines[1]
