@@ -21,7 +21,7 @@ from tests.support.tls_proxy import make_certificate, tls_proxy
 pytestmark = pytest.mark.deploy
 
 DEADLINE_S = 60
-"""Opening an operation resolves the OpenAPI document, which takes up to 10 s of CPU time."""
+"""Swagger UI needs about 10 s of CPU time to open an operation on a slow machine."""
 
 OUTSIDE = "kv.example"
 """The name at which an ingress serves the node."""
