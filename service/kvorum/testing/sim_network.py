@@ -106,11 +106,16 @@ class SimulatedNetwork(Generic[P]):
 
     # --- Delivery ---
 
-    def dial(self, caller: str, address: str, reach: Callable[[P], None]) -> None:
-        """Call ``reach`` with the endpoint at ``address`` after a delay, if it is reachable."""
-        if not self._is_lost(caller, address):
-            delay_s = self._random.uniform(*self.options.delay_s)
-            self._at(self._loop.time() + delay_s, self._reach, address, reach)
+    def dial(self, caller: str, address: str, reach: Callable[[P], None]) -> bool:
+        """Call ``reach`` with the endpoint at ``address`` after a delay, if it is reachable.
+
+        Return False if the network loses the call.
+        """
+        if self._is_lost(caller, address):
+            return False
+        delay_s = self._random.uniform(*self.options.delay_s)
+        self._at(self._loop.time() + delay_s, self._reach, address, reach)
+        return True
 
     def _reach(self, address: str, reach: Callable[[P], None]) -> None:
         place = self._places.get(address)

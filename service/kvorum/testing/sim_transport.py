@@ -21,7 +21,7 @@ from kvorum.transport.hello import Hello, HelloReply
 from kvorum.transport.options import TransportOptions
 
 _SWEEP_S = 0.2
-_REPLY_TIMEOUT_S = 0.3
+_LOST_BACKOFF_S = 0.3
 _REJECTED_BACKOFF_S = 0.5
 
 
@@ -52,15 +52,26 @@ class Link:
         self.attempt = 0
         self.again_s = 0.0  # The earliest time of the next attempt.
         self.reply_s = 0.0  # When the reply to the last attempt is due.
+        self.timeout_s = 0.0  # When the last attempt times out.
+        self.reached: SimulatedTransport | None = None  # The peer that owes it a reply.
 
     @property
     def is_open(self) -> bool:
         return self.connection is not None and self.connection.is_open
 
+    def awaits_reply(self, now_s: float) -> bool:
+        """Return whether a handshake is in progress. A pause of either process prolongs it."""
+        return self.reached is not None and not self.reached.is_closed and now_s < self.timeout_s
+
+    def end_attempt(self, attempt: int) -> None:
+        """Stop waiting for the reply to ``attempt``, because it has arrived or is lost."""
+        if attempt == self.attempt:
+            self.reached = None
+
     def close(self) -> None:
         if self.connection is not None:
             self.connection.close()
-        self.connection = None
+        self.connection = self.reached = None
         self.attempt += 1
 
 
@@ -81,6 +92,7 @@ class SimulatedTransport:
         self.member_id = options.member_id
         self.address = options.self_address
         self.gate = gate
+        self.is_closed = False
         self._network = network
         self._clock = clock
         self.own_node = own_node = LocalNodeState(assigned)
@@ -98,6 +110,7 @@ class SimulatedTransport:
 
     def close(self) -> None:
         """Close all connections. Peers notice immediately."""
+        self.is_closed = True
         for link in self._links.values():
             link.close()
         for connection in self._callers.values():
@@ -174,11 +187,15 @@ class SimulatedTransport:
 
     def _dial(self, link: Link) -> None:
         now_s = self._clock.monotonic_s()
+        if link.is_open or link.awaits_reply(now_s) or now_s < link.again_s:
+            return
         # A real connection takes longer to open than the driver takes to report its membership.
-        if link.is_open or now_s < link.again_s or not self._known.is_loaded:
+        if not self._known.is_loaded:
             return
         link.reply_s = now_s + 2 * self._network.options.delay_s[1]
-        link.again_s = link.reply_s + _REPLY_TIMEOUT_S
+        link.again_s = link.reply_s + _LOST_BACKOFF_S
+        link.timeout_s = now_s + self._handshake.options.handshake_timeout_ms / 1000
+        link.reached = None
         link.attempt += 1
         hello = self._handshake.hello(link.peer, link.address)
         connect = partial(self._call, hello, link, link.attempt)
@@ -187,6 +204,8 @@ class SimulatedTransport:
             self._network.dial(self.address, listener, connect)
 
     def _call(self, hello: Hello, link: Link, attempt: int, callee: "SimulatedTransport") -> None:
+        if attempt == link.attempt:
+            link.reached = callee
         callee.gate.call_soon(callee.answer, hello, self, link, attempt)
 
     def answer(self, hello: Hello, caller: "SimulatedTransport", link: Link, attempt: int) -> None:
@@ -203,7 +222,11 @@ class SimulatedTransport:
         else:
             self._handshake.take_id(hello, rejection)
         done = partial(caller.conclude, link, attempt, reply, connection)
-        self._network.dial(self.address, caller.address, lambda _: caller.gate.call_soon(done))
+        is_sent = self._network.dial(
+            self.address, caller.address, lambda _: caller.gate.call_soon(done)
+        )
+        if not is_sent:
+            link.end_attempt(attempt)
 
     def _accept(self, hello: Hello, caller: "SimulatedTransport") -> Connection:
         self._names.learn(hello.member, hello.node_id)
@@ -222,6 +245,7 @@ class SimulatedTransport:
         self, link: Link, attempt: int, reply: HelloReply, connection: Connection | None
     ) -> None:
         """Handle the reply to this node's handshake."""
+        link.end_attempt(attempt)
         is_late = attempt != link.attempt or self._links.get(link.peer) is not link
         rejection = None if is_late else self._handshake.check_reply(link.peer, reply)
         if is_late or rejection is not None or connection is None:

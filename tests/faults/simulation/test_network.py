@@ -2,6 +2,7 @@
 
 import asyncio
 from collections.abc import Sequence
+from itertools import cycle
 from random import Random
 
 from kvorum.raft.messages import Message, TimeoutNow
@@ -13,6 +14,7 @@ from kvorum.testing.sim_network import NetworkOptions, SimulatedNetwork
 from kvorum.testing.sim_network_faults import NetworkFaults
 from kvorum.testing.trace import Trace
 from kvorum.testing.virtual_time import Gate, VirtualTimeLoop
+from tests.support.node_cluster import cluster_of
 from tests.support.virtual_time import in_virtual_time
 
 
@@ -151,3 +153,29 @@ async def test_a_cut_link_carries_nothing_and_cannot_be_dialled() -> None:
     network.dial("b", "a", reached.append)
     await asyncio.sleep(1)
     assert reached == [a]
+
+
+@in_virtual_time
+async def test_a_handshake_completes_between_nodes_that_never_run_at_the_same_time() -> None:
+    """With CPU quotas, a node's next time slice can begin long after it sent its handshake."""
+
+    async def take_turns(gates: Sequence[Gate]) -> None:
+        for gate in gates:
+            gate.shut()
+        for gate in cycle(gates):
+            gate.open()
+            await asyncio.sleep(0.05)
+            gate.shut()
+            await asyncio.sleep(0.25)
+
+    async with cluster_of(2) as cluster:
+        await cluster.leader()
+        await cluster.restart("n1")
+        gates = [machine.process.gate for machine in cluster.machines.values()]
+        turns = asyncio.ensure_future(take_turns(gates))
+        try:
+            await cluster.until(lambda: cluster["n1"].leadership.leader, timeout_s=60)
+        finally:
+            turns.cancel()
+            for gate in gates:
+                gate.open()
