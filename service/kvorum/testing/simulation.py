@@ -38,7 +38,7 @@ from kvorum.testing.visits import check_visits
 from kvorum.testing.workloads.base import Workload
 from kvorum.testing.workloads.catalogue import workloads_of
 from kvorum.testing.workloads.command_types import count_commands
-from kvorum.testing.workloads.thresholds import with_small_thresholds
+from kvorum.testing.workloads.thresholds import with_default_flow_control, with_small_thresholds
 
 ELECTION_TIMEOUTS_MAX = 40
 """Once all faults are healed, the cluster must recover within this many election timeouts."""
@@ -200,19 +200,17 @@ class _Simulation:
         timeout_s = ELECTION_TIMEOUTS_MAX * NODE_OPTIONS.election_timeout_s_max
         for workload in self._workloads:
             workload.heal()
-        cluster.trace.tell("all", "restart")
-        for machine in cluster.machines:
-            if machine.process is not None:
-                machine.crash(power=True)
-            cluster.start(machine)
-        await cluster.until(lambda: cluster.leader is not None, timeout_s, "a leader")
-        await cluster.until(operator.is_at_rest, 2 * timeout_s, "a stable membership")
-        await cluster.until(lambda: _is_caught_up(cluster), timeout_s, "all nodes caught up")
+        await _restart_all(cluster, operator, timeout_s)
         async with asyncio.timeout(timeout_s):
             for workload in self._workloads:
                 await workload.finish()
         for node in cluster.running:
             await self._progress(node)
+        # On a slow disk, a lowered limit can carry less than the leader's own periodic writes.
+        if with_default_flow_control(cluster.options.node) != cluster.options.node:
+            for machine in cluster.machines:
+                machine.options = with_default_flow_control(machine.options)
+            await _restart_all(cluster, operator, timeout_s)
         await check_slow_cluster_serves(cluster, self._random)
         lease_s = 2 * TTL_MS_MAX / 1000  # Clocks may still be slow.
         await cluster.until(lambda: _has_no_leases(cluster), timeout_s + lease_s, "leases expire")
@@ -287,6 +285,18 @@ class _Simulation:
             told=_response_counts(cluster) | dict(counts),
             commands=count_commands(log_of(cluster.invariants.decided)),
         )
+
+
+async def _restart_all(cluster: SimulatedCluster, operator: Operator, timeout_s: float) -> None:
+    """Cut the power of all nodes, start them, and require that they elect a leader and catch up."""
+    cluster.trace.tell("all", "restart")
+    for machine in cluster.machines:
+        if machine.process is not None:
+            machine.crash(power=True)
+        cluster.start(machine)
+    await cluster.until(lambda: cluster.leader is not None, timeout_s, "a leader")
+    await cluster.until(operator.is_at_rest, 2 * timeout_s, "a stable membership")
+    await cluster.until(lambda: _is_caught_up(cluster), timeout_s, "all nodes caught up")
 
 
 def _options(random: Random) -> ClusterOptions:

@@ -7,13 +7,19 @@ import gc
 import secrets
 import subprocess
 import sys
+from functools import partial
 from pathlib import Path
 
 import pytest
+from msgspec.structs import replace
 
 from kvorum.node.auth.permissions import UserPermissions
 from kvorum.node.service import KvService
-from kvorum.testing.simulation import run_seed
+from kvorum.testing.sim_cluster import ClusterOptions
+from kvorum.testing.sim_disk import USUAL_SYNC_S
+from kvorum.testing.sim_faults import Action, FaultOptions
+from kvorum.testing.sim_slowness import Slowness
+from kvorum.testing.simulation import Focus, run_seed
 from tests.faults.simulation import reach
 from tests.support.compiled import skip_if_compiled
 
@@ -53,3 +59,27 @@ def test_a_run_leaves_no_node_in_memory() -> None:
     before = alive()
     run_seed(2, seconds=10)
     assert alive() <= before
+
+
+def test_slow_disks_are_checked_with_the_default_flow_control(
+    monkeypatch: pytest.MonkeyPatch,
+) -> None:
+    """With one append in flight, these disks would not keep up with the leader's own writes."""
+
+    def slowest_disks(slowness: Slowness) -> Action:
+        for machine in slowness._cluster.machines:
+            machine.disk.sync_s = (0.8, 0.8)
+
+        def restore() -> None:
+            for machine in slowness._cluster.machines:
+                machine.disk.sync_s = USUAL_SYNC_S
+
+        return restore
+
+    def narrow(options: ClusterOptions) -> ClusterOptions:
+        node = replace(options.node, append_bytes_max=1, inflight_appends_max=1)
+        return replace(options, nodes=3, spares=0, node=node)
+
+    monkeypatch.setattr(Slowness, "kinds", lambda self: {"disks": partial(slowest_disks, self)})
+    focus = Focus(workloads=(), faults=FaultOptions(kinds=("kill",)), configure=narrow)
+    assert run_seed(1, seconds=1, focus=focus).entries

@@ -6,6 +6,8 @@ from typing import TypeVar
 from msgspec.structs import replace
 
 from kvorum.mvcc.thresholds import THRESHOLDS, Thresholds
+from kvorum.node.options import NodeOptions
+from kvorum.raft.types import APPEND_BYTES_MAX, INFLIGHT_APPENDS_MAX, SAVE_BYTES_MAX
 from kvorum.testing.sim_cluster import ClusterOptions
 
 T = TypeVar("T")
@@ -51,4 +53,14 @@ def with_small_thresholds(options: ClusterOptions, random: Random) -> ClusterOpt
         clients=replace(options.clients, late=draw(0.0, 0.01, 0.03)),
         step_s=draw(0.0, 0.00002, 0.0001),
         apply_step_s=random.choice((0.0002, 0.001, 0.004)),
+    )
+
+
+def with_default_flow_control(node: NodeOptions) -> NodeOptions:
+    """Restore the production limits on how much of the log a node replicates and saves at once."""
+    return replace(
+        node,
+        append_bytes_max=APPEND_BYTES_MAX,
+        inflight_appends_max=INFLIGHT_APPENDS_MAX,
+        save_bytes_max=SAVE_BYTES_MAX,
     )
