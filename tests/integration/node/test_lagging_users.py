@@ -33,6 +33,7 @@ from kvorum.node.auth.login import Caller
 from kvorum.node.kv.txn_results import Get, Transaction
 from kvorum.node.service import KvService
 from kvorum.raft.membership import AddLearner
+from kvorum.raft.messages import ReadIndex
 from kvorum.rest.app import create_app
 from kvorum.rest.types import RestOptions
 from tests.integration.node.users_bench import ANN, JOBS, ROOT, bench_of
@@ -338,3 +339,18 @@ async def test_a_lagging_new_member_does_not_reject_user_changes_as_conflicts() 
         await cluster.until(lambda: cluster[new].applied == cluster[bench.leader].applied)
         token = await (await bench.service(ROOT, new)).users.create_token("ann", "ci")
         assert token.text.startswith("kvt_")
+
+
+@in_virtual_time
+async def test_a_restarted_node_is_not_ready_until_it_accepts_watches() -> None:
+    """Its first ReadIndex request is lost if the leader connects to it before it has connected."""
+    async with bench_of(3) as bench:
+        cluster, follower = bench.cluster, bench.follower
+        cluster.network.hold(lambda message: isinstance(message, ReadIndex))
+        await cluster.restart(follower)
+        await cluster.until(lambda: cluster.network.held)
+        await cluster.level()
+        cluster.network.drop_held()
+        await cluster.until(lambda: cluster[follower].service.is_ready()[0])
+        ann = await bench.service(ANN, follower)
+        ann.watch(prefix_range(b"jobs/"), from_revision=1).close()

@@ -12,7 +12,7 @@ from kvorum.node.integrity.state_check import CHECKS_KEPT_MAX, StateComparison
 from kvorum.node.restrictions import Restrictions
 from kvorum.raft.core import Core
 from kvorum.raft.membership import Membership
-from kvorum.raft.messages import InstallSnapshot, Snapshot, StateHash
+from kvorum.raft.messages import InstallSnapshot, ReadState, Snapshot, StateHash
 from kvorum.raft.types import CoreOptions, EntryId, HardState, Index, NodeId, Term
 from kvorum.schemas.health_issues import LAG_MAX
 from tests.support.memory_snapshots import done
@@ -31,8 +31,22 @@ from tests.unit.node.service_bench import ServiceBench
 # --- Readiness ------------------------------------------------------------------------
 
 
-async def test_ready_means_a_leader_and_no_lag() -> None:
+def confirmed_bench() -> ServiceBench:
+    """Return a follower whose leader has responded to its first ReadIndex request."""
     bench = ServiceBench()
+    freshness, state = bench.leadership.freshness, bench.core.state
+    read = ReadState(freshness.request_confirmation(), Index(0), Term(0))
+    freshness.on_read_state(state.log, read, Term(0))
+    return bench
+
+
+async def test_a_node_is_not_ready_before_a_quorum_has_confirmed_its_state() -> None:
+    why = "catching up after startup: no quorum has confirmed this node's state yet"
+    assert ServiceBench().service.is_ready() == (False, why)
+
+
+async def test_ready_means_a_leader_and_no_lag() -> None:
+    bench = confirmed_bench()
     assert bench.service.is_ready()[0]
     bench.core.state.leader_commit = Index(LAG_MAX)
     assert bench.service.is_ready()[0]
@@ -46,7 +60,7 @@ async def test_ready_means_a_leader_and_no_lag() -> None:
 
 
 async def test_readiness_reports_why_peers_reject_this_node() -> None:
-    bench = ServiceBench()
+    bench = confirmed_bench()
     bench.leadership.on_rejected("nobody added this node")
     assert bench.service.is_ready()[0], "it has a leader all the same"
     bench.leadership.report(None)
@@ -84,7 +98,7 @@ async def test_a_node_that_is_becoming_a_voter_is_not_ready(
     membership: Membership, *, ready: bool
 ) -> None:
     """Until it votes, the next node must not be wiped. A permanent learner can serve reads."""
-    bench = ServiceBench()
+    bench = confirmed_bench()
     bench.core.state.membership = membership
     assert bench.service.is_ready()[0] == ready
     assert ("becoming a voter" in bench.service.is_ready()[1]) != ready

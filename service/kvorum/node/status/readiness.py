@@ -180,18 +180,25 @@ class Readiness:
         ):
             why = self._leadership.rejection or "see this node's log"
             return False, f"the leader ({self._leadership.leader}) cannot be reached: {why}"
+        problem = self._lag_problem() or self._pending_setup()
+        return not problem, problem or _READY
+
+    def _lag_problem(self) -> str:
+        """Return why this node is too far behind its leader to be ready, or ""."""
         state = self._raft
         # A new member may only have seen a snapshot that is older than its addition.
         known = max(state.leader_commit, state.log.commit, added_at_index(state.node))
         lag = known - self._machine.applied_index
         self._has_caught_up = self._has_caught_up or lag == 0
         if not self._has_caught_up:
-            return False, f"catching up after startup: {lag} entries behind the leader"
+            return f"catching up after startup: {lag} entries behind the leader"
+        # Until it knows its staleness, it rejects users' watches and stale reads.
+        if self._leadership.freshness.age_s(state.log) is None:
+            return "catching up after startup: no quorum has confirmed this node's state yet"
         # A few large entries can take longer to arrive than requests wait.
         if lag > LAG_MAX or (lag and self.availability.state is Serving.BEHIND):
-            return False, f"{lag} entries behind the leader"
-        pending = self._pending_setup()
-        return not pending, pending or _READY
+            return f"{lag} entries behind the leader"
+        return ""
 
     def _local_problem(self) -> str:
         """Return a reason for not being ready that does not depend on the leader, or ""."""
