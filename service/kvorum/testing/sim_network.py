@@ -106,16 +106,22 @@ class SimulatedNetwork(Generic[P]):
 
     # --- Delivery ---
 
-    def dial(self, caller: str, address: str, reach: Callable[[P], None]) -> bool:
+    def dial(
+        self,
+        caller: str,
+        address: str,
+        reach: Callable[[P], None],
+        lost: Callable[[], None] = lambda: None,
+    ) -> None:
         """Call ``reach`` with the endpoint at ``address`` after a delay, if it is reachable.
 
-        Return False if the network loses the call.
+        If the network loses the call, ``lost`` is called at once.
         """
         if self._is_lost(caller, address):
-            return False
+            lost()
+            return
         delay_s = self._random.uniform(*self.options.delay_s)
         self._at(self._loop.time() + delay_s, self._reach, address, reach)
-        return True
 
     def _reach(self, address: str, reach: Callable[[P], None]) -> None:
         place = self._places.get(address)

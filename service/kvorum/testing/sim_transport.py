@@ -222,11 +222,10 @@ class SimulatedTransport:
         else:
             self._handshake.take_id(hello, rejection)
         done = partial(caller.conclude, link, attempt, reply, connection)
-        is_sent = self._network.dial(
-            self.address, caller.address, lambda _: caller.gate.call_soon(done)
+        lost = partial(link.end_attempt, attempt)
+        self._network.dial(
+            self.address, caller.address, lambda _: caller.gate.call_soon(done), lost
         )
-        if not is_sent:
-            link.end_attempt(attempt)
 
     def _accept(self, hello: Hello, caller: "SimulatedTransport") -> Connection:
         self._names.learn(hello.member, hello.node_id)
