@@ -57,3 +57,10 @@ def test_the_series_of_users_count_only_beyond_their_limit():
 
     assert count_series(others + users[:5]) == 1
     assert count_series(others + users) == 4
+
+
+def test_a_new_leaders_round_trip_histogram_counts_without_its_buckets():
+    name = b"kvorum_peer_round_trip_seconds"
+    buckets = [name + b'_bucket{peer="a",le="%d"} 1' % n for n in range(40)]
+
+    assert count_series([*buckets, name + b'_sum{peer="a"} 1', name + b'_count{peer="a"} 1']) == 2
