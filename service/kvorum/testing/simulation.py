@@ -206,7 +206,8 @@ class _Simulation:
                 await workload.finish()
         for node in cluster.running:
             await self._progress(node)
-        # On a slow disk, a lowered limit can carry less than the leader's own periodic writes.
+        # With lowered limits, a slow disk cannot keep up with the leader, or takes too long for a
+        # snapshot.
         if with_default_flow_control(cluster.options.node) != cluster.options.node:
             for machine in cluster.machines:
                 machine.options = with_default_flow_control(machine.options)

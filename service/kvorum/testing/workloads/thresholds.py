@@ -6,7 +6,7 @@ from typing import TypeVar
 from msgspec.structs import replace
 
 from kvorum.mvcc.thresholds import THRESHOLDS, Thresholds
-from kvorum.node.options import NodeOptions
+from kvorum.node.options import SNAPSHOT_CHUNK_BYTES, NodeOptions
 from kvorum.raft.types import APPEND_BYTES_MAX, INFLIGHT_APPENDS_MAX, SAVE_BYTES_MAX
 from kvorum.testing.sim_cluster import ClusterOptions
 
@@ -57,9 +57,10 @@ def with_small_thresholds(options: ClusterOptions, random: Random) -> ClusterOpt
 
 
 def with_default_flow_control(node: NodeOptions) -> NodeOptions:
-    """Restore the production limits on how much of the log a node replicates and saves at once."""
+    """Restore the production limits on how much data a node replicates and saves at once."""
     return replace(
         node,
+        snapshot_chunk_bytes=SNAPSHOT_CHUNK_BYTES,
         append_bytes_max=APPEND_BYTES_MAX,
         inflight_appends_max=INFLIGHT_APPENDS_MAX,
         save_bytes_max=SAVE_BYTES_MAX,
