@@ -1,32 +1,16 @@
-"""Commands that a message offers for copying, quoted for a shell."""
+"""Commands that a message offers for copying, and that reach the cluster of the running one."""
+# ruff: noqa: PLC0414  # Commands import the quoting functions from here.
 
-import shlex
 from argparse import Namespace
-from collections.abc import Sequence
+
+from kvorum.util.shell import option as option
+from kvorum.util.shell import positional as positional
+from kvorum.util.shell import shell_line as shell_line
 
 
 def command_line(arguments: Namespace, command: str, *words: str) -> str:
     """Quote a command that reaches the same cluster, as the same user, as the running one."""
     return shell_line(["kvorum", *command.split(), *arguments.connection_words, *words])
-
-
-def shell_line(words: Sequence[str]) -> str:
-    """Quote words for a shell. Unprintable characters become escapes in ``$'…'``."""
-    return " ".join(shlex.quote(word) if word.isprintable() else _escaped(word) for word in words)
-
-
-def _escaped(word: str) -> str:
-    raw = word.encode(errors="surrogateescape")
-    return "$'" + raw.decode("latin-1").encode("unicode_escape").decode().replace("'", r"\'") + "'"
-
-
-def option(name: str, value: str) -> list[str]:
-    return [f"{name}={value}"] if value.startswith("-") else [name, value]
-
-
-def positional(value: str, options: Sequence[str]) -> list[str]:
-    """Return a positional argument and options, in an order that the parser accepts."""
-    return [*options, "--", value] if value.startswith("-") else [value, *options]
 
 
 def rollback_command(
