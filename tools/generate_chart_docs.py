@@ -109,7 +109,7 @@ def schema(current: str) -> str:
 
 _NUMBER = r"([0-9]+\.?[0-9]*|\.[0-9]+) *"
 _SIZE = f"^{_NUMBER}([kmgtKMGT][iI]?[bB]?|[bB])$"
-_DURATION = f"^({_NUMBER}(ms|s|min|m|h|d) *)+$"
+_DURATION = f"^({_NUMBER}(ms|s|min|m|h|d|w|y) *)+$"
 
 
 def settings_schema() -> dict[str, object]:

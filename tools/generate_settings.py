@@ -79,7 +79,8 @@ _DETAILS = """
   a path that includes them, unless that path already exists.
 - Sizes accept a unit: `KiB`, `MiB`, `GiB` and `TiB` (or `Ki`, `Mi`, …) are powers of 1024, and
   `kB`, `MB`, `GB` and `TB` (or `k`, `M`, …) are powers of 1000. Durations accept `ms`, `s`, `m`,
-  `h` and `d`, as in `1h30m`. A plain number has the unit in the variable's name.
+  `h`, `d`, `w` and `y` (365 days), as in `1h30m`. A plain number has the unit in the variable's
+  name.
 - An invalid value, or an unknown variable in the file, stops the node with exit code 2 and a
   message that names the variable. An invalid `OTEL_` variable in the environment only causes a
   warning, because it may be meant for another program.

@@ -7,8 +7,17 @@ _UNITS = ("B", "KiB", "MiB", "GiB", "TiB")
 _MINUTE_S, _HOUR_S, _DAY_S = 60, 3600, 86_400
 _NUMBER = r"([0-9]{1,30}(?:\.[0-9]{0,30})?|\.[0-9]{1,30})\s*"
 _SIZE = re.compile(_NUMBER + r"(?:([kmgt])(i?))?b?", re.IGNORECASE | re.ASCII)
-_DURATION = re.compile(_NUMBER + r"(ms|s|min|m|h|d)\s*")
-_UNITS_MS = {"ms": 1, "s": 1000, "m": 60_000, "min": 60_000, "h": 3_600_000, "d": 86_400_000}
+_DURATION = re.compile(_NUMBER + r"(ms|s|min|m|h|d|w|y)\s*")
+_UNITS_MS = {
+    "ms": 1,
+    "s": 1000,
+    "m": 60_000,
+    "min": 60_000,
+    "h": 3_600_000,
+    "d": 86_400_000,
+    "w": 7 * 86_400_000,
+    "y": 365 * 86_400_000,
+}
 
 
 def parse_size(text: str) -> int | None:

@@ -109,7 +109,7 @@ def test_a_subject_may_name_another_service_account() -> None:
             {"auth.applications.ci": {"subject": "a"}, "auth.oidc.issuer": "https://id.example"},
             "different issuers",
         ),
-        ({"auth.applications.ci": {"retention": {"a/": {"age": "1y"}}}}, "age"),
+        ({"auth.applications.ci": {"retention": {"a/": {"age": "6mo"}}}}, "age"),
         ({"auth.applications.root": {}}, "root"),
         ({"auth.applications.ci": {"readwrite": ["a/"]}}, "readwrite"),
     ],

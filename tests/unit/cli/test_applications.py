@@ -82,7 +82,7 @@ def test_an_invalid_file_is_rejected_with_the_cause(text: str, reason: str) -> N
 @pytest.mark.parametrize(
     ("retention", "reason"),
     [
-        ("{a/: {age: 1y}}", "'1y' is not an age"),
+        ("{a/: {age: 6mo}}", "'6mo' is not an age"),
         ("{a/: {age: '365'}}", "'365' is not an age"),
         ("{a/: {bytes: 16}}", "'16' is not a size"),
         ("{a/: {size: 1MiB}}", "unknown field `size`"),

@@ -11,6 +11,8 @@ from kvorum.cli.arguments import NEEDS_SERVER_PACKAGE, make_parser, parse
 from kvorum.cli.console import EXIT_CODES, Exit
 from kvorum.cli.main import main
 from kvorum.cli.parsers.common import duration_s, load
+from kvorum.cli.parsers.retention import age_s
+from kvorum.cli.parsers.times import time_ms
 
 # --- Commands and options --------------------------------------------------------------------
 
@@ -91,6 +93,17 @@ def test_an_invalid_endpoint_variable_does_not_affect_local_commands() -> None:
 )
 def test_times(text: str, seconds: float) -> None:
     assert duration_s(text) == seconds
+
+
+@pytest.mark.parametrize(("text", "days"), [("2w", 14), ("1y", 365), ("1y1w1d", 373)])
+def test_weeks_and_years(text: str, days: int) -> None:
+    assert duration_s(text) == age_s(text) == days * 86_400
+
+
+@pytest.mark.parametrize(("text", "days"), [("2w ago", 14), ("1 week ago", 7), ("1year ago", 365)])
+def test_weeks_and_years_ago(text: str, days: int) -> None:
+    earliest_ms = time_ms(f"{days}d ago")
+    assert earliest_ms <= time_ms(text) <= time_ms(f"{days}d ago")
 
 
 @pytest.mark.parametrize("text", ["", "s", "0", "-1s", "5 weeks", "1e400", "nan", "inf", "5sm"])

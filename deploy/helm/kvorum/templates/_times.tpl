@@ -2,8 +2,8 @@
 
 {{- define "kvorum.milliseconds" -}}
 {{- $sum := 0 -}}
-{{- $units := dict "" 1 "ms" 1 "s" 1000 "m" 60000 "min" 60000 "h" 3600000 "d" 86400000 -}}
-{{- range $part := regexFindAll "[0-9.]+(ms|s|min|m|h|d)?" (include "kvorum.scalar" . | nospace) -1 -}}
+{{- $units := dict "" 1 "ms" 1 "s" 1000 "m" 60000 "min" 60000 "h" 3600000 "d" 86400000 "w" 604800000 "y" 31536000000 -}}
+{{- range $part := regexFindAll "[0-9.]+(ms|s|min|m|h|d|w|y)?" (include "kvorum.scalar" . | nospace) -1 -}}
 {{- $unit := regexFind "[a-z]+" $part -}}
 {{- $sum = add $sum (mulf (trimSuffix $unit $part | float64) (get $units $unit) | int64) -}}
 {{- end -}}

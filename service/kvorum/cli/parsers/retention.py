@@ -71,7 +71,7 @@ def age_s(text: str) -> float:
     age_ms = parse_duration_ms(text)
     if age_ms is None or not 1 <= age_ms / 1000 <= _AGE_S_MAX:
         raise ArgumentTypeError(
-            f"{text!r} is not an age from 1s to 36500d, such as 12h or 365d, or {UNLIMITED}"
+            f"{text!r} is not an age from 1s to 36500d, such as 90d, 26w or 1y, or {UNLIMITED}"
         )
     return math.ceil(age_ms / 1000)
 
@@ -89,7 +89,7 @@ def add_commands(commands: Commands) -> None:
         "set", "keep a prefix's history, or change its limits", SET, ".retention:run_set"
     )
     declare.add("PREFIX", type=non_empty)
-    declare.add("--age TIME", f"drop older changes, such as 90d, or {UNLIMITED}", type=age_s)
+    declare.add("--age TIME", f"drop older changes, such as 90d or 1y, or {UNLIMITED}", type=age_s)
     declare.add("--bytes SIZE", "drop the oldest changes beyond this budget", type=budget_bytes)
     _add_confirmation(declare)
     of.client("list", "list the retained prefixes", LIST, ".retention:run_list")

@@ -13,7 +13,9 @@ from kvorum.util.local_time import instants_of
 
 EXAMPLES = "'15m ago', 14:30, 2:30pm, 'yesterday 14:30', '2026-11-23 14:30' or 2026-11-23T14:30:00Z"
 
-_AGO_PART = re.compile(r"(\d+(?:\.\d+)?) ?([smhd])(?:ec(?:ond)?s?|in(?:ute)?s?|(?:ou)?rs?|ays?)? ?")
+_AGO_PART = re.compile(
+    r"(\d+(?:\.\d+)?) ?([smhdwy])(?:ec(?:ond)?s?|in(?:ute)?s?|(?:ou)?rs?|ays?|eeks?|ears?)? ?"
+)
 _DATE = r"(?P<date>\d{4}-\d\d-\d\d|\d{8}|\d{4}-?w\d\d-?\d)"
 _SECONDS = r"\d\d(?:[.,]\d+)?"
 _CLOCK = rf"(?P<clock>\d\d?(?::\d\d(?::{_SECONDS})?|(?= ?[ap]m)))(?: ?(?P<half>[ap]m))?"
