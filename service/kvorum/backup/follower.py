@@ -11,7 +11,6 @@ A node's history can be shorter than one upload, so the steps must not wait for 
 All state is in the target and the cluster, so a process can be killed at any time.
 """
 
-import shlex
 from collections.abc import Callable, Iterable
 
 from msgspec import Struct
@@ -33,6 +32,7 @@ from kvorum.backup.writer import IDLE_MS, Writer
 from kvorum.client.errors import ClientError
 from kvorum.util.logs import Throttle
 from kvorum.util.reporting import ToolError
+from kvorum.util.shell import option, shell_line
 from kvorum.util.sizes import size_text
 from kvorum.util.text import counted
 
@@ -265,7 +265,9 @@ class Follower:
 
     def _rescue(self, other: Timeline) -> str:
         """Say how to read the writes that only another timeline has."""
-        source = shlex.join(["--from", self._target.shown(""), "--chain", other.label])
+        source = shell_line(
+            [*option("--from", self._target.shown("")), *option("--chain", other.label)]
+        )
         return (
             "It may be the only copy of writes that this cluster lacks; "
             f"`kvorum export lost.jsonl {source} --changes` saves them."

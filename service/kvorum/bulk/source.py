@@ -6,7 +6,6 @@ from contextlib import contextmanager
 from dataclasses import dataclass
 from io import BufferedIOBase, StringIO, TextIOWrapper
 from pathlib import Path
-from shlex import quote
 from typing import TextIO
 
 import msgspec
@@ -32,6 +31,7 @@ from kvorum.client.model import JSON_TYPE
 from kvorum.client.request import RAW_TYPE
 from kvorum.util.reporting import InvalidOption, ToolError
 from kvorum.util.saved_text import STANDARD_INPUT, encoding_of
+from kvorum.util.shell import path_word, shell_line
 
 READ_BYTES = 1 << 20
 """The read size. It is large because each read makes this thread wait for the writer threads."""
@@ -233,9 +233,10 @@ class Source:
             if start.startswith(mark):
                 unpacked = format_of(self.path.stem)
                 form = "" if unpacked == "jsonl" else f" --format {unpacked}"
-                name = "FILE" if self.name == STANDARD_INPUT else quote(self.name)
+                name = "FILE" if self.name == STANDARD_INPUT else self.name
+                unpack = shell_line([*program.split(), path_word(name)])
                 raise ToolError(
-                    f"{self.name} is compressed. Put `{program} {name} |` before this command, "
+                    f"{self.name} is compressed. Put `{unpack} |` before this command, "
                     f"and replace the file name with `-{form}`"
                 )
 

@@ -22,6 +22,7 @@ from kvorum.cli.parsers.common import (
 )
 from kvorum.client.environment import Environment
 from kvorum.client.errors import InvalidRequest
+from kvorum.util.shell import option
 
 TOPICS = {
     "Keys": ("get", "put", "del", "cas", "increment", "ls", "du", "txn", "watch", "compact"),
@@ -173,7 +174,7 @@ def _connection_words(arguments: Namespace) -> list[str]:
         "--user": arguments.as_user,
         "--token-file": arguments.token_file,
     }
-    return [word for name, value in options.items() if value for word in (name, value)]
+    return [word for name, value in options.items() if value for word in option(name, value)]
 
 
 def _add_cluster(arguments: Namespace, environ: Mapping[str, str], parser: ArgumentParser) -> None:

@@ -3,7 +3,6 @@
 import os
 import re
 import secrets
-import shlex
 import socket
 import stat
 from argparse import Namespace
@@ -34,6 +33,7 @@ from kvorum.cli.console import Console
 from kvorum.cli.output import printable
 from kvorum.cli.session import reports_errors
 from kvorum.util.reporting import InvalidOption, ToolError
+from kvorum.util.shell import option_text
 
 # --- Issuing certificates --------------------------------------------------------------------
 
@@ -205,11 +205,11 @@ def make_node(
     pair = for_node(ca, names, days)
     if dropped := _dropped_hosts(former, names):
         copy = _keep_node_files(directory)
-        every = shlex.quote(",".join([*dropped, *names]))
+        every = option_text("--host", ",".join([*dropped, *names]))
         warn(
             f"kvorum: the new certificate is not valid for {printable(', '.join(dropped))}. The "
             f"previous one is kept as {printable(str(copy))}. If the nodes share one "
-            f"certificate, run this command again with --host {printable(every)}"
+            f"certificate, run this command again with {every}"
         )
     certificate = _write(directory, NODE, pair)
     return f"{printable(str(certificate))}: for {', '.join(names)}, {validity}"

@@ -8,7 +8,6 @@ import asyncio
 import errno
 import os
 import secrets
-import shlex
 import shutil
 import signal
 import sys
@@ -34,6 +33,7 @@ from kvorum.errors import ConfigurationError, StartError
 from kvorum.net.listen import bind
 from kvorum.settings import Settings, load_settings, split_address
 from kvorum.util.addresses import ADMIN_SOCKET, rest_url, socket_path
+from kvorum.util.shell import shell_line
 
 # --- Node configuration ----------------------------------------------------------------------
 
@@ -90,9 +90,10 @@ class NodePlan(NamedTuple):
     @property
     def restart_command(self) -> str:
         """The shell command that starts this node manually, from any directory."""
-        variables = [f"{name}={value}" for name, value in self.added_environ.items()]
+        # A shell takes NAME=VALUE for an assignment only if the name is not quoted.
+        variables = [f"{name}={shell_line([value])}" for name, value in self.added_environ.items()]
         serve = ("kvorum", "serve", "--env-file", str(self.env_file))
-        return shlex.join([*variables, *(self.command if len(self.command) == 1 else serve)])
+        return " ".join([*variables, shell_line(self.command if len(self.command) == 1 else serve)])
 
 
 def find_env_files(directory: Path) -> list[Path]:
@@ -464,7 +465,8 @@ _JSON = "-H 'Content-Type: application/json'"
 def welcome(children: Sequence[Child], leader: str) -> str:
     """Return the banner of `kvorum dev`, with example commands for the running cluster."""
     first, other = (children[number % len(children)].plan.url for number in (0, 1))
-    plan, every = children[0].plan, ",".join(child.plan.url for child in children)
+    plan = children[0].plan
+    every = shell_line([",".join(child.plan.url for child in children)])
     ca_file = _typed(plan.ca_file) if first.startswith("https:") else ""
     curl = f"curl --cacert {ca_file}" if ca_file else "curl"
     password = _typed(plan.password_file)
@@ -503,7 +505,7 @@ def welcome(children: Sequence[Child], leader: str) -> str:
 
 def _typed(path: Path | None) -> str:
     """Quote a path for the shell, or return "" for None."""
-    return shlex.quote(str(path)) if path else ""
+    return shell_line([str(path)]) if path else ""
 
 
 # --- Supervisor ------------------------------------------------------------------------------

@@ -23,6 +23,7 @@ from kvorum.util.reporting import (
     ToolError,
     UnknownOutcome,
 )
+from kvorum.util.shell import option_text
 
 _TOOL_CODES: dict[type[ToolError], Exit] = {
     InvalidOption: Exit.USAGE,
@@ -162,9 +163,8 @@ def _failure_of(error: ClientError, takes_request_id: bool) -> CommandFailed:
     ):
         hint = CACERT_HINT if has_unknown_ca(error) else ""
     if takes_request_id and isinstance(error, OutcomeUnknown) and error.request_id:
-        hint = (
-            f"Retry with --request-id {error.request_id}, so that the write is applied only once."
-        )
+        same_id = option_text("--request-id", error.request_id)
+        hint = f"Retry with {same_id}, so that the write is applied only once."
     kind, code = classify(error)
     return CommandFailed(code, _text(error), hint=hint, kind=kind, **_fields(error))
 

@@ -24,6 +24,7 @@ from kvorum.client.tool_client import ToolClient
 from kvorum.rollout.plan import voters_of
 from kvorum.util.addresses import split_address
 from kvorum.util.reporting import ClusterUnavailable, ToolError, UnknownOutcome
+from kvorum.util.shell import in_backticks
 
 # --- Requests --------------------------------------------------------------------------------
 #
@@ -148,13 +149,14 @@ def _notes(response: Members) -> list[str]:
 
 def learner_instructions(member: Member, response: Members) -> str:
     """Return the instructions to print after adding a learner."""
+    promote = in_backticks("member", "promote", member.address)
     return (
         f"added {member.id} as a learner\n"
         f"{_loopback_warning(member, response)}"
         f"Next, start the node with SELF_ADDRESS={member.address} "
         "and the other members in OTHER_NODES.\n"
         "A previously removed node moves its old data aside automatically.\n"
-        f"When `member list` shows LAG 0, run `member promote {member.address}`.\n"
+        f"When `member list` shows LAG 0, run {promote}.\n"
         "Use the same connection options for both commands."
     )
 

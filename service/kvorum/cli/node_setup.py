@@ -17,6 +17,7 @@ from kvorum.storage.fs import OsFileSystem
 from kvorum.storage.layout import read_identity
 from kvorum.telemetry.logs import configure_logs
 from kvorum.util.addresses import rest_url
+from kvorum.util.shell import option_text
 
 _WELCOME = """\
 kvorum: node {name}
@@ -88,7 +89,7 @@ def _welcome(settings: Settings) -> str:
         url=url,
         peers=settings.self_address,
         data_dir=settings.data_dir,
-        endpoint="" if url == _USUAL_URL else f" --endpoint {url}",
+        endpoint="" if url == _USUAL_URL else f" {option_text('--endpoint', url)}",
     )
 
 

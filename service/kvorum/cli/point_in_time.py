@@ -1,7 +1,6 @@
 """Loading the backup that a command's options select, and the `snapshot status` command."""
 
 import os
-import shlex
 from argparse import Namespace
 from collections.abc import Sequence
 from pathlib import Path
@@ -31,6 +30,7 @@ from kvorum.cli.snapshot import load_single, show_status
 from kvorum.mvcc.changes import UNKNOWN_TTL_MS
 from kvorum.restore.load import Backup
 from kvorum.util.reporting import InvalidOption, ToolError
+from kvorum.util.shell import shell_line
 
 _OUTDATED_COPY = (
     "The first node restored revision {revision}. Copy the backup from its machine again, and "
@@ -58,7 +58,7 @@ def _archive(arguments: Namespace, console: Console, hint: str = "") -> Archive:
     if isinstance(where, S3Location) and not names:
         raise ToolError(f"object not found: {where}")
     advice = ["To use a single backup, give the path of its file."]
-    advice += [f"Newest: {shlex.quote(target.shown(name))}" for name in newest_backups(names)]
+    advice += [f"Newest: {shell_line([target.shown(name)])}" for name in newest_backups(names)]
     which = f" whose name starts with {chain}" if chain else ""
     raise ToolError(
         f"{where} has no full backup of `kvorum backup --follow`{which}",

@@ -2,7 +2,6 @@
 
 import os
 import secrets
-import shlex
 import time
 from argparse import Namespace
 from collections.abc import Iterable
@@ -37,6 +36,7 @@ from kvorum.storage.fs import ChownFileSystem, FileSystem
 from kvorum.storage.layout import IDENTITY
 from kvorum.storage.recover_cluster import RecoveryReport, force_new_cluster
 from kvorum.util.reporting import InvalidOption
+from kvorum.util.shell import option, path_word, shell_line
 
 # --- snapshot restore ------------------------------------------------------------------------
 
@@ -208,8 +208,14 @@ def _undo_advice(old: OldData, settings: Settings) -> str:
     if not old.index:
         return f"The old files are in {kept}."
     # The name differs for each restore, so that an undo cannot take the file of an earlier one.
-    save = ["kvorum", "snapshot", "save", f"undo-{old.cluster_id}.snapshot", "--from", str(kept)]
-    advice = _UNDO.format(kept=kept, old=old, save=shlex.join(save))
+    save = [
+        "kvorum",
+        "snapshot",
+        "save",
+        f"undo-{old.cluster_id}.snapshot",
+        *option("--from", str(kept)),
+    ]
+    advice = _UNDO.format(kept=kept, old=old, save=shell_line(save))
     return f"{advice}\n{_UNDO_WHERE}" if len(settings.members) > 1 else advice
 
 
@@ -234,9 +240,9 @@ def _command(loaded: Loaded, arguments: Namespace, restore_id: RestoreId) -> str
     options += ["--replace"] if arguments.replace else []
     options += ["--without-users"] if arguments.without_users else []
     options += ["--skip-hash-check"] if arguments.skip_hash_check else []
-    options += [word for file in arguments.identity for word in ("--identity", str(file))]
+    options += [word for file in arguments.identity for word in option("--identity", str(file))]
     options += [*loaded.options, "--restore-id", restore_id.text]
-    return shlex.join(["kvorum", "snapshot", "restore", str(arguments.source), *options])
+    return shell_line(["kvorum", "snapshot", "restore", path_word(str(arguments.source)), *options])
 
 
 def _summary(restored: Restored, backup: Backup, settings: Settings, command: str) -> str:

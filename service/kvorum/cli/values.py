@@ -16,6 +16,7 @@ from kvorum.client.model import JSON_TYPE
 from kvorum.client.request import RAW_TYPE
 from kvorum.util.reporting import InvalidOption, ToolError
 from kvorum.util.saved_text import STANDARD_INPUT, decoded, with_home
+from kvorum.util.shell import option_text
 from kvorum.util.text import json_text, printable
 
 
@@ -95,8 +96,9 @@ def warn_of_file(word: str, quoting: str, warn: Callable[[str], None]) -> None:
     The file is not read: a value such as ``@alice`` must not depend on the working directory.
     """
     if word.startswith("@") and os.path.isfile(with_home(word[1:])):  # noqa: PTH113  # never raises
+        from_file = option_text("--file", word[1:])
         warn(
-            f"kvorum: using the literal string {word}; use --file {word[1:]} to store the file's "
+            f"kvorum: using the literal string {word}; use {from_file} to store the file's "
             f"contents, or {quoting} to silence this warning"
         )
 

@@ -5,6 +5,7 @@ from collections.abc import Collection, Sequence
 from kvorum.restore.request import RestoreRequest
 from kvorum.restore.survey import Survey
 from kvorum.util.addresses import pod_of, short_name
+from kvorum.util.shell import option_text, shell_line
 
 NOTICE_S = 7 * 24 * 3600
 """How long the status notes a restore."""
@@ -15,24 +16,24 @@ GUIDE = "docs/how-to/restore-on-kubernetes.md"
 def kubectl_for(node: str) -> str:
     """Return the start of a kubectl command in the namespace of the pod with this peer address."""
     pod = pod_of(node)
-    return "kubectl" if pod is None else f"kubectl -n {pod[1]}"
+    return "kubectl" if pod is None else shell_line(["kubectl", "-n", pod[1]])
 
 
 def restore_command(node: str, options: str) -> str:
     """Return the pipeline that starts a restore, for the pod with this peer address."""
-    pod = short_name(node)
+    pod = shell_line([short_name(node)])
     kubectl = kubectl_for(node)
     return f"{kubectl} exec {pod} -- kvorum rollout restore-job {options} | {kubectl} create -f -"
 
 
 def undo_advice(voters: Sequence[str], replaced: str) -> str:
-    command = restore_command(voters[0], f"--undo-to {replaced}")
+    command = restore_command(voters[0], option_text("--undo-to", replaced))
     return f"each node has kept its old data. To undo this restore, run: {command}"
 
 
 def finishing_command(restored_node: str) -> str:
     """Return the command that gives all voters the data of one that has switched."""
-    return restore_command(restored_node, f"--from-node {short_name(restored_node)}")
+    return restore_command(restored_node, option_text("--from-node", short_name(restored_node)))
 
 
 def consequences(

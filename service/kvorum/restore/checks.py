@@ -1,6 +1,5 @@
 """The checks before a restore or a recovery, and the warnings that an operator must see."""
 
-import shlex
 from collections.abc import Iterator
 from pathlib import Path
 
@@ -23,6 +22,7 @@ from kvorum.storage.layout import (
 from kvorum.storage.ownership import check_parts
 from kvorum.storage.repair import read_outdated
 from kvorum.util.reporting import ToolError
+from kvorum.util.shell import option_text, path_word, shell_line
 
 _SAME_RESTORE_US = 3600 * 1_000_000
 """The age above which a restore ID is probably being reused by mistake."""
@@ -99,7 +99,8 @@ def was_quarantined(fs: FileSystem, data_dir: Path) -> bool:
 
 def rescue_command(data_dir: Path) -> str:
     """Return the command that saves the writes that a directory has, and the cluster lacks."""
-    return f"kvorum export lost.jsonl --from {shlex.quote(str(data_dir))} --changes --endpoint URL"
+    source = option_text("--from", str(data_dir))
+    return f"kvorum export lost.jsonl {source} --changes --endpoint URL"
 
 
 def log_warnings(backup: Backup, data_dir: Path) -> Iterator[str]:
@@ -116,7 +117,7 @@ def log_warnings(backup: Backup, data_dir: Path) -> Iterator[str]:
         entries = f"entry {last} was" if first == last else f"entries {first} to {last} were"
         yield (
             f"{entries} included, although not known to be committed; see "
-            f"`kvorum wal-dump {shlex.quote(str(data_dir))} --from {first}`"
+            f"`kvorum wal-dump {shell_line([path_word(str(data_dir))])} --from {first}`"
         )
 
 

@@ -1,10 +1,11 @@
 """What a restore reports about the prefixes that retain their history."""
 
-import shlex
 from collections.abc import Iterable, Iterator
 
 from kvorum.mvcc.types import Declaration
 from kvorum.restore.load import Backup
+from kvorum.schemas.retention import set_command
+from kvorum.util.shell import shell_line
 from kvorum.util.sizes import duration_text, size_text
 from kvorum.util.text import printable
 
@@ -30,10 +31,10 @@ def lost_declarations(backup: Backup, replaced: Iterable[Declaration]) -> Iterat
             prefix = _name(declaration)
             age = f"{declaration.age_s_max}s" if declaration.age_s_max else "unlimited"
             limits = ["--age", age, "--bytes", str(declaration.bytes_max)]
-            words = [*limits, "--", prefix] if prefix.startswith("-") else [prefix, *limits]
+            command = set_command(declaration.prefix.decode(errors="surrogateescape"), limits)
             yield (
                 f"the backup lacks the replaced data's retention of {prefix}. Once the cluster "
-                f"runs, declare it again: kvorum retention set {shlex.join(words)}"
+                f"runs, declare it again: {shell_line(command)}"
             )
 
 

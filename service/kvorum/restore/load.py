@@ -41,6 +41,7 @@ from kvorum.storage.fs import FileSystem, Opener, OsReader, Reader
 from kvorum.storage.layout import Identity, bootstrap_cluster_id, format_at
 from kvorum.storage.recover_cluster import SurvivingData, surviving_data
 from kvorum.storage.snapshot_file import BackupScan, Head, SnapshotWriter
+from kvorum.util.shell import in_backticks, option
 
 Progress = Callable[[int, int], None]
 """A progress callback that receives the work done and its total, which may change."""
@@ -500,9 +501,10 @@ def load_survivor(
     """
     backup = load_directory(fs, path, lambda _done, _total: None, is_last_copy=True)
     if backup.damage:
+        export = in_backticks("kvorum", "export", *option("--from", str(path)))
         raise DataDirectoryError(
-            f"{backup.damage}. Use another node's data. `kvorum export --from {path}` "
-            "reads the keys from before the damage."
+            f"{backup.damage}. Use another node's data. {export} reads the keys from before the "
+            "damage."
         )
     return replace(backup.head, membership=_membership_of(members)), backup.machine, backup.warnings
 

@@ -9,6 +9,7 @@ from kvorum.restore.lineage import Failure, Replacement, minute_text
 from kvorum.restore.node_state import NodeState
 from kvorum.restore.request import RestoreRequest
 from kvorum.util.addresses import short_name
+from kvorum.util.shell import option_text
 
 
 def failure_text(failure: Failure) -> str:
@@ -83,5 +84,7 @@ class Notices(Struct, frozen=True):
         when = f"at {record.time_text} with {record.source}"
         if not record.former_cluster_id:
             return f"the cluster was filled {when}"
-        command = restore_command(self.voters[0], f"--undo-to {record.former_cluster_id}")
+        command = restore_command(
+            self.voters[0], option_text("--undo-to", record.former_cluster_id)
+        )
         return f"the data was replaced {when}. To undo that, run `{command}`"

@@ -11,6 +11,7 @@ from kvorum.restore.lineage import RestoreHistory, minute_text
 from kvorum.restore.node_state import Copy, NodeState
 from kvorum.restore.notices import failure_text
 from kvorum.util.reporting import InvalidOption, ToolError
+from kvorum.util.shell import option_text
 
 
 def cluster_to_bring_back(choice: str, node: NodeState, kept: Mapping[str, str]) -> str:
@@ -51,7 +52,8 @@ def _check_is_last(node: NodeState, replaced: str) -> None:
         return
     raise ToolError(
         f"{why}. It has not replaced this pod's data, so there is nothing to undo",
-        hint=f"To undo the restore before it, use --undo-to {replaced}. That replaces the current "
+        hint=f"To undo the restore before it, use {option_text('--undo-to', replaced)}. "
+        f"That replaces the current "
         f"data with {describe_replaced(history, replaced)}.",
     )
 

@@ -7,6 +7,7 @@ from typing import Final
 from msgspec import Struct
 
 from kvorum.schemas.health_issues import HealthIssue, Kind
+from kvorum.util.shell import in_backticks, positional
 from kvorum.util.sizes import duration_text
 
 NOTICES_MAX: Final = 5
@@ -55,7 +56,8 @@ class ExpiringCredential(Struct, frozen=True, rename="camel"):
                 f"the previous secret of {token} is still in use and expires in {left}: give its "
                 "clients the new secret"
             )
-        command = f"`kvorum token rotate {self.id} --lasts 90d --overlap 1d`"
+        limits = ["--lasts", "90d", "--overlap", "1d"]
+        command = in_backticks("kvorum", "token", "rotate", *positional(self.id, limits))
         advice = (
             f"run {command}, and give its clients the new secret" if names_token else "rotate it"
         )

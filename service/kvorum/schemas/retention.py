@@ -4,14 +4,14 @@ Class names, docstrings and descriptions are published as OpenAPI schemas. A new
 default, so that responses from older releases can still be decoded.
 """
 
-from collections.abc import Collection, Iterable, Iterator
-from shlex import quote
+from collections.abc import Collection, Iterable, Iterator, Sequence
 from typing import Annotated, Final
 
 from msgspec import Struct
 
 from kvorum.schemas.health_issues import HealthIssue, Kind
 from kvorum.schemas.member_status import doc
+from kvorum.util.shell import in_backticks, positional
 from kvorum.util.sizes import size_text
 from kvorum.util.text import printable
 
@@ -67,17 +67,27 @@ class Discards(Struct, frozen=True, rename="camel", kw_only=True):
     until_time_ms: Annotated[int | None, doc("Its Unix time, if known.", 1795444269000)]
 
 
+def set_command(prefix: str, limits: Sequence[str]) -> list[str]:
+    """Return the words of the command that declares a prefix with the options ``limits``."""
+    argument = "PREFIX" if "\0" in prefix else prefix  # A NUL would end it, and name another one.
+    return ["kvorum", "retention", "set", *positional(argument, limits)]
+
+
 def check_retention(
     items: Iterable[RetentionItem], visible: Collection[RetentionItem]
 ) -> Iterator[HealthIssue]:
-    """Report each prefix whose history is short. Only the ``visible`` ones are named."""
+    """Report each prefix whose history is short. Only the ``visible`` ones are named.
+
+    The budget that discarded the changes is not recorded, and may have been raised since.
+    """
     for item in items:
         if item.is_short:
             name = printable(item.prefix) if item in visible else "a prefix"
-            argument = quote(name) if item in visible else "PREFIX"
+            command = set_command(item.prefix if item in visible else "PREFIX", ["--bytes", "SIZE"])
             text = (
-                f"the history of {name} reaches back less than a day, because it has filled its "
-                f"budget of {size_text(item.bytes_max)}: raise it with `kvorum retention set "
-                f"{argument} --bytes SIZE`, or move frequently written keys out of the prefix"
+                f"the history of {name} reaches back less than a day, because older changes did "
+                f"not fit its budget at the time. It now uses {size_text(item.size_bytes)} of "
+                f"{size_text(item.bytes_max)}. If that budget is still too small, raise it with "
+                f"{in_backticks(*command)}, or move frequently written keys out of the prefix"
             )
             yield HealthIssue(Kind.SHORT_HISTORY, text)

@@ -12,7 +12,6 @@ Releases up to 0.9.0 ignore the marks, move them along with the other files, and
 they rewrite the identity. The marks therefore need no format level.
 """
 
-import shlex
 from pathlib import Path
 
 from msgspec.structs import replace
@@ -37,6 +36,7 @@ from kvorum.storage.layout import (
     write_record,
 )
 from kvorum.storage.segment import first_sequence
+from kvorum.util.shell import in_backticks
 
 OWNER = "owner.json"
 _DAMAGED = Identity(0, "", "", "", "", ())
@@ -136,6 +136,6 @@ def _other_owner(part: Path, owner: Identity) -> ForeignPart:
 
 
 def _unknown_owner(part: Path) -> ForeignPart:
-    command = shlex.join(["cp", "-p", str(part.parent / IDENTITY), str(part / OWNER)])
-    advice = f"Only if you know that this directory's {OWNER} was lost, run `{command}`. "
+    command = in_backticks("cp", "-p", str(part.parent / IDENTITY), str(part / OWNER))
+    advice = f"Only if you know that this directory's {OWNER} was lost, run {command}. "
     return ForeignPart(part, f"its {OWNER} is missing or damaged", advice)

@@ -22,6 +22,7 @@ from kvorum.transport.codec import SHOWN_CHARACTERS_MAX, MalformedMessage, membe
 from kvorum.transport.hello import Hello, HelloReply, Rejection, RejectionKind
 from kvorum.transport.options import TransportOptions
 from kvorum.util.addresses import peer_address
+from kvorum.util.shell import in_backticks, positional
 
 
 def generation(member: NodeId) -> Index:
@@ -33,16 +34,22 @@ def generation(member: NodeId) -> Index:
     return Index(int(number, 16) if number else 0)
 
 
+def member_command(action: str, address: str) -> str:
+    """Return the command that adds or removes a member, for use within a sentence."""
+    return in_backticks("kvorum", "member", action, *positional(address))
+
+
 def how_to_join(address: str, members: Collection[str]) -> str:
     """Return instructions for adding a node with an empty data directory to a cluster.
 
     If its address is already an initial member, as in a cluster that was restored without this
     node, it must be removed before it can be added.
     """
+    add = member_command("add", address)
     if address not in members:
-        return f"run `kvorum member add {address}`"
+        return f"run {add}"
     return (
-        f"run `kvorum member remove {address}`, then `kvorum member add {address}`; or, if the "
+        f"run {member_command('remove', address)}, then {add}; or, if the "
         "others were restored from a backup, restore it too, with the same `--restore-id`, into an "
         "empty DATA_DIR"
     )
@@ -395,7 +402,7 @@ class MemberRules:
         )
         member = known.at(hello.sender_address)
         if member is None:
-            advice = f"Stop it, or add it again with `kvorum member add {hello.sender_address}`"
+            advice = f"Stop it, or add it again with {member_command('add', hello.sender_address)}"
         elif self._disks.is_vacant(member):
             return self._added_again(removed, member)
         else:
@@ -429,7 +436,7 @@ class MemberRules:
             )
         else:
             advice = (
-                f"run `kvorum member add {hello.sender_address}` to add it, or check "
+                f"run {member_command('add', hello.sender_address)} to add it, or check "
                 "OTHER_NODES on both"
             )
         return Rejection(

@@ -28,7 +28,7 @@ from kvorum.raft.membership import address_of
 from kvorum.raft.types import Index, NodeId
 from kvorum.transport.codec import REASON_CHARACTERS_MAX, MalformedMessage, member_id, shown
 from kvorum.transport.hello import Hello, HelloReply, Rejection, RejectionKind
-from kvorum.transport.members import generation, how_to_join, is_successor, name
+from kvorum.transport.members import generation, how_to_join, is_successor, member_command, name
 from kvorum.transport.options import PROTOCOL_VERSION, TransportOptions
 
 _PERSISTENT: Final = frozenset(
@@ -205,7 +205,7 @@ def _pause_until_added(own: OwnState, peer: NodeId, reply: HelloReply) -> Iterat
     if not own.is_excluded or (own.is_paused and is_removed):
         yield Exclude(
             f"{_will_not_form(own.options)}: {peer} reports that it already exists without this "
-            f"node. To join it, run `kvorum member add {own.options.self_address}`",
+            f"node. To join it, run {member_command('add', own.options.self_address)}",
             is_pause=not is_removed,
         )
 
@@ -230,7 +230,7 @@ def _rejection_text(own: OwnState, peer: NodeId, reply: HelloReply) -> str:
     if own.options.asks_to_join:
         return (
             f"this read replica is waiting for {peer} to add it; if its certificate is valid only "
-            f"for its own host, run `kvorum member add {address}`"
+            f"for its own host, run {member_command('add', address)}"
         )
     advice = how_to_join(address, reply.members)
     if address in reply.members:

@@ -40,4 +40,16 @@ def option_text(name: str, value: str) -> str:
 
 def positional(value: str, options: Sequence[str] = ()) -> list[str]:
     """Return a positional argument and options, in an order that the parser accepts."""
-    return [*options, "--", value] if value.startswith("-") else [value, *options]
+    return positionals(value, options=options)
+
+
+def positionals(*values: str, options: Sequence[str] = ()) -> list[str]:
+    """Return several positional arguments and options, in an order that the parser accepts."""
+    if any(value.startswith("-") for value in values):
+        return [*options, "--", *values]
+    return [*values, *options]
+
+
+def path_word(path: str) -> str:
+    """Return a path as an argument that is not taken for an option, whatever follows it."""
+    return f"./{path}" if path.startswith("-") and path != "-" else path

@@ -11,7 +11,7 @@ import pytest
 from kvorum.cli.parsers.cluster import AUTH
 from kvorum.client import Client, PermissionDenied
 from tests.support.certificates import Authority
-from tests.support.cli.command_line import CommandLine, ended, line_of
+from tests.support.cli.command_line import CommandLine, ended, line_of, pasted
 from tests.support.nodes import NodeProcess
 from tests.support.wait import eventually
 
@@ -157,8 +157,16 @@ def test_an_application_with_its_own_prefix(node: NodeProcess, tmp_path: Path) -
         with client.semaphore("exports", limit=2) as permit:
             assert permit.is_held
 
-    for words in (("put", "the motd", "2"), ("ls", "x/"), ("ls", "--start", "y"), ("compact", "2")):
-        root(*shlex.split(shop(*words, code=1).err.partition("root can run: kvorum ")[2]))
+    for words in (
+        ("put", "the motd", "2"),
+        ("put", "--", "-key", "1"),
+        ("ls", "--prefix=-it's\t/"),
+        ("ls", "--start=-a", "--end=-b"),
+        ("ls", "x/"),
+        ("ls", "--start", "y"),
+        ("compact", "2"),
+    ):
+        root(*pasted(shop(*words, code=1).err.partition("root can run: ")[2]))
         shop(*words)
     shop("get", "the motd")
     left = root("role", "revoke", "shop", "--prefix", "shop/", "--with-locks").out

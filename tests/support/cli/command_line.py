@@ -124,3 +124,10 @@ def line_of(process: "subprocess.Popen[str]") -> str:
     """Read the next line of the process's output."""
     assert process.stdout is not None
     return process.stdout.readline().rstrip("\n")
+
+
+def pasted(command: str) -> list[str]:
+    """Return the arguments that `kvorum` receives when a command is pasted into bash."""
+    script = f"""kvorum() {{ printf '%s\\0' "$@"; }}; {command}"""
+    printed = subprocess.run(["bash", "-c", script], capture_output=True, check=True).stdout
+    return printed.decode().split("\0")[:-1]

@@ -15,6 +15,7 @@ from kvorum.cli.parsers.keys import COUNT, REVISION, add_text_options, add_value
 from kvorum.cli.parsers.node import add_point_options, backup_source
 from kvorum.cli.parsers.times import EXAMPLES, NotATime, time_ms
 from kvorum.util.addresses import split_address
+from kvorum.util.shell import option_text
 
 
 def add_commands(commands: Commands) -> None:
@@ -455,7 +456,8 @@ def _named(text: str) -> str:
 def _target(text: str) -> str:
     """Validate the name of the export file. Reject ``config/``, which is probably a key prefix."""
     if text.endswith("/"):
+        selection = option_text("--prefix", text)
         raise ArgumentTypeError(
-            f"expected a file, not a directory; to select keys, use --prefix {text}"
+            f"expected a file, not a directory; to select keys, use {selection}"
         )
     return _named(text)

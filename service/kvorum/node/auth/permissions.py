@@ -7,7 +7,6 @@ Checks read this node's copy of the users table. They raise ``PermissionDenied``
 
 from collections.abc import Callable, Iterable, Sequence
 from math import inf
-from shlex import quote
 from typing import Final, NoReturn
 
 from kvorum.errors import Forbidden, PermissionDenied, Rejected, Unauthenticated, UsersCountNow
@@ -51,6 +50,7 @@ from kvorum.node.access import Need, Permissions, needs_of, retention_action
 from kvorum.node.auth.security import Grants, MergedRanges, MergedRoles
 from kvorum.node.types import Action, Identity
 from kvorum.schemas.role_names import OIDC, is_applied_role
+from kvorum.util.shell import option, positionals, shell_line
 
 _READ: Final = Access.READ  # a global is faster than an enum lookup
 _WRITE: Final = Access.WRITE
@@ -150,7 +150,8 @@ class UserPermissions(Permissions):
         self.refresh()
         if not self._is_unrestricted and role not in self._roles:
             message = f"user {self.user!r} lacks the role {role}, which is required"
-            self._deny(message, action, grant=f"user grant {quote(self.user)} {role}")
+            grant = shell_line(["user", "grant", *positionals(self.user, role)])
+            self._deny(message, action, grant=grant)
 
     def check_age(self, behind_ms: int | None) -> None:
         if not self._stale_ms_max or self._machine.users.mode is not _ON:
@@ -316,13 +317,13 @@ class UserPermissions(Permissions):
         verb = _VERBS[access]
         message = f"user {self.user!r} may not {verb} {_describe(keys)}"
         roles = {name for name in self._roles - FIXED_ROLES if not name.startswith(OIDC)}
-        role = quote(min(roles)) if len(roles) == 1 else "ROLE"
+        role = min(roles) if len(roles) == 1 else "ROLE"
         # A grant replaces the role's permission on the same keys, so it must include that one.
         is_both = self._grants.to(_WRITE if access is _READ else _READ).covers(keys)
         is_both |= keys.start.startswith((b"_locks/", b"_elections/"))  # waiters need both
         name, kind, _ = keys.start.partition(b":semaphore/")  # Each waiter's key is random.
         needed = prefix_range(name + kind) if kind and name.startswith(b"_locks/") else keys
-        grant = f"role grant {role} {'both' if is_both else verb} {_selector(needed)}"
+        grant = _grant_command(role, "both" if is_both else verb, needed)
         if any(is_applied_role(held, self.user) for held in roles):  # An apply would undo a grant.
             grant = "auth apply FILE, after adding these keys or locks to the application"
         self._deny(message, Action(verb, keys=keys), grant=grant)
@@ -518,11 +519,18 @@ def _describe(keys: KeyRange) -> str:
     return f"all keys from {start!r} to {keys.end.decode('utf-8', 'backslashreplace')!r}"
 
 
-def _selector(keys: KeyRange) -> str:
-    """Return the arguments of `kvorum role grant` that select a key range."""
-    start, end = (quote((key or b"").decode(errors="replace")) for key in (keys.start, keys.end))
+def _grant_command(role: str, access: str, keys: KeyRange) -> str:
+    """Return the `role grant` command for a key range, or "" if no argument can name the range."""
+    start = keys.start.decode(errors="replace")
     if keys == single_key(keys.start):
-        return start
-    if keys == prefix_range(keys.start):
-        return f"--prefix {start}"
-    return f"--start {start}" + ("" if keys.end is None else f" --end {end}")
+        words = positionals(role, access, start)
+    elif keys == prefix_range(keys.start):
+        words = positionals(role, access, options=option("--prefix", start))
+    else:
+        bounds = option("--start", start)
+        if keys.end is not None:
+            bounds += option("--end", keys.end.decode(errors="replace"))
+        words = positionals(role, access, options=bounds)
+    if any("\0" in word or "\ufffd" in word for word in words):  # The latter was not UTF-8.
+        return ""
+    return shell_line(["role", "grant", *words])
