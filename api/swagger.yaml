@@ -8578,7 +8578,7 @@ components:
           type: integer
           format: int64
         sizeBytes:
-          description: Size of all keys, as counted against the quota.
+          description: Size of all keys, leases and retention budgets, as counted against the quota.
           examples:
           - 98304
           type: integer
@@ -8595,11 +8595,25 @@ components:
           examples:
           - false
           type: boolean
+        reservedBytes:
+          $ref: '#/components/schemas/MemberStoreItemReservedBytes'
+          description: The part of `sizeBytes` that the budgets of retained prefixes reserve. Null for
+            a member of release 0.11 or older.
       required:
       - keys
       - sizeBytes
       - quotaBytes
       - isFull
+    MemberStoreItemReservedBytes:
+      description: The part of `sizeBytes` that the budgets of retained prefixes reserve. Null for a member
+        of release 0.11 or older.
+      examples:
+      - 0
+      anyOf:
+      - type: integer
+        format: int64
+      - type: 'null'
+      default: null
     MembersAnswer:
       title: MembersAnswer
       description: The current membership on the responding node.
@@ -9812,7 +9826,7 @@ components:
           type: integer
           format: int64
         sizeBytes:
-          description: Size of all keys, as counted against the quota.
+          description: Size of all keys, leases and retention budgets, as counted against the quota.
           examples:
           - 98304
           type: integer
@@ -9829,6 +9843,9 @@ components:
           examples:
           - false
           type: boolean
+        reservedBytes:
+          $ref: '#/components/schemas/StoreItemReservedBytes'
+          description: The part of `sizeBytes` that the budgets of retained prefixes reserve.
         revision:
           description: Store revision that the write created or the read observed.
           examples:
@@ -9891,6 +9908,13 @@ components:
       - watchers
       - formatLevel
       - formatLevelMax
+    StoreItemReservedBytes:
+      description: The part of `sizeBytes` that the budgets of retained prefixes reserve.
+      examples:
+      - 0
+      type: integer
+      default: 0
+      format: int64
     StreamEvent:
       title: StreamEvent
       description: One server-sent event of a stream that stays open.

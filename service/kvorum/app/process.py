@@ -127,6 +127,8 @@ def host_sample(
     metrics: DiskMetrics,
     agent: RestoreAgent,
     restored: RestoreNotice,
+    *,
+    has_dropped_log: bool,
 ) -> HostSample:
     """Sample this machine for the node's status. Unavailable values are None."""
     sync_s = metrics.sync_s
@@ -139,6 +141,7 @@ def host_sample(
         memory_bytes=resident_bytes(),
         disk_free_bytes=_space(directory)[0],
         restore_notice=agent.notice() or restored.text(time.time()),
+        has_dropped_log=has_dropped_log,
     )
 
 
@@ -383,7 +386,13 @@ class _Process:
         self._metrics.disk.sample_from(partial(disk_sample, self._directory, storage))
         restored = RestoreNotice(self._directory.fs, self._directory.path, self._identity)
         host = partial(
-            host_sample, self._settings, self._directory, self._metrics.disk, self._agent, restored
+            host_sample,
+            self._settings,
+            self._directory,
+            self._metrics.disk,
+            self._agent,
+            restored,
+            has_dropped_log=found.is_outdated,
         )
         authenticator = self._tls.authenticator()
         audit = None

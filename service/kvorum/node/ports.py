@@ -261,6 +261,7 @@ class HostSample(Struct, frozen=True, kw_only=True):
     ``sync_ms`` is the recent duration of a log sync. ``url`` is this node's public URL, or "" if
     none is configured. ``machine`` and ``zone`` are "" if they are unknown.
     ``restore_notice`` is what the status says about the restore that created this node's data.
+    ``has_dropped_log`` means that this process found a log that ended before the snapshot.
     """
 
     release: str = ""
@@ -271,6 +272,7 @@ class HostSample(Struct, frozen=True, kw_only=True):
     memory_bytes: int | None = None
     disk_free_bytes: int | None = None
     restore_notice: str = ""
+    has_dropped_log: bool = False
 
 
 # --- Initial state --------------------------------------------------------------------

@@ -26,6 +26,7 @@ from kvorum.node.api import (
     is_leader_quota_smaller,
 )
 from kvorum.rest.schemas import Position, Problem
+from kvorum.schemas.budgets import advice_for_space
 
 _log = logging.getLogger("kvorum.rest")
 
@@ -347,12 +348,13 @@ def describe_quota(store: StoreInfo, value_bytes: int | None = None) -> str:
         return f"{used} by this node's quota, but {LEADERS_IS_SMALLER}"
     used += " (QUOTA_BYTES)"
     if store.is_full:
-        return (
-            f"the store is full: {used}; delete keys until at most {RELIEF_PERCENT} % are used, or "
-            "raise the quota"
-        )
-    what = "the write" if value_bytes is None else f"a value of {value_bytes:,} bytes"
-    return f"{what} does not fit: {used}; write less, delete keys, or raise the quota"
+        problem = "the store is full"
+        usual = f"delete keys until at most {RELIEF_PERCENT} % are used, or raise the quota"
+    else:
+        what = "the write" if value_bytes is None else f"a value of {value_bytes:,} bytes"
+        problem = f"{what} does not fit"
+        usual = "write less, delete keys, or raise the quota"
+    return f"{problem}: {used}; {advice_for_space(usual, store.reserved_bytes, store.quota_bytes)}"
 
 
 def _fits_local_quota(store: StoreInfo, value_bytes: int | None) -> bool:

@@ -13,14 +13,13 @@ from typing import Final, Literal, Self
 from msgspec import Struct
 from msgspec.structs import force_setattr
 
+from kvorum.schemas.budgets import FULL_MIN, advice_for_space, large_budgets_warning
 from kvorum.schemas.member_status import MemberStatusItem, MemberStoreItem
 from kvorum.util.sizes import size_text
 
 LAG_MAX: Final = 64
 """A member that is more entries behind than this is lagging. /readyz uses the same limit."""
 _NEARLY_FULL = 0.8
-_FULL_MIN = 0.9
-"""A store at or below this fraction of its quota is not full because of its own size."""
 
 ANONYMOUS_ACCESS: Final = (
     "TLS_CLIENT_CA_FILE is set, but clients without a certificate can read and write all keys; "
@@ -64,6 +63,8 @@ class Kind(StrEnum):
     REPAIRED = "repaired", "notice", "quarantined"
     RESTORED = "restored", "notice", "restored"
     CREDENTIAL_EXPIRES = "credential-expires", "notice", "credentials"
+    LARGE_BUDGETS = "large-budgets", "notice", "store-quota"
+    OLD_LOG = "old-log", "notice", "quarantined"
 
     severity: Severity
     runbook: str
@@ -233,17 +234,38 @@ def check_stores(stores: Collection[MemberStoreItem]) -> Iterator[HealthIssue]:
         return
     store = max(stores, key=lambda candidate: (candidate.is_full, _fill(candidate)))
     used = f"{size_text(store.size_bytes)} of {size_text(store.quota_bytes)}"
-    if store.is_full and _fill(store) <= _FULL_MIN:
+    # All members have the same budgets, but those of older releases do not report them.
+    reserved_bytes = max(candidate.reserved_bytes or 0 for candidate in stores)
+    if store.is_full and _fill(store) <= FULL_MIN:
         text = (
             f"the store is marked full ({used}): either the NOSPACE alarm was raised (clear it "
             "with `etcdctl alarm disarm`), or the leader has a smaller QUOTA_BYTES"
         )
         yield HealthIssue(Kind.FULL, text)
     elif store.is_full:
-        text = f"the store is full ({used}): delete keys, or raise QUOTA_BYTES on all nodes"
-        yield HealthIssue(Kind.FULL, text)
+        usual = "delete keys, or raise QUOTA_BYTES on all nodes"
+        advice = advice_for_space(usual, reserved_bytes, store.quota_bytes)
+        yield HealthIssue(Kind.FULL, f"the store is full ({used}): {advice}")
     elif _fill(store) > _NEARLY_FULL:
+        if reserved_bytes:
+            used += f", of which retention budgets reserve {size_text(reserved_bytes)}"
         yield HealthIssue(Kind.NEARLY_FULL, f"the store is nearly full: {used}")
+
+
+def check_budgets(store: MemberStoreItem | None) -> Iterator[HealthIssue]:
+    """Yield a notice if retention budgets reserve more than half of a store's quota."""
+    if store and (text := large_budgets_warning(store.reserved_bytes or 0, store.quota_bytes)):
+        yield HealthIssue(Kind.LARGE_BUDGETS, text)
+
+
+def old_log_notice(member: str) -> HealthIssue:
+    """Describe a single voter that has dropped its log, and has no peer to get the writes from."""
+    text = (
+        f"{member} dropped its log when it started, because the log ends before the snapshot. If "
+        "it was an old copy, as below a missing mount, the writes after the snapshot are missing. "
+        "Check at once that the log's disk is mounted, and see docs/runbooks/quarantined.md"
+    )
+    return HealthIssue(Kind.OLD_LOG, text, member)
 
 
 def stopped_serving(member: str, why: str) -> HealthIssue:

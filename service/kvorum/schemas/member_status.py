@@ -33,7 +33,10 @@ MARGIN = (
     "work. Negative if too few are healthy and connected already."
 )
 KeyCount = Annotated[int, doc("Number of keys.", 1204)]
-StoreBytes = Annotated[int, doc("Size of all keys, as counted against the quota.", 98304)]
+StoreBytes = Annotated[
+    int, doc("Size of all keys, leases and retention budgets, as counted against the quota.", 98304)
+]
+RESERVED_BYTES = "The part of `sizeBytes` that the budgets of retained prefixes reserve."
 QuotaBytes = Annotated[int, doc("Limit on `sizeBytes`, or 0 for none.", 2147483648)]
 IsFull = Annotated[
     bool,
@@ -60,6 +63,9 @@ class MemberStoreItem(Struct, frozen=True, gc=False, rename="camel"):
     size_bytes: StoreBytes
     quota_bytes: QuotaBytes
     is_full: IsFull
+    reserved_bytes: Annotated[
+        int | None, doc(f"{RESERVED_BYTES} Null for a member of release 0.11 or older.", 0)
+    ] = None
 
 
 class MemberStatusItem(Struct, frozen=True, gc=False, rename="camel", kw_only=True):

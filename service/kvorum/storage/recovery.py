@@ -572,7 +572,8 @@ class Recovered(Struct, frozen=True):
 
     ``hard_state`` is never older than the snapshot. ``warnings`` are messages for the operator. If
     ``void`` is set, the log on disk does not continue the snapshot: ``entries`` is empty, and a
-    base record must be written before anything is appended.
+    base record must be written before anything is appended. ``is_outdated`` means that it ends
+    before the snapshot, and may be an old copy.
     """
 
     base: EntryId  # the last entry that the snapshot covers
@@ -582,6 +583,7 @@ class Recovered(Struct, frozen=True):
     tail: Tail
     void: bool
     usage: SegmentUsage
+    is_outdated: bool = False
 
 
 def recover(
@@ -618,7 +620,9 @@ def recover(
             seal_segment(file, firsts[-1])
     tail = Tail(path, scan.offset, scan.header.size_bytes, scan.sequence, scan.checksum)
     warnings = [*map(_describe_skipped, replay.skipped), *scan.warnings, *outdated]
-    return Recovered(base, replay.hard_state, replay.entries, warnings, tail, void, replay.usage)
+    return Recovered(
+        base, replay.hard_state, replay.entries, warnings, tail, void, replay.usage, bool(outdated)
+    )
 
 
 class Salvaged(Struct, frozen=True):

@@ -391,6 +391,7 @@ def test_a_log_is_moved_to_another_disk_and_its_old_copy_is_noticed(tmp_path):
         write(node, **{f"key/{number}": number for number in range(40)})
         eventually("a snapshot", lambda: list(data.glob("snapshots/*.snap")))
         write(node, last=1)
+        assert "dropped its log" not in CommandLine(node.url)("status").out
         node.stop()
 
         (data / "wal").rename(disk)
@@ -398,6 +399,8 @@ def test_a_log_is_moved_to_another_disk_and_its_old_copy_is_noticed(tmp_path):
         node.start()
         assert "last" not in served(node)
         write(node, meanwhile=1)
+        notes = CommandLine(node.url)("status", "-o", "json").json["notes"]
+        assert any("dropped its log" in note for note in notes)
         node.stop()
         assert "the log ends before the snapshot" in node.log
 

@@ -1,6 +1,7 @@
 """The routes for retained history on a secured node, in virtual time."""
 
 import asyncio
+import re
 from collections.abc import AsyncIterator
 from contextlib import asynccontextmanager
 from typing import Any
@@ -297,3 +298,54 @@ async def test_the_status_warns_for_a_day_and_names_only_readable_prefixes() -> 
         api.node.member.context.clock.leap(86_400)
         await asyncio.sleep(5)
         assert not await warnings("root")
+
+
+@in_virtual_time
+async def test_every_message_names_the_budget_that_keeps_an_empty_store_full(
+    caplog: pytest.LogCaptureFixture,
+) -> None:
+    async with api_of(quota_bytes=100 << 10) as api:
+        await api.declare(bytesMax=93 << 10)
+        assert (await api.send("PUT /key/large", {"value": "x" * 10_000})).status == 507
+        await asyncio.sleep(5)
+        [issue] = (await api("GET /cluster/status"))["findings"]
+        messages = [issue["text"], caplog.text.lower().replace("kib", "KiB")]
+        for line, body in (
+            ("PUT /key/small", {"value": 1}),
+            ("POST /leases", {"ttlSeconds": 60}),
+            ("PUT /retention?prefix=t/", {"bytesMax": 1024}),
+        ):
+            messages.append((await api.send(line, body)).json["detail"])
+        for message in messages:
+            assert "retention budgets reserve 93.0 KiB, so deleting keys cannot free" in message
+            assert "delete keys" not in message
+
+        await api.declare(bytesMax=50 << 10)
+        await api.put("small", 1)
+        detail = (await api.send("PUT /key/large", {"value": "x" * 60_000})).json["detail"]
+        assert "delete keys" in detail
+        assert "retention budgets reserve 50.0 KiB" in detail
+
+
+@in_virtual_time
+async def test_the_status_notes_budgets_above_half_of_the_quota() -> None:
+    async with api_of(quota_bytes=100 << 10) as api:
+        await api.declare(bytesMax=50 << 10)
+        assert (await api("GET /cluster/status"))["notices"] == []
+        await api.declare("t/", bytesMax=1024)
+        status = await api("GET /cluster/status")
+        assert [notice["kind"] for notice in status["notices"]] == ["large-budgets"]
+        assert status["findings"] == []
+        assert status["store"]["reservedBytes"] == 51 << 10
+
+
+@in_virtual_time
+async def test_a_raised_budget_is_not_called_full() -> None:
+    async with api_of() as api:
+        await api.declare(bytesMax=1024)
+        for number in range(8):
+            await api.put("s/hot", number)
+        await api.declare(bytesMax=1 << 20)
+        [issue] = (await api("GET /cluster/status"))["findings"]
+        assert re.search(r"It now uses \d+ B of 1.0 MiB", issue["text"])
+        assert "filled" not in issue["text"]

@@ -686,7 +686,8 @@ groups:
           summary: "{{ $labels.job }}: the store is full and rejects writes"
           description: >-
             {{ $labels.job }} returns 507 for writes that need space. Deletes still work. Writes resume when
-            10% of the quota is free and no etcd NOSPACE alarm is active.
+            10% of the quota is free and no etcd NOSPACE alarm is active. Retention budgets count in full,
+            and deleting keys does not free them: kvorum status shows the reserved bytes.
           runbook_url: docs/runbooks/store-quota.md
 
       - alert: KvorumStoreQuotaLow
@@ -699,7 +700,8 @@ groups:
           summary: "{{ $labels.job }}: {{ $value | humanizePercentage }} of the quota is used"
           description: >-
             The store of {{ $labels.job }} uses {{ $value | humanizePercentage }} of QUOTA_BYTES. Writes are
-            rejected when the quota is reached.
+            rejected when the quota is reached. Retention budgets count in full: kvorum status shows the
+            reserved bytes.
           runbook_url: docs/runbooks/store-quota.md
 
       - alert: KvorumStoreFillsUp

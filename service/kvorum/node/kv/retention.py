@@ -27,6 +27,7 @@ from kvorum.node.access import Permissions, retention_action
 from kvorum.node.consensus.context import NodeContext
 from kvorum.node.kv.declarations import describe_table, prefix_text
 from kvorum.node.kv.writes import WriteService
+from kvorum.schemas.budgets import advice_for_space
 from kvorum.schemas.retention import (
     AGE_S_MAX,
     BUDGET_BYTES_MAX,
@@ -169,10 +170,11 @@ class RetentionAdmin:
             return RetentionNotFound(f"no retention is declared for the prefix {prefix!r}; {hint}")
         quota_bytes = self._context.options.quota_bytes
         usage = f"{size_text(machine.size_bytes)} of {size_text(quota_bytes)} are used or reserved"
+        usual = "choose a smaller budget, delete keys, or raise QUOTA_BYTES on all nodes"
+        advice = advice_for_space(usual, machine.retention.reserved_bytes, quota_bytes)
         return Full(
             f"the budget for {prefix!r} does not fit into the quota, which reserves it in full "
-            f"({'the store is full' if machine.is_full else usage}); choose a smaller budget, "
-            "delete keys, or raise QUOTA_BYTES on all nodes"
+            f"({'the store is full' if machine.is_full else usage}); {advice}"
         )
 
 

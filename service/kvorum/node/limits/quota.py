@@ -5,6 +5,7 @@ from typing import Final
 
 from kvorum.mvcc.apply import RELIEF_PERCENT
 from kvorum.node.consensus.context import NodeContext
+from kvorum.schemas.budgets import advice_for_space
 
 _log = logging.getLogger("kvorum.node")
 
@@ -33,7 +34,11 @@ class FullStore:
         if age_s is None or age_s > CURRENT_S:
             return
         self._logged_full = not self._logged_full
-        sizes = {"store_bytes": self._machine.size_bytes, "quota_bytes": self._options.quota_bytes}
+        sizes = {
+            "store_bytes": self._machine.size_bytes,
+            "reserved_bytes": self._machine.retention.reserved_bytes,
+            "quota_bytes": self._options.quota_bytes,
+        }
         if self._logged_full:
             _log.warning("rejecting writes that need space: %s", self._why(), extra=sizes)
         else:
@@ -44,10 +49,10 @@ class FullStore:
             return ALARM_RAISED
         if is_leader_quota_smaller(self._machine.size_bytes, self._options.quota_bytes):
             return f"the store is full: {LEADERS_IS_SMALLER}"
-        return (
-            "the store is full. Delete keys until a tenth of the quota is free, or raise "
-            "QUOTA_BYTES on all nodes"
-        )
+        usual = "delete keys until a tenth of the quota is free, or raise QUOTA_BYTES on all nodes"
+        reserved_bytes = self._machine.retention.reserved_bytes
+        advice = advice_for_space(usual, reserved_bytes, self._options.quota_bytes)
+        return f"the store is full. {advice[0].upper()}{advice[1:]}"
 
 
 ALARM_RAISED: Final = (

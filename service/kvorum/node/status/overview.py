@@ -104,6 +104,7 @@ class MemberReport(Struct, frozen=True, kw_only=True, rename="camel"):
     * ``limits``: the shared limits that it has nearly reached.
     * ``lost_writes``: its evidence that the cluster has lost acknowledged writes, or "".
     * ``repair``: the age in seconds and the reason of its last repair.
+    * ``has_dropped_log``: at its start, it dropped a log that ended before its snapshot.
     * ``expiring``: the credentials that are in use and about to expire.
     """
 
@@ -136,6 +137,7 @@ class MemberReport(Struct, frozen=True, kw_only=True, rename="camel"):
     lost_writes: str = ""
     repair: tuple[float, str] | None = None
     expiring: tuple[ExpiringCredential, ...] = ()
+    has_dropped_log: bool = False
 
 
 class OwnReport:
@@ -178,7 +180,7 @@ class OwnReport:
             up_ms=round((context.clock.monotonic_s() - self._started_s) * 1000),
             recent=self._roles.recent(),
             followers=self._followers(),
-            store=MemberStoreItem(*usage),
+            store=MemberStoreItem(*usage, machine.retention.reserved_bytes),
             refusal=integrity.quarantine.condition().quarantine
             or context.restrictions.reason
             or "",
@@ -402,7 +404,7 @@ class Overviews:
         ]
         unknown = _kinds_unknown_to(condition, heard)
         findings = worst_first([issue for issue in issues if issue.kind not in unknown])
-        notices = tuple(self._notices(reports))
+        notices = (*self._notices(members, reports), *health_issues.check_budgets(own.store))
         return Overview(membership, members, tuple(findings), notices, margin, retention)
 
     def _rows(
@@ -433,10 +435,15 @@ class Overviews:
         )
 
     def _notices(
-        self, reports: Sequence[tuple[MemberStatusItem, MemberReport]]
+        self,
+        members: Sequence[MemberStatusItem],
+        reports: Sequence[tuple[MemberStatusItem, MemberReport]],
     ) -> Iterator[HealthIssue]:
         """Yield what an operator should know, although the cluster may be healthy."""
+        voters = [member.id for member in members if member.role == "voter"]
         for member, report in reports:
+            if report.has_dropped_log and voters == [member.id]:
+                yield health_issues.old_log_notice(member.name or member.id)
             if report.repair is not None:
                 yield from check_repair(member.name or member.id, *report.repair)
         restores = dict.fromkeys(report.restore_notice for _, report in reports)

@@ -67,6 +67,7 @@ class StoreInfo(Struct, frozen=True):
     format_level: int  # the format level in use
     format_level_max: int  # the highest level that this release supports
     alarms: Collection[int] = ()  # numeric ids of the members with a NOSPACE alarm
+    reserved_bytes: int = 0  # the part of size_bytes that retention budgets reserve
 
 
 def cluster_info(
@@ -109,6 +110,7 @@ def store_info(options: NodeOptions, machine: StateMachine, *, watchers: int) ->
         format_level=machine.level,
         format_level_max=options.level_max,
         alarms=machine.alarms,
+        reserved_bytes=machine.retention.reserved_bytes,
     )
 
 

@@ -89,6 +89,7 @@ class StoreItem(Model, frozen=True, kw_only=True):
     size_bytes: member_status.StoreBytes
     quota_bytes: member_status.QuotaBytes
     is_full: member_status.IsFull
+    reserved_bytes: Annotated[int, doc(member_status.RESERVED_BYTES, 0)] = 0
     revision: Revision
     compacted_revision: Annotated[int, doc("Oldest revision that can be read.", 12)]
     history_revisions: Annotated[int, doc("Number of revisions in the history.", 30)]

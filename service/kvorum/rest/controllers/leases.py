@@ -10,7 +10,14 @@ from msgspec.structs import asdict
 from kvorum.mvcc.types import Status
 from kvorum.node.api import KvService, LeaseView, lease_id_for
 from kvorum.rest import schemas
-from kvorum.rest.errors import CONFLICT, FULL, LEASE_NOT_FOUND, command_error, replay_headers
+from kvorum.rest.errors import (
+    CONFLICT,
+    FULL,
+    LEASE_NOT_FOUND,
+    command_error,
+    quota_detail,
+    replay_headers,
+)
 from kvorum.rest.framework import Kv, Limit, RequestId, Response, in_path, in_query
 from kvorum.rest.keys import key_text, to_seconds, valid_lease, valid_ttl_ms
 from kvorum.rest.openapi import (
@@ -151,7 +158,8 @@ class LeaseController(Controller):
         if outcome.changed:  # A grant changes no keys, so another request used this id.
             raise command_error(outcome, expected=())
         if outcome.status is not Status.SUCCESS:
-            raise command_error(outcome, expected=(Status.CONFLICT, Status.FULL))
+            detail = quota_detail(outcome, kv.store_info())
+            raise command_error(outcome, expected=(Status.CONFLICT, Status.FULL), detail=detail)
         body = GrantResponse(
             **common_fields(kv, request_id),
             id=lease,
