@@ -10,7 +10,8 @@ from urllib.parse import quote
 import msgspec
 from msgspec import Struct
 
-from kvorum.cli.parsers.retention import age_s, budget_bytes
+from kvorum.cli.parsers.retention import age_s, budget_bytes, short_age_warning
+from kvorum.cli.wildcards import prefix_warning
 from kvorum.client.model import Access
 from kvorum.schemas.role_names import OIDC, SUBJECT_CHARACTERS_MAX
 from kvorum.util.reporting import InvalidOption, ToolError
@@ -56,14 +57,20 @@ class Application(Struct, frozen=True, rename="camel", forbid_unknown_fields=Tru
         return list(dict.fromkeys((*self.read_write, *self.read)))
 
     def warnings(self) -> Iterator[str]:
-        """Yield a warning for each prefix that probably selects other keys than intended."""
+        """Yield a warning for each prefix or age limit that is probably not what was intended."""
         for prefix in dict.fromkeys((*self.prefixes, *self.retention)):
             if re.search(r"[\s,;]", prefix):
                 yield f"{prefix!r} is one prefix; write a list as [a/, b/]"
             elif re.search(r"[${]", prefix):
                 yield f"{prefix!r} is used literally, not expanded"
+            elif "*" in prefix:
+                yield prefix_warning(prefix)
             elif prefix and not prefix.endswith("/"):
                 yield f"{prefix!r} does not end in /, so it also covers {prefix}-admin/"
+        for prefix, limits in self.retention.items():
+            seconds, _ = limits.parse()
+            if warning := short_age_warning(seconds):
+                yield f"retention of {prefix!r}: {warning}"
 
     @property
     def access_by_prefix(self) -> dict[str, Access]:

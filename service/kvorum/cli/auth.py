@@ -18,6 +18,7 @@ from kvorum.cli.credentials import (
 from kvorum.cli.errors import CommandFailed
 from kvorum.cli.output import columns, counted, json_block, printable
 from kvorum.cli.session import connection_of, reports_errors, with_client
+from kvorum.cli.wildcards import key_warning, prefix_warning, warning_if_missing
 from kvorum.client import Client
 from kvorum.client.errors import Refused
 from kvorum.client.model import Me, NewToken, Permission, Role, Token, User, UsersMode
@@ -266,6 +267,8 @@ def run_grant_permission(client: Client, arguments: Namespace, console: Console)
     role = client.users.roles.grant(arguments.name, arguments.access, **_keys(arguments))
     for prefix in prefixes:
         role = client.users.roles.grant(arguments.name, arguments.access, prefix=prefix)
+    if warning := prefix_warning(arguments.prefix) or key_warning(arguments.key):
+        console.warn(f"warning: {warning}")
     _show(role, arguments, console, role_text(role))
 
 
@@ -275,7 +278,8 @@ def run_revoke_permission(client: Client, arguments: Namespace, console: Console
         held = client.users.roles.show(arguments.name).permissions
         if any(permission.prefix == prefix for permission in held):
             client.users.roles.revoke(arguments.name, prefix=prefix)
-    role = client.users.roles.revoke(arguments.name, **_keys(arguments))
+    with warning_if_missing(arguments.prefix, console, as_json=arguments.output == "json"):
+        role = client.users.roles.revoke(arguments.name, **_keys(arguments))
     _show(role, arguments, console, role_text(role))
 
 

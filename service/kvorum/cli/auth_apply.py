@@ -23,13 +23,15 @@ from kvorum.cli.auth import UNENFORCED, permission_text
 from kvorum.cli.console import Console
 from kvorum.cli.credentials import first_line
 from kvorum.cli.output import counted, json_block, printable
-from kvorum.cli.retention import Limits, retained_prefixes
+from kvorum.cli.retention import Limits, budget_warnings, retained_prefixes
 from kvorum.cli.session import with_client
-from kvorum.client import Client, Users
+from kvorum.client import Users
 from kvorum.client.errors import NotSignedIn
 from kvorum.client.model import Permission, User
+from kvorum.client.tool_client import ToolClient
 from kvorum.schemas.role_names import OIDC, applied_role, is_applied_role
 from kvorum.util.reporting import InvalidOption, ToolError
+from kvorum.util.shell import shell_line
 
 _PASSWORD_CHARACTERS_MIN = 12
 
@@ -93,10 +95,11 @@ class Planner:
         for name, application in wanted.items():
             if name in self._users and name not in self._owned:
                 role = self._prefix + name
+                add = shell_line(["kvorum", "role", "add", role])
+                grant = shell_line(["kvorum", "user", "grant", name, role])
                 raise ToolError(
                     f"user {name} exists, but this file did not create it; nothing was changed",
-                    hint="Choose another name, or let this file manage this user: "
-                    f"kvorum role add {role}; kvorum user grant {name} {role}",
+                    hint=f"Choose another name, or let this file manage this user: {add}; {grant}",
                 )
             if holders := self._other_holders(application.oidc_role):
                 raise ToolError(
@@ -186,7 +189,9 @@ class Planner:
         self._api.add(name, roles=roles)
 
 
-def _retention_steps(client: Client, wanted: Mapping[str, Application]) -> list[Step]:
+def _retention_steps(
+    client: ToolClient, wanted: Mapping[str, Application], console: Console
+) -> list[Step]:
     declared = [item for application in wanted.values() for item in application.retention.items()]
     stored = retained_prefixes(client) if declared else {}
     planned = {prefix: Limits.of(item) for prefix, item in stored.items()}
@@ -203,11 +208,14 @@ def _retention_steps(client: Client, wanted: Mapping[str, Application]) -> list[
             write = partial(limits.write, client, prefix, only_raise=True)
             steps.append(Step(text, write, check=partial(write, dry_run=True)))
             planned[prefix] = limits
+    if steps:
+        for warning in budget_warnings(client, planned.values()):
+            console.warn(f"kvorum: {warning}")
     return steps
 
 
 @with_client
-def run_apply(client: Client, arguments: Namespace, console: Console) -> None:
+def run_apply(client: ToolClient, arguments: Namespace, console: Console) -> None:
     file = Path(arguments.file)
     file_name, wanted = parse_applications(_read(arguments.file, console), file)
     for name, application in wanted.items():
@@ -220,7 +228,7 @@ def run_apply(client: Client, arguments: Namespace, console: Console) -> None:
     }
     mode = client.users.mode().mode
     steps = Planner(client.users, file_name).plan(wanted, passwords)
-    steps += _retention_steps(client, wanted)  # last, because they need format level 10
+    steps += _retention_steps(client, wanted, console)  # last, because they need format level 10
     if console.stdin.isatty() and not (file_name or arguments.dry_run or arguments.yes):
         _confirm_removals(steps, console)
     for step in steps:

@@ -44,6 +44,15 @@ class ClusterStatus(Struct, rename="camel", kw_only=True):
         return next(leaders, "")
 
     @property
+    def reserved_bytes(self) -> int:
+        """The part of the store's size that retention budgets reserve.
+
+        Release 0.11 does not report it, which leaves the budgets that the caller may see.
+        """
+        visible_bytes = sum(item.bytes_max for item in self.retention)
+        return int(self.store.get("reservedBytes", visible_bytes))
+
+    @property
     def knows_others(self) -> bool:
         """Whether the node can see other members. A quarantined one, or an old follower, cannot."""
         if self.is_old:

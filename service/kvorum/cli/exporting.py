@@ -22,6 +22,7 @@ from kvorum.cli.parsers.data import Everything
 from kvorum.cli.progress import ConsoleReporter
 from kvorum.cli.session import connect, options_of, reports_errors
 from kvorum.cli.signals import graceful_termination
+from kvorum.cli.wildcards import warn_of_wildcard
 from kvorum.client.errors import PermissionDenied
 from kvorum.client.tool_client import ToolClient
 from kvorum.storage.new_file import gathered
@@ -118,6 +119,8 @@ def _export_differing(
         for note in source_notes:
             console.warn(note)
     items = [step.new for step in merge.differing if step.new is not None]
+    if not items and arguments.output != "json":
+        warn_of_wildcard(export.prefix, console)
     listing = Listing(merge.source.revision, len(items), items)
     return _export(export, listing, arguments, console, keys_to_review(merge, export.covers))
 
@@ -146,6 +149,8 @@ def _export_changes(
         say(f"exported {counted(len(written), 'change')}{where}: {kinds}{export.skipped.summary}")
         values = shows_values(arguments, console.stderr if is_piped else console.stdout)
         say("\n".join([*merge_lines(selection, values=values), *notes]))
+        if not written:
+            warn_of_wildcard(export.prefix, console)
     return Exit.FAILED if export.skipped.not_utf8 else Exit.DONE
 
 
@@ -174,6 +179,7 @@ def _warn_of_empty_export(export: FileExport, arguments: Namespace, console: Con
     else:
         reason = "no key was found"
     console.warn(f"warning: the export is empty, because {reason}")
+    warn_of_wildcard(export.prefix, console)
 
 
 def _page_timeout_s(arguments: Namespace) -> float:

@@ -12,9 +12,11 @@ from kvorum.cli.output import columns, json_block, printable
 from kvorum.cli.parsers.retention import DEFAULT_AGE, DEFAULT_BYTES
 from kvorum.cli.session import with_client
 from kvorum.cli.shell_commands import command_line, positional
+from kvorum.cli.wildcards import prefix_warning
 from kvorum.client.history_calls import utc
 from kvorum.client.tool_client import ToolClient
 from kvorum.util.reporting import InvalidOption
+from kvorum.util.shell import option_text
 
 SHOWN_BY_DEFAULT = 50
 _AUTHORS = {"admin": "(admin socket)", "anonymous": "(anonymous)", "expiry": "(expired)"}
@@ -37,7 +39,8 @@ def scope_warnings(scope: Scope, keys: Iterable[str]) -> list[str]:
         return []
     name, slash, _ = rest.partition("/")
     other = printable(scope.name + name + slash)
-    return [f"--prefix {scope} also selects {other}. For only the folder, use --prefix {scope}/"]
+    folder = option_text("--prefix", f"{scope.name}/")
+    return [f"--prefix {scope} also selects {other}. For only the folder, use {folder}"]
 
 
 def retention_advice(client: ToolClient, history: ChangeHistory, arguments: Namespace) -> list[str]:
@@ -60,7 +63,7 @@ def retention_advice(client: ToolClient, history: ChangeHistory, arguments: Name
 
 def _prefix_to_retain(client: ToolClient, scope: Scope) -> str:
     """Return a prefix that contains a selection and can be retained, or ""."""
-    if scope.overlaps_own_keys:
+    if scope.overlaps_own_keys or "*" in scope.name:  # The latter is probably meant as a pattern.
         return ""
     folder = scope.name[: scope.name.rfind("/") + 1]
     if scope.is_prefix or not folder or Scope(folder, is_prefix=True).overlaps_own_keys:
@@ -79,6 +82,8 @@ def run_history(client: ToolClient, arguments: Namespace, console: Console) -> N
     changes = list(history.read(limit, values=values))
     more = history.has_more()
     warnings = scope_warnings(scope, (past.change.key for past in changes))
+    if not changes and (warning := prefix_warning(arguments.prefix)):
+        warnings.append(warning)
     if as_json:
         listed = [_past_fields(past, values=values) for past in changes]
         fields = {"changes": listed, "more": more, **_reach_fields(history), "warnings": warnings}

@@ -27,7 +27,9 @@ from kvorum.cli.session import options_of, reports_errors
 from kvorum.cli.shell_commands import rollback_command, shell_line
 from kvorum.cli.signals import graceful_termination
 from kvorum.cli.verdicts import show_verdicts
+from kvorum.cli.wildcards import prefix_warning
 from kvorum.client.tool_client import ToolClient
+from kvorum.util import shell
 from kvorum.util.reporting import InvalidOption, ToolError
 
 
@@ -76,7 +78,7 @@ def _import_file(arguments: Namespace, console: Console) -> int:
         raise CommandFailed(Exit.FAILED, str(error), hint=hint, command=command) from error
     finally:
         reporter.finish()
-    _print_warnings(source, arguments, ConsoleReporter(console, as_json=as_json))
+    _print_warnings(source, result, arguments, ConsoleReporter(console, as_json=as_json))
     undo = _undo_command(result, source.folder, arguments)
     if as_json:
         for line in _json_lines(result, undo, arguments):
@@ -118,7 +120,7 @@ def _without_prepending(arguments: Namespace) -> str:
     """Return the running command with --only in place of --prefix."""
     words = [re.sub("^--prefix(?==|$)", "--only", word) for word in arguments.argv]
     if arguments.only:  # It is the narrower one, and the last one counts.
-        words += ["--only", max(arguments.only, arguments.prefix, key=len)]
+        words += shell.option("--only", max(arguments.only, arguments.prefix, key=len))
     return shell_line(["kvorum", *words])
 
 
@@ -130,7 +132,9 @@ def _undo_command(result: ImportResult, prefix: str, arguments: Namespace) -> st
     return rollback_command(arguments, prefix, before, is_prefix=True, fits=fits)
 
 
-def _print_warnings(source: Source, arguments: Namespace, warnings: ConsoleReporter) -> None:
+def _print_warnings(
+    source: Source, result: ImportResult, arguments: Namespace, warnings: ConsoleReporter
+) -> None:
     if source.doubles_prefix:
         text = (
             f"all keys of the file already start with {source.prefix}, so they are stored under "
@@ -140,6 +144,9 @@ def _print_warnings(source: Source, arguments: Namespace, warnings: ConsoleRepor
     if (prefix := source.prefix) and not prefix.endswith("/"):
         text = f"--prefix does not end in /, so a key such as port is stored as {prefix}port"
         warnings.add({"warning": text}, printable(text))
+    unmatched = None if result.imported else arguments.only
+    for text in filter(None, (prefix_warning(source.prefix), prefix_warning(unmatched))):
+        warnings.add({"warning": text}, text)
     for line, text in sorted(source.warnings):
         warnings.add({"line": line, "warning": text}, f"line {line}: {printable(text)}")
     warnings.finish()

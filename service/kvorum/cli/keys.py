@@ -36,6 +36,7 @@ from kvorum.cli.values import (
     warn_of_file,
 )
 from kvorum.cli.verdicts import show_verdicts
+from kvorum.cli.wildcards import key_warning, prefix_warning, warn_of_wildcard, warning_if_empty
 from kvorum.client.calls import read_call, reader
 from kvorum.client.errors import (
     ClientError,
@@ -48,6 +49,7 @@ from kvorum.client.model import Event, KeyValue, Written
 from kvorum.client.request import WireKeyValue
 from kvorum.client.tool_client import ToolClient
 from kvorum.util.reporting import InvalidOption
+from kvorum.util.shell import option_text
 from kvorum.util.text import prefix_end
 
 # --- put, cas and del ------------------------------------------------------------------------
@@ -61,10 +63,10 @@ def key_not_found_error(key: str, *, hint: str = "") -> CommandFailed:
 
 
 def prefix_hint(key: str) -> str:
-    """Return a hint to use --prefix if the key ends in a slash, else ""."""
+    """Return a hint to use --prefix if the key ends in a slash or has a ``*``, else ""."""
     if not key.endswith("/"):
-        return ""
-    return f"To select all keys under it, use --prefix {printable(key)}"
+        return key_warning(key)
+    return f"To select all keys under it, use {option_text('--prefix', key)}"
 
 
 @with_client
@@ -213,7 +215,7 @@ def _delete_each(client: ToolClient, arguments: Namespace, console: Console) -> 
 
 def _retry_hint(key: str, error: ClientError) -> str:
     if isinstance(error, OutcomeUnknown):
-        again = f"Retry {printable(key)} alone with --request-id {error.request_id}"
+        again = f"Retry {printable(key)} alone with {option_text('--request-id', error.request_id)}"
         return f"{again}, then delete the keys after it."
     return f"Retry with {printable(key)} and the keys after it."
 
@@ -236,7 +238,7 @@ def _delete_range(client: ToolClient, arguments: Namespace, console: Console) ->
         except ClientError as error:
             again = "Run the same command again"
             if isinstance(error, OutcomeUnknown):
-                again += f" with --request-id {error.request_id}"
+                again += f" with {option_text('--request-id', error.request_id)}"
             message, hint = _deleted(deleted, first, done.revision), f"{again} to delete the rest."
             fields = {"deleted": deleted, "firstRevision": first, "revision": done.revision}
             raise partial_failure(error, message, hint=hint, **fields) from error
@@ -254,6 +256,8 @@ def _delete_range(client: ToolClient, arguments: Namespace, console: Console) ->
     if deleted:
         prefix = arguments.prefix or ""
         show_verdicts(client, arguments, console, prefix=prefix, revision=done.revision)
+    else:
+        warn_of_wildcard(arguments.prefix, console)
     return Exit.DONE
 
 
@@ -286,7 +290,8 @@ def show_level(client: ToolClient, arguments: Namespace, console: Console) -> No
     chosen = (arguments.start, arguments.end, arguments.revision)
     if chosen != (None, None, None) or arguments.reverse:
         raise InvalidOption("--folders can be combined only with PREFIX, --limit and --stale")
-    for name, fields in islice(_visible_names(client, arguments, console), arguments.limit):
+    names = warning_if_empty(_visible_names(client, arguments, console), arguments.prefix, console)
+    for name, fields in islice(names, arguments.limit):
         if arguments.output == "json":
             console.say(json_line(fields))
         else:
@@ -378,9 +383,10 @@ def _get_range(client: ToolClient, arguments: Namespace, console: Console) -> No
     """Print all keys with a prefix, read at one revision. An empty result is not an error."""
     if arguments.output == "raw":
         raise InvalidOption("-o raw requires a single KEY")
-    items = client.range(
+    found = client.range(
         prefix=arguments.prefix, revision=arguments.revision or 0, stale=arguments.stale
     )
+    items = warning_if_empty(found, arguments.prefix, console)
     if arguments.output == "table":
         _show_table(items, console)
         return
@@ -478,6 +484,8 @@ def _list(
             for prefix, start, end in ranges
         )
         console.say(json_line({"count": found}) if arguments.output == "json" else str(found))
+        if not found:
+            warn_of_wildcard(arguments.prefix, console)
         return
     parts = (
         client.range(
@@ -492,7 +500,8 @@ def _list(
         )
         for prefix, start, end in (reversed(ranges) if arguments.reverse else ranges)
     )
-    items = islice(chain.from_iterable(parts), arguments.limit)
+    listed = islice(chain.from_iterable(parts), arguments.limit)
+    items = warning_if_empty(listed, arguments.prefix, console)
     if arguments.output == "json":
         for item in items:
             console.say(json_line(as_fields(item)))
@@ -530,6 +539,10 @@ def run_watch(client: ToolClient, arguments: Namespace, console: Console) -> Non
     with graceful_termination():
         if hint := prefix_hint(arguments.key or ""):
             _warn_if_missing(client, arguments.key, hint, console)
+        if prefix_warning(arguments.prefix) and not client.count(
+            prefix=arguments.prefix, stale=True
+        ):
+            warn_of_wildcard(arguments.prefix, console)
         for revision, event in islice(_events(client, arguments), arguments.changes):
             _show(revision, event, arguments, console)
             console.flush()

@@ -12,6 +12,7 @@ from kvorum.cli.output import counted, json_block
 from kvorum.cli.progress import ConsoleReporter
 from kvorum.cli.session import options_of, timeout_of
 from kvorum.cli.signals import ENDING, Interrupted, handling
+from kvorum.cli.wildcards import prefix_warning
 from kvorum.client import AsyncClient
 from kvorum.client.state import tls_context
 from kvorum.etcd.remote import StoreFailed, Unreachable, WriteRejected
@@ -52,6 +53,8 @@ def _run(arguments: Namespace, console: Console, prefix: str, *, is_import: bool
         replace=arguments.replace,
     )
     reporter = ConsoleReporter(console, as_json=arguments.output == "json")
+    if warning := prefix_warning(prefix):  # Now, because the migration runs until it is stopped.
+        reporter.add({"warning": warning}, warning)
     migration = Migration(options, reporter)
     try:
         asyncio.run(_until_signal(migration, arguments))

@@ -2,7 +2,7 @@
 
 import math
 from argparse import Namespace
-from collections.abc import Iterator, Sequence
+from collections.abc import Iterable, Iterator, Sequence
 from contextlib import contextmanager
 from typing import NamedTuple
 
@@ -10,12 +10,22 @@ from kvorum.bulk.mirror_copies import ReleaseCopy, copies_of
 from kvorum.cli.console import Console, Exit
 from kvorum.cli.errors import CommandFailed
 from kvorum.cli.output import columns, counted, json_block, printable
-from kvorum.cli.parsers.retention import DEFAULT_AGE, DEFAULT_BYTES, UNLIMITED, age_s, budget_bytes
+from kvorum.cli.parsers.retention import (
+    DEFAULT_AGE,
+    DEFAULT_BYTES,
+    UNLIMITED,
+    age_s,
+    budget_bytes,
+    short_age_warning,
+)
 from kvorum.cli.session import with_client
 from kvorum.cli.shell_commands import command_line, option, positional
-from kvorum.client import Client, txn
+from kvorum.cli.wildcards import prefix_warning, warning_if_missing
+from kvorum.client import Client, calls, txn
 from kvorum.client.errors import ClientError
 from kvorum.client.model import RetainedPrefix, RetentionResult
+from kvorum.client.tool_client import ToolClient
+from kvorum.schemas.budgets import large_budgets_warning
 from kvorum.util.local_time import local_time
 from kvorum.util.reporting import ToolError
 from kvorum.util.sizes import size_text
@@ -23,8 +33,12 @@ from kvorum.util.sizes import size_text
 _UNITS_S = {"d": 86_400, "h": 3600, "m": 60, "s": 1}
 _NONE_RETAINED = "no retained prefixes; only those that you may read are listed"
 _OUTSIDE_THE_STORE = (
-    "Past values can also remain in mirrors' cache files, in the nodes' logs and snapshots, in "
-    "before-restore-N directories, and in backups and exports."
+    "Past values can also remain in:\n"
+    "  - mirrors' cache files. Delete those of stopped workers: a worker that starts from one can\n"
+    "    put the value back into its release's copy.\n"
+    "  - the results of recent reads, which GET /command/ID returns\n"
+    "  - the nodes' logs and snapshots, and GET /cluster/log, which reads the log\n"
+    "  - before-restore-N directories, backups and exports"
 )
 
 
@@ -101,6 +115,32 @@ def _point_text(revision: int | None, time_ms: int | None) -> str:
     return f"revision {revision}" + ("" if time_ms is None else f" ({local_time(time_ms)})")
 
 
+# --- Warnings --------------------------------------------------------------------------------
+
+
+def _declaration_warnings(prefix: str, given_age_s: float | None) -> list[str]:
+    warnings = [prefix_warning(prefix), short_age_warning(given_age_s)]
+    if prefix[-1].isalnum():
+        name = printable(prefix)
+        warnings.append(f"{name} does not end in /, so it also covers {name}-admin/")
+    return [warning for warning in warnings if warning]
+
+
+def budget_warnings(client: ToolClient, planned: Iterable[Limits]) -> list[str]:
+    """Warn if the budgets of all prefixes, ``planned``, exceed half of the quota."""
+    reserved_bytes = sum(limits.bytes_max for limits in planned)
+    quota_bytes = client.executor.run(calls.node_status()).store["quotaBytes"]
+    warning = large_budgets_warning(reserved_bytes, quota_bytes)
+    return [warning] if warning else []
+
+
+def unmatched_warnings(items: Iterable[RetainedPrefix]) -> Iterator[str]:
+    """Warn about each retained prefix that has a ``*`` and no changes."""
+    for item in items:
+        if not item.changes and (warning := prefix_warning(item.prefix)):
+            yield f"the retained history of {printable(item.prefix)} is empty. {warning}"
+
+
 # --- Previews --------------------------------------------------------------------------------
 
 
@@ -145,14 +185,18 @@ def _fields(
 
 
 @with_client
-def run_set(client: Client, arguments: Namespace, console: Console) -> None:
+def run_set(client: ToolClient, arguments: Namespace, console: Console) -> None:
     prefix = arguments.prefix
     name = printable(prefix)
-    present = Limits.of(retained_prefixes(client).get(prefix))
-    limits = present.with_given(arguments.age, arguments.bytes)
+    planned = {item.prefix: Limits.of(item) for item in retained_prefixes(client).values()}
+    limits = planned.get(prefix, Limits.of(None)).with_given(arguments.age, arguments.bytes)
+    planned[prefix] = limits
     preview = limits.write(client, prefix, dry_run=True)
-    if prefix[-1].isalnum() and arguments.output != "json":
-        console.warn(f"warning: {name} does not end in /, so it also covers {name}-admin/")
+    warnings = _declaration_warnings(prefix, arguments.age)
+    warnings += budget_warnings(client, planned.values())
+    if arguments.output != "json":
+        for warning in warnings:
+            console.warn(f"warning: {warning}")
     _confirm(_discarded(preview), arguments, console)
     if arguments.dry_run:
         result = preview
@@ -161,7 +205,7 @@ def run_set(client: Client, arguments: Namespace, console: Console) -> None:
         result = limits.write(client, prefix)
         assert result.retention is not None
         text = f"keeping the history of {name} since {start_text(result.retention)}: {limits}"
-    fields = _fields(result, preview, arguments)
+    fields = _fields(result, preview, arguments) | {"warnings": warnings}
     console.print_result(arguments.output, json=json_block(fields), raw=name, text=text)
 
 
@@ -173,6 +217,8 @@ def run_list(client: Client, arguments: Namespace, console: Console) -> None:
     text = "\n".join(columns(rows)) if items else _NONE_RETAINED
     raw = "\n".join(printable(item.prefix) for item in items)
     console.print_result(arguments.output, json=json_block({"items": items}), raw=raw, text=text)
+    for warning in unmatched_warnings(items):
+        console.warn(f"warning: {warning}")
 
 
 def _row(item: RetainedPrefix) -> tuple[str, ...]:
@@ -184,7 +230,8 @@ def _row(item: RetainedPrefix) -> tuple[str, ...]:
 def run_remove(client: Client, arguments: Namespace, console: Console) -> None:
     prefix = arguments.prefix
     name = printable(prefix)
-    with _requiring_retention():
+    as_json = arguments.output == "json"
+    with _requiring_retention(), warning_if_missing(prefix, console, as_json=as_json):
         preview = client.retention.remove(prefix, dry_run=True)
     _confirm(_discarded(preview), arguments, console)
     result = preview if arguments.dry_run else client.retention.remove(prefix)
@@ -233,7 +280,7 @@ def _check_is_known(client: Client, key: str) -> None:
     """
     if any(client.history(key, limit=1, keys_only=True)) or copies_of(client, key):
         return
-    advice = "Give one key, not a prefix." if key.endswith("/") else "Check its name."
+    advice = "Give one key, not a prefix." if key.endswith(("/", "*")) else "Check its name."
     raise CommandFailed(
         Exit.NOT_FOUND,
         f"{printable(key)} does not exist, and has no past values. Nothing was changed",

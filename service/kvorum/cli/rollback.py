@@ -15,6 +15,7 @@ from kvorum.cli.output import counted, json_block, printable
 from kvorum.cli.session import with_client
 from kvorum.cli.shell_commands import rollback_command, shell_line
 from kvorum.cli.verdicts import show_verdicts
+from kvorum.cli.wildcards import prefix_warning
 from kvorum.client.model import KeyValue
 from kvorum.client.tool_client import ToolClient
 from kvorum.util.reporting import InvalidOption, ToolError
@@ -40,7 +41,7 @@ def run_rollback(client: ToolClient, arguments: Namespace, console: Console) -> 
     reconciler = Reconciler(client, scope, wanted, keeps_leased=True)
     plan = reconciler.plan()
     if not (past.items or plan.stored):
-        raise key_not_found_error(scope.name, hint=prefix_hint(arguments.key or ""))
+        raise key_not_found_error(scope.name, hint=_not_found_hint(scope))
     if plan.leased and not scope.is_prefix:
         raise ToolError(
             f"{scope} has a lease, or had one at revision {past.revision}, so it cannot be rolled "
@@ -53,6 +54,10 @@ def run_rollback(client: ToolClient, arguments: Namespace, console: Console) -> 
     if revision is not None:
         written = [change.key for change in plan.changes]
         show_verdicts(client, arguments, console, keys=written, revision=revision)
+
+
+def _not_found_hint(scope: Scope) -> str:
+    return prefix_warning(scope.name) if scope.is_prefix else prefix_hint(scope.name)
 
 
 def _from_history(client: ToolClient, scope: Scope, arguments: Namespace) -> _State:
@@ -92,7 +97,7 @@ def _from_backup(
     items = [item for item in keys if scope.covers(item.key)]
     if not items:
         text = f"{arguments.source} does not contain {scope}. Nothing was changed"
-        raise CommandFailed(Exit.NOT_FOUND, text, hint=prefix_hint(arguments.key or ""))
+        raise CommandFailed(Exit.NOT_FOUND, text, hint=_not_found_hint(scope))
     return _State(keys.revision, items)
 
 

@@ -18,7 +18,7 @@ from kvorum.cli.console import Console, Exit
 from kvorum.cli.errors import endpoint_failure
 from kvorum.cli.live import BOLD, PLAIN, RED, YELLOW, Line, show_live
 from kvorum.cli.output import columns, counted, json_block, printable
-from kvorum.cli.retention import start_text
+from kvorum.cli.retention import start_text, unmatched_warnings
 from kvorum.cli.session import with_client
 from kvorum.cli.verdicts import standing_rejections
 from kvorum.client.retry import Cause
@@ -32,7 +32,7 @@ from kvorum.schemas.health_issues import (
     health_of,
     worst_first,
 )
-from kvorum.schemas.member_status import MemberStatusItem
+from kvorum.schemas.member_status import MemberStatusItem, MemberStoreItem
 from kvorum.schemas.replace_token import ReplaceToken
 from kvorum.util.sizes import duration_text, size_text
 
@@ -253,6 +253,7 @@ def _notes(view: ClusterStatus, rows: Sequence[Row]) -> Iterator[str]:
         )
     if sum(member.role == "voter" for member in view.members) == 1:
         yield "with a single voter, data is not replicated and is lost if its disk fails"
+    yield from unmatched_warnings(view.retention)
     # A voter that an unfinished restore has switched is in another cluster, which ``view`` lacks.
     others = (notice for row in rows if row.status for notice in row.status.notices)
     restores = (notice for notice in others if notice.kind == Kind.RESTORED)
@@ -302,16 +303,22 @@ def headline(overview: Overview) -> str:
 
 
 def store_line(overview: Overview) -> str:
-    store = overview.view.store if overview.view and overview.view.members else {}
-    if not store:
+    view = overview.view
+    if view is None or not (view.members and view.store):
         return ""
+    store = view.store
+    size = size_text(store.get("sizeBytes", 0) - view.reserved_bytes)
+    if view.reserved_bytes:
+        size += f", plus {size_text(view.reserved_bytes)} reserved by retention budgets"
     quota = store.get("quotaBytes", 0)
     of_quota = f" of {size_text(quota)}" if quota else ""
+    if quota and view.reserved_bytes:
+        of_quota = f",{of_quota}"
     oldest = store.get("compactedRevision", 0)
     history = f"history from revision {oldest}" if oldest else "all history kept"
     return (
-        f"store: {counted(store.get('keys', 0), 'key')}, {size_text(store.get('sizeBytes', 0))}"
-        f"{of_quota}; revision {store.get('revision', 0)}, {history}; "
+        f"store: {counted(store.get('keys', 0), 'key')}, {size}{of_quota}; "
+        f"revision {store.get('revision', 0)}, {history}; "
         f"{counted(store.get('leases', 0), 'lease')}, "
         f"{counted(store.get('watchers', 0), 'watch', 'watches')} on this node"
     )
@@ -334,12 +341,19 @@ def replace_token(overview: Overview) -> str:
     return str(ReplaceToken.issue(view.cluster_uid, view.cluster_id, time.time()))
 
 
-def cells(row: Row) -> tuple[str, ...]:
+def _size_without_budgets(store: MemberStoreItem, view: ClusterStatus | None) -> int:
+    reserved_bytes = store.reserved_bytes
+    if reserved_bytes is None:  # An older release does not report it, but has the same budgets.
+        reserved_bytes = view.reserved_bytes if view else 0
+    return max(store.size_bytes - reserved_bytes, 0)
+
+
+def cells(row: Row, view: ClusterStatus | None = None) -> tuple[str, ...]:
     report = row.report or _NO_REPORT
     values = (
         *(row.name, _role(row), row.state.value, report.term, report.last_applied, report.lag),
         report.store and report.store.keys,
-        report.store and size_text(report.store.size_bytes),
+        report.store and size_text(_size_without_budgets(report.store, view)),
         None if report.up_ms is None else duration_text(report.up_ms / 1000),
         report.release,
         row.endpoint and row.endpoint.url.removeprefix("http://"),
@@ -359,7 +373,7 @@ def _role(row: Row) -> str:
 
 
 def plain(overview: Overview) -> str:
-    table = columns([_HEADS, *(cells(row) for row in overview.rows)])
+    table = columns([_HEADS, *(cells(row, overview.view) for row in overview.rows)])
     remarks = [text for _, text in _remarks(overview)]
     head = [headline(overview), store_line(overview), *retention_lines(overview)]
     return "\n".join([*head, "", *table, "", *remarks]).rstrip()
@@ -437,7 +451,8 @@ def _fitting(table: Sequence[Sequence[str]], width: int) -> list[int]:
 
 def screen(overview: Overview, width: int) -> Iterator[Line]:
     """Render the status in color for a terminal of the given width."""
-    table = [_HEADS, *([printable(cell) for cell in cells(row)] for row in overview.rows)]
+    body = (cells(row, overview.view) for row in overview.rows)
+    table = [_HEADS, *([printable(cell) for cell in row] for row in body)]
     shown = _fitting(table, width)
     styles = [BOLD, *(_STYLES.get(row.state, RED) for row in overview.rows)]
     rows = zip(styles, columns([row[at] for at in shown] for row in table), strict=True)

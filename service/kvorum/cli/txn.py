@@ -18,6 +18,7 @@ from kvorum.cli.parsers.common import duration_s
 from kvorum.cli.session import warn_of_replay, with_client
 from kvorum.cli.values import as_string, lenient, read_file, text_of, warn_if_empty, warn_of_file
 from kvorum.cli.verdicts import show_verdicts
+from kvorum.cli.wildcards import warn_of_wildcard
 from kvorum.client.errors import ClientError
 from kvorum.client.model import OpResult, TxnResult
 from kvorum.client.tool_client import ToolClient
@@ -327,7 +328,10 @@ def _show(
     except ClientError as forgotten:
         console.warn(f"kvorum: {forgotten}")
         results = ()
-    pairs = zip(operations, results, strict=False)
+    pairs = list(zip(operations, results, strict=False))
+    for operation, result in pairs:
+        if "prefix" in operation.fields and not (result.deleted or result.items):
+            warn_of_wildcard(_decoded(operation.fields["prefix"]), console)
     if arguments.output == "json":
         head = {"succeeded": done.succeeded, "revision": done.revision}
         shown = [_result_fields(operation, result) for operation, result in pairs]

@@ -11,6 +11,7 @@ from kvorum.cli.console import Console
 from kvorum.cli.keys import end_of_prefix, own_ranges
 from kvorum.cli.output import columns, printable
 from kvorum.cli.session import with_client
+from kvorum.cli.wildcards import warn_of_wildcard
 from kvorum.client.calls import read_call, reader
 from kvorum.client.errors import ClientError, PermissionDenied
 from kvorum.client.tool_client import ToolClient
@@ -42,6 +43,8 @@ def run_du(client: ToolClient, arguments: Namespace, console: Console) -> None:
         ranges = own_ranges(client, denied, arguments, console, prefix=arguments.prefix)
         rows = [_measure_range(client, arguments, start or "", end) for _, start, end in ranges]
         usage = _combine(rows, arguments.prefix, arguments.limit)
+    if not usage.total.keys:
+        warn_of_wildcard(arguments.prefix, console)
     folder, names = f"{arguments.prefix}/", [row.name for row in usage.items]
     if names == [folder] and not usage.more and arguments.output != "json":
         usage = _measure(client, arguments, prefix=folder)  # As du(1) does, show its contents.

@@ -276,6 +276,13 @@ def test_apply_waits_for_the_initial_users(tmp_path: Path) -> None:
         node.close()
 
 
+def test_budgets_above_half_of_the_quota_get_a_warning(shared: OidcNode) -> None:
+    for size, is_large in (("512MiB", False), ("513MiB", True)):
+        retention = {"a/": {"bytes": "512MiB"}, "b/": {"bytes": size}}
+        done = shared.apply({"keeper": {"retention": retention}}, "--dry-run", name="large")
+        assert ("more than half of the quota" in done.err) == is_large
+
+
 def test_retention_is_only_declared_and_raised(shared: OidcNode) -> None:
     def apply(limits: dict[str, str] | None, *options: str) -> list[str]:
         retention = {} if limits is None else {"kept/": limits}

@@ -95,3 +95,11 @@ def test_invalid_retention_is_rejected(retention: str, reason: str) -> None:
     text = "applications:\n  a: {retention: {first/: {}}}\n  b: {retention: " + retention + "}"
     with pytest.raises(InvalidOption, match=reason):
         parse_applications(text.encode(), FILE)
+
+
+def test_an_inner_wildcard_and_a_short_age_get_warnings() -> None:
+    text = b"applications: {a: {read: [a/*/b/], retention: {'*/c/': {age: 6m}, d/: {age: 1y}}}}"
+    granted, declared, age = parse_applications(text, FILE)[1]["a"].warnings()
+    assert granted == "* is not a wildcard: the prefix a/*/b/ is used literally"
+    assert declared == "* is not a wildcard: the prefix */c/ is used literally"
+    assert age.startswith("retention of '*/c/': the age limit of 6 min is less than a day")

@@ -4,12 +4,13 @@ import math
 from argparse import ArgumentTypeError
 
 from kvorum.cli.parsers.common import Arguments, Commands, non_empty
-from kvorum.util.sizes import parse_duration_ms, parse_size
+from kvorum.util.sizes import duration_text, parse_duration_ms, parse_size
 
 DEFAULT_AGE = "365d"
 DEFAULT_BYTES = "16MiB"
 UNLIMITED = "unlimited"
-_AGE_S_MAX = 36_500 * 86_400
+_DAY_S = 86_400
+_AGE_S_MAX = 36_500 * _DAY_S
 _BYTES_MIN = 1 << 10
 _BYTES_MAX = 1 << 40
 
@@ -29,6 +30,7 @@ either limit. The whole budget counts towards the store's quota. Prefixes must n
 there can be 64. If a lower limit discards changes, the command shows them, and asks on a terminal.
 
 A limit that you omit keeps its value. For a new prefix, it is {DEFAULT_AGE} or {DEFAULT_BYTES}.
+The units of an age are s, m (minutes), h, d, w and y (365 days).
 
 examples:
   kvorum retention set shop/settings/ --age 365d --bytes 16MiB
@@ -74,6 +76,16 @@ def age_s(text: str) -> float:
             f"{text!r} is not an age from 1s to 36500d, such as 90d, 26w or 1y, or {UNLIMITED}"
         )
     return math.ceil(age_ms / 1000)
+
+
+def short_age_warning(seconds: float | None) -> str:
+    """Return a warning about an age limit below a day, or else "". ``6m`` is easily misread."""
+    if seconds is None or seconds >= _DAY_S:
+        return ""
+    return (
+        f"the age limit of {duration_text(seconds)} is less than a day, and older changes are "
+        "discarded. The unit m means minutes; for months, use d, w or y, as in 180d"
+    )
 
 
 def budget_bytes(text: str) -> int:

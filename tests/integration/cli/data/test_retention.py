@@ -1,16 +1,18 @@
 """`kvorum retention`, and what `history` and `rollback` do with it, on a real node."""
 
 import json
+import re
 import shlex
 from collections.abc import Iterator
 from dataclasses import dataclass
 from datetime import UTC, datetime
 
+import httpx
 import pytest
 
 from kvorum.client import AsyncClient, Client
 from kvorum.client.txn import put
-from tests.support.cli.command_line import CommandLine
+from tests.support.cli.command_line import CommandLine, pasted
 from tests.support.nodes import NodeProcess
 from tests.support.wait import eventually
 
@@ -179,3 +181,60 @@ async def test_the_client_lists_changes_with_their_stamps(node: NodeProcess, own
     assert (last.revision, last.old.value, last.new) == (deleted.revision, "new", None)
     assert (earlier.old.value, earlier.author, earlier.user) == (7, "anonymous", None)
     assert before <= earlier.time <= last.time <= datetime.now(UTC)
+
+
+@pytest.mark.parametrize("start", ["-old", "a b", "it's", '"$HOME"', "a\tb", "`id`", "é\\"])
+def test_the_command_that_status_advises_raises_the_budget(
+    kvorum: CommandLine, client: Client, own: str, start: str
+) -> None:
+    prefix = start + own
+    client.retention.set(prefix, bytes_max=1024)
+    client.put(f"{prefix}key", "x" * 1024)
+    client.delete(f"{prefix}key")
+    [command] = re.findall("raise it with `(.*?)`", kvorum("status", code=4).out)
+    kvorum(*pasted(command.replace("SIZE", "1MiB")))
+    assert [(item.prefix, item.bytes_max) for item in client.retention.list()] == [
+        (prefix, 1 << 20)
+    ]
+
+
+@pytest.mark.parametrize(
+    ("words", "warning"),
+    [
+        ("shop/*", "* is not a wildcard: the prefix shop/* is used literally. For all keys that"),
+        ("shop/ --age 6m", "the age limit of 6 min is less than a day"),
+        ("shop/ --bytes 1025MiB", "retention budgets reserve 1.0 GiB, more than half of the quota"),
+    ],
+)
+def test_a_doubtful_declaration_gets_a_warning(
+    kvorum: CommandLine, client: Client, words: str, warning: str
+) -> None:
+    assert kvorum("retention", "set", "shop/", "--age=1d", "--bytes=1GiB", "--dry-run").err == ""
+    assert f"warning: {warning}" in kvorum("retention", "set", *words.split()).err
+    [listed] = kvorum("retention", "set", *words.split(), "-o", "json").json["warnings"]
+    assert listed.startswith(warning)
+    assert len(client.retention.list()) == 1
+
+
+def test_a_retained_pattern_is_noted_until_it_has_a_change(
+    kvorum: CommandLine, client: Client, own: str
+) -> None:
+    client.retention.set(f"{own}*", bytes_max=4096)
+    assert "not a wildcard" in kvorum("status").out
+    assert "not a wildcard" in kvorum("retention", "list").err
+    client.put(f"{own}*", 1)
+    assert "not a wildcard" not in kvorum("status").out + kvorum("retention", "list").err
+
+
+def test_forget_names_the_routes_that_still_have_the_secret(
+    kvorum: CommandLine, client: Client, node: NodeProcess, own: str
+) -> None:
+    client.put(f"{own}password", SECRET)
+    read = httpx.get(f"{node.url}/key/{own}password").json()
+    last_index = httpx.get(f"{node.url}/cluster/info").json()["info"]["lastIndex"]
+    client.delete(f"{own}password")
+    printed = kvorum("retention", "forget", f"{own}password").out
+    assert SECRET in httpx.get(f"{node.url}/command/{read['requestId']}").text
+    assert SECRET in httpx.get(f"{node.url}/cluster/log?from={max(last_index - 5, 1)}").text
+    assert "GET /command/ID" in printed
+    assert "GET /cluster/log" in printed

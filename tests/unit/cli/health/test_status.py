@@ -13,9 +13,10 @@ from kvorum.cli.console import Console, Exit
 from kvorum.cli.live import RED
 from kvorum.cli.parsers.common import load
 from kvorum.cli.status import Overview, exit_of, fields, plain, screen
+from kvorum.client.model import RetainedPrefix
 from kvorum.client.retry import Cause
 from kvorum.schemas.health_issues import Health, HealthIssue, Kind
-from kvorum.schemas.member_status import MemberStatusItem
+from kvorum.schemas.member_status import MemberStatusItem, MemberStoreItem
 from kvorum.schemas.replace_token import ReplaceToken
 from tests.support.cli.command_line import Terminal
 from tests.support.cli.statuses import STORE, THREE, dead, member, node, silent
@@ -294,3 +295,18 @@ class TestNotes:
 
     def test_a_change_under_way(self) -> None:
         assert "a membership change is in progress" in shown(node(1, is_joint=True))
+
+
+@pytest.mark.parametrize("is_reported", [True, False], ids=["this release", "0.11"])
+def test_reserved_bytes_are_shown_apart_from_the_keys(is_reported: bool) -> None:
+    budget = 1 << 19
+    usage = MemberStoreItem(12, 3_400 + budget, 1_000_000, False, budget if is_reported else None)
+    store = STORE | {"sizeBytes": usage.size_bytes}
+    if is_reported:  # The caller may not see the prefix.
+        endpoint = node(1, [member(1, store=usage)], store=store | {"reservedBytes": budget})
+    else:
+        retained = RetainedPrefix("s/", budget, None, 0, 0, 1, None, "declared", False)
+        endpoint = node(1, [member(1, store=usage)], store=store, retention=(retained,))
+    text = shown(endpoint)
+    assert "12 keys, 3.3 KiB, plus 512 KiB reserved by retention budgets, of 977 KiB;" in text
+    assert " 12 3.3 KiB 1.0 h " in " ".join(text.split())
