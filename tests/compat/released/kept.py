@@ -3,6 +3,7 @@
 import json
 import lzma
 import tarfile
+import tomllib
 from collections.abc import Callable
 from compileall import compile_dir
 from pathlib import Path
@@ -13,6 +14,7 @@ from kvorum.mvcc.format_level import (
     FIRST_LEVEL,
     INCREMENT_LEVEL,
     PROGRESS_LEVEL,
+    RETENTION_LEVEL,
     USERS_LEVEL,
 )
 
@@ -21,10 +23,16 @@ V_0_1, V_0_3, V_0_4 = HERE / "b8f27a7", HERE / "ca64036", HERE / "6bec421e"
 V_0_5, AFTER_0_5 = HERE / "c0d5370", HERE / "f4641ce"
 V_0_6, V_0_7, AFTER_0_7 = HERE / "01887309", HERE / "b2bd5afe", HERE / "1d03bc7f"
 V_0_8, V_0_9, V_0_10 = HERE / "01dfb9ed", HERE / "2939afab", HERE / "6eb12323"
-COMMITS = (V_0_1, V_0_3, V_0_4, V_0_5, AFTER_0_5, V_0_6, V_0_7, AFTER_0_7, V_0_8, V_0_9, V_0_10)
+V_0_11 = HERE / "74d653df"
+COMMITS = (
+    *(V_0_1, V_0_3, V_0_4, V_0_5, AFTER_0_5, V_0_6, V_0_7, AFTER_0_7),
+    *(V_0_8, V_0_9, V_0_10, V_0_11),
+)
 """The oldest first."""
-PEERS = (V_0_8, V_0_9, V_0_10)
+PEERS = (V_0_8, V_0_9, V_0_10, V_0_11)
 """The releases that can be in one cluster with this code."""
+ACCEPTED = tomllib.loads((HERE / "accepted_differences.toml").read_text())
+"""The results of recorded programs that differ on purpose."""
 
 
 class Released(NamedTuple):
@@ -52,6 +60,7 @@ LEVELS = {
     V_0_8.name: PROGRESS_LEVEL,
     V_0_9.name: PROGRESS_LEVEL,
     V_0_10.name: PROGRESS_LEVEL,
+    V_0_11.name: RETENTION_LEVEL,
 }
 
 
@@ -68,7 +77,9 @@ def unpack(archive: Path, directory: Path, only: str = "") -> Path:
 
 def unpack_program(name: str, directory: Path) -> Released:
     """Unpack a released package, which runs against the currently installed dependencies."""
-    return Released(unpack(HERE / "programs.tar.xz", directory, name) / name, LEVELS[name])
+    path = unpack(HERE / "programs.tar.xz", directory, name) / name
+    assert path.is_dir(), "without the release, Python would import today's package"
+    return Released(path, LEVELS[name])
 
 
 def with_bytecode(released: Released) -> Released:

@@ -9,6 +9,7 @@ import pytest
 from kvorum.backup.files import time_text
 from kvorum.cli.console import Exit
 from kvorum.client import Client
+from kvorum.mvcc.format_level import RETENTION_LEVEL
 from tests.compat.released.answers import all_keys, ask
 from tests.compat.released.kept import (
     AFTER_0_5,
@@ -18,6 +19,7 @@ from tests.compat.released.kept import (
     V_0_8,
     V_0_9,
     V_0_10,
+    V_0_11,
     read,
     unpack,
 )
@@ -26,10 +28,10 @@ from tests.support.backup.following import await_revision, exported, following, 
 from tests.support.nodes import NodeProcess, ProcessCluster
 from tests.support.ports import shipped_ports
 
+WITH_A_BACKUP = (AFTER_0_5, V_0_6, AFTER_0_7, V_0_8, V_0_9, V_0_10, V_0_11)
 
-@pytest.fixture(
-    params=in_tiers([AFTER_0_5, V_0_6, AFTER_0_7, V_0_8, V_0_9, V_0_10], older=pytest.mark.long)
-)
+
+@pytest.fixture(params=in_tiers(WITH_A_BACKUP, older=pytest.mark.long))
 def commit(request: pytest.FixtureRequest) -> Path:
     found: Path = request.param
     return found
@@ -57,6 +59,17 @@ def assert_has_history(node: NodeProcess, expected: Any) -> None:
         found = ask(node, "/history/changes?prefix=shop/settings/")["items"]
         for now, then in zip(found, expected["history"], strict=True):
             assert {name: now[name] for name in then} == then
+
+
+def assert_retains_history(node: NodeProcess, expected: Any) -> None:
+    """Check the declaration of the settings, which is recorded from 0.11.0 on."""
+    store = expected["info"]["store"]
+    if store["formatLevel"] >= RETENTION_LEVEL:
+        [declared] = ask(node, "/retention")["items"]
+        assert (declared["prefix"], declared["startReason"]) == ("shop/settings/", "declared")
+        assert declared["changes"] == len(expected["history"])
+        compacted = ask(node, "/cluster/info")["store"]["compactedRevision"]
+        assert compacted >= expected["history"][0]["revision"], "only retention has these changes"
 
 
 def ranges(target: Path) -> Any:
@@ -103,6 +116,7 @@ def test_a_released_backup_is_continued_without_a_new_full_backup(
         for node in cluster.nodes:
             assert_has_keys(node, expected)
             assert_has_history(node, expected)
+            assert_retains_history(node, expected)
         with (
             Client(cluster.endpoints.split(",")) as client,
             following(tmp_path / "log", cluster.endpoints, target, "--full-every", "3650d") as job,

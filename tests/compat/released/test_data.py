@@ -40,6 +40,7 @@ MEMBERS = {
     "2939afab": 1,
     "6eb12323": 1,
     "level-10": 1,
+    "74d653df": 1,
 }
 """The number of data directories in each data set."""
 

@@ -8,10 +8,10 @@ from pathlib import Path
 
 import pytest
 
-from tests.compat.released.kept import V_0_7, V_0_8
+from tests.compat.released.kept import V_0_7, V_0_8, V_0_9
 
-OLDER = (V_0_7.name, V_0_8.name)
-"""Releases with the formats of a later one. Only ``make test-long`` runs their slow tests."""
+OLDER = (V_0_7.name, V_0_8.name, V_0_9.name, "level-10")
+"""Records with the formats of a later one. Only ``make test-long`` runs their slow tests."""
 
 
 def marks_of(name: str, *, older: pytest.MarkDecorator) -> list[pytest.MarkDecorator]:
