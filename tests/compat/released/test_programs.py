@@ -11,7 +11,7 @@ from pathlib import Path
 
 import pytest
 
-from tests.compat.released.kept import COMMITS, V_0_1, V_0_3, Released
+from tests.compat.released.kept import ACCEPTED, COMMITS, HERE, V_0_1, V_0_3, Released
 from tests.support.nodes import NodeProcess
 from tests.support.ports import free_port
 
@@ -30,13 +30,25 @@ def node(tmp_path: Path) -> Iterator[NodeProcess]:
         one.close()
 
 
+def with_accepted_difference(program: Path, directory: Path) -> Path:
+    """Return the program, or a copy that asserts today's result if that differs on purpose."""
+    difference = ACCEPTED["asserted"].get(program.relative_to(HERE).as_posix())
+    if difference is None:
+        return program
+    source = program.read_text()
+    assert source.count(difference["before"]) == 1, "the recorded program is unchanged"
+    copy = directory / program.name
+    copy.write_text(source.replace(difference["before"], difference["now"]))
+    return copy
+
+
 def run(program: Path, node: NodeProcess, directory: Path, **environ: str) -> None:
     """Start the node and run the program, which must succeed without any warning."""
     if not program.is_relative_to(V_0_1):
         node.environ["ETCD_ADDRESS"] = f"localhost:{free_port()}"
     node.start()
     ran = subprocess.run(
-        [sys.executable, "-W", "error", program],
+        [sys.executable, "-W", "error", with_accepted_difference(program, directory)],
         env={
             **os.environ,
             "KVORUM_ENDPOINT": f"http://{node.environ['REST_ADDRESS']}",

@@ -2,6 +2,7 @@
 
 The surface tests compare names, and miss a change of behaviour. Each program in ``same_results/``
 gets a key prefix as its argument. A newly recorded release is compared without a change here.
+A result may differ only as ``accepted_differences.toml`` says.
 """
 
 import os
@@ -14,7 +15,16 @@ from uuid import uuid4
 
 import pytest
 
-from tests.compat.released.kept import COMMITS, HERE, PEERS, V_0_8, V_0_9, Released, Unpacker
+from tests.compat.released.kept import (
+    ACCEPTED,
+    COMMITS,
+    HERE,
+    PEERS,
+    V_0_8,
+    V_0_9,
+    Released,
+    Unpacker,
+)
 from tests.support.nodes import NodeProcess
 
 RELEASES = COMMITS[-2:]
@@ -59,12 +69,22 @@ def result_of(program: Path, node: NodeProcess, **environ: str) -> tuple[int, st
     return done.returncode, done.stdout
 
 
+def required_by(release: Path, package: Path, program: Path, node: NodeProcess) -> tuple[int, str]:
+    """Run a program with a release's package, and return the result that it must have today."""
+    code, output = result_of(program, node, PYTHONPATH=str(package))
+    difference = ACCEPTED["printed"].get(program.stem)
+    if difference and COMMITS.index(release) < COMMITS.index(HERE / difference["since"]):
+        assert output.splitlines() == difference["before"]
+        output = "".join(f"{line}\n" for line in difference["now"])
+    return code, output
+
+
 @pytest.mark.parametrize("program", PROGRAMS, ids=lambda file: file.stem)
 def test_a_program_gives_the_same_result(
     program: Path, node: NodeProcess, packages: dict[Path, Path]
 ) -> None:
     released = {
-        result_of(program, node, PYTHONPATH=str(path))
+        required_by(release, path, program, node)
         for release, path in packages.items()
         if program.stem not in KNOWN_FAULTS.get(release, ())
     }
@@ -76,7 +96,8 @@ def test_a_program_gives_the_same_result(
 def test_the_programs_give_the_results_of_an_older_release(
     node: NodeProcess, old_release: Released
 ) -> None:
+    release = HERE / old_release.path.name
     for program in PROGRAMS:
-        if program.stem not in KNOWN_FAULTS.get(HERE / old_release.path.name, ()):
-            released = result_of(program, node, PYTHONPATH=str(old_release.path))
+        if program.stem not in KNOWN_FAULTS.get(release, ()):
+            released = required_by(release, old_release.path, program, node)
             assert released == result_of(program, node), program.stem

@@ -9,7 +9,7 @@ name = sys.argv[1]
 
 with Client.from_env() as client, ThreadPoolExecutor(1) as pool, client.lease(6) as lease:
     lock = client.lock(name, lease=lease)
-    print(lock.acquire().token == lock.token)
+    print(lock.acquire() is lock)
     for second in (lock, client.lock(name, wait_s=0)):
         try:
             second.acquire()

@@ -92,7 +92,7 @@ async def use_the_cluster(client: AsyncClient) -> None:
     assert node.is_leader
     assert len((await client.cluster.members()).members) == 1
     async with client.cluster.snapshot() as backup:
-        assert sum([len(part) async for part in backup]) > 0
+        assert sum([len(part) async for part in backup]) > 500
     oldest = await client.cluster.compact(keep_revisions=1)
     try:
         async with client.watch(prefix="n/", from_revision=1) as changes:

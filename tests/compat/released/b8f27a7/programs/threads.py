@@ -238,7 +238,7 @@ def use_the_cluster(client: Client) -> None:
     assert isinstance(member, Member)
     assert (member.role, member.is_leader, member.name) == ("voter", True, members.leader_id)
     with client.cluster.snapshot() as backup:
-        assert sum(map(len, backup)) > 0
+        assert sum(map(len, backup)) > 500
     oldest = client.cluster.compact(keep_revisions=1)
     error = refused(Compacted, lambda: client.get("colour", revision=1))
     assert isinstance(error, Compacted)
