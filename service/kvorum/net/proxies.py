@@ -13,13 +13,19 @@ def proxy_for(url: str) -> str | None:
     """Return the URL of the HTTP proxy for a request to ``url``, or None to connect directly."""
     target, proxies = urlsplit(url), getproxies_environment()
     proxy = proxies.get(target.scheme, proxies.get("all", "")).strip()
-    host, port = target.hostname or "", target.port or (443 if target.scheme == "https" else 80)
-    exempt = proxies.get("no", "").lower().replace(",", " ").split()
-    if not proxy or any(_covers(entry, host, port) for entry in exempt):
+    if not proxy or is_exempt(url, proxies.get("no", "")):
         return None
     if proxy.startswith("socks") and target.scheme not in proxies:
         return None  # SOCKS is not supported, and ALL_PROXY is often meant for other programs.
     return proxy if "://" in proxy else f"http://{proxy}"
+
+
+def is_exempt(url: str, no_proxy: str) -> bool:
+    """Return whether ``no_proxy``, a value of NO_PROXY, covers the host of ``url``."""
+    target = urlsplit(url)
+    port = target.port or (443 if target.scheme == "https" else 80)
+    entries = no_proxy.lower().replace(",", " ").split()
+    return any(_covers(entry, target.hostname or "", port) for entry in entries)
 
 
 def _covers(entry: str, host: str, port: int) -> bool:

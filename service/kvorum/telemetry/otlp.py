@@ -10,6 +10,7 @@ name and reads the certificate files again.
 """
 
 import gzip
+import os
 import select
 import socket
 import ssl
@@ -25,7 +26,7 @@ from random import uniform
 from time import monotonic, time
 from typing import Final, Protocol, cast
 from urllib.parse import SplitResult, quote, unquote, urljoin, urlsplit, urlunsplit
-from urllib.request import getproxies, proxy_bypass
+from urllib.request import getproxies
 
 import grpc
 import httpx
@@ -35,6 +36,7 @@ from google.rpc.status_pb2 import Status
 from msgspec.structs import replace
 from opentelemetry.proto.collector.trace.v1.trace_service_pb2 import ExportTraceServiceResponse
 
+from kvorum.net.proxies import is_exempt
 from kvorum.telemetry.spans import CollectorOptions
 from kvorum.util.addresses import without_credentials
 from kvorum.version import VERSION
@@ -77,6 +79,11 @@ class _Connection(Protocol):
     def close(self) -> None: ...
 
 
+def _bypasses_proxy(url: SplitResult) -> bool:
+    """Return whether NO_PROXY covers a collector. As in the SDK, an empty no_proxy is unset."""
+    return is_exempt(url.geturl(), os.environ.get("no_proxy") or os.environ.get("NO_PROXY", ""))
+
+
 # --- OTLP/gRPC -------------------------------------------------------------------------------
 
 _EXPORT: Final = "/opentelemetry.proto.collector.trace.v1.TraceService/Export"
@@ -99,6 +106,9 @@ class _GrpcConnection:
     def __init__(self, options: CollectorOptions) -> None:
         url = urlsplit(options.url)
         arguments = [("grpc.primary_user_agent", USER_AGENT), ("grpc.use_local_subchannel_pool", 1)]
+        # gRPC reads no_proxy only in lower case, and knows neither ports nor "*" in it.
+        if "no_grpc_proxy" not in os.environ and _bypasses_proxy(url):
+            arguments.append(("grpc.enable_http_proxy", 0))
         compression = grpc.Compression.Gzip if options.is_gzipped else None
         if url.scheme == "https":
             credentials = _grpc_credentials(options)
@@ -251,9 +261,9 @@ def _address(url: SplitResult) -> tuple[str, int]:
 
 
 def _proxy_for(url: SplitResult) -> SplitResult | None:
-    """Return the proxy that HTTP_PROXY, HTTPS_PROXY and NO_PROXY select, as in the SDK."""
+    """Return the proxy that HTTP_PROXY, HTTPS_PROXY and NO_PROXY select."""
     proxy = getproxies().get(url.scheme)
-    if proxy is None or proxy_bypass(url.netloc.rpartition("@")[2]):
+    if proxy is None or _bypasses_proxy(url):
         return None
     return urlsplit(proxy if "://" in proxy else f"http://{proxy}")
 

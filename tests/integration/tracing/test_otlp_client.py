@@ -25,6 +25,7 @@ from tests.support.otlp_receiver import (
     ServerTls,
     otlp_receiver,
 )
+from tests.support.proxy import set_proxy_variables
 
 HTTP = "http/protobuf"
 
@@ -162,6 +163,26 @@ def test_the_proxy_variables_apply(is_exempt: bool, monkeypatch: pytest.MonkeyPa
     [attempt] = collector.attempts if is_exempt else proxy.attempts
     assert attempt.path == ("" if is_exempt else collector.endpoint) + "/a%20b"
     assert ("proxy-authorization" in attempt.headers) is not is_exempt
+
+
+@pytest.mark.parametrize("protocol", PROTOCOLS)
+@pytest.mark.parametrize(
+    "variables",
+    [
+        {"no_proxy": ".svc, 127.0.0.0/8"},
+        {"NO_PROXY": "fd01::/48,127.0.0.1/32"},
+        {"no_proxy": "", "NO_PROXY": "127.0.0.0/255.0.0.0"},
+        {"NO_PROXY": "localhost,*"},
+    ],
+)
+def test_no_proxy_exempts_a_range_of_addresses(
+    protocol: str, variables: dict[str, str], monkeypatch: pytest.MonkeyPatch
+) -> None:
+    with dead_endpoint() as proxy, otlp_receiver(protocol) as collector:
+        set_proxy_variables(monkeypatch, http_proxy=proxy, **variables)
+        with closing(Sender(collector.endpoint, protocol)) as sender:
+            sender.export()
+    assert collector.exports == 1
 
 
 def test_a_redirect_that_keeps_the_method_is_followed() -> None:
