@@ -34,6 +34,22 @@ _SDK_DISABLED = "OTEL_SDK_DISABLED"
 SWITCHES = frozenset({_EXPORTER, _SDK_DISABLED})
 """The variables that can disable tracing. They are not settings, but an env file may have them."""
 _ONLY_OTLP = "only otlp and none are supported"
+_LIMIT = re.compile(r"OTEL_((SPAN|EVENT|LINK)_)?(ATTRIBUTE|EVENT|LINK)_(COUNT|VALUE_LENGTH)_LIMIT")
+"""The limits on spans, which the encoder reads from the environment."""
+_FROM_KUBERNETES = re.compile(
+    r"OTEL_(\w+_)?(SERVICE_HOST|SERVICE_PORT(_\w+)?|PORT(_[0-9]+_\w+)?)"
+    r"|OTEL_(NODE_IP|POD_IP|RESOURCE_ATTRIBUTES_\w+)"
+)
+"""Variables that are not settings: the address of a Service such as otel-collector, and the parts
+from which the OpenTelemetry Operator composes other variables."""
+_WHY_NO_EFFECT = {
+    "OTEL_BSP_": "the size of the span queue and the export schedule are fixed",
+    "OTEL_PROPAGATORS": "nodes always use W3C Trace Context (traceparent), and no other format",
+    "OTEL_PYTHON_": "it is a setting of the Python SDK, whose tracer and exporter nodes do not use",
+    "OTEL_METRIC": "Prometheus scrapes the metrics at /metrics",
+    "OTEL_LOG_LEVEL": "use LOG_LEVEL",
+}
+"""Explanations, keyed by the start of a variable's name."""
 _GRPC_PORTS = {"http": 4317, "https": 443}
 """The default ports for gRPC: a collector's for http, and a TLS proxy's for https."""
 _ATTRIBUTE = re.compile(r"[A-Za-z0-9_.\-*/]{1,255}")
@@ -62,6 +78,7 @@ def take_tracing(
         for name, value in environ.items()
         if name.startswith("OTEL_") and value.strip()
     }
+    others = {name: value for name, value in given.items() if name not in values}
     sources = {name: name for name in given}
     for name, specific in _FOR_TRACES.items():
         source = specific if specific in given else name
@@ -80,7 +97,8 @@ def take_tracing(
         warnings += _select_exporter(values, given)
     if values.get(ENDPOINT) or values.get(_TRACES_ENDPOINT):
         warnings += _request_warnings(values, sources)
-        warnings += _apply_grpc_variables(values, given)
+        warnings += _apply_insecure(values, given)
+        warnings += _no_effect_warnings(others)
     return warnings
 
 
@@ -137,19 +155,32 @@ def _request_warnings(values: Mapping[str, str], sources: Mapping[str, str]) -> 
         )
 
 
-def _apply_grpc_variables(
-    values: MutableMapping[str, str], given: Mapping[str, str]
-) -> Iterator[str]:
-    """Handle the variables that kvorum took from the Python SDK's gRPC exporter up to 0.10.
+def _no_effect_warnings(others: Mapping[str, str]) -> Iterator[str]:
+    """Warn of the variables that nothing reads, among those that are not settings.
+
+    Values are omitted, because some are secrets.
+    """
+    applied = {*SWITCHES, *_INSECURE, *_FOR_TRACES.values()}
+    for name in sorted(others.keys() - applied):
+        if _LIMIT.fullmatch(name) or _FROM_KUBERNETES.fullmatch(name):
+            continue
+        if name.endswith("_EXPORTER") and others[name].lower() == "none":
+            continue  # A node exports neither metrics nor logs, as requested.
+        why = "nodes export only traces, and `kvorum variables` lists the settings for them"
+        for start, explanation in _WHY_NO_EFFECT.items():
+            if name.startswith(start):
+                why = explanation
+        yield f"{name} has no effect: {why}"
+
+
+def _apply_insecure(values: MutableMapping[str, str], given: Mapping[str, str]) -> Iterator[str]:
+    """Handle INSECURE as the Python SDK's gRPC exporter does, which kvorum used up to 0.10.
 
     By the specification, ``http://`` takes precedence over INSECURE=false. That exporter used TLS,
     and so does this one, because the headers would otherwise be sent in plain text.
     """
     if _protocol(values) != "grpc":
         return
-    for name in sorted(given):
-        if name.startswith("OTEL_PYTHON_EXPORTER_OTLP_GRPC_"):
-            yield f"{name} is a setting of the Python SDK's exporter and has no effect"
     name = next((name for name in _INSECURE if name in given), "")
     if not name or given[name].lower() == "true":
         return

@@ -73,6 +73,12 @@ _ERROR_TYPE: Final = "error.type"
 _KINDS: Final = {kind: otlp.Span.SpanKind.Value(f"SPAN_KIND_{kind.name}") for kind in Kind}
 _LOCAL: Final = otlp.SPAN_FLAGS_CONTEXT_HAS_IS_REMOTE_MASK
 _REMOTE: Final = _LOCAL | otlp.SPAN_FLAGS_CONTEXT_IS_REMOTE_MASK
+_TRACER: Final = {
+    "telemetry.sdk.language": "python",
+    "telemetry.sdk.name": "kvorum",
+    "telemetry.sdk.version": VERSION,
+}
+"""The semantic conventions reserve the name "opentelemetry" for OpenTelemetry's own SDK."""
 
 
 class SpanEncoder:
@@ -86,8 +92,7 @@ class SpanEncoder:
         self._limits = SpanLimits()
         self._empty = ExportTraceServiceRequest()
         of_node = self._empty.resource_spans.add()
-        sdk = {"telemetry.sdk.language": "python", "telemetry.sdk.name": "opentelemetry"}
-        _add_attributes(of_node.resource.attributes, {**sdk, **resource})
+        _add_attributes(of_node.resource.attributes, {**_TRACER, **resource})
         of_node.scope_spans.add(scope={"name": "kvorum", "version": VERSION})
 
     def encode(self, spans: Sequence[SpanRecord]) -> ExportTraceServiceRequest:

@@ -144,6 +144,46 @@ def test_the_variables_of_the_python_exporter_cause_a_warning() -> None:
     assert warning.startswith(name)
 
 
+@pytest.mark.parametrize("protocol", ["grpc", "http/protobuf"])
+@pytest.mark.parametrize(
+    ("name", "why"),
+    [
+        ("OTEL_BSP_MAX_QUEUE_SIZE", "are fixed"),
+        ("OTEL_BSP_SCHEDULE_DELAY", "are fixed"),
+        ("OTEL_PROPAGATORS", "W3C Trace Context"),
+        ("OTEL_METRICS_EXPORTER", "/metrics"),
+        ("OTEL_PYTHON_ID_GENERATOR", "Python SDK"),
+        ("OTEL_EXPORTER_OTLP_LOGS_HEADERS", "only traces"),
+        ("OTEL_LOGRECORD_ATTRIBUTE_COUNT_LIMIT", "only traces"),
+        ("OTEL_TRACE_SAMPLER", "kvorum variables"),
+    ],
+)
+def test_a_variable_without_effect_causes_a_warning(name: str, why: str, protocol: str) -> None:
+    tracing = {"OTEL_EXPORTER_OTLP_ENDPOINT": "http://c", "OTEL_EXPORTER_OTLP_PROTOCOL": protocol}
+    [warning] = load(**tracing, **{name: "secret"}).warnings
+    assert warning.startswith(f"{name} has no effect: ")
+    assert why in warning
+    assert "secret" not in warning
+    assert load(**{name: "secret"}).warnings == (), "without tracing, it is for another program"
+
+
+def test_variables_that_apply_or_that_kubernetes_sets_cause_no_warning() -> None:
+    settings = load(
+        OTEL_EXPORTER_OTLP_ENDPOINT="http://overridden",
+        OTEL_EXPORTER_OTLP_TRACES_ENDPOINT="http://c",
+        OTEL_EXPORTER_OTLP_TRACES_COMPRESSION="gzip",
+        OTEL_TRACES_EXPORTER="otlp",
+        OTEL_LOGS_EXPORTER="none",
+        OTEL_ATTRIBUTE_VALUE_LENGTH_LIMIT="100",
+        OTEL_SPAN_LINK_COUNT_LIMIT="1",
+        OTEL_BSP_MAX_QUEUE_SIZE="",
+        OTEL_COLLECTOR_SERVICE_HOST="c",
+        OTEL_COLLECTOR_PORT_4317_TCP_PROTO="tcp",
+        OTEL_RESOURCE_ATTRIBUTES_POD_NAME="kv-0",
+    )
+    assert settings.warnings == ()
+
+
 def test_an_unknown_compression_is_ignored() -> None:
     options, [warning] = exporting(TRACES_COMPRESSION="zstd")
     assert (options.url, options.is_gzipped) == ("http://c:4317", False)

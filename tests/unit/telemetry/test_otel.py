@@ -27,6 +27,7 @@ from kvorum.telemetry.spans import (
     SpanContext,
     parse_traceparent,
 )
+from kvorum.version import VERSION
 from tests.support.otlp_receiver import otlp_receiver
 from tests.support.wait import eventually
 from tests.unit.telemetry.tracers import OPTIONS, Collector, Traced, traced
@@ -391,3 +392,12 @@ def test_closing_does_not_wait_at_all_for_a_collector_that_is_away() -> None:
         eventually("it hangs now", lambda: len(bench.collector.batches) == 2)
         bench.queue.close(3600)
         assert not bench.collector.has_timed_out
+
+
+def test_the_resource_names_the_tracer_and_not_the_sdk() -> None:
+    attributes = SpanEncoder({}).encode([]).resource_spans[0].resource.attributes
+    assert {each.key: each.value.string_value for each in attributes} == {
+        "telemetry.sdk.language": "python",
+        "telemetry.sdk.name": "kvorum",
+        "telemetry.sdk.version": VERSION,
+    }
