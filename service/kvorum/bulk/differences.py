@@ -24,6 +24,8 @@ from kvorum.util.text import ELLIPSIS, common_prefix, counted
 WIDTH = 60
 """The most characters of a value that are shown whole."""
 _CONTEXT = 20
+_PLACE_MAX = 4 * WIDTH
+"""Longer paths are cut, because each difference below a member has a copy of its name."""
 _DEPTH_MAX = 16
 """Deeper documents are compared as text, because each level parses its part again."""
 _WORD = re.compile(r"\w+\W*|\W+")
@@ -34,7 +36,8 @@ _parse_level = msgspec.json.Decoder(dict[str, Raw] | list[Raw] | str).decode
 class Difference(NamedTuple):
     """A changed part of a value. A side is None if it lacks the part.
 
-    ``place`` is a path such as ``db.hosts[0]`` or ``line 7``, or empty for the whole value.
+    ``place`` is a path such as ``db.hosts[0]`` or ``line 7``, or empty for the whole value. A
+    very long path is cut.
     """
 
     place: str
@@ -87,6 +90,8 @@ def _of_documents(
 ) -> Iterator[Difference]:
     if old == new:
         return
+    if len(place) > _PLACE_MAX:
+        place = place[:_PLACE_MAX] + ELLIPSIS
     found: list[Difference] = []
     match _level(old, depth), _level(new, depth):
         case dict() as old_members, dict() as new_members:

@@ -1,7 +1,9 @@
 """How a change to a value is shown, and the command that undoes it."""
 
 import json
+import tracemalloc
 from argparse import Namespace
+from collections.abc import Callable
 
 import pytest
 from hypothesis import given
@@ -117,6 +119,27 @@ def test_a_comparison_reads_each_line_a_few_times() -> None:
     new = Lines(f"new {number}" if number % 7 else "same" for number in range(2000))
     assert list(differences._changed_runs(old, new))
     assert len(reads) < 10 * (len(old) + len(new))
+
+
+@pytest.mark.parametrize(
+    "changed",
+    [
+        lambda digit: [digit] * 1000,
+        lambda digit: dict.fromkeys(range(1000), digit),
+        lambda digit: f"{digit}\n" * 1000,
+    ],
+    ids=["items", "members", "lines"],
+)
+def test_a_long_name_is_not_copied_for_each_difference(changed: Callable[[int], object]) -> None:
+    name = "n" * 50_000
+    tracemalloc.start()
+    try:
+        lines = shown({name: changed(0)}, {name: changed(1)})
+        _, peak_bytes = tracemalloc.get_traced_memory()
+    finally:
+        tracemalloc.stop()
+    assert f"{1000 - DIFFERENCES_MAX} more differences" in lines[-1]
+    assert peak_bytes < 100 * len(name)
 
 
 def test_no_command_is_given_for_a_key_that_an_argument_cannot_hold() -> None:
