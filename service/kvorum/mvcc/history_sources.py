@@ -22,12 +22,25 @@ from kvorum.mvcc.attribution import Attributions
 from kvorum.mvcc.retention import Retention
 from kvorum.mvcc.retention_table import RetainedChange, RetentionTable
 from kvorum.mvcc.store import StoreReads, check_readable
-from kvorum.mvcc.types import Attribution, Change, Event, KeyRange, RangePage, Record
+from kvorum.mvcc.types import (
+    Attribution,
+    Change,
+    Event,
+    KeyRange,
+    RangePage,
+    Record,
+    prefix_range,
+    single_key,
+)
 
 EXAMINED_MAX: Final = 5000
 """The changes that one page examines, which blocks for some milliseconds."""
 EXAMINED_KEYS_MAX: Final = 2000
 """The same for the keys of a past state, each of which takes several lookups."""
+INDEXED_KEYS_MAX: Final = 256
+"""The most selected keys of a table that a page looks up one by one, instead of scanning."""
+_CHAIN_STEP: Final = 256
+"""The changes of a key that are read from the window at a time."""
 _CHANGED, _STORED, _UNCHANGED = range(3)
 
 
@@ -161,7 +174,11 @@ class WindowSource(HistorySource):
         self, revision: int, place: int
     ) -> Iterator[tuple[tuple[int, int], PastEvent | None]]:
         store, keys = self._store, self.keys
-        for event in store.events_back_from(revision, place):
+        if keys == single_key(keys.start):
+            events = self._events_near_key(keys.start, revision, place)
+        else:
+            events = store.events_back_from(revision, place)
+        for event in events:
             if event.revision != revision:
                 revision = event.revision
                 place = 0
@@ -170,6 +187,29 @@ class WindowSource(HistorySource):
                 past = PastEvent(event, store.time_of(revision), self._attributions.find(revision))
             yield (revision, place), past
             place += 1
+
+    def _events_near_key(self, key: bytes, revision: int, place: int) -> Iterator[Event]:
+        """Yield the events back from a position, but only of the revisions that changed ``key``.
+
+        The other events of those revisions are needed too, because they count as places.
+        """
+        for changed in self._revisions_of(key, revision + 1):
+            first_place = place if changed == revision else 0
+            for event in self._store.events_back_from(changed, first_place):
+                if event.revision != changed:
+                    break
+                yield event
+
+    def _revisions_of(self, key: bytes, before: int) -> Iterator[int]:
+        """Yield the uncompacted revisions before ``before`` that changed a key, newest first."""
+        while before - 1 > self.oldest_revision:
+            changes = self._store.changes(key, before, _CHAIN_STEP)
+            for change in changes:
+                if change.revision > self.oldest_revision:
+                    yield change.revision
+            if len(changes) < _CHAIN_STEP:
+                return
+            before = changes[-1].revision
 
     def _items_at(self, keys: KeyRange, revision: int) -> Iterator[tuple[bytes, Record | None]]:
         return self._store.items_at(keys, revision)
@@ -204,13 +244,25 @@ class TableSource(HistorySource):
         self, revision: int, place: int
     ) -> Iterator[tuple[tuple[int, int], PastEvent | None]]:
         table, keys = self._table, self.keys
-        for row in table.back_from(revision, place):
+        for row in self._rows_back_from(revision, place):
             past = None
             if row.key in keys:
                 record = self._record_before(row.key, table.next_of_key(row))
                 event = Event(row.revision, row.key, record, row.previous)
                 past = PastEvent(event, row.time_ms, row.attribution)
             yield (row.revision, row.place), past
+
+    def _rows_back_from(self, revision: int, place: int) -> Iterator[RetainedChange]:
+        """Iterate over the rows back from a position. With few selected keys, skip all others."""
+        table = self._table
+        if self.keys == prefix_range(table.declaration.prefix):  # There is nothing to skip.
+            return table.back_from(revision, place)
+        indexed = table.firsts_after(self.keys, self.oldest_revision)
+        keys = [key for key, _ in islice(indexed, INDEXED_KEYS_MAX + 1)]
+        if len(keys) > INDEXED_KEYS_MAX:
+            return table.back_from(revision, place)
+        rows_by_key = [table.of_key_back_from(key, revision, place) for key in keys]
+        return merge(*rows_by_key, key=_page_order)
 
     def _items_at(self, keys: KeyRange, revision: int) -> Iterator[tuple[bytes, Record | None]]:
         # Of a key's entries, the one with the lowest rank has its record.
@@ -228,6 +280,10 @@ class TableSource(HistorySource):
     def _record_before(self, key: bytes, row: RetainedChange | None) -> Record | None:
         """Return the record that ``row`` replaced, or without a row the key's stored record."""
         return self._store.get_at(key, self.revision) if row is None else row.previous
+
+
+def _page_order(row: RetainedChange) -> tuple[int, int]:
+    return -row.revision, row.place
 
 
 def choose_source(

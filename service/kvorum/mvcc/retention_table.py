@@ -17,7 +17,7 @@ rows stay in the index, where no read at or after the start can find them.
 from bisect import bisect_left
 from collections import deque
 from collections.abc import Callable, Iterator
-from itertools import chain
+from itertools import chain, groupby
 from operator import attrgetter
 from typing import Final
 from zlib import crc32
@@ -215,6 +215,13 @@ class RetentionTable:
                 skipped = bisect_left(rows, place, first, end, key=_place_of)
             yield from map(rows.__getitem__, range(skipped, end))
             end = first
+
+    def of_key_back_from(self, key: bytes, revision: int, place: int) -> Iterator[RetainedChange]:
+        """Yield the rows of :meth:`back_from` that have ``key``, without reading any others."""
+        for _, same_revision in groupby(self.of_key(key, revision + 1), _revision_of):
+            for row in sorted(same_revision, key=_place_of):
+                if row.revision < revision or row.place >= place:
+                    yield row
 
     def until(self, revision: int) -> Discards:
         """Return the rows up to and including a revision."""
