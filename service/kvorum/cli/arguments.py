@@ -12,12 +12,14 @@ from collections.abc import Iterator, Mapping, Sequence
 
 from kvorum.cli.console import EXIT_CODES, Console, Exit
 from kvorum.cli.credentials import add_credentials, admin_socket, use_admin_socket
+from kvorum.cli.output import json_line
 from kvorum.cli.parsers import keys
 from kvorum.cli.parsers.common import (
     Arguments,
     CommandParser,
     Commands,
     add_connection_options,
+    overridden_options,
     parser_class,
 )
 from kvorum.client.environment import Environment
@@ -161,6 +163,14 @@ def parse(argv: Sequence[str] | None, environ: Mapping[str, str]) -> Namespace:
         arguments.argv, arguments.connection_words = words, _connection_words(arguments)
         _add_cluster(arguments, environ, parser)
     return arguments
+
+
+def warn_of_overridden_options(arguments: Namespace, console: Console) -> None:
+    """Name each option that was given different values. Those can be secrets, so none is shown."""
+    for name in overridden_options(arguments.given_options):
+        text = f"{name} is given more than once with different values; only the last one is used"
+        as_json = arguments.output == "json"
+        console.warn(json_line({"warning": text}) if as_json else f"warning: {text}")
 
 
 def _connection_words(arguments: Namespace) -> list[str]:

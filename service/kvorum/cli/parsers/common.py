@@ -11,9 +11,11 @@ from argparse import (
     ArgumentError,
     ArgumentParser,
     ArgumentTypeError,
+    BooleanOptionalAction,
     Namespace,
     RawDescriptionHelpFormatter,
     _ActionsContainer,
+    _StoreAction,
     _SubParsersAction,
 )
 from collections.abc import Callable, Sequence
@@ -157,16 +159,58 @@ def duration_s(text: str) -> float:
 # --- Parsers ---------------------------------------------------------------------------------
 
 
+class GivenOption(NamedTuple):
+    """One occurrence of an option that keeps only its last value."""
+
+    dest: str
+    name: str
+    words: tuple[str, ...]
+    value: object
+
+
+def overridden_options(given: Sequence[GivenOption]) -> list[str]:
+    """Return the names of the options whose last value differs from an earlier one."""
+    last_by_dest = {option.dest: option for option in given}
+    names = []
+    for option in given:
+        last = last_by_dest[option.dest]
+        # 60s and 1m have the same value, and '5m ago' has another one each time it is parsed.
+        is_same = option.words == last.words or option.value == last.value
+        if not is_same and last.name not in names:
+            names.append(last.name)
+    return names
+
+
+class Switch(BooleanOptionalAction):
+    """The action of a pair such as --verify and --no-verify, which counts as one option."""
+
+    def __call__(
+        self,
+        parser: ArgumentParser,
+        namespace: Namespace,
+        values: Any,
+        option_string: str | None = None,
+    ) -> None:
+        super().__call__(parser, namespace, values, option_string)
+        assert isinstance(parser, CommandParser)
+        name = "/".join(self.option_strings)
+        value = getattr(namespace, self.dest)
+        parser.given_options.append(GivenOption(self.dest, name, (str(option_string),), value))
+
+
 class CommandParser(ArgumentParser):
     """An argument parser that accepts options anywhere, as in ``put KEY --ttl 30s VALUE``.
 
     Plain :mod:`argparse` fails there because VALUE is optional. If ``takes_command_line`` is set,
     the arguments after ``--`` are stored unparsed in ``command_line``.
+
+    The result's ``given_options`` lists the options before and after the subcommands, in order.
     """
 
     def __init__(self, *, takes_command_line: bool = False, **options: Any) -> None:
         super().__init__(**{"allow_abbrev": False, **options})
         self.takes_command_line = takes_command_line
+        self.given_options: list[GivenOption] = []
 
     def parse_known_args(  # type: ignore[override]  # the base has overloads, with one body
         self, args: Sequence[str] | None = None, namespace: Namespace | None = None
@@ -184,9 +228,12 @@ class CommandParser(ArgumentParser):
 
     def _parse_all(self, args: Sequence[str] | None, namespace: Any, advice: str = "") -> Namespace:
         """Parse the arguments, and exit with the subcommand's usage if any are unknown."""
+        self.given_options = []
         found, unknown = super().parse_known_args(args, namespace)
         if unknown:
             self.error(f"unrecognized arguments: {' '.join(unknown)}{advice}")
+        # The subcommand's parser has finished first, and has left its own options in the result.
+        found.given_options = [*self.given_options, *getattr(found, "given_options", ())]
         return cast("Namespace", found)
 
     def _print_message(self, message: str, file: Any = None) -> None:
@@ -195,6 +242,14 @@ class CommandParser(ArgumentParser):
             Console(sys.stdin, sys.stdout, sys.stderr).say(message.removesuffix("\n"))
         else:
             super()._print_message(message, file)
+
+    def _get_values(self, action: Action, arg_strings: list[str]) -> Any:
+        """Convert the words of an argument, and record it if a repetition would override it."""
+        value = super()._get_values(action, arg_strings)
+        if isinstance(action, _StoreAction) and action.option_strings:
+            name = action.option_strings[-1]
+            self.given_options.append(GivenOption(action.dest, name, tuple(arg_strings), value))
+        return value
 
     def _get_value(self, action: Action, arg_string: str) -> Any:
         """Convert an argument to its type, after expanding ``~`` if it is a path."""

@@ -1,7 +1,7 @@
 """Arguments and help of the commands that run nodes, back them up and recover them."""
 
 import re
-from argparse import ArgumentTypeError, BooleanOptionalAction
+from argparse import ArgumentTypeError
 from pathlib import Path
 from typing import TYPE_CHECKING
 
@@ -9,6 +9,7 @@ from kvorum.backup.location import PREFIX, S3Location, is_s3, parse_location
 from kvorum.cli.parsers.common import (
     Arguments,
     Commands,
+    Switch,
     add_output,
     named_path,
     number,
@@ -206,7 +207,7 @@ def _add_snapshot_commands(commands: Commands) -> None:
     )
     status.add("FILE", _FILE, dest="source", type=backup_source)
     summary = "read and replay all of a continuous backup (default); otherwise only list it"
-    status.add("--verify", summary, action=BooleanOptionalAction, default=True)
+    status.add("--verify", summary, action=Switch, default=True)
     add_point_options(status, has_until=False)
     add_output(status)
     _add_restore(ones)
@@ -356,7 +357,7 @@ def _add_backup(commands: Commands) -> None:
         "--read-back",
         "verify an S3 upload by downloading it again (default); otherwise compare only its "
         "ETag or size",
-        action=BooleanOptionalAction,
+        action=Switch,
         default=True,
     )
     _add_recipients(backup)
