@@ -2,9 +2,9 @@
 
 import os
 from collections import deque
-from collections.abc import Callable, Iterable, Iterator, Sequence
+from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
 from contextlib import AbstractContextManager
-from dataclasses import dataclass
+from dataclasses import dataclass, field
 from functools import partial
 from itertools import islice
 from pathlib import Path
@@ -27,7 +27,7 @@ from kvorum.bulk.readers import Entry, InvalidEntry, Skipped
 from kvorum.bulk.reconciling import Plan, Reconciler
 from kvorum.bulk.replacing import Entries, first_overlap, replace
 from kvorum.bulk.source import Source
-from kvorum.bulk.validating import validate
+from kvorum.bulk.validating import validate_each
 from kvorum.client import Client
 from kvorum.client.errors import ClientError, InvalidRequest, PermissionDenied, Refused
 from kvorum.client.txn import key
@@ -50,7 +50,8 @@ class ImportOptions:
     replace: bool = False
     dry_run: bool = False
     again: bool = False
-    settings_type: type | None = None  # must accept the resulting keys
+    # Each of these must accept the resulting keys. They are named as on the command line.
+    settings_types: Mapping[str, type] = field(default_factory=dict)
 
 
 class Replaced(NamedTuple):
@@ -151,8 +152,8 @@ class FileImport:
             raise InvalidOption(
                 f"--batch must be at most {OPERATIONS_MAX}, and --parallel at most {PARALLEL_MAX}"
             )
-        if options.settings_type is not None:
-            self._validate(options.settings_type)
+        if options.settings_types:
+            self._validate(options.settings_types)
         if options.replace:
             return self._replace()
         if options.dry_run:
@@ -166,8 +167,8 @@ class FileImport:
                 self._check_overlaps(client)
             return self._load(client, total)
 
-    def _validate(self, settings_type: type) -> None:
-        """Raise ``ToolError`` unless the type accepts the keys that the import would leave."""
+    def _validate(self, settings_types: Mapping[str, type]) -> None:
+        """Raise ``ToolError`` unless each type accepts the keys that the import would leave."""
         folder = self._source.folder
         if not folder:
             raise InvalidOption("--type requires the settings' folder, as --prefix or --only")
@@ -178,7 +179,8 @@ class FileImport:
         if not self._options.replace:
             with self._connect() as client:
                 kept = [item for item in client.range(prefix=folder) if item.key not in entries]
-        for warning in validate(settings_type, folder, kept, _written(entries).values()):
+        written = list(_written(entries).values())
+        for warning in validate_each(settings_types, folder, kept, written):
             self._reporter.warn(warning)
 
     def _preview(self) -> ImportResult:
@@ -303,7 +305,7 @@ class FileImport:
             self._reporter.warn(f"continuing after the first {state.done} entries")
         parallel = self._options.parallel
         # Only the complete result was validated, so it is one transaction if it fits.
-        batch = self._options.batch if self._options.settings_type is None else OPERATIONS_MAX
+        batch = OPERATIONS_MAX if self._options.settings_types else self._options.batch
         importer = Importer(client, state, parallel, self._report_failure, self._save)
         try:
             with self._reporter.progress("importing", total) as on_progress:

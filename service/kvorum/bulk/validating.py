@@ -1,7 +1,7 @@
 """``import --type``: validate the settings that an import would leave, as a mirror does."""
 
 import sys
-from collections.abc import Iterable, Iterator
+from collections.abc import Iterable, Iterator, Mapping, Sequence
 from pkgutil import resolve_name
 from typing import Any, get_origin
 
@@ -32,6 +32,30 @@ def load_type(name: str) -> Any:
     if not isinstance(get_origin(kind) or kind, type):
         raise InvalidOption(printable(f"--type {name} is not a class"))
     return kind
+
+
+def validate_each(
+    kinds: Mapping[str, Any], prefix: str, stored: Sequence[KeyValue], entries: Sequence[Entry]
+) -> list[str]:
+    """Call :func:`validate` for each named type, and report all that reject the settings.
+
+    If there are several types, each warning and each rejection starts with its type's name.
+    """
+    warnings: list[str] = []
+    rejections: list[str] = []
+    hint = ""
+    for name, kind in kinds.items():
+        label = f"{printable(name)}: " if len(kinds) > 1 else ""
+        try:
+            warnings += [label + text for text in validate(kind, prefix, stored, entries)]
+        except InvalidOption:  # The prefix is wrong for every type.
+            raise
+        except ToolError as error:
+            rejections.append(f"{label}{error}")
+            hint = max(hint, error.hint, key=len)  # A longer hint only adds advice.
+    if rejections:
+        raise ToolError(". ".join(rejections), hint=hint)
+    return warnings
 
 
 def validate(

@@ -1,6 +1,5 @@
 """The `kvorum import` command."""
 
-import re
 from argparse import Namespace
 from collections.abc import Iterable, Iterator
 from contextlib import contextmanager
@@ -63,7 +62,7 @@ def _import_file(arguments: Namespace, console: Console) -> int:
         replace=arguments.replace,
         dry_run=arguments.dry_run,
         again=arguments.again,
-        settings_type=load_type(arguments.type) if arguments.type else None,
+        settings_types={name: load_type(name) for name in arguments.type},
     )
     source = Source(arguments.file, reading, console.stdin)
     as_json = arguments.output == "json"
@@ -118,9 +117,20 @@ def _connect(arguments: Namespace) -> Iterator[ToolClient]:
 
 def _without_prepending(arguments: Namespace) -> str:
     """Return the running command with --only in place of --prefix."""
-    words = [re.sub("^--prefix(?==|$)", "--only", word) for word in arguments.argv]
-    if arguments.only:  # It is the narrower one, and the last one counts.
-        words += shell.option("--only", max(arguments.only, arguments.prefix, key=len))
+    only = max(arguments.only or "", arguments.prefix, key=len)  # the narrower one
+    replacement = shell.option("--only", only)
+    words: list[str] = []
+    given = iter(arguments.argv)
+    for word in given:
+        if word == "--":
+            words += [word, *given]
+        elif word.partition("=")[0] in ("--prefix", "--only"):
+            if "=" not in word:
+                next(given)  # its value
+            words += replacement
+            replacement = []  # A second --only would cause a warning.
+        else:
+            words.append(word)
     return shell_line(["kvorum", *words])
 
 

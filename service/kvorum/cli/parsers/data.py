@@ -374,9 +374,10 @@ def _add_import(commands: Commands) -> None:
     load.flag("--dry-run", "validate the file and show its changes, without importing it")
     add_values(load)
     summary = (
-        "validate the resulting settings with this type, and write nothing if they are invalid"
+        "validate the resulting settings with this type, and write nothing if they are invalid "
+        "(repeatable)"
     )
-    load.add("--type MODULE:CLASS", summary, type=non_empty)
+    load.repeated("--type MODULE:CLASS", summary, type=non_empty)
     load.flag("--again", "start from the beginning instead of resuming")
     summary = "keys per batch, at most 512; 500 is faster for small values (default: 100)"
     load.add("--batch N", summary, type=COUNT, default=100)

@@ -1,0 +1,49 @@
+"""`kvorum import` with several types, against a real node."""
+
+from dataclasses import dataclass
+
+import pytest
+
+from tests.support.cli.command_line import CommandLine
+
+
+@dataclass
+class Web:
+    rate: int = 100
+
+
+@dataclass
+class Job:
+    batch: int = 10
+
+
+WEB = f"{__name__}:Web"
+JOB = f"{__name__}:Job"
+
+
+def command(prefix: str) -> tuple[str, ...]:
+    return ("import", "-", "--format", "env", "--prefix", prefix, "--type", WEB, "--type", JOB)
+
+
+@pytest.mark.parametrize(
+    ("text", "rejecting"),
+    [(b"rate=x\nbatch=1", [WEB]), (b"rate=1\nbatch=x", [JOB]), (b"rate=x\nbatch=x", [WEB, JOB])],
+)
+def test_each_type_can_reject_the_file(
+    kvorum: CommandLine, own: str, text: bytes, rejecting: list[str]
+) -> None:
+    error = kvorum(*command(own), stdin=text, code=1).err
+    assert [name for name in (WEB, JOB) if f"{name}: the settings" in error] == rejecting
+    kvorum("get", f"{own}rate", code=3)
+
+
+def test_a_warning_names_its_type(kvorum: CommandLine, own: str) -> None:
+    done = kvorum(*command(own), stdin=b"rate=1")
+    assert done.err == f"kvorum: {JOB}: rate matches no field\n"
+    kvorum("get", f"{own}rate")
+
+
+def test_the_advice_for_a_doubled_prefix_repeats_no_option(kvorum: CommandLine, own: str) -> None:
+    words = ("import", "-", "--format", "json", "--only", f"{own}a/", f"--prefix={own}")
+    warning = kvorum(*words, stdin=b'{"%sa/b": 1}' % own.encode()).err
+    assert warning.endswith(f"run: kvorum import - --format json --only {own}a/\n")
