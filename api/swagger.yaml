@@ -1124,7 +1124,7 @@ paths:
       - keys
       summary: List the changes of a range, with old and new values
       description: Returns writes and deletions, newest first, back to the last page's `oldestRevision`.
-        A page examines 5,000 changes, also of other keys, so it may be empty and still have a `cursor`.
+        A page may examine 5,000 changes of other keys, so it can be empty and still have a `cursor`.
       operationId: listChanges
       parameters:
       - name: key
@@ -1243,6 +1243,7 @@ paths:
                     createRevision: 7
                     modRevision: 42
                     version: 3
+                  unchanged: true
                   timeMs: 1795444269000
                   author: user
                   user: ann
@@ -7052,6 +7053,9 @@ components:
           anyOf:
           - $ref: '#/components/schemas/KeyValue'
           - type: 'null'
+        unchanged:
+          description: Whether the write kept the key's bytes and content type, also with `preview`.
+          type: boolean
         timeMs:
           description: Unix time of the change in milliseconds, by its leader's clock. Null if the change
             is older than the history, or was made below format level 10.
@@ -7096,6 +7100,7 @@ components:
       - key
       - old
       - new
+      - unchanged
       - timeMs
       - author
       - user

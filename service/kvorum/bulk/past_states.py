@@ -6,7 +6,7 @@ from functools import partial
 from itertools import takewhile
 from typing import NamedTuple
 
-from kvorum.bulk.change_set import KeyChange
+from kvorum.bulk.change_set import KeyChange, is_same
 from kvorum.bulk.readers import INTERNAL_PREFIXES, LOCK_PREFIXES, is_internal
 from kvorum.client import history_calls
 from kvorum.client.errors import ClientError, Compacted, NotFound
@@ -61,6 +61,9 @@ class DatedChange(NamedTuple):
 
     A change with an ``author`` has the leader's stamp as both times. Below format level 10 there is
     no stamp, and the node knows only when it saw the change.
+
+    ``is_unchanged`` marks a write of the value that the key had. It is None if the node does not
+    report that, and the values were not read.
     """
 
     revision: int
@@ -69,6 +72,7 @@ class DatedChange(NamedTuple):
     latest_ms: int
     author: Author | None = None
     user: str | None = None
+    is_unchanged: bool | None = None
 
     @property
     def is_exact(self) -> bool:
@@ -87,10 +91,21 @@ class ChangeHistory:
 
     ``page`` is the last page read, which says after which revision the history is complete.
     ``oldest_ms`` is a time at which that revision existed already.
+
+    With ``since_ms``, the changes that are certainly older are skipped. The reader does not stop at
+    the first of them, because stamps can decrease when leaders' clocks differ.
     """
 
-    def __init__(self, client: ToolClient, scope: Scope, time_s: Callable[[], float]) -> None:
+    def __init__(
+        self,
+        client: ToolClient,
+        scope: Scope,
+        time_s: Callable[[], float],
+        *,
+        since_ms: int | None = None,
+    ) -> None:
         self.scope = scope
+        self.since_ms = since_ms
         self.page: ChangesPage | None = None
         self.oldest_ms = 0
         self._client = client
@@ -103,17 +118,22 @@ class ChangeHistory:
     def oldest_revision(self) -> int:
         return 0 if self.page is None else self.page.oldest_revision
 
-    def read(self, limit: int | None = None, *, values: bool) -> Iterator[DatedChange]:
-        """Yield up to ``limit`` changes after those already read, and download few others."""
+    def read(
+        self, limit: int | None = None, *, values: bool, compares: bool = False
+    ) -> Iterator[DatedChange]:
+        """Yield up to ``limit`` changes after those already read, and download few others.
+
+        With ``compares``, ``is_unchanged`` is never None.
+        """
         count = 0
         while count != limit:
             if self._unread:
                 count += 1
                 yield self._unread.popleft()
             elif self.page is None or self.page.cursor:
-                # Pages grow with the changes of kvorum's own keys, which would otherwise fill them.
+                # Pages grow with the skipped changes, which would otherwise fill them.
                 size = PAGE_SIZE if limit is None else limit - count + self._skipped
-                self._read_page(min(size, PAGE_SIZE), values=values)
+                self._read_page(min(size, PAGE_SIZE), values=values, compares=compares)
             else:
                 return
 
@@ -121,7 +141,22 @@ class ChangeHistory:
         """Return whether there are older changes than those read. This skips one of them."""
         return any(self.read(1, values=False))
 
-    def _read_page(self, limit: int, *, values: bool) -> None:
+    def _read_page(self, limit: int, *, values: bool, compares: bool = False) -> None:
+        # With a start time, most pages have no selected change, and their values are not needed.
+        has_values = values and self.since_ms is None
+        page, selected, received_ms = self._request(limit, values=has_values)
+        lacks_values = values and not has_values and bool(selected)
+        lacks_comparison = compares and any(past.is_unchanged is None for past in selected)
+        if lacks_values or lacks_comparison:
+            page, selected, received_ms = self._request(limit, values=True)
+        self.page = page
+        self._first_revision = self._first_revision or page.revision
+        self.oldest_ms = page.oldest_time_ms or received_ms - page.oldest_age_ms
+        self._skipped += len(page.items) - len(selected)
+        self._unread += selected
+
+    def _request(self, limit: int, *, values: bool) -> tuple[ChangesPage, list[DatedChange], int]:
+        """Return the page after ``page``, its selected changes, and the time of the response."""
         cursor = "" if self.page is None else self.page.cursor
         call = history_calls.changes(self.scope.selection, cursor, limit, values=values)
         sent_ms = int(self._time_s() * 1000)
@@ -133,12 +168,13 @@ class ChangeHistory:
             hint = "Upgrade it. Until then, `kvorum rollback --to REVISION` works."
             raise ToolError("this node's release cannot list the history", hint=hint) from error
         received_ms = int(self._time_s() * 1000)
-        self.page = page
-        self._first_revision = self._first_revision or page.revision
-        self.oldest_ms = page.oldest_time_ms or received_ms - page.oldest_age_ms
-        selected = [item for item in page.items if self.scope.covers(item.key)]
-        self._skipped += len(page.items) - len(selected)
-        self._unread += (_dated(item, sent_ms, received_ms) for item in selected)
+        selected = []
+        for item in page.items:
+            if self.scope.covers(item.key):
+                past = _dated(item, sent_ms, received_ms, has_values=values)
+                if self.since_ms is None or past.latest_ms >= self.since_ms:
+                    selected.append(past)
+        return page, selected, received_ms
 
     @property
     def reach(self) -> str:
@@ -205,16 +241,20 @@ class ChangeHistory:
         return self.reach
 
 
-def _dated(item: WireChange, sent_ms: int, received_ms: int) -> DatedChange:
+def _dated(item: WireChange, sent_ms: int, received_ms: int, *, has_values: bool) -> DatedChange:
     past = item.change()
     change = KeyChange(past.key, past.old, past.new)
+    is_unchanged = item.unchanged
+    if change.kind != "changed":
+        is_unchanged = False
+    elif has_values:
+        is_unchanged = is_same(change.old, change.new)
+    dated = partial(DatedChange, item.revision, change, is_unchanged=is_unchanged)
     if item.time_ms is not None:
-        return DatedChange(
-            item.revision, change, item.time_ms, item.time_ms, item.author, item.user
-        )
+        return dated(item.time_ms, item.time_ms, item.author, item.user)
     # The node measured the ages at some moment between the request and the response.
     earliest_ms = None if item.age_max_ms is None else sent_ms - item.age_max_ms
-    return DatedChange(item.revision, change, earliest_ms, received_ms - item.age_ms)
+    return dated(earliest_ms, received_ms - item.age_ms)
 
 
 def _check_order(kept: DatedChange, older: Iterator[DatedChange], time_ms: int) -> None:

@@ -67,6 +67,13 @@ def describe(change: KeyChange, *, values: bool) -> list[str]:
     return [heading, *(f"    {line}" for line in lines)]
 
 
+def describe_unchanged(change: KeyChange, *, values: bool) -> str:
+    """Describe a write of the value that a key had, as in ``= app/rate: 5 (unchanged)``."""
+    assert change.new is not None, "a write has a value"
+    value = f": {_start_of(value_text(_as_item(change.new)))}" if values else ""
+    return f"= {printable(change.key)}{value} (unchanged)"
+
+
 def _start_of(text: str) -> str:
     return shortened(printable(text[: WIDTH + 1]), WIDTH) if len(text) > WIDTH else _shown(text)
 

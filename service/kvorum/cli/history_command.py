@@ -5,7 +5,7 @@ from argparse import Namespace
 from collections.abc import Iterable, Sequence
 
 from kvorum.bulk.past_states import ChangeHistory, DatedChange, Scope
-from kvorum.cli.change_set import change_fields, describe, shows_values
+from kvorum.cli.change_set import change_fields, describe, describe_unchanged, shows_values
 from kvorum.cli.console import Console
 from kvorum.cli.keys import prefix_hint
 from kvorum.cli.output import columns, json_block, printable
@@ -15,6 +15,7 @@ from kvorum.cli.shell_commands import command_line, positional
 from kvorum.cli.wildcards import prefix_warning
 from kvorum.client.history_calls import utc
 from kvorum.client.tool_client import ToolClient
+from kvorum.util.local_time import local_time
 from kvorum.util.reporting import InvalidOption
 from kvorum.util.shell import option_text
 
@@ -77,13 +78,15 @@ def run_history(client: ToolClient, arguments: Namespace, console: Console) -> N
     scope = scope_of(arguments)
     as_json = arguments.output == "json"
     values = arguments.values if as_json else shows_values(arguments, console.stdout)
-    history = ChangeHistory(client, scope, time.time)
+    history = ChangeHistory(client, scope, time.time, since_ms=arguments.since)
     limit = arguments.limit or (None if as_json else SHOWN_BY_DEFAULT)
-    changes = list(history.read(limit, values=values))
+    changes = list(history.read(limit, values=values, compares=True))
     more = history.has_more()
     warnings = scope_warnings(scope, (past.change.key for past in changes))
     if not changes and (warning := prefix_warning(arguments.prefix)):
         warnings.append(warning)
+    if not more:
+        warnings += _reach_warnings(history)
     if as_json:
         listed = [_past_fields(past, values=values) for past in changes]
         fields = {"changes": listed, "more": more, **_reach_fields(history), "warnings": warnings}
@@ -95,7 +98,9 @@ def run_history(client: ToolClient, arguments: Namespace, console: Console) -> N
         console.say("there are older changes; use --limit N, or -o json for all")
     if not all(past.is_exact for past in changes):
         console.say("some times are uncertain because of this node's downtime")
-    console.say(history.reach if changes else f"{history.reach}, and has no changes of {scope}")
+    since = "" if arguments.since is None else f" since {local_time(arguments.since)}"
+    nothing = f", and has no changes of {scope}{since}"
+    console.say(history.reach if changes else history.reach + nothing)
     hints = [] if changes else [prefix_hint(arguments.key or "")]
     for line in filter(None, [*hints, *retention_advice(client, history, arguments)]):
         console.say(line)
@@ -104,11 +109,23 @@ def run_history(client: ToolClient, arguments: Namespace, console: Console) -> N
         console.warn(f"warning: {warning}")
 
 
+def _reach_warnings(history: ChangeHistory) -> list[str]:
+    """Warn if changes after --since may have been dropped, or were never recorded."""
+    since_ms = history.since_ms
+    if since_ms is None or not history.oldest_revision or since_ms >= history.oldest_ms:
+        return []
+    return [f"changes after --since may be missing: {history.reach}"]
+
+
 def _table(changes: Sequence[DatedChange], *, values: bool) -> list[str]:
     """Format the changes. The column USER is omitted if no change has an author."""
     rows = [["REVISION", "TIME", "USER", "CHANGE"]]
     for past in changes:
-        first, *details = describe(past.change, values=values)
+        if past.is_unchanged:
+            lines = [describe_unchanged(past.change, values=values)]
+        else:
+            lines = describe(past.change, values=values)
+        first, *details = lines
         user = past.user or _AUTHORS.get(past.author or "", "-")
         rows.append([str(past.revision), past.time_text, user, first])
         rows += (["", "", "", line] for line in details)
@@ -126,6 +143,7 @@ def _past_fields(past: DatedChange, *, values: bool) -> dict[str, object]:
         "author": past.author,
         "user": past.user,
         **change_fields(past.change, values=values),
+        "unchanged": past.is_unchanged,
     }
 
 

@@ -29,7 +29,10 @@ def utc(time_ms: int) -> datetime:
 
 
 class WireChange(Struct, rename="camel"):
-    """An item of `GET /history/changes`. Below format level 10, it has only the ages."""
+    """An item of `GET /history/changes`. Below format level 10, it has only the ages.
+
+    Nodes up to 0.11 omit ``unchanged``.
+    """
 
     revision: int
     key: str
@@ -40,6 +43,7 @@ class WireChange(Struct, rename="camel"):
     time_ms: int | None = None
     author: Author | None = None
     user: str | None = None
+    unchanged: bool | None = None
 
     def change(self) -> PastChange:
         old, new = (side.item() if side else None for side in (self.old, self.new))

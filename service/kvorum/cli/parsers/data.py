@@ -174,12 +174,14 @@ def _add_ttl(parser: Arguments) -> None:
 
 HISTORY = """\
 List the changes of a key or a prefix, newest first, with their local times and their users:
-+ added, ~ changed, - deleted. Old and new values are shown on a terminal, or with --values. The end
-says how far back the history reaches; `kvorum retention` makes it last.
++ added, ~ changed, - deleted, = written with the same value. Old and new values are shown on a
+terminal, or with --values. The end says how far back the history reaches; `kvorum retention` makes
+it last.
 
 examples:
   kvorum history shop/settings/rate_limit
   kvorum history --prefix shop/settings/
+  kvorum history --prefix shop/settings/ --since '2h ago'
   kvorum history --prefix shop/settings/ --values -o json
 """
 
@@ -211,6 +213,8 @@ def _add_history(commands: Commands) -> None:
     history = commands.client("history", summary, HISTORY, ".history_command:run_history")
     history.add("[KEY]", type=non_empty)
     history.add("--prefix PREFIX", "select all keys that start with PREFIX")
+    summary = "list only the changes from TIME on, such as '2h ago' or 'yesterday 14:30'"
+    history.add("--since TIME", summary, type=_since)
     history.add("--limit N", "list at most N changes (default: 50, or all in JSON)", type=COUNT)
     add_values(history)
 
@@ -234,14 +238,22 @@ def _point(text: str) -> tuple[int, None] | tuple[None, int]:
     """Parse a revision, or else a Unix time in milliseconds."""
     if text.isdigit():
         return number("revision", 0)(text), None
+    return None, _past_ms(text, "neither a revision nor a time")
+
+
+def _since(text: str) -> int:
+    return _past_ms(text, "not a time")
+
+
+def _past_ms(text: str, complaint: str) -> int:
+    """Parse a past time to Unix milliseconds. ``complaint`` says what an invalid text is."""
     try:
         point_ms = time_ms(text)
     except NotATime:
-        message = f"{text!r} is neither a revision nor a time such as {EXAMPLES}"
-        raise ArgumentTypeError(message) from None
+        raise ArgumentTypeError(f"{text!r} is {complaint} such as {EXAMPLES}") from None
     if point_ms > time.time() * 1000 + _ROUNDING_MS:
         raise ArgumentTypeError(f"{text!r} is in the future; give a past date, or use 'yesterday'")
-    return None, point_ms
+    return point_ms
 
 
 # --- Import, export and shell completion -----------------------------------------------------

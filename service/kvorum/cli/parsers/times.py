@@ -1,4 +1,4 @@
-"""The times that --to and --until accept.
+"""The times that --to, --since and --until accept.
 
 The usual forms are matched here. Any other text goes to ``datetime.fromisoformat``, as in release
 0.10, so that scripts can keep passing stamps such as ``20261123-143000``. That function takes any

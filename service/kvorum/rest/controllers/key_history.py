@@ -140,6 +140,9 @@ class KeyChange(schemas.Model, frozen=True, kw_only=True):
     key: schemas.Key
     old: schemas.KeyValue | None
     new: schemas.KeyValue | None
+    unchanged: Annotated[
+        bool, doc("Whether the write kept the key's bytes and content type, also with `preview`.")
+    ]
     time_ms: TimeMs
     author: AuthorText
     user: UserName
@@ -231,7 +234,7 @@ class HistoryController(Controller):
         """List the changes of a range, with old and new values.
 
         Returns writes and deletions, newest first, back to the last page's `oldestRevision`. A page
-        examines 5,000 changes, also of other keys, so it may be empty and still have a `cursor`.
+        may examine 5,000 changes of other keys, so it can be empty and still have a `cursor`.
         """
         selection = request.selection(key, prefix, start, end)
         keys = EVERYTHING if selection is None else selection.range
@@ -350,12 +353,20 @@ def _reach_fields(reach: Reach) -> dict[str, Any]:
     }
 
 
+def _keeps_value(event: Event) -> bool:
+    old, new = event.previous, event.record
+    if old is None or new is None:
+        return False
+    return old.content_type == new.content_type and old.value == new.value
+
+
 def _item(event: Event, age: Age, attribution: Attribution | None, preview: int) -> KeyChange:
     return KeyChange(
         revision=event.revision,
         key=key_text(event.key),
         old=None if event.previous is None else key_value(event.key, event.previous, preview),
         new=None if event.record is None else key_value(event.key, event.record, preview),
+        unchanged=_keeps_value(event),
         age_ms=age.min_ms,
         age_max_ms=age.max_ms,
         **_attribution_fields(attribution),

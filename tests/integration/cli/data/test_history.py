@@ -1,0 +1,82 @@
+"""Unchanged writes and --since in `kvorum history`, against a real node."""
+
+import json
+from collections.abc import Iterator
+from datetime import UTC, datetime, timedelta
+
+import pytest
+from msgspec.structs import replace
+
+from kvorum.client import Client, calls
+from kvorum.client.history_calls import ChangesPage
+from kvorum.client.request import Response
+from tests.support.cli.command_line import CommandLine
+from tests.support.nodes import NodeProcess
+from tests.support.wait import eventually
+
+
+@pytest.fixture
+def client(node: NodeProcess) -> Iterator[Client]:
+    with Client(node.url) as client:
+        yield client
+
+
+@pytest.mark.parametrize("is_old_node", [False, True])
+def test_a_write_of_the_same_value_is_unchanged(
+    kvorum: CommandLine,
+    client: Client,
+    own: str,
+    monkeypatch: pytest.MonkeyPatch,
+    *,
+    is_old_node: bool,
+) -> None:
+    decoded = calls.decoded
+
+    def without_the_field(response: Response, shape: type) -> object:
+        page = decoded(response, shape)
+        if isinstance(page, ChangesPage):
+            page.items = [replace(item, unchanged=None) for item in page.items]
+        return page
+
+    if is_old_node:
+        monkeypatch.setattr(calls, "decoded", without_the_field)
+    for value in (10, 10, 11):
+        client.put(own, value)
+    client.put(own, b"11", content_type="text/plain")
+    client.delete(own)
+
+    listed = [line.split("  ")[-1] for line in kvorum("history", own).lines[1:6]]
+    assert listed == [f"- {own}", f"~ {own}", f"~ {own}", f"= {own} (unchanged)", f"+ {own}"]
+    assert kvorum("history", own, "--values").lines[4].endswith(f"= {own}: 10 (unchanged)")
+    changes = kvorum("history", own, "-o", "json").json["changes"]
+    assert [change["unchanged"] for change in changes] == [False, False, False, True, False]
+    assert (changes[3]["change"], "new" in changes[3]) == ("changed", False)
+
+
+def test_since_omits_the_older_changes(kvorum: CommandLine, client: Client, own: str) -> None:
+    def later_time() -> str:
+        moment = datetime.now(UTC) + timedelta(milliseconds=2)
+        eventually("a later stamp", lambda: datetime.now(UTC) > moment)
+        return moment.isoformat()
+
+    client.put(own, 1)
+    words = ("history", own, "--since", later_time())
+    client.put(own, 2)
+    revision = client.put(own, 3).revision
+
+    found = kvorum(*words, "--limit", "2", "--values", "-o", "json").json
+    assert [change["new"]["value"] for change in found["changes"]] == [3, 2]
+    assert (found["more"], found["warnings"]) == (False, [])
+    assert "there are older changes" in kvorum(*words, "--limit", "1").out
+    assert f"no changes of {own} since" in kvorum("history", own, "--since", later_time()).out
+    kvorum("compact", str(revision))
+    assert "changes after --since may be missing" in kvorum(*words).err
+
+
+@pytest.mark.parametrize(("text", "reason"), [("40", "not a time"), ("2999-01-01", "the future")])
+def test_since_takes_a_past_time(
+    kvorum: CommandLine, capsys: pytest.CaptureFixture[str], text: str, reason: str
+) -> None:
+    with pytest.raises(SystemExit, match="2"):
+        kvorum("history", "a", "--since", text, "-o", "json")
+    assert reason in json.loads(capsys.readouterr().err)["error"]
