@@ -4,6 +4,7 @@ from collections.abc import Callable
 from typing import Any, ClassVar, Generic, Self
 
 from kvorum.client import calls, errors
+from kvorum.client.callers import Runner
 from kvorum.client.calls import Kind
 from kvorum.client.leasing import (
     ClaimPlan,
@@ -17,7 +18,7 @@ from kvorum.client.leasing import (
 from kvorum.client.model import Duration, Json
 from kvorum.client.old_names import KeepsOldNames
 from kvorum.client.request import to_seconds
-from kvorum.client.sharing import A, Acquisitions, Runner
+from kvorum.client.sharing import A, Acquisitions
 from kvorum.client.txn import AllOf, Comparison
 
 

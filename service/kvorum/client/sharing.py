@@ -1,14 +1,38 @@
 """Which acquisition of a shared lock, election or semaphore a call refers to. No I/O.
 
-Every caller queues in the cluster, so each acquisition has its own token and ``lost`` event. Each
-object has a table of the acquisitions that it can stand for, and two rules apply:
+Every caller queues in the cluster, so each acquisition has its own token and ``lost`` event.
+``acquire()`` returns a new object that stands for that acquisition alone, which is the only form
+that the manual guarantees. The rules below are for programs that use the shared object instead.
+**They are frozen:** each refinement changes the result of some released program, and the returned
+object is the answer to any further case.
 
-1. ``acquire()`` returns a new object, whose table has only that acquisition.
-2. On the shared object, the task or thread that made an acquisition gets that one. Any other caller
-   is unknown, and gets the result that is safe for every acquisition that it could own.
+1. The task or thread that made an acquisition is its owner, and gets that one. So does its
+   ``on_lost`` callback. A pool's job counts as the owner only until it has released.
+2. Once that acquisition has ended, its owner still gets it, so a former holder fails the fence.
+   The owner moves on only to an acquisition that *continues* its own.
+3. A second ``release()`` never ends the ``with`` block of another caller.
+4. Any other caller is unknown, and gets the result that is safe for every acquisition that it could
+   own: the lowest token, a ``lost`` event that is set once any is lost, and a fence that passes
+   only if all would. Its ``release()`` ends a lost acquisition first, and otherwise the oldest. One
+   that a ``with`` block will end comes last.
 
-Unknown callers are common. ``asyncio.wait_for`` acquires in a task of its own on Python 3.11, a
-pool runs each job in any thread, and frameworks enter a block in one thread and exit it in another.
+Continuing an acquisition
+-------------------------
+
+An acquisition continues an earlier one only if it was made by the earlier one's owner, or by the
+caller that released it, with no other caller waiting or holding in between. For example, a main
+task stays the leader if a background task releases after each loss, and campaigns again.
+
+A task or thread that acquires and then returns has acted on behalf of another caller, and counts as
+that caller. For a task, that is the caller whose context it has inherited. If that is the owner,
+others may have held the lock in between, but the task must not have waited for the owner's own
+acquisition. A thread has no such context, so it counts if there was no other caller in between.
+
+Unknown callers
+---------------
+
+These are common. ``asyncio.wait_for`` acquires in a task of its own on Python 3.11, a pool runs
+each job in any thread, and frameworks enter a block in one thread and exit it in another.
 
 For example, the workers A and B both acquire through ``wait_for``:
 
@@ -20,112 +44,66 @@ For example, the workers A and B both acquire through ``wait_for``:
     C acquires                   c                passes
 
 The first release ends ``a`` even if B called it, because ending ``b`` would free the lock while B
-might be working. The remaining acquisitions then inherit the doubt, because A could be the caller
-that is left. They pass it on for as long as unknown callers release them.
+might be working. From then on, a caller that could own ``b`` could also be A, so the table keeps
+``a`` as a doubt of ``b``. Doubts move to the remaining acquisitions for as long as unknown callers
+release, which on a semaphore that always has a holder is forever. Such releases can also leave an
+acquisition held, with a warning, if other callers use blocks or returned objects. An application's
+own worker loop is one caller for all its jobs.
 
 The tables are thread-safe without a lock, so a signal handler can use them.
 """
 
-import inspect
-import os
-import sys
-import threading
 import weakref
 from collections.abc import Callable, Collection
-from contextvars import ContextVar
-from types import FrameType
-from typing import Any, Generic, TypeVar
+from contextvars import Context, ContextVar, copy_context
+from dataclasses import dataclass
+from typing import Any, Generic, TypeVar, cast
 
+from kvorum.client.callers import Caller, Origin, Runner, acquirer, mark_context, releaser
 from kvorum.client.leasing import Holder
 from kvorum.client.txn import Comparison
 
-# --- Callers ---------------------------------------------------------------------------------
-
-Runner = int | weakref.ref[Any] | None
-"""The ID of a thread, or a weak reference to a task."""
-
-_POOL_MODULES = ("concurrent.futures.thread", "multiprocessing.pool")
+_notified: ContextVar["Acquisition | None"] = ContextVar("kvorum_notified", default=None)
+"""The acquisition whose loss the running ``on_lost`` callback reports."""
 
 
-class _Caller:
-    """A task or thread in one context. A pool's thread is a new caller in each copied context."""
-
-    def __init__(self, runner: Runner) -> None:
-        self.runner = runner
-        self.last: weakref.WeakKeyDictionary[Acquisitions[Any], Any] = weakref.WeakKeyDictionary()
-        """Its last acquisition in each table."""
+def notify(acquisition: "weakref.ref[Acquisition]", on_lost: Callable[[], object]) -> object:
+    """Call ``on_lost`` so that its calls on the shared object refer to this acquisition."""
+    _notified.set(acquisition())
+    return on_lost()
 
 
-_caller: ContextVar[_Caller | None] = ContextVar("kvorum_caller", default=None)
-"""The last caller that acquired something in this context. A new task inherits its parent's."""
-
-_notified: ContextVar["Origin | None"] = ContextVar("kvorum_notified", default=None)
-"""The origin of the acquisition whose loss the running ``on_lost`` callback reports."""
-
-
-def _pool_job(frame: FrameType | None) -> FrameType | None:
-    """Return the first frame of the thread pool job that ``frame`` belongs to, if any.
-
-    A pool's thread keeps its context between jobs, although they come from different callers.
-    """
-    while frame is not None and frame.f_back is not None:
-        if frame.f_back.f_globals.get("__name__") in _POOL_MODULES:
-            return frame
-        frame = frame.f_back
-    return None
+def background_context(origin: Origin) -> Context:
+    """Return the context for an acquisition's keep-alives, which keeps no caller in a table."""
+    context = copy_context()
+    context.run(acquirer.set, origin.caller)
+    context.run(_notified.set, None)
+    return context
 
 
-class Origin:
-    """The code that calls ``acquire()``. Creating it marks the current context as that caller's.
+@dataclass(frozen=True)
+class Attempt:
+    """What a call of ``acquire()`` found when it began.
 
-    ``is_alone`` says that the object had no holder at the time of the call.
+    Attributes:
+        held: The acquisitions that were held, which it may have to wait for.
+        previous: The last acquisition, if all had been released.
+        is_by_releaser: Whether the caller had released ``previous``.
+        is_for_releaser: Whether the caller was started by the one that had.
     """
 
-    def __init__(self, runner: Runner, *, is_alone: bool) -> None:
-        self.parent = _caller.get()
-        is_known = self.parent is not None and self.parent.runner == runner
-        self.caller = self.parent if self.parent and is_known else _Caller(runner)
-        self.job = _pool_job(inspect.currentframe())
-        self.pid = os.getpid()
-        self.is_alone = is_alone
-        self._thread = threading.current_thread()
-        _caller.set(self.caller)
-
-    def notify(self, on_lost: Callable[[], object]) -> object:
-        """Call ``on_lost`` so that its calls on the shared object refer to this acquisition."""
-        _notified.set(self)
-        return on_lost()
-
-    def is_same_caller(self, other: "Origin") -> bool:
-        return (self.caller, self.job, self.pid) == (other.caller, other.job, other.pid)
-
-    def is_running(self, runner: Runner) -> bool:
-        """Return whether this is the running code, whose task or thread is ``runner``."""
-        if self.caller is not _caller.get() or self.caller.runner != runner:
-            return False
-        return self.job is _pool_job(inspect.currentframe())
-
-    def has_started(self, runner: Runner) -> bool:
-        """Return whether the running code is another task or thread with this one's context."""
-        return self.caller is _caller.get() and self.caller.runner != runner
-
-    @property
-    def has_finished(self) -> bool:
-        """Whether the task, thread or pool job has returned, and so has handed its result over."""
-        runner = self.caller.runner
-        if isinstance(runner, weakref.ref):
-            task = runner()
-            return task is None or task.done()
-        if runner is None or self.job is None:
-            return self._thread not in threading.enumerate()
-        return self.job is not _pool_job(sys._current_frames().get(runner))  # noqa: SLF001  # documented
-
-
-# --- Acquisitions ----------------------------------------------------------------------------
+    origin: Origin
+    held: list["Acquisition"]
+    previous: "Acquisition | None"
+    is_by_releaser: bool
+    is_for_releaser: bool
 
 
 class Acquisition:
     """One completed acquisition, which is live until it is released.
+
+    Acquisitions that follow each other without another caller in between form a series, in which
+    each continues all earlier ones.
 
     Attributes:
         was_chosen: Whether an unknown caller ended it, which could have owned another one.
@@ -142,6 +120,10 @@ class Acquisition:
         self.fence = fence
         self.was_chosen = False
         self.is_in_doubt = False
+        self._waited_for: set[int] = set()  # The tokens of other acquisitions.
+        self._series: Acquisition | None = None  # The first of the series that it may belong to.
+        self._is_for_another = False  # Whether it belongs to the series only once handed over.
+        self._was_handed_over = False
         # These two lists have at most one item, which only one thread can pop.
         self._until_ended = [token]
         self._until_exit: list[int] = []
@@ -169,30 +151,61 @@ class Acquisition:
     def end(self) -> bool:
         """Stop counting as a holder. Return False if another caller has ended it first."""
         self.is_in_doubt |= self.is_live and not self.holder.is_held
+        self._was_handed_over = self.is_handed_over
         try:
             self._until_ended.pop()
         except IndexError:
             return False
         self.holder.claim = None
+        if self.first is self:
+            self._series = None  # It would keep all earlier series in memory.
         return True
 
-    def may_be_taken_over(self, earlier: "Acquisition") -> bool:
-        """Return whether the owner of ``earlier`` may now be using this one."""
-        return self.is_live and (self.origin.has_finished or self.continues(earlier))
+    @property
+    def is_handed_over(self) -> bool:
+        """Whether the code that made it has returned without releasing it."""
+        return self.origin.has_finished if self.is_live else self._was_handed_over
 
-    def continues(self, earlier: "Acquisition") -> bool:
-        """Return whether the owner of ``earlier`` made this one, or had it made.
+    @property
+    def first(self) -> "Acquisition":
+        """The first acquisition of its series."""
+        if self._series is None or (self._is_for_another and not self.is_handed_over):
+            return self
+        return self._series
 
-        A thread does not inherit a context, so its acquisition counts if it had no competitor.
+    def follow(self, previous: "Acquisition", attempt: Attempt) -> None:
+        """Join the series of ``previous``, if its owner or releaser made this one or had it made.
+
+        There must have been no other acquisition in between.
         """
         origin = self.origin
-        if origin.is_same_caller(earlier.origin):
+        is_thread = isinstance(origin.caller.runner, int)
+        if attempt.is_by_releaser or origin.is_same_caller(previous.origin):
+            self._series = previous.first
+        elif attempt.is_for_releaser or origin.parent == previous.origin.caller or is_thread:
+            self._is_for_another = True
+            self._series = previous.first
+
+    def record_wait(self, attempt: Attempt) -> None:
+        """Record the acquisitions that were held when ``acquire()`` began, and no longer are."""
+        self._waited_for = {earlier.token for earlier in attempt.held if not earlier.holder.is_held}
+
+    def continues(self, earlier: "Acquisition") -> bool:
+        """Return whether the owner of ``earlier``, which has ended, now stands for this one."""
+        first = self.first
+        if first is earlier.first:
             return True
-        if isinstance(origin.caller.runner, int):
-            is_delegated = origin.is_alone and self.token > earlier.token
-        else:
-            is_delegated = origin.parent is earlier.origin.caller
-        return is_delegated and origin.has_finished
+        return self.is_by_owner_of(earlier) or first.is_by_owner_of(earlier)
+
+    def is_by_owner_of(self, earlier: "Acquisition") -> bool:
+        """Return whether the owner of ``earlier`` has made it, or has had it made."""
+        if self.origin.is_same_caller(earlier.origin):
+            return True
+        return self.has_context_of(earlier) and earlier.token not in self._waited_for
+
+    def has_context_of(self, earlier: "Acquisition") -> bool:
+        """Return whether it was made for the owner of ``earlier``, or for code that it started."""
+        return self.origin.parent == earlier.origin.caller and self.is_handed_over
 
 
 A = TypeVar("A", bound=Acquisition)
@@ -203,28 +216,71 @@ def _release_order(acquisition: Acquisition) -> tuple[bool, bool, int]:
     return acquisition.holder.is_held, acquisition.is_in_block, acquisition.token
 
 
+def _is_block_of_another(acquisition: Acquisition, runner: Runner) -> bool:
+    """Return whether a block holds it, and the running code was not started in that block."""
+    is_held_by_block = acquisition.is_in_block and acquisition.holder.is_held
+    return is_held_by_block and not acquisition.origin.has_started(runner)
+
+
 class Acquisitions(Generic[A]):
     """The acquisitions that one object can stand for."""
 
     def __init__(self) -> None:
         self._open: dict[A, set[A]] = {}  # Those that are live or in a block, with their doubts.
         self._last: A | None = None
+        self._last_of: weakref.WeakKeyDictionary[Caller, A] = weakref.WeakKeyDictionary()
+        self._ever_added: weakref.WeakSet[Acquisition] = weakref.WeakSet()
+        self._releasers: weakref.WeakSet[Caller] = weakref.WeakSet()
+        """The callers that have released an acquisition of their own, or one handed to them."""
+        self._last_release: tuple[A, Origin] | None = None
+
+    def begin(self, runner: Runner) -> Attempt:
+        """Mark the running code as a caller of ``acquire()``, and return what it finds."""
+        live = self.live()
+        previous = None if live else self._last
+        released, released_by = self._last_release or (None, None)
+        if released is not previous:
+            released_by = None
+        return Attempt(
+            Origin(runner, acquirer),
+            held=[acquisition for acquisition in live if acquisition.holder.is_held],
+            previous=previous,
+            is_by_releaser=released_by is not None and released_by.is_running(runner),
+            is_for_releaser=released_by is not None and released_by.has_started(runner),
+        )
+
+    def link(self, acquisition: A, attempt: Attempt) -> None:
+        """Let a new acquisition follow the last one, unless another caller came in between."""
+        previous = attempt.previous
+        if previous is not None and attempt.previous is self._last:
+            acquisition.follow(previous, attempt)
 
     def add(self, acquisition: A) -> None:
+        """Record an acquisition that the running code has just made."""
         self._open[acquisition] = set()
         self._last = acquisition
-        acquisition.origin.caller.last[self] = acquisition
+        self._last_of[mark_context(acquirer, acquisition.origin.caller.runner)] = acquisition
+        self._ever_added.add(acquisition)
+        self._last_release = None
         for other in tuple(self._open):
             if other.origin.pid != acquisition.origin.pid:  # It belongs to the parent process.
                 self._open.pop(other, None)
         self.prune()
+
+    def record_release(self, ended: A, runner: Runner) -> None:
+        """Record that the running code has just ended an acquisition."""
+        is_owner = ended.origin.is_running(runner)
+        if is_owner or (ended.is_handed_over and not ended.is_in_block):
+            self._releasers.add(mark_context(releaser, runner))
+        # An owner that continues no other caller needs no record, which would keep its job's frame.
+        if not (is_owner and ended.first is ended):
+            self._last_release = ended, Origin(runner, releaser)
 
     def prune(self) -> None:
         """Remove the acquisitions that have ended and whose blocks have exited."""
         for each in tuple(self._open):
             if not (each.is_live or each.is_in_block):
                 self._open.pop(each, None)
-                each.origin.parent = None
                 if not each.is_in_doubt:
                     each.origin.job = None  # The frame would keep the job's variables alive.
 
@@ -243,7 +299,7 @@ class Acquisitions(Generic[A]):
         doubts = {doubt for each in found for doubt in tuple(self._open.get(each, ()))}
         found += [doubt for doubt in doubts if doubt.is_in_doubt and doubt not in found]
         former = self._former(runner)
-        if former is not None and not any(each.may_be_taken_over(former) for each in found):
+        if former is not None and not self._has_moved_on(former, found, runner):
             found.append(former)
         if not found and self._last is not None:
             return [self._last]
@@ -273,6 +329,9 @@ class Acquisitions(Generic[A]):
             if not former.was_chosen:  # Another caller has released it after its loss.
                 return self._end_one_of(self._successors(former), confirmed)
         live = [each for each in self._possible(runner) if each.is_live]
+        has_released = former is not None or releaser.get() in self._releasers
+        if has_released and all(_is_block_of_another(each, runner) for each in live):
+            return None
         return self._end_one_of(live, confirmed)
 
     def exit_block(self, runner: Runner, confirmed: Collection[A]) -> A | None:
@@ -296,6 +355,15 @@ class Acquisitions(Generic[A]):
     def live(self) -> list[A]:
         return [each for each in tuple(self._open) if each.is_live]
 
+    def _has_moved_on(self, former: A, possible: list[A], runner: Runner) -> bool:
+        """Return whether the running code may now own one of ``possible`` instead of ``former``."""
+        live = [acquisition for acquisition in possible if acquisition.is_live]
+        if any(acquisition.continues(former) for acquisition in live):
+            return True
+        # A task that the former holder has started may have waited for the lock itself.
+        is_started = former.origin.has_started(runner)
+        return is_started and any(acquisition.has_context_of(former) for acquisition in live)
+
     def _successors(self, ended: A) -> list[A]:
         """Return what the owner of an ended acquisition has acquired since."""
         return [each for each in self.live() if not each.is_in_block and each.continues(ended)]
@@ -310,17 +378,23 @@ class Acquisitions(Generic[A]):
         live = self.live()
         return (
             [each for each in live if each.origin.is_running(runner)]
-            or [each for each in live if each.origin is _notified.get()]
+            or [each for each in live if each is _notified.get()]
             or [each for each in self._empty_blocks() if each.origin.is_running(runner)]
         )
 
     def _former(self, runner: Runner) -> A | None:
-        """Return the last acquisition of the running code or of its parent, if it has ended."""
-        caller = _caller.get()
-        last: A | None = None if caller is None else caller.last.get(self)
-        if last is None or last.is_live:
+        """Return the last acquisition of the running code or of its parent, if it has ended.
+
+        In an ``on_lost`` callback that has neither, it is the lost one.
+        """
+        caller = acquirer.get()
+        last = None if caller is None else self._last_of.get(caller)
+        if last is None:
+            notified = _notified.get()
+            last = cast("A", notified) if notified in self._ever_added else None
+        elif not (last.origin.is_running(runner) or last.origin.has_started(runner)):
             return None
-        return last if last.origin.is_running(runner) or last.origin.has_started(runner) else None
+        return None if last is None or last.is_live else last
 
     def _possible(self, runner: Runner) -> list[A]:
         """Return the acquisitions that an unknown caller could own.

@@ -13,6 +13,7 @@ from tests.faults.mutants.records import RECORDS
 from tests.faults.mutants.requests import REQUESTS
 from tests.faults.mutants.retention import RETENTION
 from tests.faults.mutants.rollbacks import ROLLBACKS
+from tests.faults.mutants.sharing import SHARING
 from tests.faults.mutants.timing import TIMING
 from tests.faults.mutants.workloads import WORKLOADS
 
@@ -24,6 +25,7 @@ _ALL = (
     *REQUESTS,
     *RETENTION,
     *ROLLBACKS,
+    *SHARING,
     *TIMING,
     *DISKS,
     *COPIES,

@@ -12,6 +12,7 @@ from tests.faults.accidents.sample import SAMPLE
 from tests.faults.mutants.kits import EARLY_BOUNDS, KITS, SMALL_BOUNDS
 from tests.faults.mutants.mutant import Mutant, planted
 from tests.faults.mutants.rules_kit import EARLY_RULES, RULES
+from tests.faults.mutants.sharing import RUNS
 
 SEEDS_MAX = 200
 SEED_LIMIT_S = 40
@@ -23,6 +24,7 @@ SEEDS_OF = {
     "early rules": len(EARLY_RULES),
     "figure": 1,
     "rules": len(RULES),
+    "sharing": len(RUNS),
     "soak": 1,
     "abandoned": 1,
     "accidents": len(SAMPLE),

@@ -20,6 +20,7 @@ from tests.faults.mutants.corruption import corrupt
 from tests.faults.mutants.disk_kit import cut_power
 from tests.faults.mutants.rollbacks import check_rollbacks
 from tests.faults.mutants.rules_kit import EARLY_RULES, keep_to
+from tests.faults.mutants.sharing import share
 from tests.faults.mutants.soak_kit import abandon, find_leak
 from tests.faults.mutants.timing import TIMING_KITS
 from tests.faults.mutants.twin_kit import compare
@@ -127,6 +128,7 @@ KITS: Mapping[str, Kit] = {
     "twin": compare,
     "rules": keep_to,
     "rollbacks": check_rollbacks,
+    "sharing": share,
     **WORKLOAD_KITS,
     **TIMING_KITS,
     "soak": find_leak,

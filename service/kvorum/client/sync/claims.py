@@ -9,6 +9,7 @@ from functools import partial
 from typing import Any, Self
 
 from kvorum.client import calls
+from kvorum.client.callers import Origin
 from kvorum.client.calls import Kind
 from kvorum.client.errors import (
     ClientError,
@@ -31,7 +32,7 @@ from kvorum.client.leasing import (
 )
 from kvorum.client.model import Claim, ClaimQueue, Duration, Json, Observation
 from kvorum.client.retry import WRITE_RETRY_WINDOW_S
-from kvorum.client.sharing import Acquisition, Origin
+from kvorum.client.sharing import Acquisition, background_context, notify
 from kvorum.client.sync.connections import Lost
 from kvorum.client.sync.executor import Executor, Namespace
 from kvorum.client.sync.lease import EntryChecks, LateRevocation, Lease, OnLost, OwnLease
@@ -86,12 +87,18 @@ class _Acquisition(Acquisition):
     """A completed acquisition. ``plan`` knows of requests that may still be applied."""
 
     def __init__(
-        self, origin: Origin, holder: Holder[Lost], plan: ClaimPlan, token: int, entry: HeldEntry
+        self,
+        origin: Origin,
+        holder: Holder[Lost],
+        plan: ClaimPlan,
+        token: int,
+        on_lost: OnLost | None,
     ) -> None:
         fence = key(plan.key).create_revision == token
         super().__init__(origin, holder, plan.lease, token, fence)
         self.plan = plan
-        self.entry = entry
+        callback = None if on_lost is None else partial(notify, weakref.ref(self), on_lost)
+        self.entry = HeldEntry(plan, holder.lost, callback)
         self.own_lease: OwnLease | None = None
         self.checks: EntryChecks | None = None
 
@@ -160,7 +167,8 @@ class _Held(Holding[_Acquisition]):
             RuntimeError: This thread already holds this lock or leadership, so it would wait for
                 itself.
         """
-        origin = Origin(current_runner(), is_alone=not self._all_acquisitions.live())
+        attempt = self._all_acquisitions.begin(current_runner())
+        origin = attempt.origin
         if self._kind is not Kind.SEMAPHORE and self._all_acquisitions.is_held_by(origin):
             raise RuntimeError(
                 f"this thread already holds the {self._kind.noun} {self.name!r}: release it first"
@@ -176,8 +184,10 @@ class _Held(Holding[_Acquisition]):
             if finished is not None:
                 self._finished[:] = [finished]
             raise
+        self._all_acquisitions.link(acquisition, attempt)
         held = self._add(acquisition)
         self._mark_superseded()
+        acquisition.record_wait(attempt)
         if holder.lost.is_set():  # Lost before on_lost could be registered.
             held.release()
             raise LeaseNotFound(f"the lease {acquisition.lease_id} was lost during the wait")
@@ -200,10 +210,8 @@ class _Held(Holding[_Acquisition]):
             claim = self._wait(plan, lease_clock() - started_s)
             self._reset_lost(holder)
             holder.claim = claim
-            on_lost = None if self._on_lost is None else partial(origin.notify, self._on_lost)
-            entry = HeldEntry(plan, holder.lost, on_lost)
-            acquisition = _Acquisition(origin, holder, plan, claim.token, entry)
-            self._watch(acquisition)
+            acquisition = _Acquisition(origin, holder, plan, claim.token, self._on_lost)
+            background_context(origin).run(self._watch, acquisition)
         except BaseException as error:
             holder.claim = None
             never_reached = isinstance(error, ClientError) and not self._executor.router.was_reached
@@ -288,7 +296,8 @@ class _Held(Holding[_Acquisition]):
     def release(self) -> None:
         """Release the lock, or resign the leadership.
 
-        Does nothing if it is not held, or if it was acquired before a fork by the parent.
+        Call it after a loss too. Does nothing if it was already released, or if it was acquired
+        before a fork by the parent.
         """
         self._end(is_exit=False)
 
@@ -302,14 +311,18 @@ class _Held(Holding[_Acquisition]):
             confirmed = self._confirm(table.choices(runner))
         finally:  # An interrupted caller releases too.
             acquisition = end(runner, confirmed)
+            if acquisition is not None:
+                table.record_release(acquisition, runner)
+                self._all_acquisitions.record_release(acquisition, runner)
             table.prune()
             if acquisition is not None and acquisition.origin.pid == os.getpid():
                 self._undo(acquisition, is_exit=is_exit)
         if acquisition is not None and acquisition.was_chosen and acquisition.is_in_doubt:
             _log.warning(
                 "a holder has lost the %s %r, and the client cannot identify its callers, "
-                "so its fence fails until all have released it. To avoid that, use the "
-                "object that acquire() returns",
+                "so its fence fails until all have released it. A lost one must be released too, "
+                "or else a later release() ends it instead, and the caller's own remains held. To "
+                "avoid that, use the object that acquire() returns",
                 self._kind.noun,
                 self.name,
             )
