@@ -7029,6 +7029,21 @@ components:
       - id
       - ttlSeconds
       - remainingSeconds
+    KeptChange:
+      title: KeptChange
+      description: A change since the valid revision that a remedy does not undo.
+      type: object
+      properties:
+        key:
+          type: string
+        change:
+          enum:
+          - added
+          - changed
+          - deleted
+      required:
+      - key
+      - change
     KeyChange:
       title: KeyChange
       description: One write or deletion. `old` is null if the key was created, and `new` if it was deleted.
@@ -9423,6 +9438,46 @@ components:
       required:
       - key
       - text
+    Remedy:
+      title: Remedy
+      description: 'What to roll back to `validRevision`: a prefix, some keys, or nothing if no fix is
+        safe.'
+      type: object
+      properties:
+        prefix:
+          $ref: '#/components/schemas/RemedyPrefix'
+          description: The prefix to roll back, or empty.
+        keys:
+          $ref: '#/components/schemas/RemedyKeys'
+          description: Otherwise, the keys to roll back.
+        keyCount:
+          $ref: '#/components/schemas/RemedyKeyCount'
+          description: How many keys the rollback changes.
+        kept:
+          $ref: '#/components/schemas/RemedyKept'
+          description: The other changes, which the workers then take.
+      required: []
+    RemedyKept:
+      description: The other changes, which the workers then take.
+      type: array
+      items:
+        $ref: '#/components/schemas/KeptChange'
+      default: []
+    RemedyKeyCount:
+      description: How many keys the rollback changes.
+      type: integer
+      default: 0
+      format: int64
+    RemedyKeys:
+      description: Otherwise, the keys to roll back.
+      type: array
+      items:
+        type: string
+      default: []
+    RemedyPrefix:
+      description: The prefix to roll back, or empty.
+      type: string
+      default: ''
     RestoreOrigin:
       title: RestoreOrigin
       description: The restore that created a cluster.
@@ -10451,7 +10506,10 @@ components:
         rollbackKeys:
           $ref: '#/components/schemas/VerdictRollbackKeys'
           description: The rejected keys, if rolling back just those to `validRevision` makes the settings
-            valid for this type. Otherwise empty.
+            valid for this type. Otherwise empty. That can change other settings, so use `remedy`.
+        remedy:
+          $ref: '#/components/schemas/VerdictRemedy'
+          description: How to end a rejection. Nodes up to 0.11 omit it.
       required:
       - prefix
       - application
@@ -10472,9 +10530,15 @@ components:
       type: integer
       default: 0
       format: int64
+    VerdictRemedy:
+      description: How to end a rejection. Nodes up to 0.11 omit it.
+      anyOf:
+      - $ref: '#/components/schemas/Remedy'
+      - type: 'null'
+      default: null
     VerdictRollbackKeys:
       description: The rejected keys, if rolling back just those to `validRevision` makes the settings
-        valid for this type. Otherwise empty.
+        valid for this type. Otherwise empty. That can change other settings, so use `remedy`.
       type: array
       items:
         type: string

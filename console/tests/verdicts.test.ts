@@ -7,7 +7,7 @@ const WRITE = { prefix: "shop/rate", keys: ["shop/rate"], revision: 8 };
 
 function verdictOf(fields: Partial<Verdict>): Verdict {
   const names = { prefix: "shop/", application: "shop", release: "v1", type: "Web" };
-  const remarks = { problems: [], warnings: [], omittedProblems: 0, omittedWarnings: 0, rollbackKeys: [] };
+  const remarks = { problems: [], warnings: [], omittedProblems: 0, omittedWarnings: 0, remedy: null };
   return { ...names, ...remarks, revision: 7, validRevision: 7, isAccepted: true, isCurrent: false, ...fields };
 }
 
@@ -55,11 +55,18 @@ test("a long verdict is shortened", () => {
   deepEqual(note!.remarks.slice(20), ["… 105 more"]);
 });
 
-test("a rollback is offered only for keys that are certain to fix the settings", () => {
-  const offered = (fields: Partial<Verdict>): string[] =>
-    notesOf([verdictOf({ isCurrent: true, isAccepted: false, revision: 8, ...fields })], "shop/", WRITE, 0)[0]!.rollbackKeys;
-  deepEqual(offered({ rollbackKeys: ["shop/mode"] }), ["shop/mode"]);
-  deepEqual(offered({}), []);
-  deepEqual(offered({ type: "" }), ["shop/rate"]);
-  deepEqual(offered({ type: "", validRevision: 5 }), []);
+function offered(fields: Partial<Verdict>) {
+  return notesOf([verdictOf({ isCurrent: true, isAccepted: false, revision: 8, ...fields })], "shop/", WRITE, 0)[0]!.remedy;
+}
+
+test("a rollback is offered only if the node has a remedy", () => {
+  const remedy = { prefix: "", keys: ["shop/mode"], kept: [{ key: "shop/rate", change: "deleted" }] };
+  deepEqual(offered({ remedy }), remedy);
+  deepEqual(offered({ remedy: { prefix: "", keys: [], kept: [] } }), null);
+});
+
+test("with an older node, only the undoing of a single write is offered", () => {
+  deepEqual(offered({}), { prefix: "shop/", keys: [], kept: [] });
+  deepEqual(offered({ validRevision: 5 }), null);
+  deepEqual(offered({ validRevision: 0, revision: 1 }), null);
 });

@@ -18,7 +18,7 @@ import { Folder } from "./folder.ts";
 import { FolderDialog } from "./folder_dialog.tsx";
 import { FolderHistory } from "./folder_history.tsx";
 import { Opened } from "./opened.ts";
-import { Rollback } from "./review.tsx";
+import { RemedyReview } from "./review.tsx";
 import { Rows } from "./rows.tsx";
 import { Search, SearchField } from "./search.tsx";
 import { AUTOMATIC_KEYS_MAX, Sizes, usageText } from "./sizes.ts";
@@ -125,14 +125,7 @@ function Verdicts({ prefix }: { prefix: string }) {
   return (
     <>
       <VerdictNotes onRollback={(note) => (rejection.value = note)} />
-      {rejection.value && (
-        <Rollback
-          prefix={rejection.value.verdict.prefix}
-          revision={rejection.value.verdict.validRevision}
-          only={rejection.value.rollbackKeys}
-          onClose={() => (rejection.value = null)}
-        />
-      )}
+      {rejection.value && <RemedyReview note={rejection.value} onClose={() => (rejection.value = null)} />}
     </>
   );
 }

@@ -5,7 +5,7 @@ import type { ComponentChildren } from "preact";
 import { useEffect, useMemo } from "preact/hooks";
 
 import { Dialog } from "../dialog.tsx";
-import { count, folderName, plural } from "../format.ts";
+import { count, folderName, plural, visible } from "../format.ts";
 import { Problem } from "../problem.tsx";
 import { disabledReason, isLive } from "../status.ts";
 import { failure } from "../texts.ts";
@@ -14,6 +14,7 @@ import { type KeyChange, type Plan, PlanError, summary } from "./change_set.ts";
 import { useOnce } from "./once.ts";
 import { apply, type Planner, type Result, rollbackPlanner, writesPlanner } from "./plans.ts";
 import { VerdictNotes } from "./verdict_notes.tsx";
+import type { Note } from "./verdicts.ts";
 
 const CONFLICT = "Another client has written or deleted keys since the preview.";
 const STOP = "The last write may still be applied. Stop, and check the folder's history afterwards?";
@@ -148,13 +149,40 @@ interface RollbackProperties {
   prefix: string;
   revision: number;
   /** The keys to roll back, instead of the whole folder. */
-  only?: string[];
+  only?: string[] | undefined;
   onClose: () => void;
+  children?: ComponentChildren;
 }
 
-export function Rollback({ prefix, revision, only, onClose }: RollbackProperties) {
+export function Rollback({ prefix, revision, only, onClose, children }: RollbackProperties) {
   const planner = useMemo(() => rollbackPlanner(prefix, revision, only), [prefix, revision, only]);
   const what = only ? `${plural(only.length, "key", "keys")} in ${folderName(prefix)}` : folderName(prefix);
   const title = `Roll back ${what} to revision ${count(revision)}`;
-  return <Review title={title} button="Roll back" planner={planner} onClose={onClose} />;
+  return (
+    <Review title={title} button="Roll back" planner={planner} onClose={onClose}>
+      {children}
+    </Review>
+  );
+}
+
+/** The rollback that ends a rejection, and each other change that the workers then take. */
+export function RemedyReview({ note, onClose }: { note: Note; onClose: () => void }) {
+  const { prefix, keys, kept } = note.remedy!;
+  const only = keys.length ? keys : undefined;
+  return (
+    <Rollback prefix={prefix || note.verdict.prefix} revision={note.verdict.validRevision} only={only} onClose={onClose}>
+      {kept.length > 0 && (
+        <div class="note warning kept">
+          <p>After this rollback, {visible(note.name)} also takes these changes:</p>
+          <ul>
+            {kept.map(({ key, change }) => (
+              <li key={key}>
+                <bdi class="mono">{visible(key)}</bdi> ({change})
+              </li>
+            ))}
+          </ul>
+        </div>
+      )}
+    </Rollback>
+  );
 }

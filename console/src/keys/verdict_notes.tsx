@@ -25,10 +25,10 @@ interface Properties {
 }
 
 function VerdictNote({ note, onRollback }: Properties & { note: Note }) {
-  const { state, verdict, remarks, rollbackKeys } = note;
+  const { state, verdict, remarks, remedy } = note;
   const isRejected = state === "rejected";
   const isWarning = state === "silent" || remarks.length > 0;
-  const canRollBack = rollbackKeys.length > 0 && may("both", below(verdict.prefix));
+  const canRollBack = remedy !== null && may("both", below(remedy.prefix || verdict.prefix));
   return (
     <div class={`note ${isRejected ? "failed" : isWarning ? "warning" : state}`} role={isRejected ? "alert" : "status"}>
       <div>

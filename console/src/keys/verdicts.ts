@@ -22,6 +22,14 @@ export interface Remark {
   text: string;
 }
 
+/** What to roll back to the valid revision: a prefix, some keys, or nothing if no fix is safe. */
+export interface Remedy {
+  prefix: string;
+  keys: string[];
+  /** The other changes, which the workers then take. */
+  kept: { key: string; change: string }[];
+}
+
 export interface Verdict {
   prefix: string;
   application: string;
@@ -38,12 +46,12 @@ export interface Verdict {
   warnings: Remark[];
   omittedProblems: number;
   omittedWarnings: number;
-  /** The rejected keys, if rolling back just those to `validRevision` makes the settings valid. */
-  rollbackKeys: string[];
+  /** Null from a node up to 0.11. */
+  remedy: Remedy | null;
 }
 
-/** The fields that a node of 0.10 omits. A load balancer can reach one during an upgrade. */
-const DEFAULTS = { type: "", omittedProblems: 0, omittedWarnings: 0, rollbackKeys: [] };
+/** The fields that older nodes omit. A load balancer can reach one during an upgrade. */
+const DEFAULTS = { type: "", omittedProblems: 0, omittedWarnings: 0, remedy: null };
 
 /** A write at `revision` to `keys`, which start with `prefix`, or else to the whole prefix. */
 export interface Written {
@@ -58,8 +66,8 @@ export interface Note {
   /** The application and release, and the type if the release has several. */
   name: string;
   remarks: string[];
-  /** The keys to offer a rollback for. */
-  rollbackKeys: string[];
+  /** The rollback to offer, if any. */
+  remedy: Remedy | null;
 }
 
 interface Report {
@@ -106,11 +114,11 @@ function remarksOf(verdict: Verdict, release: Verdict[]): string[] {
   return [...shortened(verdict.problems, verdict.omittedProblems), ...shortened(warnings, omitted)];
 }
 
-/** A client of 0.10 names no keys, but undoing the only change since its last valid settings is safe. */
-function rollbackKeysOf(verdict: Verdict, written: Written | null): string[] {
-  const { type, isCurrent, revision, validRevision } = verdict;
-  const isOnlyChange = isCurrent && revision === written?.revision && revision === validRevision + 1 && validRevision > 0;
-  return !type && isOnlyChange && written.keys?.length === 1 ? written.keys : verdict.rollbackKeys;
+/** Return the node's remedy. Nodes up to 0.11 have none, but undoing a single write is safe. */
+function remedyOf({ remedy, prefix, isCurrent, revision, validRevision }: Verdict): Remedy | null {
+  if (remedy) return remedy.prefix || remedy.keys.length ? remedy : null;
+  const isOnlyChange = isCurrent && validRevision > 0 && revision === validRevision + 1;
+  return isOnlyChange ? { prefix, keys: [], kept: [] } : null;
 }
 
 /** Select the verdicts to show. They must have been read after `written` was acknowledged. */
@@ -122,7 +130,7 @@ export function notesOf(verdicts: Verdict[], folder: string, written: Written | 
     const type = release.length > 1 ? ` (${verdict.type || "kvorum 0.10"})` : "";
     const name = `${verdict.application} ${verdict.release}${type}`;
     const remarks = state === "accepted" || state === "rejected" ? remarksOf(verdict, release) : [];
-    return [{ state, verdict, name, remarks, rollbackKeys: state === "rejected" ? rollbackKeysOf(verdict, written) : [] }];
+    return [{ state, verdict, name, remarks, remedy: state === "rejected" ? remedyOf(verdict) : null }];
   });
 }
 

@@ -14,7 +14,7 @@ from kvorum.client.calls import read_call, reader
 from kvorum.client.errors import ClientError
 from kvorum.client.request import Query
 from kvorum.client.tool_client import ToolClient
-from kvorum.schemas.verdicts import Remark, Verdict
+from kvorum.schemas.verdicts import Remark, Remedy, Verdict
 from kvorum.util.text import ELLIPSIS, common_prefix, printable
 
 WAIT_S = 2.0
@@ -46,6 +46,9 @@ class _Write(Struct):
     def affects(self, verdict: Verdict) -> bool:
         is_inside = self.prefix is not None and verdict.prefix.startswith(self.prefix)
         return is_inside or any(name.startswith(verdict.prefix) for name in self.names)
+
+    def is_within(self, prefix: str) -> bool:
+        return all(name.startswith(prefix) for name in self.names)
 
     def is_covered_by(self, verdict: Verdict) -> bool:
         return verdict.is_current or 0 < self.revision <= verdict.revision
@@ -91,28 +94,32 @@ def _wait(client: ToolClient, write: _Write, console: Console) -> list[Verdict]:
 
 
 def standing_rejections(client: ToolClient, arguments: Namespace) -> list[str]:
-    """Return a note for each type that rejects its present settings, or that this is unknown."""
+    """Return the notes on each type that rejects its present settings, or that this is unknown."""
     try:
         verdicts = _read(client, (), _STATUS_TIMEOUT_S, stale=True)
     except ClientError as error:
         if error.status == 404:  # Nodes up to 0.9 lack the route.
             return []
         return [printable(f"cannot read the applications' verdicts: {error}")]
-    return [
-        printable(_rejection_note(verdict, _name(verdict, release), arguments))
-        for release in _by_release(verdicts)
-        for verdict in release
-        if verdict.is_current and not verdict.is_accepted
-    ]
+    notes: list[str] = []
+    for release in _by_release(verdicts):
+        for verdict in release:
+            if verdict.is_current and not verdict.is_accepted:
+                notes += _rejection_notes(verdict, _name(verdict, release), arguments)
+    return [printable(note) for note in notes]
 
 
-def _rejection_note(verdict: Verdict, name: str, arguments: Namespace) -> str:
+def _rejection_notes(verdict: Verdict, name: str, arguments: Namespace) -> list[str]:
     note = (
         f"{name} rejects the settings below {verdict.prefix}, and ignores changes "
         f"until they are fixed: {_problems(verdict)}"
     )
-    commands = _rollbacks(verdict.rollback_keys, verdict.valid_revision, arguments)
-    return f"{note}. {_advice(commands)}" if commands else note
+    remedy = _remedy(verdict, None)
+    command = _command(remedy, verdict.valid_revision, arguments)
+    if command is None:
+        return [note]
+    advice = f"{note}. {_purpose(remedy)}: {command}"
+    return [_kept_changes(remedy, name), advice] if remedy.kept else [advice]
 
 
 def _read(
@@ -182,26 +189,62 @@ def _describe_rejection(
         f"warning: {name} rejects {what}: {_problems(verdict)}. "
         f"It ignores {ignored} until this is fixed."
     )
-    keys = verdict.rollback_keys
-    is_only_change = verdict.is_current and verdict.revision == valid + 1 and is_cause
-    if not verdict.type and is_only_change and write.only_key and valid:
-        keys = [write.only_key]  # Clients and nodes of 0.10 report neither a type nor these keys.
-    commands = _rollbacks(keys, valid, arguments)
-    if commands and is_cause and keys == [write.only_key]:
-        yield f"To undo it: {commands[0]}"
-    elif commands:
-        yield _advice(commands)
+    remedy = _remedy(verdict, write if is_cause else None)
+    purpose = _purpose(remedy)
+    if is_cause and (remedy.prefix or remedy.keys) and not remedy.kept and _is_last_change(verdict):
+        purpose = "To undo it"
+        if write.prefix and not write.keys and not write.is_within(verdict.prefix):
+            # Other applications may have accepted the loss of their keys, so restore those too.
+            remedy = Remedy(prefix=write.prefix, key_count=remedy.key_count)
+        elif not write.is_within(verdict.prefix):
+            # A prefix that covers all of its keys could also undo the writes of other clients.
+            purpose = f"To undo it below {verdict.prefix}"
+    command = _command(remedy, valid, arguments)
+    if command is not None:
+        if remedy.kept:
+            yield f"warning: {_kept_changes(remedy, name)}"
+        yield f"{purpose}: {command}"
 
 
-def _rollbacks(keys: list[str], revision: int, arguments: Namespace) -> list[str]:
-    """Return a command for each key, or none at all if one key cannot be named in a shell."""
-    commands = [rollback_command(arguments, key, revision, is_prefix=False) for key in keys]
-    return [] if None in commands else list(filter(None, commands))
+def _is_last_change(verdict: Verdict) -> bool:
+    """Return whether the stored keys are those of the write that followed the valid revision."""
+    return verdict.is_current and 0 < verdict.valid_revision == verdict.revision - 1
 
 
-def _advice(commands: list[str]) -> str:
-    what = "key" if len(commands) == 1 else "keys"
-    return f"To roll back only the rejected {what}: {' && '.join(commands)}"
+def _remedy(verdict: Verdict, cause: _Write | None) -> Remedy:
+    """Return the node's remedy. Nodes up to 0.11 have none, but undoing a single write is safe."""
+    if verdict.remedy is not None:
+        return verdict.remedy
+    if not _is_last_change(verdict):
+        return Remedy()
+    if cause is not None and cause.only_key:
+        return Remedy(keys=[cause.only_key], key_count=1)
+    return Remedy(prefix=verdict.prefix)
+
+
+def _command(remedy: Remedy, revision: int, arguments: Namespace) -> str | None:
+    """Return a remedy as a command line, or None if it is empty or a shell cannot name a key."""
+    if remedy.prefix:
+        from kvorum.bulk.reconciling import CHANGES_MAX  # noqa: PLC0415  # It would slow `get`.
+
+        fits = remedy.key_count <= CHANGES_MAX
+        return rollback_command(arguments, remedy.prefix, revision, is_prefix=True, fits=fits)
+    commands = [rollback_command(arguments, key, revision, is_prefix=False) for key in remedy.keys]
+    if not commands or None in commands:
+        return None
+    return " && ".join(filter(None, commands))
+
+
+def _purpose(remedy: Remedy) -> str:
+    if remedy.prefix:
+        return "To restore the last valid settings"
+    return f"To roll back only the rejected {'key' if len(remedy.keys) == 1 else 'keys'}"
+
+
+def _kept_changes(remedy: Remedy, name: str) -> str:
+    """Name every change that a remedy releases, because it may be a part of the accident."""
+    changes = ", ".join(f"{kept.key} ({kept.change})" for kept in remedy.kept)
+    return f"after the following rollback, {name} also takes these changes: {changes}"
 
 
 def _name(verdict: Verdict, release: list[Verdict]) -> str:

@@ -11,7 +11,7 @@ earlier releases skip them too.
 """
 
 import re
-from typing import Annotated, NamedTuple
+from typing import Annotated, Literal, NamedTuple
 from urllib.parse import unquote
 
 from msgspec import Meta, Struct
@@ -63,6 +63,24 @@ class StoredVerdict(Struct, frozen=True, rename="camel"):
     copy_digest: int = 0
 
 
+class KeptChange(Struct, frozen=True):
+    """A change since the valid revision that a remedy does not undo."""
+
+    key: str
+    change: Literal["added", "changed", "deleted"]
+
+
+class Remedy(Struct, frozen=True, rename="camel"):
+    """What to roll back to `validRevision`: a prefix, some keys, or nothing if no fix is safe."""
+
+    prefix: Annotated[str, Meta(description="The prefix to roll back, or empty.")] = ""
+    keys: Annotated[list[str], Meta(description="Otherwise, the keys to roll back.")] = []
+    key_count: Annotated[int, Meta(description="How many keys the rollback changes.")] = 0
+    kept: Annotated[
+        list[KeptChange], Meta(description="The other changes, which the workers then take.")
+    ] = []
+
+
 class Verdict(Struct, frozen=True, rename="camel"):
     """Whether one type of a release of an application accepts the keys below a prefix."""
 
@@ -84,9 +102,13 @@ class Verdict(Struct, frozen=True, rename="camel"):
         list[str],
         Meta(
             description="The rejected keys, if rolling back just those to `validRevision` makes "
-            "the settings valid for this type. Otherwise empty."
+            "the settings valid for this type. Otherwise empty. That can change other settings, "
+            "so use `remedy`."
         ),
     ] = []
+    remedy: Annotated[
+        Remedy | None, Meta(description="How to end a rejection. Nodes up to 0.11 omit it.")
+    ] = None
 
 
 class RecordName(NamedTuple):

@@ -11,14 +11,17 @@ from collections.abc import AsyncIterator, Callable
 from typing import NamedTuple
 
 import msgspec
+from msgspec.structs import replace
 
 from kvorum.mvcc.state_machine import StateMachine
 from kvorum.mvcc.types import KeyRange, Record, prefix_range, single_key
+from kvorum.node.kv.remedies import Difference, choose_remedy, find_differences
 from kvorum.schemas.verdicts import (
     COPY,
     RECORDS,
     RecordName,
     Remark,
+    Remedy,
     StoredVerdict,
     Verdict,
     is_record,
@@ -47,6 +50,7 @@ async def find_verdicts(
     """Return the verdicts on the prefixes that overlap ``keys``. Each prefix is scanned once."""
     found = [each async for each in _stored_verdicts(machine, keys, may_read)]
     summaries: dict[str, _Summary] = {}
+    differences: dict[tuple[str, int], list[Difference] | None] = {}
     verdicts = []
     for name, stored in found:
         if name.prefix not in summaries:
@@ -55,7 +59,15 @@ async def find_verdicts(
         history = machine.history_of(prefix_range(name.prefix.encode()))
         can_roll_back = stored.valid_revision >= history.oldest_revision
         valid_revision = stored.valid_revision if can_roll_back else 0
-        verdicts.append(_report(name, stored, valid_revision, may_read, is_current=is_current))
+        verdict = _report(name, stored, valid_revision, may_read, is_current=is_current)
+        remedy = Remedy()
+        if stored.problems and is_current and valid_revision:
+            span = name.prefix, valid_revision
+            if span not in differences:
+                differences[span] = await find_differences(machine, *span, stored.revision)
+            if changed := differences[span]:
+                remedy = choose_remedy(name.prefix, changed, verdict.rollback_keys, may_read)
+        verdicts.append(replace(verdict, remedy=remedy))
         if stored.problems or stored.warnings:  # Each of them takes a permission check.
             await asyncio.sleep(0)
     return verdicts
