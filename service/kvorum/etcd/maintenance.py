@@ -272,18 +272,19 @@ class Maintenance:
 
 
 _HEALTH_SERVICE: Final = "grpc.health.v1.Health"
-_CHECKED_SERVICES: Final = frozenset(
-    {
-        "",
-        _HEALTH_SERVICE,
-        *(method.path.split("/")[1] for method in METHODS.values()),
-        "raft_protocol.RaftService",  # With this name, one readiness probe suits both gRPC ports.
-    }
-)
+_ETCD_SERVICES: Final = frozenset(method.path.split("/")[1] for method in METHODS.values())
+
+
+def _is_missing_service(name: str) -> bool:
+    """Return whether a name is in etcd's own protobuf package, but is not served here.
+
+    Any other name is a label that the probe's author chose, such as ``readiness``.
+    """
+    return name.startswith("etcdserverpb.") and name not in _ETCD_SERVICES
 
 
 class Health:
-    """The gRPC health service. It reports the node's readiness for every service that it knows.
+    """The gRPC health service. It reports the node's readiness for all but a missing service.
 
     That includes ``""``, which gRPC's load balancers check before they use a node.
     """
@@ -300,7 +301,7 @@ class Health:
         )
 
     def _check(self, call: UnaryCall, request: pb.HealthCheckRequest) -> None:
-        if request.service not in _CHECKED_SERVICES:
+        if _is_missing_service(request.service):
             raise CallFailed(Status.NOT_FOUND, "unknown service")
         call.respond(_health_response(self._node, request.service).SerializeToString())
 
@@ -317,7 +318,7 @@ class Health:
 
 
 def _health_response(node: KvService, service_name: str) -> pb.HealthCheckResponse:
-    if service_name not in _CHECKED_SERVICES:
+    if _is_missing_service(service_name):
         return pb.HealthCheckResponse(status=pb.HealthCheckResponse.SERVICE_UNKNOWN)
     is_ready, _reason = node.is_ready()
     status = pb.HealthCheckResponse.SERVING if is_ready else pb.HealthCheckResponse.NOT_SERVING

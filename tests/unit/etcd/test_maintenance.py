@@ -176,6 +176,22 @@ async def test_a_node_serves_while_it_is_ready(node: FakeService, name: str) -> 
     assert await status() == pb.HealthCheckResponse.NOT_SERVING
 
 
+@pytest.mark.parametrize("name", ["readiness", "liveness", "etcd", "shop.v1.Store", "etcdserverpb"])
+async def test_a_probe_may_choose_its_own_service_name(node: FakeService, name: str) -> None:
+    handlers = Health(node, interval_s=0).handlers()
+    request = pb.HealthCheckRequest(service=name)
+    checked = await ask(handlers, "/grpc.health.v1.Health/Check", request, pb.HealthCheckResponse)
+
+    call = FakeStreamCall()
+    call.request(request)
+    watching = asyncio.ensure_future(handlers.stream["/grpc.health.v1.Health/Watch"](call))
+    try:
+        watched = await call.next_response(pb.HealthCheckResponse)
+    finally:
+        watching.cancel()
+    assert checked.status == watched.status == pb.HealthCheckResponse.SERVING
+
+
 async def test_the_health_of_an_unknown_service_is_not_found(node: FakeService) -> None:
     handlers = Health(node, interval_s=0).handlers()
     request = pb.HealthCheckRequest(service="etcdserverpb.Typo")
