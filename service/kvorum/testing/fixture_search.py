@@ -1,18 +1,30 @@
 """Whether a project uses a fixture of the pytest plugin.
 
+This decides ``kvorum_redirect = auto``. **These rules are frozen:** a project that they misjudge
+sets ``on`` or ``off``.
+
 A run collects only some tests, and the application may write as soon as it is imported. So the
-result comes from syntax trees, without running any of the project's code. A name is *requested* by
-a parameter of a test or fixture, or by a string. The request is a use unless the project *supplies*
-the name where pytest would look for it. Only plain ways of supplying are recognized: a needless
-redirection is reported and can be turned off, while a missing one writes to the real cluster.
+result comes from syntax trees, without running any of the project's code. The search sees only the
+loaded plugins and the files below pytest's root directory, and takes linear time.
+
+- A name is *requested* by a parameter of a test or fixture, or by a string in a *lookup*:
+  ``usefixtures``, an indirect ``parametrize``, ``getfixturevalue`` or a lazy fixture.
+- Another string, such as an option's name, counts only if the project has a lookup whose names are
+  not literals, since the string may be passed to it.
+- A request is a use unless the project *supplies* the name where pytest would look for it, with its
+  own fixture or ``parametrize``. Only plain ways of supplying are recognized.
+- A test file counts as a use if it cannot be read, or mentions a name and cannot be parsed. A
+  needless redirection is reported and can be turned off; a missing one writes to the real cluster.
 """
 
 import ast
 import os
 import re
 import warnings
+from collections import defaultdict
 from collections.abc import Iterator
 from fnmatch import fnmatch
+from functools import cache, cached_property
 from itertools import takewhile
 from pathlib import Path
 from stat import S_ISREG
@@ -25,6 +37,11 @@ _NAME = re.compile(r"\bkvorum_(?:(?:session_)?(?:url|client|cluster)|async_clien
 _HELPER = re.compile(r"^[\w.]*(staticmethod|classmethod|contextmanager|cache|wraps)\b")
 """Decorators of helper functions. Any other may make a fixture, as an alias of pytest's does."""
 _TEST_CODE = re.compile(r"@[\w.]*fixture\b|\bdef test|\bimport pytest\b|\bfrom pytest\b")
+_LOOKUPS = ("usefixtures", "getfixturevalue", "lazy_fixture", "lf", "lfc", "fixture_ref")
+_LOOKUP_CODE = re.compile(r"usefixtures|fixture(value|names|_ref)|lazy_?fixture|indirect\s*=")
+"""Matches each file that has a lookup, so that no other needs to be parsed."""
+_OPTION_CALLS = ("getoption", "getvalue", "getini", "addini")
+"""Their first argument names an option, and never a fixture."""
 _TEST_FILES = ("conftest.py", "test*.py", "*_test.py")
 _PACKAGE_FOLDERS = ("node_modules", "site-packages", "dist-packages")
 
@@ -46,33 +63,57 @@ class _Scope:
 
     def __init__(self, node: ast.AST, test_names: list[str]) -> None:
         self.requested: set[str] = set()
+        self.strings: set[str] = set()  # the names that are strings outside any lookup
+        self.has_computed_lookup = False
         self.supplied: set[str] = set()
         self.imported: set[tuple[str, str]] = set()  # a module's last name, and a name or "*"
         self._test_names = test_names
         self._classes: dict[str, set[str]] = {}  # what each supplies to its subclasses
         self._certain = set(ast.iter_child_nodes(node))  # not under an ``if`` or ``try``
+        self._explained: set[ast.AST] = set()  # nodes whose parent has shown their role
         waiting = list(ast.iter_child_nodes(node))
         for child in waiting:
             if isinstance(child, ast.ClassDef | ast.FunctionDef | ast.AsyncFunctionDef):
                 self._add_definition(child)
-            else:
+            elif child not in self._explained:
                 self._add(child)
+                self.has_computed_lookup |= _refers_to_lookup(child)
                 waiting += ast.iter_child_nodes(child)
 
     def _add(self, node: ast.AST) -> None:
         match node:
-            case ast.Constant(str(text)):
-                self.requested.add(text)
-            case ast.Call(ast.Attribute(attr="parametrize"), [names, *_], options):
-                is_direct = all(option.arg != "indirect" for option in options)
-                target = self.supplied if is_direct else self.requested
-                target.update(_NAME.findall(ast.unparse(names)))
+            case ast.Constant(str(text)) if _NAME.fullmatch(text):
+                self.strings.add(text)
+            case ast.Call():
+                self._add_call(node)
+            case ast.Compare(_, [ast.In() | ast.NotIn()], [ast.Attribute() as names]):
+                self._explained.add(names)  # ``name in request.fixturenames`` requests nothing.
             case ast.ImportFrom(str(module), names) if node in self._certain:
                 stem = module.rpartition(".")[2]
                 self.imported |= {(stem, each.name) for each in names if not each.asname}
             case ast.Assign([ast.Name("pytest_plugins")], value):
                 stems = re.findall(r"(\w+)'", ast.unparse(value))
                 self.imported |= {(stem, "*") for stem in stems}
+
+    def _add_call(self, call: ast.Call) -> None:
+        function = _last_name(call.func)
+        if function in _LOOKUPS:
+            self._explained.add(call.func)
+            self._add_lookup([*call.args, *(option.value for option in call.keywords)])
+        elif function == "parametrize" and any(map(_is_indirect, call.keywords)):
+            named = [option.value for option in call.keywords if option.arg == "argnames"]
+            self._add_lookup(call.args[:1] or named)
+        elif function == "parametrize" and call.args:
+            self.supplied.update(_NAME.findall(ast.unparse(call.args[0])))
+        elif function in _OPTION_CALLS and call.args and _is_literal(call.args[0]):
+            self._explained.add(call.args[0])
+
+    def _add_lookup(self, names: list[ast.expr]) -> None:
+        for name in names:
+            if _is_literal(name):
+                self.requested.update(_NAME.findall(ast.unparse(name)))
+            else:
+                self.has_computed_lookup = True
 
     def _add_definition(self, node: ast.ClassDef | ast.FunctionDef | ast.AsyncFunctionDef) -> None:
         inner = _Scope(node, self._test_names)
@@ -89,6 +130,33 @@ class _Scope:
             if node.name == "pytest_generate_tests":
                 self.supplied |= inner.supplied
         self.requested |= inner.requested - inner.supplied
+        self.strings |= inner.strings - inner.supplied
+        self.has_computed_lookup |= inner.has_computed_lookup
+
+
+def _last_name(node: ast.AST) -> str:
+    """Return the name of a variable or an attribute, or "" for any other node."""
+    match node:
+        case ast.Name(name) | ast.Attribute(attr=name):
+            return name
+    return ""
+
+
+def _refers_to_lookup(node: ast.AST) -> bool:
+    """Return whether a node gives a lookup another name, or may add to a test's fixtures."""
+    if isinstance(node, ast.alias):
+        return node.name in _LOOKUPS and node.asname is not None
+    return _last_name(node) in (*_LOOKUPS, "fixturenames")
+
+
+def _is_indirect(option: ast.keyword) -> bool:
+    return option.arg == "indirect" and ast.unparse(option.value) != "False"
+
+
+def _is_literal(node: ast.expr) -> bool:
+    if isinstance(node, ast.List | ast.Tuple):
+        return all(map(_is_literal, node.elts))
+    return isinstance(node, ast.Constant)
 
 
 def _fixture_name(function: ast.FunctionDef | ast.AsyncFunctionDef) -> str | None:
@@ -116,13 +184,22 @@ class Project:
         self._config = config
         self._root = config.rootpath
         loaded = (plugin for _, plugin in config.pluginmanager.list_name_plugin())
-        self._plugins = [Path(file) for each in loaded if (file := getattr(each, "__file__", ""))]
+        plugins = [Path(file) for each in loaded if (file := getattr(each, "__file__", ""))]
+        self._plugins = set(plugins)
         own = Path(__file__).with_name("pytest_plugin.py")
-        later = takewhile(lambda file: file != own, reversed(self._plugins))
+        later = takewhile(lambda file: file != own, reversed(plugins))
         self._overriding = [file for file in later if file.name != "conftest.py"]
-        self._files = dict.fromkeys([*_python_files(self._root), *self._plugins])
+        files = list(_python_files(self._root))
+        self._below_root = set(files)
+        self._files = dict.fromkeys([*files, *plugins])
         self._files.pop(own, None)
-        self._scopes: dict[Path, _Scope] = {}
+        self._modules: defaultdict[str, list[Path]] = defaultdict(list)  # by their last name
+        for file in self._files:
+            self._modules[file.parent.name if file.stem == "__init__" else file.stem].append(file)
+        # Every test file asks the same questions about the same conftests and modules.
+        self._scope = cache(self._parse)
+        self._supplies = cache(self._file_supplies)
+        self._exports = cache(self._modules_supply)
 
     def find_use(self) -> str:
         """Return why the project uses or may use a fixture, or "" if it does not."""
@@ -136,41 +213,61 @@ class Project:
                 return f"{file} may request a kvorum fixture, and cannot be checked: {error}"
         return ""
 
-    def _mentions_name(self, file: Path) -> bool:
-        """Return whether a file contains a name, and is for tests or looks like it."""
+    def _text(self, file: Path) -> str:
+        """Return a file's text for a search of names. Only a test file must be readable."""
         try:
             source = file.read_bytes() if S_ISREG(file.stat().st_mode) else b""
         except OSError as error:
             if isinstance(error, FileNotFoundError) or not self._is_for_tests(file):
-                return False
+                return ""
             raise
-        text = source.replace(b"\0", b"").decode("latin-1")  # This finds names in UTF-16 too.
+        return source.replace(b"\0", b"").decode("latin-1")  # This finds names in UTF-16 too.
+
+    def _mentions_name(self, file: Path) -> bool:
+        """Return whether a file contains a name, and is for tests or looks like it."""
+        text = self._text(file)
         if "kvorum_" not in text or not _NAME.search(text):
             return False
         return self._is_for_tests(file) or _TEST_CODE.search(text) is not None
 
     def _uses(self, file: Path) -> set[str]:
-        names = set(filter(_NAME.fullmatch, self._scope(file).requested))
+        scope = self._scope(file)
+        names = set(filter(_NAME.fullmatch, scope.requested))
+        if scope.strings - names and self._has_computed_lookup:
+            names |= scope.strings
         conftests = filter(self._files.__contains__, (up / "conftest.py" for up in file.parents))
         visible = [file, *conftests, *self._overriding]
         return {name for name in names if not any(self._supplies(each, name) for each in visible)}
 
-    def _supplies(self, file: Path, name: str) -> bool:
+    @cached_property
+    def _has_computed_lookup(self) -> bool:
+        """Whether the project may pass any string to a lookup."""
+        for file in self._files:
+            # Pytest's own plugins have such lookups too.
+            is_own = file in self._below_root or file.name == "conftest.py"
+            if not is_own and not self._mentions_name(file):
+                continue
+            if _LOOKUP_CODE.search(self._text(file)) and self._scope(file).has_computed_lookup:
+                return True
+        return False
+
+    def _file_supplies(self, file: Path, name: str) -> bool:
         """Return whether a file supplies a name, or imports it from a module that surely does."""
         scope = self._scope(file)
-        for stem in {stem for stem, imported in scope.imported if imported in (name, "*")}:
-            endings = (f"{os.sep}{stem}.py", f"{os.sep}{stem}{os.sep}__init__.py")
-            modules = [each for each in self._files if str(each).endswith(endings)]
-            if modules and all(name in self._scope(each).supplied for each in modules):
+        for stem, imported in scope.imported:
+            if imported in (name, "*") and self._exports(stem, name):
                 return True
         return name in scope.supplied
 
-    def _scope(self, file: Path) -> _Scope:
-        if file not in self._scopes:
-            with warnings.catch_warnings(action="ignore"):
-                tree = ast.parse(file.read_bytes(), file.name)
-            self._scopes[file] = _Scope(tree, ["test", *self._config.getini("python_functions")])
-        return self._scopes[file]
+    def _modules_supply(self, stem: str, name: str) -> bool:
+        """Return whether there are modules with this last name, and all of them supply a name."""
+        modules = self._modules[stem]
+        return bool(modules) and all(name in self._scope(each).supplied for each in modules)
+
+    def _parse(self, file: Path) -> _Scope:
+        with warnings.catch_warnings(action="ignore"):
+            tree = ast.parse(file.read_bytes(), file.name)
+        return _Scope(tree, ["test", *self._config.getini("python_functions")])
 
     def _is_for_tests(self, file: Path) -> bool:
         patterns = (*_TEST_FILES, *self._config.getini("python_files"))

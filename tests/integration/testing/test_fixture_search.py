@@ -2,6 +2,7 @@
 
 import ast
 import os
+import sys
 from pathlib import Path
 from textwrap import indent
 from types import SimpleNamespace
@@ -18,6 +19,8 @@ OVERRIDE = "@pytest.fixture\ndef kvorum_client(kvorum_client): ...\n"
 STORE = "@pytest.fixture(scope='session')\nasync def store(kvorum_session_url): ...\n"
 PARAMETRIZED = "@pytest.mark.parametrize('a, kvorum_client', []{})\n" + USE
 GENERATED = "def pytest_generate_tests(metafunc): metafunc.parametrize('kvorum_client', [1])"
+NAMES = "NAMES = ['kvorum_url']\n"
+COMPUTED = "def kv(request): return request.getfixturevalue(request.param)\n"
 
 Files = dict[str, str | bytes]
 
@@ -54,9 +57,18 @@ USES: dict[str, Files] = {
     "a fixture": {"conftest.py": STORE},
     "a fixture in the application's package": {"shop/fixtures.py": STORE},
     "a fixture with an alias": {"conftest.py": "@fx\ndef store(kvorum_url): ..."},
-    "a loaded plugin": {"early.py": "NEEDED = ['kvorum_url']"},
+    "a loaded plugin": {"early.py": "NEEDED = pytest.mark.usefixtures('kvorum_url')"},
     "a mark": {"test_a.py": "pytestmark = pytest.mark.usefixtures('kvorum_url')"},
     "a late request": {"tests/util.py": "def kv(request): request.getfixturevalue('kvorum_url')"},
+    "a lazy fixture": {"test_a.py": "CASES = [lf('kvorum_url')]"},
+    "an indirect keyword": {"test_a.py": "parametrize(argnames=['kvorum_url'], indirect=True)"},
+    "a string and a computed lookup": {"test_a.py": NAMES + COMPUTED},
+    "a string and a lookup elsewhere": {"test_a.py": NAMES, "shop/helpers.py": COMPUTED},
+    "a string and a computed mark": {"test_a.py": NAMES + "pytest.mark.usefixtures(*NAMES)"},
+    "a string and a renamed mark": {"test_a.py": NAMES + "use = pytest.mark.usefixtures"},
+    "a string and a renamed import": {"test_a.py": NAMES + "from lazy_fixtures import lf as f"},
+    "a string and added names": {"conftest.py": NAMES + "item.fixturenames.extend(NAMES)"},
+    "a string and an indirect list": {"test_a.py": NAMES + "m.parametrize(NAMES, [], indirect=1)"},
     "an inherited test": {"integration/base.py": in_class("Base", USE)},
     "a shared mark": {"marks.py": "import pytest\nm = pytest.mark.usefixtures('kvorum_url')"},
     "own as a fallback": {"test_a.py": "try: import a\nexcept OSError:\n" + indent(OWN, " ") + USE},
@@ -86,6 +98,15 @@ NO_USES: dict[str, Files] = {
     "variables": {"test_a.py": "def test():\n  kvorum_url = app.kvorum_client(kvorum_cluster=1)"},
     "imports": {"test_a.py": "import kvorum_client\nfrom kvorum_client import kvorum_url"},
     "prose": {"test_a.py": "'Needs no kvorum_client.'  # kvorum_url"},
+    "an option": {"conftest.py": "parser.addoption('--url', dest='kvorum_url')"},
+    "an option and a lookup": {"conftest.py": "config.getoption('kvorum_url')\n" + COMPUTED},
+    "a key": {"test_a.py": "def test(settings): settings['kvorum_url'], {'kvorum_cluster': 1}"},
+    "an attribute": {"test_a.py": "def test(monkeypatch): monkeypatch.setattr(a, 'kvorum_client')"},
+    "a parameter's value": {"test_a.py": "pytest.mark.parametrize('field', ['kvorum_url'])"},
+    "a string in a loaded plugin": {"early.py": NAMES},
+    "a string and other lookups": {"test_a.py": NAMES + "usefixtures('a'), r.getfixturevalue('b')"},
+    "a string and a check of names": {"test_a.py": NAMES + "'db' in request.fixturenames"},
+    "a parameter that is not indirect": {"test_a.py": PARAMETRIZED.format(", indirect=False")},
     "a helper": {"test_a.py": "def connect(kvorum_url): ..."},
     "a decorated helper": {"test_a.py": "@contextlib.contextmanager\ndef kv(kvorum_url): ..."},
     "defaults": {"test_a.py": "def test(kvorum_url='', *, kvorum_client=None): ..."},
@@ -195,3 +216,30 @@ def test_a_large_tree_is_parsed_only_where_it_mentions_a_name(
     monkeypatch.setattr(ast, "parse", parse)
     assert find_use(tmp_path, files | {"conftest.py": OWN}) == ""
     assert parse.call_count == 51  # The conftest is parsed once.
+
+
+def test_the_search_takes_linear_time(tmp_path: Path) -> None:
+    """Each folder has a module of the same name. Calls are counted, because time varies."""
+
+    def calls(folders: int) -> int:
+        files: Files = {"conftest.py": "pytest_plugins = ['a', 'b', 'c']"}
+        for number in range(folders):
+            files[f"tests/{number}/fakes.py"] = OWN
+            files[f"tests/{number}/conftest.py"] = "import pytest"
+            files[f"tests/{number}/test_a.py"] = "from .fakes import *\n" + USE
+        counted = 0
+
+        def count(*_: object) -> None:
+            nonlocal counted
+            counted += 1
+
+        profiler = sys.getprofile()
+        sys.setprofile(count)
+        try:
+            assert find_use(tmp_path / str(folders), files) == ""
+        finally:
+            sys.setprofile(profiler)
+        return counted
+
+    small, large = calls(20), calls(160)
+    assert large < 9 * small
