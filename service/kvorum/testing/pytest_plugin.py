@@ -3,18 +3,26 @@
 Pytest loads this module in every run, so it imports neither the client nor the server until they
 are needed. Each pytest process, including each xdist worker, starts its own nodes and reuses them.
 
-If any test of the project requests a fixture, no test may reach the *real* cluster, which the
-environment names. The plugin then takes over before the first test: it starts a node, and points
-the ``KVORUM_…`` variables and all clients of the real cluster at it for the rest of the run. A
-client that is created earlier, on import, is redirected as it is created. ``--kvorum-redirect``
-overrides this rule, and the run's summary reports what was replaced.
+No test may reach the *real* cluster, which the environment names. The plugin therefore *takes over*
+before the first test: it points the ``KVORUM_…`` variables and all clients of the real cluster at a
+test node for the rest of the run. A client that is created earlier, on import, is redirected as it
+is created. The run's summary reports what was replaced. ``--kvorum-redirect`` has three modes:
+
+- ``on`` also starts the node as soon as the plugin is loaded, and from then on keeps the real
+  cluster out of KVORUM_ENDPOINT until the process exits. Only this mode is guaranteed.
+- ``off`` never takes over. A fixture replaces the variables only while it is in use.
+- ``auto`` takes over if a collected test requests a fixture, if ``fixture_search`` finds a use in
+  the project, or else when a fixture starts. Before that and after the run, the variables name the
+  real cluster, so a child process can reach it. **These rules are frozen.**
 """
 
 # ruff: noqa: PLC0415
 import os
+import shlex
 from collections.abc import Iterator, Sequence
 from contextlib import ExitStack, contextmanager
 from functools import cached_property
+from itertools import pairwise
 from typing import TYPE_CHECKING, Any
 from weakref import WeakSet
 
@@ -26,6 +34,7 @@ from kvorum.util import client_hooks
 if TYPE_CHECKING:
     from kvorum.client import AsyncClient, Client
     from kvorum.testing.cluster import LocalCluster
+    from kvorum.testing.redirect import StandIn
 
 _MODES = ("auto", "on", "off")
 _REDIRECT_HELP = (
@@ -51,16 +60,38 @@ class _Nodes:
         self._active: list[LocalCluster] = []  # Of the fixtures in use; the last one counts.
         self._clients: WeakSet[Any] = WeakSet()
         self._real_endpoints: set[str] = set()
+        self._stand_in: StandIn | None = None  # Only in the mode "on".
         self._has_taken_over = False
         self._start_error: Exception | None = None
         self._unused_endpoints: tuple[str, ...] = ()  # In place of a node that has not started.
         self._stack = ExitStack()
 
-    def listen(self) -> None:
+    def start(self) -> None:
         """Handle the clients that exist, and each one that is created from now on."""
         client_hooks.on_created.append(self._client_created)
-        for client, is_from_env in client_hooks.existing.copy().items():
+        existing = client_hooks.existing.copy()
+        if _is_on(self._config):
+            self._hide_real_cluster()
+        for client, is_from_env in existing.items():
             self._client_created(client, is_from_env)
+
+    def _hide_real_cluster(self) -> None:
+        """Start the single node, and put it into the environment for good."""
+        from kvorum.testing.cluster import reserve_address
+        from kvorum.testing.redirect import StandIn
+
+        try:
+            [url] = self._cluster(1).endpoints
+        except (OSError, RuntimeError):
+            # A conftest may yet put the server on the PATH. take_over() tries again, and reports.
+            url = f"http://{reserve_address(self._stack)}"
+        self._stand_in = StandIn(url)
+        self._stand_in.apply()
+
+    def keep_real_cluster_hidden(self) -> None:
+        """Replace a URL that the project has put into the environment, such as from a .env file."""
+        if self._stand_in and not self._has_taken_over:
+            self._stand_in.apply()
 
     def _client_created(self, client: Any, is_from_env: bool) -> None:
         """Take charge of a client that the environment has configured."""
@@ -86,6 +117,8 @@ class _Nodes:
 
     @property
     def _mode(self) -> str:
+        if self._stand_in:
+            return "on"
         config = self._config  # Its options are not yet complete while a conftest is imported.
         early = getattr(config.known_args_namespace, "kvorum_redirect", None)
         mode: str = (
@@ -119,7 +152,8 @@ class _Nodes:
             return self._unused_endpoints
 
     def _report_replacement(self, reason: str) -> None:
-        real = ", ".join(sorted(self._real_endpoints))
+        stand_ins = self._stand_in.urls if self._stand_in else set()
+        real = ", ".join(sorted(self._real_endpoints - stand_ins))
         self.report = (
             f"kvorum: test nodes replaced {real} (KVORUM_ENDPOINT), because {reason}.\n"
             "kvorum: to turn that off, run the tests that need this cluster on their own, with "
@@ -135,6 +169,7 @@ class _Nodes:
 
         if self._has_taken_over:
             return
+        self.keep_real_cluster_hidden()
         self._note_real_endpoints()
         self._report_replacement(reason)
         if self._mode == "off":
@@ -173,6 +208,7 @@ class _Nodes:
 
     def close(self) -> None:
         client_hooks.on_created.remove(self._client_created)
+        self.keep_real_cluster_hidden()
         with self._stack:
             if self._clusters:
                 from kvorum.testing.redirect import stop_recipes
@@ -184,6 +220,8 @@ class _Nodes:
         from kvorum.testing.redirect import endpoints_in_environment
 
         named = endpoints_in_environment(self._shell_environ) | endpoints_in_environment()
+        if self._stand_in:
+            named |= self._stand_in.replaced | self._stand_in.urls
         own = (cluster.endpoints for cluster in self._clusters.values())
         self._real_endpoints |= named.difference(*own)
 
@@ -219,9 +257,32 @@ def _environment_for(endpoints: Sequence[str]) -> Iterator[None]:
 _NODES = pytest.StashKey[_Nodes]()
 
 
-def pytest_addoption(parser: pytest.Parser) -> None:
+def pytest_addoption(parser: pytest.Parser, pluginmanager: pytest.PytestPluginManager) -> None:
+    """Add the option. In the mode "on", start before any further plugin or conftest is imported."""
     parser.getgroup("kvorum").addoption("--kvorum-redirect", choices=_MODES, help=_REDIRECT_HELP)
     parser.addini("kvorum_redirect", "the default of --kvorum-redirect", default="auto")
+    config = pluginmanager.get_plugin("pytestconfig")
+    # pytest.main(plugins=...) registers a plugin before the configuration is read.
+    if config is not None and hasattr(config, "known_args_namespace") and _is_on(config):
+        _nodes(config)
+
+
+def _is_on(config: pytest.Config) -> bool:
+    """Return whether the mode is "on", even if pytest has not yet parsed this plugin's option."""
+    mode = config.getini("kvorum_redirect")
+    if config.args:  # They are set once all options are parsed.
+        return bool((config.getoption("kvorum_redirect", None) or mode) == "on")
+    if hasattr(config.known_args_namespace, "kvorum_redirect"):
+        return bool((config.known_args_namespace.kvorum_redirect or mode) == "on")
+    from_variable = shlex.split(os.environ.get("PYTEST_ADDOPTS", ""))
+    words = [*config.getini("addopts"), *from_variable, *map(str, config.invocation_params.args)]
+    if any(word.startswith("@") for word in words):
+        return False  # Only pytest reads a file of arguments. A later hook asks again.
+    for word, following in pairwise([*words, ""]):
+        name, _, value = word.partition("=")
+        if name == "--kvorum-redirect":
+            mode = value or following
+    return bool(mode == "on")
 
 
 @pytest.hookimpl(tryfirst=True)
@@ -230,8 +291,28 @@ def pytest_load_initial_conftests(early_config: pytest.Config) -> None:
     _nodes(early_config)
 
 
+@pytest.hookimpl(specname="pytest_load_initial_conftests")
+def pytest_before_initial_conftests(early_config: pytest.Config) -> None:
+    """Run again after the plugins that set variables, such as pytest-env."""
+    _nodes(early_config).keep_real_cluster_hidden()
+
+
+def pytest_plugin_registered(manager: pytest.PytestPluginManager) -> None:
+    """Run after each conftest is imported, and before its hooks."""
+    config = manager.get_plugin("pytestconfig")
+    if config is not None and _NODES in config.stash:
+        _nodes(config).keep_real_cluster_hidden()
+
+
 def pytest_configure(config: pytest.Config) -> None:
-    _nodes(config)  # The earlier hook is not called if a conftest loads this plugin.
+    # The earlier hooks are not called if a conftest loads this plugin.
+    _nodes(config).keep_real_cluster_hidden()
+
+
+@pytest.hookimpl(tryfirst=True)
+def pytest_collectstart(collector: pytest.Collector) -> None:
+    """Run before each test module is imported."""
+    _nodes(collector.config).keep_real_cluster_hidden()
 
 
 def pytest_itemcollected(item: pytest.Item) -> None:
@@ -271,7 +352,7 @@ def _nodes(config: pytest.Config) -> _Nodes:
     if _NODES not in config.stash:
         nodes = config.stash[_NODES] = _Nodes(config)
         config.add_cleanup(nodes.close)
-        nodes.listen()
+        nodes.start()
     return config.stash[_NODES]
 
 

@@ -6,6 +6,7 @@ cluster in the ``KVORUM_…`` variables. They are never moved back, since their 
 """
 
 # ruff: noqa: SLF001  # The recipes have no public interface for the plugin.
+import json
 import os
 from collections.abc import Collection, Iterator, Mapping, Sequence
 from contextlib import contextmanager
@@ -16,6 +17,40 @@ from kvorum.client.errors import InvalidRequest
 from kvorum.client.leasing import lease_clock
 from kvorum.client.state import ClientState
 from kvorum.client.sync.runtime import started
+
+_INHERITED = "PYTEST_KVORUM_REPLACED"
+"""Tells an xdist worker what its parent has replaced, since it never sees the shell's variables."""
+
+
+class StandIn:
+    """A test node's URL, which takes the real cluster's place in the environment until exit.
+
+    The URL is spelled differently from the one that the fixtures provide. The plugin can therefore
+    treat a client for it like one for the real cluster, and move it to each test's nodes.
+
+    Attributes:
+        urls: This stand-in's URL, and those of parent processes.
+        replaced: The URLs that the environment has named instead.
+    """
+
+    def __init__(self, node_url: str) -> None:
+        self._url = node_url.replace("127.0.0.1", "localhost")
+        inherited = json.loads(os.environ.get(_INHERITED, "{}"))
+        self.urls: set[str] = {self._url, *inherited.get("urls", ())}
+        self.replaced: set[str] = set(inherited.get("replaced", ()))
+
+    def apply(self) -> None:
+        """Point the environment at the test node.
+
+        Other variables stay, because an application may require them on import. The node ignores
+        credentials.
+        """
+        self.replaced |= endpoints_in_environment() - self.urls
+        os.environ["KVORUM_ENDPOINT"] = self._url
+        for name, value in (("KVORUM_ENDPOINTS", self._url), ("KVORUM_CLUSTER_UID", "")):
+            if name in os.environ:
+                os.environ[name] = value
+        os.environ[_INHERITED] = json.dumps({"urls": [*self.urls], "replaced": [*self.replaced]})
 
 
 def endpoints_in_environment(environ: Mapping[str, str] = os.environ) -> set[str]:

@@ -244,6 +244,86 @@ def test_options_turn_the_redirection_on_and_off(run_pytest: RunPytest, tmp_path
     assert "replaced" not in run_pytest("test_a.py", "--kvorum-redirect=off", real_writes=1)
 
 
+CHILD = """
+    import os, subprocess, sys
+
+    def put(key, environ=None):
+        code = f"from kvorum.client import Client; Client.from_env().put({key!r}, 1)"
+        subprocess.run([sys.executable, "-c", code], env=environ, check=True)
+"""
+
+
+@pytest.mark.parametrize("options", ["", pytest.param("-pxdist -n1", marks=pytest.mark.long)])
+def test_with_on_the_variable_never_names_the_real_cluster(
+    run_pytest: RunPytest, real: LocalCluster, tmp_path: Path, options: str
+) -> None:
+    conftest = """
+        import atexit, child, os, pathlib
+
+        def record():
+            with pathlib.Path("seen").open("a") as file:
+                print(os.environ["KVORUM_ENDPOINT"], os.environ.get("KVORUM_ENDPOINTS"), file=file)
+
+        def pytest_sessionstart():
+            child.put("seed")
+
+        def pytest_unconfigure():
+            record()
+
+        record()
+        atexit.register(record)
+        os.environ["KVORUM_ENDPOINT"] = os.environ["REAL"]  # as from a .env file
+    """
+    tests = """
+        import child, os
+        from kvorum.client import Client
+
+        ENV, OWN = dict(os.environ), os.environ["KVORUM_SHOP_PREFIX"]
+
+        def test_a_copy(kvorum_client):
+            child.put("copy", ENV)
+            assert kvorum_client.value("copy") == 1
+
+        def test_clients_follow_the_fixture(kvorum_cluster):
+            for url in (ENV["KVORUM_ENDPOINT"], ENV["REAL"]):
+                with Client(url) as client:
+                    assert len(client.cluster.members().members) == 3
+    """
+    write_files(tmp_path, child=CHILD, conftest=conftest, test_app=tests)
+    (tmp_path / "pytest.ini").write_text("[pytest]\nkvorum_redirect = on\n")
+    [url] = real.endpoints
+    printed = run_pytest(
+        *options.split(),
+        REAL=url,
+        KVORUM_ENDPOINTS=url,
+        KVORUM_CLUSTER_UID="0123456789abcdef",
+        KVORUM_SHOP_PREFIX="shop/",
+    )
+    assert "2 passed" in printed
+    assert f"replaced {url} (KVORUM_ENDPOINT)" in printed
+    seen = (tmp_path / "seen").read_text().split()
+    assert len(seen) >= 6
+    assert url not in seen
+
+
+@pytest.mark.parametrize(
+    ("ini", "arguments", "is_replaced"),
+    [
+        ("addopts = --kvorum-redirect=on", [], True),
+        ("kvorum_redirect = on", ["--kvorum-redirect", "off"], False),
+        pytest.param("kvorum_redirect = on", ["@off.txt"], False, marks=pytest.mark.long),
+    ],
+)
+def test_the_mode_is_known_before_pytest_has_parsed_the_option(
+    run_pytest: RunPytest, tmp_path: Path, ini: str, arguments: list[str], is_replaced: bool
+) -> None:
+    """Pytest imports a later plugin before it calls any hook but ``pytest_addoption``."""
+    write_files(tmp_path, child=CHILD, late="import child; child.put('k')", test_a="def test(): 1")
+    (tmp_path / "pytest.ini").write_text(f"[pytest]\n{ini}\n")
+    (tmp_path / "off.txt").write_text("--kvorum-redirect=off\n")
+    run_pytest(*arguments, real_writes=0 if is_replaced else 1, PYTEST_PLUGINS="late")
+
+
 def test_a_mirror_does_not_keep_the_settings_of_the_previous_test(
     run_pytest: RunPytest, tmp_path: Path
 ) -> None:
