@@ -349,7 +349,10 @@ class Acquisitions(Generic[A]):
         if block.was_chosen:  # That caller's own acquisition is left, and no block will end it.
             outside = [each for each in self.live() if not each.is_in_block]
             handed_over = [each for each in outside if each.origin.has_finished]
-            return self._end_one_of(handed_over, confirmed)
+            ended = self._end_one_of(handed_over, confirmed)
+            if ended is not None:
+                ended.was_chosen = True  # If it was a third caller's, that caller gets a warning.
+            return ended
         return None
 
     def live(self) -> list[A]:
