@@ -1,7 +1,8 @@
-"""Generate the chart README's values table and the ``config`` section of the values schema.
+"""Generate the chart README's values table, and the chart's checks of node settings.
 
-The table comes from the ``# --`` comments in values.yaml, and the schema from the service's
-settings model. With --check, nothing is written and outdated files are reported.
+The table comes from the ``# --`` comments in values.yaml. The ``config`` section of the values
+schema and files/settings.json come from the service's settings model. With --check, nothing is
+written and outdated files are reported.
 
 Usage: python -m tools.generate_chart_docs [--check]
 """
@@ -15,26 +16,11 @@ from typing import NamedTuple
 
 import yaml
 
-from kvorum.settings.model import FIELDS, UNIT, Settings
+from tools.chart_settings import config_schema, rules
 from tools.generated_files import ROOT, bring_up_to_date
 
 CHART = ROOT / "deploy" / "helm" / "kvorum"
 BEGIN, END = "<!-- values: begin -->", "<!-- values: end -->"
-SET_BY_CHART = (
-    "SELF_ID",
-    "RESTORE_REQUEST_FILE",
-    "RESTORE_PORT",
-    "SELF_ADDRESS",
-    "OTHER_NODES",
-    "REST_ADDRESS",
-    "LISTEN_ADDRESS",
-    "DATA_DIR",
-    "READ_REPLICA",
-)
-"""Variables that the chart sets.
-
-The schema accepts them so that the chart can explain the error.
-"""
 
 _KEY = re.compile(r"(?P<indent> *)(?P<key>[A-Za-z0-9_]+):(?: |$)")
 _COMMENT = re.compile(r" *# (?P<first>-- )?(?P<text>.*)")
@@ -103,43 +89,8 @@ def readme(current: str, values: str) -> str:
 def schema(current: str) -> str:
     """Return the values schema with ``config`` updated from the service's settings."""
     document = json.loads(current)
-    document["properties"]["config"]["properties"] = settings_schema()
+    document["properties"]["config"]["properties"] = config_schema()
     return json.dumps(document, indent=2, ensure_ascii=False) + "\n"
-
-
-_NUMBER = r"([0-9]+\.?[0-9]*|\.[0-9]+) *"
-_SIZE = f"^{_NUMBER}([kmgtKMGT][iI]?[bB]?|[bB])$"
-_DURATION = f"^({_NUMBER}(ms|s|min|m|h|d|w|y) *)+$"
-
-
-def settings_schema() -> dict[str, object]:
-    """Return the JSON Schema of each variable. Numbers may also be written as strings."""
-    return {
-        name: {"description": FIELDS[name].description} | _constraints(name, field)
-        for name, field in Settings.model_json_schema()["properties"].items()
-    }
-
-
-def _constraints(variable: str, field: Mapping[str, object]) -> dict[str, object]:
-    if variable in SET_BY_CHART:
-        return {}
-    keywords = ("minimum", "maximum", "minLength", "maxLength", "pattern")
-    bounds = {name: field[name] for name in keywords if name in field}
-    match field:
-        case {"enum": [*choices]}:
-            return {"enum": [*choices, None]}
-        case {"type": "boolean"}:
-            return {"enum": [True, False, "true", "false", None]}
-        case {"type": "integer"}:
-            pattern = "^[0-9]+$"
-            if unit := UNIT.search(variable.lower()):
-                pattern += "|" + (_SIZE if unit[1] == "bytes" else _DURATION)
-            return {"type": ["integer", "string", "null"], **bounds, "pattern": pattern}
-        case {"type": "number"}:
-            decimal = r"^[0-9]*\.?[0-9]+$"
-            return {"type": ["number", "string", "null"], **bounds, "pattern": decimal}
-        case _:
-            return {"type": ["string", "null"], **bounds}
 
 
 def render() -> dict[Path, str]:
@@ -150,6 +101,7 @@ def render() -> dict[Path, str]:
     return {
         readme_file: readme(readme_file.read_text(encoding="utf-8"), values),
         schema_file: schema(schema_file.read_text(encoding="utf-8")),
+        CHART / "files" / "settings.json": json.dumps(rules(), indent=2) + "\n",
     }
 
 

@@ -77,8 +77,8 @@ persistence:
   # -- Give each node a persistent volume. Disable this only for tests: a node then loses its data
   # with its pod, and all data is lost if a majority of the pods is lost at once.
   enabled: true
-  # -- Storage class. Empty uses the cluster's default. The volume's fsync latency determines write
-  # latency.
+  # -- Storage class. Empty uses the cluster's default, and "-" binds to volumes without a class. The
+  # volume's fsync latency determines write latency.
   storageClass: ""
   # -- Access modes of the PVCs. ReadWriteOncePod is stricter, if the driver supports it.
   accessModes: [ReadWriteOnce]
@@ -527,8 +527,8 @@ backup:
     # With a WaitForFirstConsumer storage class, create the PVC yourself, or `helm --wait` and Argo
     # CD wait until the first backup.
     existingClaim: ""
-    # -- Storage class of the PVC. Empty uses the cluster's default. Prefer different storage from
-    # the nodes'.
+    # -- Storage class of the PVC. Empty uses the cluster's default, and "-" means no class. Prefer
+    # different storage from the nodes'.
     storageClass: ""
     # -- Access modes of the PVC.
     accessModes: [ReadWriteOnce]

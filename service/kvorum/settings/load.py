@@ -206,7 +206,7 @@ def _text(path: Path) -> str:
 
 # --- Loading ---------------------------------------------------------------------------------
 
-_KEPT_IF_EMPTY = frozenset(
+KEPT_IF_EMPTY = frozenset(
     {
         "ALLOWED_HOSTS",
         "ALLOWED_ORIGINS",
@@ -226,7 +226,7 @@ default would start a different node or use different data.
 """
 
 _PATHS = tuple(name for name, field in FIELDS.items() if field.annotation in (Path, Path | None))
-_UNPARSED = re.compile(r"""^[\s"'“‘#]|[\s"”]$|\s#""")
+UNPARSED = re.compile(r"""^[\s"'“‘#]|[\s"”]$|\s#""")
 """Env file syntax in a value. `docker run --env-file` passes on all of it, and systemd comments."""
 
 _SET_BY_DEV = "LOG_FORMAT"
@@ -258,7 +258,7 @@ def load_settings(
     given = {
         name: environ[name]
         for name in FIELDS
-        if environ.get(name, "").strip() or (name in environ and name in _KEPT_IF_EMPTY)
+        if environ.get(name, "").strip() or (name in environ and name in KEPT_IF_EMPTY)
     }
     notes = [
         f"{name} in {env_file} is overridden by the environment: {name}={_shown(name, value)}"
@@ -318,7 +318,7 @@ def _expand_paths(
     """
     for name in (*_PATHS, "AUDIT_LOG"):
         text = values.get(name, "")
-        if _UNPARSED.search(text):
+        if UNPARSED.search(text):
             what = f"{text!r} includes quotes, a comment or surrounding spaces"
             if os.path.lexists(base / text):
                 yield f"{name} {what}, and is used because that path exists"

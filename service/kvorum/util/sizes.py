@@ -8,7 +8,7 @@ _MINUTE_S, _HOUR_S, _DAY_S = 60, 3600, 86_400
 _NUMBER = r"([0-9]{1,30}(?:\.[0-9]{0,30})?|\.[0-9]{1,30})\s*"
 _SIZE = re.compile(_NUMBER + r"(?:([kmgt])(i?))?b?", re.IGNORECASE | re.ASCII)
 _DURATION = re.compile(_NUMBER + r"(ms|s|min|m|h|d|w|y)\s*")
-_UNITS_MS = {
+UNITS_MS = {
     "ms": 1,
     "s": 1000,
     "m": 60_000,
@@ -36,7 +36,7 @@ def parse_duration_ms(text: str) -> Fraction | None:
     parts = _DURATION.findall(text)
     if not parts or _DURATION.sub("", text).strip():
         return None
-    return sum((Fraction(number) * _UNITS_MS[unit] for number, unit in parts), Fraction())
+    return sum((Fraction(number) * UNITS_MS[unit] for number, unit in parts), Fraction())
 
 
 def size_text(size_bytes: float) -> str:

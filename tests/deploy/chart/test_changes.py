@@ -236,3 +236,23 @@ def test_existing_secrets_need_no_cluster() -> None:
 def test_production_values_pass_lint_without_a_cluster() -> None:
     values = f"--values={CHART / 'values-production.yaml'}"
     assert "0 chart(s) failed" in helm("lint", "--strict", str(CHART), values)
+
+
+def test_a_dash_is_no_storage_class_for_every_volume() -> None:
+    backup = {"backup.enabled": True, "backup.persistence.enabled": True}
+    dashes = {"persistence.storageClass": "-", "backup.persistence.storageClass": "-"}
+    found = render(backup | dashes | {"readReplicas": 1})
+
+    claims = [one(found, "PersistentVolumeClaim")]
+    for each in found:
+        if each["kind"] == "StatefulSet":
+            claims += each["spec"]["volumeClaimTemplates"]
+    assert [claim["spec"]["storageClassName"] for claim in claims] == ["", "", ""]
+
+
+def test_no_storage_class_differs_from_the_default_class() -> None:
+    dash: dict[str, object] = {"persistence.storageClass": "-"}
+
+    assert live(dash, *installed(dash))
+    assert "is -, but the PVC template has the default class" in why(dash, *installed({}))
+    assert "is fast, but the PVC template has no class" in why(WITH_CLASS, *installed(dash))

@@ -73,8 +73,32 @@ GUARDED = [
         "one late heartbeat starts an election. Typical values are 1500 to 3000",
     ),
     (
-        {"config": {"OTEL_EXPORTER_OTLP_ENDPOINT": "http://otel"}},
-        'config.OTEL_EXPORTER_OTLP_ENDPOINT is "http://otel", but it must be a URL with a port',
+        {"config": {"OTEL_EXPORTER_OTLP_ENDPOINT": "otel:4317"}},
+        'config.OTEL_EXPORTER_OTLP_ENDPOINT is "otel:4317", but it must be a URL without a path',
+    ),
+    (
+        {"config": {"BROADCAST_TIME_MS": "fast"}},
+        'config.BROADCAST_TIME_MS is "fast", but it must be a whole number, or a duration',
+    ),
+    ({"config": {"LOG_LEVEL": "verbose"}}, "must be one of debug, info, warning, error"),
+    ({"config": {"OTEL_TRACES_SAMPLER": "often"}}, "must be one of always_on"),
+    ({"config": {"QUOTA_BYTES": "2h"}}, "must be a whole number, or a size"),
+    (
+        {"extraEnv": [{"name": "VALUE_BYTES_MAX", "value": "10Mi"}]},
+        'VALUE_BYTES_MAX in extraEnv is "10Mi", but it must be from 1 to 4194304 bytes',
+    ),
+    ({"extraEnv": [{"name": "GOGC", "value": False}]}, "as false. Put it in quotes"),
+    (
+        {"config": {"TLS_CLIENT_CERT_REQUIRED": "Yes"}},
+        "would lock out the chart's jobs",
+    ),
+    (
+        {"config": {"TLS_MODE": "REQUIRED"}},
+        "makes the nodes reject plain HTTP",
+    ),
+    (
+        {"config": {"MIN_ELECTION_TIMEOUT_MS": "1s"}, "existingSecret": "own"},
+        "(1000) must be less than MAX_ELECTION_TIMEOUT_MS (700)",
     ),
     (
         {"preStopSeconds": 25},
@@ -183,9 +207,6 @@ REFUSED_BY_SCHEMA = [
     ({"config": {"BROADCAST_TIME": 1}}, "BROADCAST_TIME"),
     ({"config": {"broadcast_time_ms": 1}}, "broadcast_time_ms"),
     ({"config": {"BROADCAST_TIME_MS": 0}}, "/config/BROADCAST_TIME_MS"),
-    ({"config": {"BROADCAST_TIME_MS": "fast"}}, "/config/BROADCAST_TIME_MS"),
-    ({"config": {"LOG_LEVEL": "verbose"}}, "/config/LOG_LEVEL"),
-    ({"config": {"QUOTA_BYTES": "2h"}}, "/config/QUOTA_BYTES"),
     ({"image.digest": "latest"}, "/image/digest"),
     ({"image.pullPolicy": "Sometimes"}, "/image/pullPolicy"),
     ({"image.repository": ""}, "/image/repository"),
@@ -285,7 +306,7 @@ def test_the_fix_that_each_error_suggests_renders() -> None:
         {"resources.limits.memory": "512Mi", "resources.requests.memory": "0.5Gi"},
         {"image.repository": "host:5000/kvorum", "image.tag": "0.4.0"},
         {"image.repository": "kvorum:0.4.0", "image.digest": f"sha256:{'0' * 64}"},
-        TLS_BY_SETTINGS | {"config": {"TLS_CERT_FILE": "/tls.crt", "TLS_MODE": "optional"}},
+        TLS_BY_SETTINGS | {"config.TLS_MODE": "optional"},
     ]
     assert all(render(values) for values in ways)
 

@@ -126,19 +126,6 @@ def test_every_setting_can_be_given() -> None:
         assert getattr(found, name.lower()) == value
 
 
-def test_the_guards_know_the_defaults() -> None:
-    """The guards validate election timeouts using the defaults of unset values."""
-    guards = (CHART / "templates" / "guards.yaml").read_text(encoding="utf-8")
-    for name in ("MIN_ELECTION_TIMEOUT_MS", "MAX_ELECTION_TIMEOUT_MS", "BROADCAST_TIME_MS"):
-        assert f'"{name}" | default {FIELDS[name].default} |' in guards
-
-
-def test_the_sizing_knows_the_default_quota() -> None:
-    memory = (CHART / "templates" / "_memory.tpl").read_text(encoding="utf-8")
-
-    assert str(FIELDS["QUOTA_BYTES"].default) in memory
-
-
 def test_a_setting_changes_the_pods_checksum(default: list[Manifest]) -> None:
     def checksum(manifests: list[Manifest]) -> object:
         template = one(manifests, "StatefulSet")["spec"]["template"]

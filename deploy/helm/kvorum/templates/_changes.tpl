@@ -47,11 +47,14 @@ ignored, because Kubernetes or other tools may have added them.
 {{- if ne (include "kvorum.bytes" $size) (include "kvorum.bytes" $wanted.size) -}}
 {{- $changes = append $changes (printf "persistence.size is %s, but the PVC template has %s" $wanted.size $size) -}}
 {{- end -}}
-{{- $class := dig "spec" "storageClassName" "" $claim -}}
-{{- if and $wanted.storageClass (ne $wanted.storageClass $class) -}}
+{{- $class := dig "spec" "storageClassName" nil $claim -}}
+{{- /* Without the field, a PVC gets the default class. With an empty one, it has no class. */ -}}
+{{- $class = kindIs "invalid" $class | ternary "the default class" ($class | default "no class") -}}
+{{- $wantedClass := eq (toString $wanted.storageClass) "-" | ternary "no class" $wanted.storageClass -}}
+{{- if and $wanted.storageClass (ne $wantedClass $class) -}}
 {{- $changes = append $changes (printf
   "persistence.storageClass is %s, but the PVC template has %s"
-  $wanted.storageClass ($class | default "the default class")) -}}
+  $wanted.storageClass $class) -}}
 {{- end -}}
 {{- $modes := dig "spec" "accessModes" list $claim -}}
 {{- if ne (toJson $wanted.accessModes) (toJson $modes) -}}
@@ -103,8 +106,8 @@ prefix).
 {{- define "kvorum.tlsModeOf" -}}
 {{- $settings := index . 0 -}}
 {{- $prefix := index . 1 -}}
-{{- $usual := empty (get $settings (print $prefix "TLS_CERT_FILE")) | ternary "off" "required" -}}
-{{- get $settings (print $prefix "TLS_MODE") | default $usual -}}
+{{- $usual := empty (get $settings (print $prefix "TLS_CERT_FILE") | trim) | ternary "off" "required" -}}
+{{- get $settings (print $prefix "TLS_MODE") | trim | lower | default $usual -}}
 {{- end -}}
 
 {{/* Pods are updated one at a time, and a pod without TLS cannot talk to one that requires it. */}}
@@ -165,7 +168,7 @@ CA that Helm generated cannot have signed any other.
 */}}
 {{- define "kvorum.authorityProblems" -}}
 {{- $problems := list -}}
-{{- $mode := .Values.tls.mode -}}
+{{- $mode := include "kvorum.tlsMode" . -}}
 {{- $from := include "kvorum.liveCertificateSecret" . -}}
 {{- $to := include "kvorum.certificateSecret" . -}}
 {{- $next := lookup "v1" "Secret" .Release.Namespace $to -}}

@@ -79,7 +79,7 @@ The settings of all pods, except OTHER_NODES. They do not depend on replicaCount
 {{- end -}}
 {{- range $name, $value := omit (.Values.config | default dict) "OTEL_RESOURCE_ATTRIBUTES" "REST_URL" -}}
 {{- if not (kindIs "invalid" $value) -}}
-{{- $_ := set $data $name (include "kvorum.scalar" $value) -}}
+{{- $_ := set $data $name (include "kvorum.settingText" (list $ $name $value)) -}}
 {{- end -}}
 {{- end -}}
 {{- with get $data "ALLOWED_HOSTS" | trim -}}
@@ -116,8 +116,10 @@ port, which the collector's Service may target. If the URL is unknown, both defa
 {{- define "kvorum.otlpPorts" -}}
 {{- with include "kvorum.otlpEndpoint" . -}}
 {{- $url := urlParse . -}}
-{{- $port := regexFind ":[0-9]+$" $url.host | trimPrefix ":" | default (eq $url.scheme "https" | ternary "443" "80") -}}
-{{- list $port (include "kvorum.isOtlpHttp" $ | empty | ternary "4317" "4318") | uniq | join " " -}}
+{{- $isGrpc := include "kvorum.isOtlpHttp" $ | empty -}}
+{{- $implied := eq $url.scheme "https" | ternary "443" ($isGrpc | ternary "4317" "80") -}}
+{{- $port := regexFind ":[0-9]+$" $url.host | trimPrefix ":" | default $implied -}}
+{{- list $port ($isGrpc | ternary "4317" "4318") | uniq | join " " -}}
 {{- else -}}
 4317 4318
 {{- end -}}

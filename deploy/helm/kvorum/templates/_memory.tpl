@@ -45,9 +45,9 @@ only when the Job is created.
 
 {{/* The effective QUOTA_BYTES. 0 means unlimited. */}}
 {{- define "kvorum.quotaBytes" -}}
-{{- $quota := get (include "kvorum.configData" . | fromYaml) "QUOTA_BYTES" | default "2147483648" -}}
-{{- /* Nodes accept units in any case, and with a B. */ -}}
-{{- include "kvorum.bytes" ($quota | nospace | upper | trimSuffix "B" | replace "K" "k" | replace "kI" "Ki" | replace "I" "i") -}}
+{{- $rules := include "kvorum.settingRules" . | fromJson -}}
+{{- $quota := include "kvorum.effectiveNumber" (list $rules (include "kvorum.givenSettings" . | fromJson) "QUOTA_BYTES") -}}
+{{- $quota | default (int64 $rules.settings.QUOTA_BYTES.default) -}}
 {{- end -}}
 
 {{/* Warning lines about memory and disk sizes. See `resources` and `persistence.size`. */}}

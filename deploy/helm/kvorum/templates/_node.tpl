@@ -44,8 +44,11 @@
   value: https://localhost:8081
 {{- with include "kvorum.trustEnv" . }}{{ . | nindent 0 }}{{ end }}
 {{- end }}
-{{- with .Values.extraEnv }}
-{{- toYaml . | nindent 0 }}
+{{- range $variable := .Values.extraEnv }}
+{{- if kindIs "bool" .value }}
+{{- $variable = set (deepCopy .) "value" (include "kvorum.settingText" (list $ .name .value)) }}
+{{- end }}
+{{- toYaml (list $variable) | nindent 0 }}
 {{- end }}
 {{- end }}
 
@@ -71,7 +74,7 @@
 - name: kvorum-desired
   mountPath: /etc/kvorum/desired
   readOnly: true
-{{- if or .Values.certificates.enabled (ne .Values.tls.mode "off") }}
+{{- if or .Values.certificates.enabled (ne (include "kvorum.tlsMode" .) "off") }}
 - name: tls
   mountPath: {{ include "kvorum.tlsDirectory" . }}
   readOnly: true
@@ -109,7 +112,7 @@
   emptyDir:
     sizeLimit: {{ .Values.persistence.size }}
 {{- end }}
-{{- if or .Values.certificates.enabled (ne .Values.tls.mode "off") }}
+{{- if or .Values.certificates.enabled (ne (include "kvorum.tlsMode" .) "off") }}
 - name: tls
   secret:
     secretName: {{ include "kvorum.certificateSecret" . }}

@@ -85,7 +85,7 @@ An HTTP GET probe. Takes (list "/path" timings $). It uses HTTPS whenever TLS is
 httpGet:
   path: {{ index . 0 }}
   port: http
-  {{- if ne (index . 2).Values.tls.mode "off" }}
+  {{- if ne (include "kvorum.tlsMode" (index . 2)) "off" }}
   scheme: HTTPS
   {{- end }}
 {{ toYaml (index . 1) }}

@@ -5,9 +5,18 @@
 /etc/kvorum/tls
 {{- end -}}
 
+{{/* tls.mode and tls.peers. YAML reads an unquoted off as false. */}}
+{{- define "kvorum.tlsMode" -}}
+{{- .Values.tls.mode | default "off" -}}
+{{- end -}}
+
+{{- define "kvorum.peerTls" -}}
+{{- .Values.tls.peers | default "off" -}}
+{{- end -}}
+
 {{/* The client TLS mode: off, optional or required. */}}
 {{- define "kvorum.tlsStage" -}}
-{{- eq .Values.tls.mode "off" | ternary "off" .Values.tls.stage -}}
+{{- eq (include "kvorum.tlsMode" .) "off" | ternary "off" .Values.tls.stage -}}
 {{- end -}}
 
 {{/* The URL scheme for clients. It stays http until TLS is required. */}}
@@ -16,15 +25,15 @@
 {{- end -}}
 
 {{- define "kvorum.certificateSecret" -}}
-{{- $isOwn := has .Values.tls.mode (list "generated" "cert-manager") -}}
+{{- $isOwn := has (include "kvorum.tlsMode" .) (list "generated" "cert-manager") -}}
 {{- $given := $isOwn | ternary "" .Values.certificates.existingSecret -}}
 {{- $given | default (printf "%s-tls" (include "kvorum.fullname" .)) -}}
 {{- end -}}
 
 {{/* "true" if cert-manager issues the certificate, otherwise empty. */}}
 {{- define "kvorum.isIssued" -}}
-{{- $isMounted := and .Values.certificates.enabled (not .Values.certificates.existingSecret) (eq .Values.tls.mode "off") -}}
-{{- if or (eq .Values.tls.mode "cert-manager") $isMounted }}true{{ end -}}
+{{- $isMounted := and .Values.certificates.enabled (not .Values.certificates.existingSecret) (eq (include "kvorum.tlsMode" .) "off") -}}
+{{- if or (eq (include "kvorum.tlsMode" .) "cert-manager") $isMounted }}true{{ end -}}
 {{- end -}}
 
 {{/*
@@ -50,7 +59,7 @@ because a generated certificate is not reissued when replicas are added.
 {{/* The nodes' TLS settings, as a map. */}}
 {{- define "kvorum.tlsData" -}}
 {{- $data := dict -}}
-{{- if ne .Values.tls.mode "off" -}}
+{{- if ne (include "kvorum.tlsMode" .) "off" -}}
 {{- $directory := include "kvorum.tlsDirectory" . -}}
 {{- $_ := set $data "TLS_MODE" .Values.tls.stage -}}
 {{- $_ := set $data "TLS_CERT_FILE" (printf "%s/tls.crt" $directory) -}}
@@ -61,8 +70,8 @@ because a generated certificate is not reissued when replicas are added.
 {{- if .Values.tls.requireClientCertificate -}}
 {{- $_ := set $data "TLS_CLIENT_CERT_REQUIRED" "true" -}}
 {{- end -}}
-{{- if ne .Values.tls.peers "off" -}}
-{{- $_ := set $data "PEER_TLS_MODE" .Values.tls.peers -}}
+{{- if ne (include "kvorum.peerTls" .) "off" -}}
+{{- $_ := set $data "PEER_TLS_MODE" (include "kvorum.peerTls" .) -}}
 {{- $_ := set $data "PEER_TLS_CERT_FILE" (printf "%s/tls.crt" $directory) -}}
 {{- $_ := set $data "PEER_TLS_KEY_FILE" (printf "%s/tls.key" $directory) -}}
 {{- $_ := set $data "PEER_TLS_CA_FILE" (printf "%s/ca.crt" $directory) -}}
@@ -73,7 +82,7 @@ because a generated certificate is not reissued when replicas are added.
 
 {{/* The environment variable that makes kvorum commands trust the CA. */}}
 {{- define "kvorum.trustEnv" -}}
-{{- if and (ne .Values.tls.mode "off") (not .Values.tls.publicAuthority) -}}
+{{- if and (ne (include "kvorum.tlsMode" .) "off") (not .Values.tls.publicAuthority) -}}
 - name: KVORUM_CACERT
   value: {{ include "kvorum.tlsDirectory" . }}/ca.crt
 {{- end -}}

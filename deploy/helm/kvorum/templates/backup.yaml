@@ -113,7 +113,7 @@ spec:
   accessModes:
     {{- toYaml .persistence.accessModes | nindent 4 }}
   {{- with .persistence.storageClass }}
-  storageClassName: {{ . | quote }}
+  storageClassName: {{ eq . "-" | ternary "" . | quote }}
   {{- end }}
   resources:
     requests:

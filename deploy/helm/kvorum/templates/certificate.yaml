@@ -1,5 +1,5 @@
 {{- $secret := include "kvorum.certificateSecret" . }}
-{{- if eq .Values.tls.mode "generated" }}
+{{- if eq (include "kvorum.tlsMode" .) "generated" }}
 # Generated once, and reused by upgrades through lookup. Kept after uninstall, because clients trust
 # its CA.
 apiVersion: v1

@@ -5,6 +5,8 @@ Checks of value combinations that the schema cannot express. All problems are re
 {{- $fullname := include "kvorum.fullname" . }}
 {{- $values := .Values }}
 {{- $config := $values.config | default dict }}
+{{- $tlsMode := include "kvorum.tlsMode" . }}
+{{- $peerTls := include "kvorum.peerTls" . }}
 {{- $live := include "kvorum.live" . | fromYaml }}
 
 {{- /* Members */}}
@@ -118,33 +120,18 @@ not a rename, but another aliased dependency of a parent chart.
 {{- $problems = append $problems (printf "%s is set in both config and extraEnv. Remove one of them" .name) }}
 {{- end }}
 {{- end }}
-{{- /* An empty entry means the node's default, as in the ConfigMap. */}}
-{{- $low := get $config "MIN_ELECTION_TIMEOUT_MS" | default 500 | include "kvorum.milliseconds" | int }}
-{{- $high := get $config "MAX_ELECTION_TIMEOUT_MS" | default 700 | include "kvorum.milliseconds" | int }}
-{{- $heartbeat := get $config "BROADCAST_TIME_MS" | default 100 | include "kvorum.milliseconds" | int }}
-{{- if ge $low $high }}
-{{- $problems = append $problems (printf (cat
-  "config.MIN_ELECTION_TIMEOUT_MS (%d) must be less than MAX_ELECTION_TIMEOUT_MS (%d),"
-  "because the timeout is chosen randomly between them")
-  $low $high) }}
-{{- end }}
-{{- if lt $low (mul 2 $heartbeat | int) }}
-{{- $problems = append $problems (printf (cat
-  "config.MIN_ELECTION_TIMEOUT_MS (%d) must be at least twice BROADCAST_TIME_MS (%d),"
-  "or one late heartbeat starts an election. Typical values are %d to %d")
-  $low $heartbeat (mul 5 $heartbeat) (mul 10 $heartbeat)) }}
-{{- end }}
+{{- $problems = concat $problems (include "kvorum.settingProblems" $ | fromYamlArray) }}
 {{- with include "kvorum.otlpEndpoint" $ }}
 {{- $name := get $config "OTEL_EXPORTER_OTLP_TRACES_ENDPOINT" | empty | ternary "OTEL_EXPORTER_OTLP_ENDPOINT" "OTEL_EXPORTER_OTLP_TRACES_ENDPOINT" }}
 {{- if include "kvorum.isOtlpHttp" $ }}
-{{- if not (regexMatch "^https?://[^/]" .) }}
+{{- if not (regexMatch "(?i)^https?://[^/]" .) }}
 {{- $problems = append $problems (printf
   "config.%s is %q, but it must be a URL, such as http://otel-collector.observability:4318"
   $name .) }}
 {{- end }}
-{{- else if not (regexMatch "^https?://[^/]+:[0-9]+/?$" .) }}
+{{- else if not (regexMatch "(?i)^https?://[^/]+/*$" .) }}
 {{- $problems = append $problems (printf (cat
-  "config.%s is %q, but it must be a URL with a port and without a path,"
+  "config.%s is %q, but it must be a URL without a path,"
   "such as http://otel-collector.observability:4317. For HTTP, set"
   "config.OTEL_EXPORTER_OTLP_PROTOCOL to http/protobuf")
   $name .) }}
@@ -196,11 +183,11 @@ not a rename, but another aliased dependency of a parent chart.
 {{- end }}
 
 {{- /* TLS */}}
-{{- if ne $values.tls.mode "off" }}
-{{- if and (eq $values.tls.mode "existing") (not $values.certificates.existingSecret) }}
+{{- if ne $tlsMode "off" }}
+{{- if and (eq $tlsMode "existing") (not $values.certificates.existingSecret) }}
 {{- $problems = append $problems "tls.mode=existing requires certificates.existingSecret. Set it to a Secret with tls.crt, tls.key and ca.crt" }}
 {{- end }}
-{{- if and (eq $values.tls.mode "cert-manager") (not $values.certificates.issuerRef.name) }}
+{{- if and (eq $tlsMode "cert-manager") (not $values.certificates.issuerRef.name) }}
 {{- $problems = append $problems "tls.mode=cert-manager requires certificates.issuerRef.name. Set it to your issuer" }}
 {{- end }}
 {{- range $name, $_ := include "kvorum.tlsData" $ | fromYaml }}
@@ -208,28 +195,28 @@ not a rename, but another aliased dependency of a parent chart.
 {{- $problems = append $problems (printf "config.%s is set by the chart, from the tls values. Remove it" $name) }}
 {{- end }}
 {{- end }}
-{{- if and (eq $values.tls.mode "generated") $values.tls.publicAuthority }}
+{{- if and (eq $tlsMode "generated") $values.tls.publicAuthority }}
 {{- $problems = append $problems (cat
   "tls.mode=generated conflicts with tls.publicAuthority,"
   "because no trust store contains a generated CA. Unset publicAuthority") }}
 {{- end }}
-{{- if and (ne $values.tls.peers "off") $values.tls.publicAuthority }}
+{{- if and (ne $peerTls "off") $values.tls.publicAuthority }}
 {{- $problems = append $problems (cat
   "tls.peers conflicts with tls.publicAuthority,"
   "because peer authentication needs certificates from your own CA. Unset one of them") }}
 {{- end }}
 {{- end }}
 
-{{- if and (eq $values.tls.mode "off") (eq (include "kvorum.tlsModeOf" (list $config "")) "required") }}
+{{- if and (eq $tlsMode "off") (eq (include "kvorum.tlsModeOf" (list (include "kvorum.configData" $ | fromYaml) "")) "required") }}
 {{- $problems = append $problems (cat
   "config.TLS_MODE or config.TLS_CERT_FILE makes the nodes reject plain HTTP,"
   "which probes and Jobs use with tls.mode=off."
   "Set tls.mode instead (existing uses certificates.existingSecret), or set config.TLS_MODE=optional") }}
 {{- end }}
-{{- if and (eq $values.tls.mode "off") (ne $values.tls.peers "off") }}
+{{- if and (eq $tlsMode "off") (ne $peerTls "off") }}
 {{- $problems = append $problems "tls.peers needs certificates: set tls.mode" }}
 {{- end }}
-{{- if and $values.tls.clientSecret (eq $values.tls.mode "off") }}
+{{- if and $values.tls.clientSecret (eq $tlsMode "off") }}
 {{- $problems = append $problems "tls.clientSecret needs TLS: set tls.mode" }}
 {{- end }}
 {{- if and $values.tls.requireClientCertificate (not $values.tls.clientSecret) }}
@@ -240,7 +227,7 @@ not a rename, but another aliased dependency of a parent chart.
 {{- if and $values.tls.requireClientCertificate (ne $values.tls.stage "required") }}
 {{- $problems = append $problems "tls.requireClientCertificate needs tls.stage=required: plain HTTP carries no certificate" }}
 {{- end }}
-{{- if eq (get $config "TLS_CLIENT_CERT_REQUIRED" | toString) "true" }}
+{{- if regexMatch (include "kvorum.settingRules" $ | fromJson).truePattern (get $config "TLS_CLIENT_CERT_REQUIRED" | toString) }}
 {{- $problems = append $problems (cat
   "config.TLS_CLIENT_CERT_REQUIRED would lock out the chart's jobs:"
   "set tls.requireClientCertificate and tls.clientSecret instead") }}
@@ -264,7 +251,7 @@ does not exist yet; without a cluster, lookup returns nothing. */}}
 {{- if not (or $values.allowOfflineSecrets $live (lookup "apps/v1" "StatefulSet" .Release.Namespace "")) }}
 {{- $risk := "but the chart is rendered without a cluster to look up the existing one, so each apply would replace it and lock out clients" }}
 {{- $otherwise := "render with --dry-run=server --take-ownership, or set allowOfflineSecrets=true if this output is applied at most once" }}
-{{- if eq $values.tls.mode "generated" }}
+{{- if eq $tlsMode "generated" }}
 {{- $problems = append $problems (printf
   "tls.mode=generated creates the Secret %s, %s. Set tls.mode to existing or cert-manager, %s"
   (include "kvorum.certificateSecret" .) $risk $otherwise) }}

@@ -150,7 +150,7 @@ spec:
         accessModes:
           {{- toYaml .Values.persistence.accessModes | nindent 10 }}
         {{- with .Values.persistence.storageClass }}
-        storageClassName: {{ . | quote }}
+        storageClassName: {{ eq . "-" | ternary "" . | quote }}
         {{- end }}
         resources:
           requests:
