@@ -209,14 +209,14 @@ paths:
           the key to exist.
         schema:
           type: string
-          pattern: ^([*]|"[1-9][0-9]{0,17}")?$
+          pattern: ^([*]|"[1-9][0-9]{0,17}")$
       - name: If-None-Match
         in: header
         required: false
         description: Write only if the key does not have this ETag. `*` requires the key not to exist.
         schema:
           type: string
-          pattern: ^([*]|"[1-9][0-9]{0,17}")?$
+          pattern: ^([*]|"[1-9][0-9]{0,17}")$
       - name: Prefer
         in: header
         required: false
@@ -343,14 +343,14 @@ paths:
           the key to exist.
         schema:
           type: string
-          pattern: ^([*]|"[1-9][0-9]{0,17}")?$
+          pattern: ^([*]|"[1-9][0-9]{0,17}")$
       - name: If-None-Match
         in: header
         required: false
         description: Write only if the key does not have this ETag. `*` requires the key not to exist.
         schema:
           type: string
-          pattern: ^([*]|"[1-9][0-9]{0,17}")?$
+          pattern: ^([*]|"[1-9][0-9]{0,17}")$
       - name: Prefer
         in: header
         required: false
@@ -456,14 +456,14 @@ paths:
           the key to exist.
         schema:
           type: string
-          pattern: ^([*]|"[1-9][0-9]{0,17}")?$
+          pattern: ^([*]|"[1-9][0-9]{0,17}")$
       - name: If-None-Match
         in: header
         required: false
         description: Write only if the key does not have this ETag. `*` requires the key not to exist.
         schema:
           type: string
-          pattern: ^([*]|"[1-9][0-9]{0,17}")?$
+          pattern: ^([*]|"[1-9][0-9]{0,17}")$
       - name: Prefer
         in: header
         required: false
@@ -557,7 +557,7 @@ paths:
           the key to exist.
         schema:
           type: string
-          pattern: ^([*]|"[1-9][0-9]{0,17}")?$
+          pattern: ^([*]|"[1-9][0-9]{0,17}")$
       - name: Prefer
         in: header
         required: false

@@ -174,12 +174,7 @@ def validate_request(request: Request) -> None:
     scope, handler = request.scope, request.route_handler
     declared = declarations(handler)
     if scope["method"] != "GET":
-        for name in (b"if-match", b"if-none-match"):
-            if request.header(name) and name not in declared.headers:
-                raise InvalidRequest(
-                    f"{name.decode().title()} is not supported by this request, so nothing was "
-                    "done; use If-Match on a single key, or POST /txn"
-                )
+        _check_conditional_headers(request, declared)
     if scope["query_string"] or declared.query:
         scope["query_string"] = _normalize_query(scope["query_string"], declared, handler.opt)
     if "%" in scope["path"]:
@@ -187,6 +182,25 @@ def validate_request(request: Request) -> None:
             name: percent_decode(value.encode(), f"the {name} in the path").decode()
             for name, value in scope["path_params"].items()
         }
+
+
+def _check_conditional_headers(request: Request, declared: Declarations) -> None:
+    """Reject a write whose condition would be ignored, which would make it unconditional."""
+    for name in (b"if-match", b"if-none-match"):
+        value = request.raw_headers.get(name)
+        if value is None:
+            continue
+        title = name.decode().title()
+        if name not in declared.headers:
+            raise InvalidRequest(
+                f"{title} is not supported by this request, so nothing was done; use If-Match on "
+                "a single key, or POST /txn"
+            )
+        if not value.strip():
+            raise InvalidRequest(
+                f'{title} is empty, so nothing was done; send an ETag, as in {title}: "42". A '
+                "missing key has no ETag: to write only if it is missing, send If-None-Match: *"
+            )
 
 
 def _normalize_query(raw: bytes, declared: Declarations, opt: Mapping[str, Any]) -> bytes:
@@ -371,6 +385,6 @@ async def provide_request_id(
         context.request_id = kv.new_request_id()
     else:
         context.request_id = parse_idempotency_key(idempotency_key.encode("latin-1"))
-        after_index = request.header(AFTER_INDEX)
-        ATTEMPT.set((context.request_id, parse_after_index(after_index)) if after_index else None)
+        field = request.raw_headers.get(AFTER_INDEX)
+        ATTEMPT.set(None if field is None else (context.request_id, parse_after_index(field)))
     return context.request_id

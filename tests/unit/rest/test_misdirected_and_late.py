@@ -103,3 +103,10 @@ async def test_a_retained_outcome_is_replayed_whatever_the_index(node: FrontEnd)
 async def test_an_invalid_index_gets_400(node: FrontEnd, index: str) -> None:
     attempt = {"idempotency_key": "id", "x_kvorum_after_index": index}
     assert (await node.send("PUT /key/k", {"value": 1}, **attempt))[0] == 400
+
+
+@pytest.mark.parametrize("header", ["if_match", "if_none_match", "x_kvorum_after_index"])
+async def test_an_empty_precondition_gets_400(node: FrontEnd, header: str) -> None:
+    before = node.service.machine.applied_index
+    status, _ = await node.send("PUT /key/k", {"value": 1}, idempotency_key="id", **{header: ""})
+    assert (status, node.service.machine.applied_index) == (400, before)

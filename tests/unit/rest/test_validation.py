@@ -60,6 +60,20 @@ async def test_an_unsupported_conditional_header_is_rejected(
     assert len(service.log) == before
 
 
+@pytest.mark.parametrize("header", [b"if-match", b"if-none-match"])
+@pytest.mark.parametrize("lines", [[b""], [b" \t"], [b"", b""]], ids=["empty", "blank", "twice"])
+async def test_an_empty_condition_does_not_make_a_write_unconditional(
+    app: ASGIApp, service: FakeService, header: bytes, lines: list[bytes]
+) -> None:
+    before = len(service.log)
+    for path, method, _ in OPERATIONS:
+        if method != "get":
+            reply = await ask(app, path, method, "", *((header, line) for line in lines))
+            assert reply.status == 400, (method, path)
+            assert reply.json["detail"].startswith(header.decode().title())
+    assert len(service.log) == before
+
+
 async def test_conditions_do_not_hinder_reading(app: ASGIApp) -> None:
     assert (await ask(app, "/keys", "get", "", (b"if-none-match", b'"1"'))).status == 200
 

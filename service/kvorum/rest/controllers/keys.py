@@ -137,7 +137,7 @@ KeyTtl = Annotated[
         maximum=schemas.TTL_S_MAX,
     ),
 ]
-_TAG_PATTERN = '^([*]|"[1-9][0-9]{0,17}")?$'
+_TAG_PATTERN = '^([*]|"[1-9][0-9]{0,17}")$'
 IfMatch = Annotated[
     str | None,
     in_header(
