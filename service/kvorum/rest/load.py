@@ -13,6 +13,8 @@ from kvorum.rest.urls import Query, select
 
 STREAMS: Final = frozenset({"/watch", "/elections/{name}/observe", "/snapshot", "/changes"})
 """The routes that are accounted chunk by chunk."""
+SITE_FILES: Final = ("/console", "/swagger")
+"""The routes of kvorum's own pages. Their size and duration are not up to the client."""
 WAITING: Final = ("/locks/", "/elections/", "/cluster/")
 """The routes whose duration is not server time, because they wait for a lock or for members."""
 _RESULTS: Final = frozenset({404, 409, 412})

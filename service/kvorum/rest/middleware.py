@@ -369,10 +369,10 @@ class _Exchange:
         accounts, route = context.kv.accounts, context.route
         is_first, self._is_counted = not self._is_counted, True
         received, seconds = self._received if is_first else 0, 0.0
-        if is_first and route not in load.STREAMS:
+        if is_first and route not in load.STREAMS and not route.startswith(load.SITE_FILES):
             seconds = 0.0 if route.startswith(load.WAITING) else now_s - self._start_s
             weight = accounts.sampler.request(received + sent, seconds, now_s)
-        else:
+        else:  # It is counted, but never logged as slow or large.
             weight = accounts.sampler.message(sent, now_s)
         if weight:
             served = Served(
