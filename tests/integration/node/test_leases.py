@@ -5,8 +5,12 @@ Time is virtual, so sleeps only order events.
 
 import asyncio
 
+import pytest
+
 from kvorum.mvcc.types import Outcome, Status
+from kvorum.raft.messages import AppendResponse, ReadIndexResponse
 from kvorum.raft.types import NodeId
+from tests.integration.node.clients import value, write
 from tests.support.node_cluster import DEFAULT_TIMING, NodeCluster, cluster_of
 from tests.support.virtual_time import in_virtual_time
 
@@ -120,3 +124,31 @@ async def test_mass_lease_expiry_does_not_delay_writes() -> None:
         assert slowest_s < 0.1
         await cluster.level()
         assert {node.machine.lease_count for node in cluster.running.values()} == {0}
+
+
+@pytest.mark.parametrize("pending", ["write", "read"])
+@in_virtual_time
+async def test_a_leader_that_was_once_paused_keeps_its_checkpoint_interval(pending: str) -> None:
+    """The request that spans the pause must not make the cluster look slow."""
+    async with cluster_of(3, lease_checkpoint_s=CHECKPOINT_S, **DEFAULT_TIMING) as cluster:
+        leader, heir, _ = await cluster.settled()
+        node, gate = cluster[heir], cluster.machines[heir].process.gate
+        if pending == "write":
+            cluster.network.hold(lambda message: isinstance(message, AppendResponse))
+            request = asyncio.ensure_future(write(cluster, leader, b"k", b"1", "w"))
+            await cluster.until(lambda: node.core.state.log.commit < node.core.state.log.last_index)
+        else:
+            cluster.network.hold(lambda message: isinstance(message, ReadIndexResponse))
+            request = asyncio.ensure_future(value(cluster, heir, b"k"))
+        await asyncio.sleep(0.15)  # A tick starts to time the commit.
+        gate.shut()
+        cluster.network.release()
+        await asyncio.sleep(1.2)
+        gate.open()
+        await request
+        await asyncio.sleep(0.2)  # The leader hears from it again.
+        await cluster[leader].service.transfer_leadership(heir)
+        await grant(cluster, heir, "l", 100)
+        granted_ms = node.machine.time_ms
+        await asyncio.sleep(3)
+        assert node.machine.time_ms - granted_ms >= 3000 - 2 * CHECKPOINT_S * 1000

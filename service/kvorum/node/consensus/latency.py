@@ -5,7 +5,8 @@ ignored, so a healthy cluster runs with exactly the configured values. Longer de
 timeouts until they have not recurred for 10 to 20 election timeouts.
 
 Only waits that have ended are evidence of a slow peer: a wait that is still running may be for a
-dead one, and must not postpone its own timeout.
+dead one, and must not postpone its own timeout. A request that spans a stall of this node, such as
+a paused process, says nothing about how long the next one will take, and is no sample.
 """
 
 import logging
@@ -75,6 +76,24 @@ class Latency:
         """Duration of the last write to the log, or of the current one if that is longer."""
         self.pre_vote_s = 0.0
         """Round trip of a pre-vote in the current election. Retries can make it too high."""
+        # An idle node ticks only once per heartbeat.
+        self._stall_s = options.election_timeout_s_max + options.heartbeat_ticks * options.tick_s
+        self._ticked_s = inf
+        self._resumed_s = -inf  # when the last stall ended
+
+    def note_tick(self, now_s: float) -> bool:
+        """Record a tick, and return whether this node has stalled since the previous one."""
+        has_stalled = now_s - self._ticked_s > self._stall_s
+        self._ticked_s = now_s
+        if has_stalled:
+            self._resumed_s = now_s
+        return has_stalled
+
+    def add_read(self, start_s: float, end_s: float) -> None:
+        """Record the wait for a read index, unless this node has stalled during it."""
+        is_tick_overdue = end_s - self._ticked_s > self._stall_s  # No tick has seen this stall yet.
+        if start_s >= self._resumed_s and not is_tick_overdue:
+            self.requests.add(end_s - start_s)
 
     def excessive_s(self, seconds: float) -> float:
         """Return how much of a measured latency should extend timeouts: 0 if it is normal.
@@ -219,6 +238,8 @@ class LatencyMonitor:
         ``writing_s`` is the age of the current log write, or 0.
         """
         state, latency, now_s = self._state, self._latency, self._clock.monotonic_s()
+        if latency.note_tick(now_s):
+            self._commit.cancel()
         if (state.term, state.leader) != self._term_and_leader:
             self._term_and_leader = (state.term, state.leader)
             self._commit.cancel()

@@ -320,7 +320,7 @@ class LinearizableReads:
         self._timeline.round_confirmed(self._first_sent_s, self._first_sent_s + took_s)
         self._metrics.read_index_batch(took_s)
         if took_s > self._leadership.latency.normal_s_max:
-            self._leadership.latency.requests.add(took_s)
+            self._leadership.latency.add_read(self._first_sent_s, self._first_sent_s + took_s)
 
     def serve(self, applied: Index) -> None:
         """Execute, in order, the pending reads whose read index ``applied`` has reached.
