@@ -354,3 +354,18 @@ async def test_a_restarted_node_is_not_ready_until_it_accepts_watches() -> None:
         await cluster.until(lambda: cluster[follower].service.is_ready()[0])
         ann = await bench.service(ANN, follower)
         ann.watch(prefix_range(b"jobs/"), from_revision=1).close()
+
+
+@in_virtual_time
+async def test_a_restarted_node_serves_stale_reads_as_soon_as_it_is_ready() -> None:
+    async with bench_of(3) as bench:
+        cluster, follower = bench.cluster, bench.follower
+        await bench.put(ANN, b"jobs/1")
+        cluster.network.hold(lambda message: isinstance(message, ReadIndex))
+        await cluster.restart(follower)
+        await cluster.until(lambda: cluster.network.held)
+        await cluster.level()
+        cluster.network.drop_held()
+        await cluster.until(lambda: cluster[follower].service.is_ready()[0])
+        ann = await bench.service(ANN, follower)
+        assert ann.get_stale("read", b"jobs/1").record is not None
