@@ -8,7 +8,8 @@ import signal
 import ssl
 import subprocess
 import sys
-from collections.abc import Iterable, Mapping, Sequence
+from collections.abc import Iterable, Iterator, Mapping, Sequence
+from contextlib import contextmanager
 from fcntl import ioctl
 from functools import partial
 from pathlib import Path
@@ -269,6 +270,20 @@ class ProcessCluster(NodeGroup):
 
     def kill(self, node: NodeProcess) -> None:
         node.stop(signal.SIGKILL)
+
+
+@contextmanager
+def three_of_five(directory: Path, **first_node: str) -> Iterator[list[NodeProcess]]:
+    """Run three nodes of a new cluster of five, as ``run1.sh`` to ``run3.sh`` do.
+
+    ``first_node`` has further settings for the first one.
+    """
+    with ProcessCluster(directory, 5) as cluster:
+        cluster[1].launch(**first_node)
+        cluster[2].launch()
+        cluster[3].launch()
+        cluster.await_ready((1, 2, 3))
+        yield cluster.nodes[:3]
 
 
 def _is_leader(node: NodeProcess) -> bool:

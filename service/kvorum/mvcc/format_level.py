@@ -35,8 +35,8 @@ from typing import Final
 FIRST_LEVEL: Final = 3
 NEWEST_LEVEL: Final = 10
 """The highest level that this release supports."""
-NEW_CLUSTER_LEVEL: Final = 9
-"""The level of the oldest release that may be a peer. A new cluster uses it without waiting."""
+NEW_CLUSTER_LEVEL: Final = 10
+"""The level of the previous minor release. A new cluster assumes it for absent members."""
 
 OUTCOMES_BYTES_LEVEL: Final = 4
 USERS_LEVEL: Final = 5

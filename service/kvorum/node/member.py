@@ -173,6 +173,9 @@ class Member:
             or self.bootstrap.cluster_uid.is_awaited
         )
 
+    def on_elected(self) -> None:
+        self.bootstrap.on_elected()
+
     def on_role_changed(self) -> None:
         self.status.on_role_changed()
 

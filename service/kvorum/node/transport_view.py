@@ -74,8 +74,8 @@ class LocalNodeState:
         return self.member.leadership.leaderless_s()
 
     def level(self) -> int:
-        """Return the cluster's format level as of the last applied entry."""
-        return self.member.machine.level
+        """Return the format level that a peer must support to receive this node's log."""
+        return self.member.context.level_of_log()
 
     def cluster_uid(self) -> str:
         """Return the cluster's UID, or "" if no entry that records it has been applied."""

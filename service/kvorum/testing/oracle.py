@@ -24,7 +24,12 @@ from kvorum.mvcc.commands import (
     Stamp,
     decode_batch,
 )
-from kvorum.mvcc.format_level import LEASE_QUOTA_LEVEL, WHOLE_LEASES_LEVEL, decode_level
+from kvorum.mvcc.format_level import (
+    ATTRIBUTION_LEVEL,
+    LEASE_QUOTA_LEVEL,
+    WHOLE_LEASES_LEVEL,
+    decode_level,
+)
 from kvorum.mvcc.history_sources import PageLimits
 from kvorum.mvcc.state_machine import StateMachine
 from kvorum.mvcc.thresholds import THRESHOLDS, Thresholds
@@ -67,6 +72,7 @@ class Oracle:
         self._kept: deque[_Kept] = deque()
         self._kept_ids: set[str] = set()
         self._evicted_index = 0
+        self._records_times = False
         for number, entry in enumerate(log, 1):
             if entry.index != number:
                 raise WrongAnswer(f"no node was seen to commit entry {number}")
@@ -76,6 +82,7 @@ class Oracle:
                 level = decode_level(entry.data)
                 self.store.ends_whole_leases |= level >= WHOLE_LEASES_LEVEL
                 self.store.charges_leases |= level >= LEASE_QUOTA_LEVEL
+                self._records_times |= level >= ATTRIBUTION_LEVEL
 
     @property
     def revision(self) -> int:
@@ -94,6 +101,8 @@ class Oracle:
 
     def _apply(self, entry: Entry) -> None:
         stamp, commands = decode_batch(entry.data)
+        if commands and bool(stamp.unix_ms) != self._records_times:
+            raise WrongAnswer(f"the Unix time of entry {entry.index} does not fit its format level")
         self.store.index = entry.index
         self.store.begin(stamp)
         self.users.now_ms = self.store.now_ms

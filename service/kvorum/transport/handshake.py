@@ -381,7 +381,7 @@ class Handshake:
         return Rejection(
             RejectionKind.PROTOCOL_VERSION,
             f"{who} runs a release that supports format levels up to {level_max}, but the "
-            f"cluster uses level {level}; run the same release as the other nodes",
+            f"cluster uses level {level}; upgrade it to run the same release as the other nodes",
         )
 
     def _check_cluster(self, hello: Hello) -> Rejection | None:

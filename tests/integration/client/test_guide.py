@@ -8,7 +8,7 @@ import subprocess
 import sys
 from collections.abc import Iterator
 from concurrent.futures import ThreadPoolExecutor
-from contextlib import redirect_stdout
+from contextlib import ExitStack, closing, contextmanager, redirect_stdout
 from io import StringIO
 from pathlib import Path
 from threading import Thread
@@ -20,12 +20,13 @@ from kvorum.client import Client
 from kvorum.client.errors import Full
 from tests.support.cli.command_line import CommandLine
 from tests.support.examples import COMMAND_S, commands, fits, run_in_shell
-from tests.support.nodes import NodeProcess
+from tests.support.nodes import NodeProcess, three_of_five
 from tests.support.ports import free_port
 from tests.support.wait import eventually
 
 DOCS = Path(__file__).resolve().parents[3] / "docs"
 RECIPES = DOCS.parent / "examples/recipes.md"
+TUTORIAL = "getting-started/tutorial.md"
 
 _BLOCK = re.compile(r"^```(console|python)\n(.*?)^```$", re.MULTILINE | re.DOTALL)
 _PRINTED = re.compile(r"# → (.*)$", re.MULTILINE)
@@ -46,10 +47,23 @@ def is_given(command: str) -> bool:
     return command.startswith("cat ") and not Path(command.removeprefix("cat ")).exists()
 
 
+@contextmanager
+def node_for(page: str, directory: Path) -> Iterator[NodeProcess]:
+    """Run a node with the etcd API, as in `kvorum dev`. The tutorial gets three of five nodes."""
+    etcd_address = f"localhost:{free_port()}"
+    if page == TUTORIAL:
+        with three_of_five(directory, ETCD_ADDRESS=etcd_address) as nodes:
+            yield nodes[0]
+    else:
+        with closing(NodeProcess(directory)) as node:
+            node.start(ETCD_ADDRESS=etcd_address)
+            yield node
+
+
 @pytest.mark.parametrize(
     "page",
     [
-        "getting-started/tutorial.md",
+        TUTORIAL,
         "reference/cli.md",
         "reference/python.md",
         "../examples/recipes.md",
@@ -59,10 +73,15 @@ def test_the_examples_of_the_guide_run(
     page: str, tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     monkeypatch.chdir(tmp_path)
-    node = NodeProcess(tmp_path)
     namespace: dict[str, object] = {"__name__": "__main__"}
-    try:
-        node.start(ETCD_ADDRESS=f"localhost:{free_port()}")  # as `kvorum dev` has it
+
+    def close_client() -> None:
+        client = namespace.get("client")
+        if isinstance(client, Client):
+            client.close()
+
+    with node_for(page, tmp_path) as node, ExitStack() as stack:
+        stack.callback(close_client)
         address = node.environ["REST_ADDRESS"]
         monkeypatch.setenv("KVORUM_ENDPOINT", node.url)
         environ = {
@@ -83,11 +102,6 @@ def test_the_examples_of_the_guide_run(
             with redirect_stdout(output):
                 exec(compile(code, page, "exec"), namespace)
             assert output.getvalue().splitlines() == _PRINTED.findall(block), block
-    finally:
-        client = namespace.get("client")
-        if isinstance(client, Client):
-            client.close()
-        node.close()
 
 
 @pytest.mark.long

@@ -1,10 +1,9 @@
-"""The examples of the README run, and print what they show."""
+"""The examples of the README run, and print what they show. Commands get three of five nodes."""
 
 import os
 import re
 import sys
 from base64 import b64decode, b64encode
-from contextlib import closing
 from dataclasses import dataclass
 from pathlib import Path
 
@@ -13,7 +12,7 @@ import pytest
 
 from kvorum.client import Client
 from tests.support.examples import commands, fits, run_in_shell
-from tests.support.nodes import NodeProcess
+from tests.support.nodes import NodeProcess, three_of_five
 from tests.support.ports import free_port
 from tests.support.wait import eventually
 
@@ -45,8 +44,7 @@ class Settings:
 
 def test_a_setting_is_rejected_and_rolled_back(tmp_path: Path) -> None:
     (block,) = (block for block in code_blocks("console") if "rollback" in block)
-    with closing(NodeProcess(tmp_path)) as node, Client(node.url) as client:
-        node.start()
+    with three_of_five(tmp_path) as (node, *_), Client(node.url) as client:
         environ = {
             "PATH": f"{Path(sys.executable).parent}:{os.environ['PATH']}",
             "KVORUM_ENDPOINT": node.url,
@@ -75,15 +73,15 @@ def etcdctl_get(address: str, key: str) -> str:
 
 @pytest.mark.deploy  # The examples run curl.
 def test_the_console_examples_print_what_they_show(tmp_path: Path) -> None:
-    """One node stands for those of `make cluster`. Their etcd API decides the first revision."""
+    """The nodes of `make cluster` serve the etcd API, which decides the first revision."""
     blocks = [block for block in code_blocks("console") if "rollback" not in block]
     assert len(blocks) == 4
     environ = {"PATH": f"{Path(sys.executable).parent}:{os.environ['PATH']}"}
-    node, etcd_address = NodeProcess(tmp_path), f"localhost:{free_port()}"
-    examples = re.sub(r"localhost:808\d", node.environ["REST_ADDRESS"], "".join(blocks))
-    exports = ""
-    try:
-        node.start(ETCD_ADDRESS=etcd_address)
+    etcd_address = f"localhost:{free_port()}"
+    examples, exports = "".join(blocks), ""
+    with three_of_five(tmp_path, ETCD_ADDRESS=etcd_address) as nodes:
+        for number, node in enumerate(nodes, 1):
+            examples = examples.replace(f"localhost:808{number}", node.environ["REST_ADDRESS"])
         for command, expected in commands(examples):
             if command.startswith("export "):
                 exports += f"{command}; "
@@ -94,5 +92,3 @@ def test_the_console_examples_print_what_they_show(tmp_path: Path) -> None:
                 printed, code = run_in_shell(exports + quiet, environ)
                 assert code == 0, printed
                 assert fits(expected, printed), f"$ {command}\n{printed}"
-    finally:
-        node.close()

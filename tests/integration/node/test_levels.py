@@ -98,7 +98,7 @@ def logged_levels(caplog: pytest.LogCaptureFixture) -> list[int]:
     """Return the format levels logged as raised since the last call."""
     records = [r for r in caplog.records if "format level was raised" in r.getMessage()]
     caplog.clear()
-    return [r.__dict__["level"] for r in records]
+    return [r.__dict__["format_level"] for r in records]
 
 
 @in_virtual_time

@@ -15,7 +15,7 @@ from math import inf
 from typing import Final
 
 from kvorum.mvcc.commands import Introduce
-from kvorum.mvcc.format_level import CLUSTER_UID_LEVEL
+from kvorum.mvcc.format_level import CLUSTER_UID_LEVEL, FIRST_LEVEL
 from kvorum.mvcc.members import CLUSTER
 from kvorum.node.bootstrap.first_revision import LEVEL_WAIT_S
 from kvorum.node.bootstrap.first_users import is_new
@@ -61,7 +61,8 @@ class ClusterUid:
             return False
         # A leader of release 0.9 or older waits for absent members, which may never start.
         is_expected = context.clock.monotonic_s() < self._level_expected_until_s
-        supported = common_level(context, is_new_cluster=is_expected)
+        is_new_cluster = is_expected and self._machine.level == FIRST_LEVEL
+        supported = common_level(context, is_new_cluster=is_new_cluster)
         return max(self._machine.level, supported) >= CLUSTER_UID_LEVEL
 
     def tick(self) -> None:

@@ -19,7 +19,9 @@ class FormatLevel:
     cannot read. Afterwards, peers and data directories reject releases that do not support the
     level (see :mod:`kvorum.mvcc.format_level`).
 
-    A new cluster has no upgrade to roll back, so it does not wait for members that are absent.
+    A new or restored cluster has no upgrade to roll back, so it does not wait for members that are
+    absent. A leader checks as soon as it is elected, so the level precedes the first write in the
+    log. If that leader fails, the next one has the level too, or no write.
     """
 
     def __init__(self, context: NodeContext, *, propose: Callable[[int], None]) -> None:
@@ -29,63 +31,66 @@ class FormatLevel:
         self._machine = context.machine
         self._propose = propose
         self._needs_all_members = False
-        self._clock = context.clock
         self._freshness = context.leadership.freshness
         self._logged_level = max(context.machine.level, _highest_level_in(context.raft.log))
         # A joining node replays old level changes, which are not logged.
         self._is_joining = not context.raft.membership.members
-        self._proposed_level = 0
-        self._next_attempt_s = 0.0  # when to propose it again
 
     def tick(self) -> None:
         level = self._machine.level
         if level > self._logged_level:
             self._logged_level = level
             if not self._is_joining:
-                _log.info("the cluster's format level was raised", extra={"level": level})
+                _log.info("the cluster's format level was raised", extra={"format_level": level})
         if self._is_joining:
             self._is_joining = self._freshness.age_s(self._raft.log) is None
         if level >= self._options.level_max or self._raft.role is not Role.LEADER:
             return
-        now_s = self._clock.monotonic_s()
-        if level < self._proposed_level and now_s < self._next_attempt_s:
-            return
         is_new_cluster = not self._needs_all_members and self._leads_new_cluster()
         common = common_level(self._context, is_new_cluster=is_new_cluster)
-        if common > level:
-            self._next_attempt_s = now_s + self._options.request_timeout_s
-            self._proposed_level = common
+        if common > self._context.level_of_log():  # That includes this node's last proposal.
             self._propose(common)
         elif is_new_cluster:  # A member that has kept the level down still counts when it is away.
             self._needs_all_members = True
 
     def _leads_new_cluster(self) -> bool:
-        """Return whether this node is the cluster's first leader, or no key was ever written.
+        """Return whether the cluster has yet to choose its level.
 
-        The first leader may already have applied a write that was waiting for its election. A later
-        one knows that the store is unused only after it has applied an entry of its own term.
+        A leader of an older release may have appended writes without choosing one. The cluster then
+        still counts as new if no key was written, which this node knows only after it has applied
+        an entry of its own term. The first leader need not wait for that.
         """
         log, term = self._raft.log, self._raft.term
+        if self._has_recorded_nothing():
+            return True
+        if self._context.level_of_log() > FIRST_LEVEL:
+            return False
         if log.term_at(Index(1)) == term:
             return True
         return log.term_at(log.applied) == term and is_new(self._machine)
+
+    def _has_recorded_nothing(self) -> bool:
+        """Return whether the cluster has only held elections since it was created or restored.
+
+        Members record their names at once, so only a restored snapshot has none.
+        """
+        if any(member.name for member in self._machine.members.values()):
+            return False
+        log = self._raft.log
+        entries = log.page(log.first_index, log.last_index)
+        return all(entry.kind is EntryKind.NOOP for entry in entries)
 
 
 def common_level(context: NodeContext, *, is_new_cluster: bool) -> int:
     """Return the highest format level that all members support.
 
     This is 0 while a member is disconnected, because it may return with an older release. A new
-    cluster assumes ``NEW_CLUSTER_LEVEL`` instead, unless its initial users need all members.
+    cluster assumes ``NEW_CLUSTER_LEVEL`` for it, unless its initial users need all members.
     """
     options = context.options
-    levels = [options.level_max, *context.levels_of_peers().values()]
-    may_assume = (
-        is_new_cluster
-        and context.machine.level == FIRST_LEVEL
-        and not options.begins_with_users
-        and not any(0 < level < NEW_CLUSTER_LEVEL for level in levels)
-    )
-    return max(min(levels), NEW_CLUSTER_LEVEL if may_assume else 0)
+    assumed = NEW_CLUSTER_LEVEL if is_new_cluster and not options.begins_with_users else 0
+    levels = [level or assumed for level in context.levels_of_peers().values()]
+    return min([options.level_max, *levels])
 
 
 def _highest_level_in(log: LogView) -> int:

@@ -21,6 +21,9 @@ class Bootstrap:
         self.first_revision = FirstRevision(context, proposals=driver.proposals)
         self.first_users = FirstUsers(context)
 
+    def on_elected(self) -> None:
+        self._format_level.tick()  # A new cluster's first write must follow its format level.
+
     def tick(self) -> None:
         self._introduction.tick()
         self._origin.tick()

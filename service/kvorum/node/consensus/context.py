@@ -3,6 +3,7 @@
 from collections.abc import Callable
 from dataclasses import dataclass, field
 
+from kvorum.mvcc.format_level import decode_level
 from kvorum.mvcc.state_machine import StateMachine
 from kvorum.node.consensus.leader import KnownLeader
 from kvorum.node.consensus.timeline import Timeline
@@ -11,7 +12,7 @@ from kvorum.node.options import NodeOptions
 from kvorum.node.ports import Clock, LogStore, MemoryUse, Origin, Peers, SnapshotStore
 from kvorum.node.restrictions import Restrictions
 from kvorum.raft.core import Core
-from kvorum.raft.types import CoreOptions, NodeId, RandomTicks
+from kvorum.raft.types import CoreOptions, EntryKind, Index, NodeId, RandomTicks
 from kvorum.raft.view import RaftView
 from kvorum.telemetry.metrics.all_metrics import MemberMetrics
 
@@ -58,6 +59,15 @@ class NodeContext:
         """Return the highest format level that each peer supports, or 0 if it is not connected."""
         others = self.core.membership.peers_of(self.core.state.node)
         return {member: self.peers.level_max_of(member) for member in others}
+
+    def level_of_log(self) -> int:
+        """Return the format level at the end of the log, whose entry may not be committed yet."""
+        level, log = self.machine.level, self.raft.log
+        if level < self.options.level_max:  # Otherwise, no entry can raise it.
+            for entry in log.page(Index(self.machine.applied_index + 1), log.last_index):
+                if entry.kind is EntryKind.LEVEL:
+                    level = max(level, decode_level(entry.data))
+        return level
 
     def is_sole_voter(self) -> bool:
         """Return whether this node alone is a quorum, so that no other must have its data."""

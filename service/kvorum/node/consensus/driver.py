@@ -111,6 +111,10 @@ class Subscribers(Protocol):
         """Return whether clients still wait for a start-up step that periodic work takes."""
         ...
 
+    def on_elected(self) -> None:
+        """Propose what must precede the writes that have waited for this node's election."""
+        ...
+
     def on_role_changed(self) -> None:
         """Note this node's role. It may also be called without a change."""
         ...
@@ -151,6 +155,7 @@ class Driver:
         self._tracing = context.tracing
         self._scheduler = scheduler
         self._subscribers = subscribers
+        self._level_of_log = context.level_of_log
         self._build_health(context)
         self._build_requests(context, admission)
         self._build_snapshots(context)
@@ -281,8 +286,12 @@ class Driver:
         self._core.propose(INTERNAL_TICKET, encode_batch((), Stamp()))
 
     def propose_level(self, level: int) -> None:
-        """Propose to raise the cluster's format level. Call this during a tick."""
+        """Propose to raise the cluster's format level. Call this in a tick or ``on_elected``."""
         self._core.propose(INTERNAL_TICKET, encode_level(level), EntryKind.LEVEL)
+        self._note_leader_level()
+
+    def _note_leader_level(self) -> None:
+        self.stamps.leader_level = self._level_of_log() if self._state.role is Role.LEADER else 0
 
     def install(self, snapshot: Snapshot, machine: StateMachine) -> "Future[None]":
         """Install a snapshot from the leader, already loaded into ``machine``, at the next step.
@@ -427,6 +436,8 @@ class Driver:
             )
             self._peers.send((reply,))
             return
+        if not self._leadership.is_leader and self._state.role is Role.LEADER:
+            self._note_leadership()  # It was elected earlier in this step.
         data = stamped(proposal.data, self.stamps.now())
         self._core.step(msgspec.structs.replace(proposal, data=data))
 
@@ -631,6 +642,9 @@ class Driver:
         self._term_and_leader = (state.term, state.leader)
         self._leadership.report(state.leader)
         self.links.publish()
+        self._note_leader_level()
+        if state.role is Role.LEADER:
+            self._subscribers.on_elected()
         if state.leader is not None:
             self.proposals.on_new_leader()
 

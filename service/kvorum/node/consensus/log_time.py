@@ -225,6 +225,9 @@ class Stamps:
     more outcomes than configured, so that retried writes are still deduplicated.
 
     Recent history is kept beyond its limits, unless ``keeps_recent_history`` is cleared.
+
+    A leader's batch is applied after all entries in its log. It therefore gets a Unix time as soon
+    as that log has the format level for it. The driver keeps ``leader_level`` up to date for that.
     """
 
     def __init__(self, context: NodeContext, log_time: LogTime) -> None:
@@ -235,6 +238,7 @@ class Stamps:
         self._outcomes = context.options.outcomes_count_max
         self._counted_ms = 0  # the log time of the last count
         self.keeps_recent_history = True
+        self.leader_level = 0  # the format level at the end of the log; 0 unless this node leads
 
     def now(self) -> Stamp:
         options, time_ms = self._options, self._log_time.stamp_ms()
@@ -253,6 +257,7 @@ class Stamps:
             recent_s = min(options.history_age_s_min, options.history_age_s_max)
         if recent_s:
             recent_bytes = max(options.history_recent_bytes_max, options.history_bytes_max)
+        has_time = level >= ATTRIBUTION_LEVEL or self.leader_level >= ATTRIBUTION_LEVEL
         return Stamp(
             time_ms,
             self._outcomes,
@@ -263,7 +268,7 @@ class Stamps:
             options.quota_bytes,
             recent_s,
             recent_bytes,
-            self._unix_ms() if level >= ATTRIBUTION_LEVEL else 0,
+            self._unix_ms() if has_time else 0,
         )
 
     def _outcomes_count(self, time_ms: int) -> int:
