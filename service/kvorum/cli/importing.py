@@ -62,7 +62,7 @@ def _import_file(arguments: Namespace, console: Console) -> int:
         replace=arguments.replace,
         dry_run=arguments.dry_run,
         again=arguments.again,
-        settings_types={name: load_type(name) for name in arguments.type},
+        settings_types={name: load_type(name) for name in arguments.type or ()},
     )
     source = Source(arguments.file, reading, console.stdin)
     as_json = arguments.output == "json"

@@ -389,7 +389,7 @@ def _add_import(commands: Commands) -> None:
         "validate the resulting settings with this type, and write nothing if they are invalid "
         "(repeatable)"
     )
-    load.repeated("--type MODULE:CLASS", summary, type=non_empty)
+    load.add("--type MODULE:CLASS", summary, type=non_empty, action="append")
     load.flag("--again", "start from the beginning instead of resuming")
     summary = "keys per batch, at most 512; 500 is faster for small values (default: 100)"
     load.add("--batch N", summary, type=COUNT, default=100)
