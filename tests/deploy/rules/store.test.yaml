@@ -21,7 +21,7 @@ tests:
           - exp_labels: {job: kv, severity: critical}
             exp_annotations:
               summary: "kv: the store is full and rejects writes"
-              description: "kv returns 507 for writes that need space. Deletes still work. Writes resume when 10% of the quota is free and no etcd NOSPACE alarm is active."
+              description: "kv returns 507 for writes that need space. Deletes still work. Writes resume when 10% of the quota is free and no etcd NOSPACE alarm is active. Retention budgets count in full, and deleting keys does not free them: kvorum status shows the reserved bytes."
               runbook_url: "docs/runbooks/store-quota.md"
 
   - name: "KvorumStoreQuotaLow: 91 % used; no alert without a quota"
@@ -45,7 +45,7 @@ tests:
           - exp_labels: {job: kv, severity: warning}
             exp_annotations:
               summary: "kv: 91% of the quota is used"
-              description: "The store of kv uses 91% of QUOTA_BYTES. Writes are rejected when the quota is reached."
+              description: "The store of kv uses 91% of QUOTA_BYTES. Writes are rejected when the quota is reached. Retention budgets count in full: kvorum status shows the reserved bytes."
               runbook_url: "docs/runbooks/store-quota.md"
 
   - name: "KvorumStoreFillsUp: 51 % and 10 % an hour more"
