@@ -5091,8 +5091,9 @@ paths:
       tags:
       - operations
       summary: Compact the history
-      description: Revisions before `revision` can no longer be read or watched. This is optional, because
-        the `HISTORY_*` settings limit the history automatically.
+      description: Revisions before `revision` can no longer be read or watched, except in the history
+        of a retained prefix, which `POST /retention/forget` erases. Compacting is optional, because the
+        `HISTORY_*` settings limit the history automatically.
       operationId: compact
       parameters:
       - name: Idempotency-Key

@@ -47,12 +47,16 @@ export interface HealthIssue {
   kind: string;
   severity: string;
   text: string;
+  /** The member that it concerns, or "" for the cluster. */
+  member: string;
   runbook: string;
 }
 
 export interface Store {
   keys: number;
   sizeBytes: number;
+  /** The part of `sizeBytes` that retention budgets reserve. Absent up to release 0.11. */
+  reservedBytes?: number;
   quotaBytes: number;
   isFull: boolean;
   revision: number;
@@ -74,6 +78,8 @@ export interface ClusterStatus {
   /** How many voters can fail, given the links that work. Absent up to release 0.7. */
   margin?: number;
   store: Store;
+  /** The prefixes that retain their history, if the user may read them. Absent up to release 0.10. */
+  retention?: { prefix: string }[];
   members: MemberStatus[];
   findings: HealthIssue[];
   /** Absent behind a load balancer that also reaches nodes of 0.6.0. */

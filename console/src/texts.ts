@@ -2,7 +2,7 @@
 
 import { HttpError } from "./api.ts";
 import { bytes, clock, count, duration, plural } from "./format.ts";
-import type { ClusterStatus, MemberStatus, Mode } from "./status.ts";
+import type { ClusterStatus, HealthIssue, MemberStatus, Mode } from "./status.ts";
 
 /** Return the connection status for the top bar. */
 export function freshness(mode: Mode, silentMs: number, leftBecause: string | null): string {
@@ -45,6 +45,20 @@ export function leaderlessNote(status: ClusterStatus, node: string): string {
 export function sentence(phrase: string, names: string[]): string {
   const startsWithName = names.some((name) => name && phrase.startsWith(`${name} `));
   return `${startsWithName ? phrase : phrase.charAt(0).toUpperCase() + phrase.slice(1)}.`;
+}
+
+/** Merge the issues about members that do not respond, and the margin that they cost, into one. */
+export function banners(issues: HealthIssue[]): HealthIssue[] {
+  const silent = issues.filter(({ kind }) => kind === "silent");
+  const [first] = silent;
+  if (!first) return issues;
+  const names = new Intl.ListFormat("en-GB").format(silent.map(({ member }) => member));
+  const missing = silent.length > 1 ? `${names} are not responding to their peers` : first.text;
+  const margin = issues.find(({ kind }) => kind === "no-margin");
+  const merged = margin ? { ...margin, text: `${missing}. ${margin.text}` } : { ...first, text: missing };
+  // It takes the place of its most severe part.
+  const others = issues.filter((issue) => issue === (margin ?? first) || issue.kind !== "silent");
+  return others.map((issue) => (issue === (margin ?? first) ? merged : issue));
 }
 
 /** Return the quorum size for a number of voters. */
@@ -113,7 +127,7 @@ export function failure(error: unknown): string {
     case 503:
       return `Request rejected: ${error.message}`;
     case 507:
-      return `The store is full. You can still delete keys. ${error.message}`;
+      return `Not enough space: ${error.message}`;
     default:
       return `${error.title}: ${error.message}${error.requestId ? ` (request ${error.requestId})` : ""}`;
   }

@@ -2,7 +2,7 @@ import { deepEqual, equal } from "node:assert/strict";
 import { test } from "node:test";
 
 import type { ClusterStatus, HealthIssue, MemberStatus } from "../src/status.ts";
-import { headline, leaderlessNote, sentence } from "../src/texts.ts";
+import { banners, headline, leaderlessNote, sentence } from "../src/texts.ts";
 
 const cluster = (...members: Partial<MemberStatus>[]): ClusterStatus =>
   ({
@@ -45,4 +45,16 @@ test("a node that is cut off shows the same headline as the others", () => {
 
 test("a name at the start of a sentence keeps its case", () => {
   deepEqual(["kv-1 is down", "the store is full"].map((text) => sentence(text, ["kv-1", ""])), ["kv-1 is down.", "The store is full."]);
+});
+
+test("missing members and the margin that they cost share one banner", () => {
+  const issue = (kind: string, text: string, member = "", severity = "warning"): HealthIssue => ({ kind, text, member, severity, runbook: "" });
+  const silent = ["d", "e"].map((name) => issue("silent", `${name} is not responding to its peers`, name));
+  const margin = issue("no-margin", "3 of 5 voters are healthy", "", "critical");
+  const lagging = issue("lagging", "c is behind", "c");
+  const both = "d and e are not responding to their peers";
+  deepEqual(banners([margin, lagging, ...silent]), [{ ...margin, text: `${both}. 3 of 5 voters are healthy` }, lagging]);
+  deepEqual(banners(silent).map(({ text }) => text), [both]);
+  deepEqual(banners([silent[0]!, lagging]), [silent[0], lagging]);
+  deepEqual(banners([margin, lagging]), [margin, lagging]);
 });

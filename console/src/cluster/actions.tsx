@@ -4,7 +4,7 @@ import { useSignal } from "@preact/signals";
 
 import { json } from "../api.ts";
 import { Dialog, FormDialog } from "../dialog.tsx";
-import { bytes, count, duration } from "../format.ts";
+import { bytes, count, duration, visible } from "../format.ts";
 import { Problem } from "../problem.tsx";
 import { mayOperate } from "../session.ts";
 import { cluster, isLive, type MemberStatus, nameOf } from "../status.ts";
@@ -177,6 +177,30 @@ export function AddMember({ onClose }: { onClose: () => void }) {
   );
 }
 
+/** The sentence also appears without a list, because the user may not see every retained prefix. */
+function RetainedNote() {
+  const retained = cluster.value?.retention ?? [];
+  return (
+    <div class="retained">
+      <p>
+        Prefixes that retain their history keep their past values{retained.length ? ", including these:" : "."}
+      </p>
+      {retained.length > 0 && (
+        <ul>
+          {retained.map(({ prefix }) => (
+            <li key={prefix}>
+              <bdi class="mono">{visible(prefix)}</bdi>
+            </li>
+          ))}
+        </ul>
+      )}
+      <p>
+        To erase the past values of a key, run <code>kvorum retention forget KEY</code>.
+      </p>
+    </div>
+  );
+}
+
 export function Compact({ onClose }: { onClose: () => void }) {
   const keep = useSignal("1000");
   const isBusy = useSignal(false);
@@ -210,7 +234,8 @@ export function Compact({ onClose }: { onClose: () => void }) {
           onInput={(event) => (keep.value = event.currentTarget.value)}
         />
       </label>
-      <p>Current keys and values are kept. Older revisions are permanently deleted on all nodes.</p>
+      <p>Current keys and values are kept. Older revisions are deleted from the store's history on all nodes.</p>
+      <RetainedNote />
     </FormDialog>
   );
 }

@@ -20,12 +20,14 @@ import {
   samples,
   type Store,
 } from "../status.ts";
-import { headline, sentence } from "../texts.ts";
+import { banners, headline, sentence } from "../texts.ts";
 import { AddMember, Compact, MemberDialog } from "./actions.tsx";
 import { RecentEvents } from "./happened.tsx";
 import { Lane } from "./lanes.tsx";
 
 const RATE_OVER_MS = 5000;
+/** A longer figure, such as a revision after a restore, shrinks to fit its card. */
+const FIGURE_CHARACTERS = 10;
 
 function HealthIssueNote({ issue }: { issue: HealthIssue }) {
   const text = sentence(issue.text, cluster.value!.members.flatMap((member) => [member.name, member.address, member.id]));
@@ -71,7 +73,7 @@ function Figure({ label, value, children }: { label: string; value: string; chil
   return (
     <div class="card figure">
       <dt>{label}</dt>
-      <dd>{value}</dd>
+      <dd class={value.length > FIGURE_CHARACTERS ? "long" : undefined}>{value}</dd>
       {children}
     </div>
   );
@@ -79,6 +81,7 @@ function Figure({ label, value, children }: { label: string; value: string; chil
 
 function Figures({ store }: { store: Store }) {
   const rate = currentRate();
+  const reserved = store.reservedBytes ?? 0;
   const share = store.quotaBytes ? store.sizeBytes / store.quotaBytes : 0;
   return (
     <dl class="figures">
@@ -87,7 +90,8 @@ function Figures({ store }: { store: Store }) {
       </Figure>
       <Figure label="Revision" value={count(store.revision)} />
       <Figure label="Keys" value={count(store.keys)} />
-      <Figure label={`Store size (quota ${bytes(store.quotaBytes)})`} value={bytes(store.sizeBytes)}>
+      <Figure label={`Store size (quota ${bytes(store.quotaBytes)})`} value={bytes(store.sizeBytes - reserved)}>
+        {reserved > 0 && <dd class="reserved">plus {bytes(reserved)} reserved by retention budgets</dd>}
         <span class={share > 0.9 ? "meter high" : "meter"} aria-hidden="true">
           <span style={{ width: `${Math.max(0.8, 100 * share)}%` }} />
         </span>
@@ -220,7 +224,7 @@ export function ClusterPage() {
   const { title, detail } = headline(status, isStale.value ? receivedAt.value : 0);
   return (
     <>
-      {[...status.findings, ...(status.notices ?? [])].map((issue) => (
+      {[...banners(status.findings), ...(status.notices ?? [])].map((issue) => (
         <HealthIssueNote key={issue.text} issue={issue} />
       ))}
       <div class="headline">

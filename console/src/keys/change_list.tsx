@@ -5,7 +5,7 @@ import { useMemo } from "preact/hooks";
 
 import { changesOf, Differences } from "../differences.tsx";
 import { bytes, count, visible } from "../format.ts";
-import { type KeyChange, kindOf, typeOf } from "./change_set.ts";
+import { isEffective, type KeyChange, kindOf, typeOf } from "./change_set.ts";
 import type { Entry } from "./item.ts";
 
 const SHOWN_FIRST = 20;
@@ -42,9 +42,9 @@ export function ChangeList({ changes }: { changes: KeyChange[] }) {
       <ul class="change-set">
         {changes.slice(0, shown.value).map((change, index) => (
           <li key={index}>
-            <span class={`is-${kindOf(change)}`}>{kindOf(change)}</span>
+            {isEffective(change) ? <span class={`is-${kindOf(change)}`}>{kindOf(change)}</span> : <span class="muted">unchanged</span>}
             <bdi class="mono">{visible(change.key)}</bdi>
-            <Values before={change.before} after={change.after} />
+            {isEffective(change) && <Values before={change.before} after={change.after} />}
           </li>
         ))}
       </ul>

@@ -56,7 +56,8 @@ export function summary(changes: KeyChange[]): string {
 
 export const typeOf = (entry: Entry): string => (entry.bytes ? (entry.contentType ?? BYTES_TYPE) : "JSON");
 
-function isEffective({ before, after }: KeyChange): boolean {
+/** Return whether a write changes its key. An import can write the value that a key has. */
+export function isEffective({ before, after }: KeyChange): boolean {
   if (!before || !after) return before !== after;
   if (typeOf(before) !== typeOf(after) || before.lease !== after.lease) return true;
   if (!before.bytes || !after.bytes) return before.text !== after.text;

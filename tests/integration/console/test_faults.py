@@ -60,6 +60,7 @@ def test_the_leader_dies_during_an_edit(
     assert raw(store, "fault/leader") == "[2]"
     page.open("cluster")
     page.sees("kv-2 is not responding", "cannot tolerate a failure")
+    page.sees("its peers. 2 of 3 voters are healthy: one more failure")  # in one banner
     assert page.violations() == []
     page.open("raft")
     page.sees("not responding")

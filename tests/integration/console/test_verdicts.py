@@ -30,6 +30,7 @@ SHOP_PASSWORD = "the password of the shop"
 @dataclass
 class Settings:
     rate_limit: int
+    maintenance: bool = False
 
 
 @pytest.fixture(scope="module")
@@ -104,6 +105,7 @@ def test_a_rejected_edit_is_rolled_back_and_silence_is_no_acceptance(
     page.sees("password matches no field")
     page.click("Roll back…")
     page.sees(f"Roll back 1 key in {FOLDER}", '"5O" 50')
+    page.sees("shop v42 also takes these changes", f"{FOLDER}password (added)")
     page.click("Roll back")
     page.wait("the acceptance", lambda: "shop v42 accepts" in page.find("dialog").text)
     assert raw(root, KEY) == "50"
@@ -132,6 +134,23 @@ def test_imports_and_deletes_show_the_verdict(page: ConsolePage, tmp_path: Path)
     page.click("Delete this folder…")
     page.click("Delete 2 keys")
     page.wait("the rejection", lambda: "shop v42 rejects" in page.find("dialog").text)
+
+
+def test_the_rollback_of_a_deleted_folder_keeps_the_workers_settings(
+    page: ConsolePage, root: httpx.Client, shop: ExitStack
+) -> None:
+    put(root, f"{FOLDER}maintenance", "true")
+    client = shop.enter_context(Client(str(root.base_url), user="shop", password=SHOP_PASSWORD))
+    worker = shop.enter_context(client.mirror(FOLDER, type=Settings))
+    root.delete("/keys", params={"prefix": FOLDER}).raise_for_status()
+    page.open("keys", FOLDER)
+    sign_in(page, "ann", PASSWORDS["ann"])
+    page.click("Roll back…")
+    page.sees("Preview: 2 keys added")
+    page.click("Roll back")
+    page.sees("Done at revision")
+    worker.catch_up()
+    assert (worker.current, worker.error) == (Settings(50, maintenance=True), None)
 
 
 @pytest.mark.usefixtures("shop")

@@ -138,6 +138,9 @@ Delete the history before REVISION. Reads at earlier revisions then fail, as do 
 at or before REVISION. Current data is not affected. Nodes also compact automatically, by the
 number, age and size of revisions.
 
+Prefixes that retain their history (`kvorum retention list`) keep their past values. To erase those
+of a key, use `kvorum retention forget`.
+
 examples:
   kvorum compact 1200
   kvorum compact --keep 1000        # keep the current revision and the 1000 before it

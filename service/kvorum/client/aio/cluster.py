@@ -77,7 +77,7 @@ class Cluster(Namespace):
         """Discard history, and return the oldest revision that remains.
 
         Pass either ``revision``, to discard the history before it, or ``keep_revisions``, to keep
-        that many recent revisions. Current values are never discarded.
+        that many recent revisions. Current values and retained histories are never discarded.
         """
         call = calls.compact(revision, keep_revisions=keep_revisions, request_id=request_id)
         return await self._run(call, timeout_s)

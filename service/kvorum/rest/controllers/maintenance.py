@@ -165,7 +165,8 @@ class MaintenanceController(Controller):
     ) -> Response[CompactResponse]:
         """Compact the history.
 
-        Revisions before `revision` can no longer be read or watched. This is optional, because the
+        Revisions before `revision` can no longer be read or watched, except in the history of a
+        retained prefix, which `POST /retention/forget` erases. Compacting is optional, because the
         `HISTORY_*` settings limit the history automatically.
         """
         if data.revision is not UNSET and data.keep_revisions is UNSET:
