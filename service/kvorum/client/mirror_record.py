@@ -7,6 +7,9 @@ A copy can exceed the limits of a value and of a transaction, so it is stored in
 ``REVISION/DIGEST/PARTS/NUMBER/``. Readers take the newest complete copy, and the write of its last
 part deletes the older ones. So an interrupted or late writer does no harm.
 
+A copy has all keys below the prefix, so a worker can start from that of any type of its release. It
+writes and deletes only those of its own type.
+
 Release 0.10 kept one record for all types of a release, without the ``@TYPE/`` in its keys. Such a
 copy is read, but never written or deleted. Its workers in turn leave the newer keys alone, because
 "@" sorts after the digits.
@@ -38,7 +41,7 @@ VERDICT_TTL_S = 300
 COPY_TTL_S = 30 * 86_400
 _PARTS_PER_WRITE = 2
 _TYPE_CHARACTERS_MAX = 120
-_PART = re.compile(r"(\d+)/(\d+)/(\d+)/\d+/")
+_PART = re.compile(r"(@[^/]*/|)(\d+)/(\d+)/(\d+)/\d+/")
 
 
 class Version(NamedTuple):
@@ -123,25 +126,31 @@ class MirrorRecord:
 
     @property
     def copy_ranges(self) -> list[Range]:
-        """The copies that a worker can start from: its type's own, and those of release 0.10."""
-        # The keys of 0.10 continue with a revision, and ":" follows "9".
-        untyped = Range(start=f"{self._release_copies}0", end=f"{self._release_copies}:")
-        return [Range(prefix=self.copies), untyped]
+        """The copies that a worker can start from, which are all those of its release."""
+        return [Range(prefix=self._release_copies)]
+
+    def newest_copies(self, items: Iterable[KeyValue]) -> list[StoredCopy]:
+        """Return the newest complete copy of each type, from keys in order."""
+        return list(self._newest_by_folder(items).values())
 
     def newest_copy(self, items: Iterable[KeyValue]) -> StoredCopy | None:
-        """Return the newest complete copy among the keys of one of ``copy_ranges``, in order."""
-        groups: dict[tuple[int, ...], list[KeyValue]] = {}
+        """Return the newest complete copy of this record's type, from keys in order."""
+        return self._newest_by_folder(items).get(self.copies)
+
+    def _newest_by_folder(self, items: Iterable[KeyValue]) -> dict[str, StoredCopy]:
+        groups: dict[tuple[str, int, int, int], list[KeyValue]] = {}
         for item in items:
-            name = item.key.removeprefix(self.copies).removeprefix(self._release_copies)
-            if numbers := _PART.fullmatch(name):
-                identity = tuple(map(int, numbers.groups()))
+            if name := _PART.fullmatch(item.key.removeprefix(self._release_copies)):
+                folder = self._release_copies + name[1]
+                identity = (folder, int(name[2]), int(name[3]), int(name[4]))
                 groups.setdefault(identity, []).append(item)
-        complete = []
-        for (revision, digest, part_count), parts in groups.items():
+        complete: dict[str, list[StoredCopy]] = {}
+        for (folder, revision, digest, part_count), parts in groups.items():
             if len(parts) == part_count:
                 is_lost = not _is_plausible(revision, parts[0])
-                complete.append(StoredCopy(Version(0 if is_lost else revision, digest), parts))
-        return max(complete, key=_recency, default=None)
+                copy = StoredCopy(Version(0 if is_lost else revision, digest), parts)
+                complete.setdefault(folder, []).append(copy)
+        return {folder: max(copies, key=_recency) for folder, copies in complete.items()}
 
     def put_verdict(self, verdict: StoredVerdict, replaced_revision: int) -> Batch:
         """Return the compare-and-set of the verdict that was written at ``replaced_revision``."""

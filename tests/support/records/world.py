@@ -157,8 +157,7 @@ class Worker:
             copies = []
             for keys in self.record.copy_ranges if checked.error else ():
                 parts = yield from self._world.request(lambda keys=keys: store.range(keys))
-                if copy := self.record.newest_copy(parts):
-                    copies.append(copy.decode())
+                copies += [copy.decode() for copy in self.record.newest_copies(parts)]
             if not plan.is_outdated(revision, copies):
                 self.state.publish(checked, copies)
                 is_in_order = self.state.report.verdict.valid_revision <= revision

@@ -21,8 +21,9 @@ from kvorum.client.feeds import Pager
 from kvorum.client.interruptions import raise_interruption
 from kvorum.client.leasing import lease_clock
 from kvorum.client.mirror_cache import SavedKeys
-from kvorum.client.mirror_record import MirrorRecord, StoredCopy
+from kvorum.client.mirror_record import MirrorRecord
 from kvorum.client.mirror_report import ValidationReport
+from kvorum.client.model import KeyValue
 from kvorum.client.recipes import is_outage
 from kvorum.client.request import Call
 from kvorum.client.sync.background import Background, contained
@@ -57,12 +58,17 @@ class Recorder:
 
     def read_copies(self, timeout_s: float | None) -> list[SavedKeys]:
         """Return the copies that a worker can start from. Raises ``ClientError`` in an outage."""
+        items: list[KeyValue] = []
+        try:
+            for keys in self._record.copy_ranges:
+                items += self._read(keys, timeout_s)
+        except PermissionDenied as error:
+            self._log_failure(error)
         copies = []
-        for keys in self._record.copy_ranges:
+        for copy in self._record.newest_copies(items):
             try:
-                if (copy := self._newest_copy(keys, timeout_s)) is not None:
-                    copies.append(copy.decode())
-            except (PermissionDenied, msgspec.DecodeError, UnicodeDecodeError) as error:
+                copies.append(copy.decode())
+            except (msgspec.DecodeError, UnicodeDecodeError) as error:
                 self._log_failure(error)
         return copies
 
@@ -144,7 +150,8 @@ class Recorder:
                 return plan.Polled(step, self._run(find_verdict, deadline_s))
             case plan.Read():
                 keys = calls.Range(prefix=self._record.copies, keys_only=True)
-                copy = self._newest_copy(keys, self._timeout_s(deadline_s))
+                parts = self._read(keys, self._timeout_s(deadline_s))
+                copy = self._record.newest_copy(parts)
                 return plan.Found(step, copy, self._run(find_verdict, deadline_s))
             case plan.Renew():
                 for renewal in step.renewals:
@@ -175,10 +182,9 @@ class Recorder:
             self._logged.clear()
         return plan.Wrote(step, result.revision)
 
-    def _newest_copy(self, keys: calls.Range, timeout_s: float | None) -> StoredCopy | None:
+    def _read(self, keys: calls.Range, timeout_s: float | None) -> list[KeyValue]:
         pages = RangeItems(self._executor, Pager(keys.page), timeout_s)
-        items = [item for item in pages]  # noqa: C416, RUF100  # for sync
-        return self._record.newest_copy(items)
+        return [item for item in pages]  # noqa: C416, RUF100  # for sync
 
     def _run(self, call: Call[T], deadline_s: float) -> T:
         return self._executor.run(call, self._timeout_s(deadline_s))
