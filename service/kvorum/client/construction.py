@@ -4,6 +4,14 @@ msgspec sets the fields of a dataclass or an attrs class without calling its con
 skips converters and demands a value for a computed field. Those classes are therefore built here,
 from the inside out. msgspec converts everything else, and leaves finished instances as they are.
 
+An attrs converter gets the value as the field's type. If that fails, it gets the stored value, and
+must return that type. If it raises on that and on the value's text, the value is kept without it.
+
+A constructor cannot skip a converter, or take a value for an ``init=False`` field. In those two
+cases :func:`_assemble` takes the steps of the generated constructor instead.
+
+These rules are frozen: programs depend on them, so they are neither changed nor extended.
+
 These functions raise the exceptions of msgspec, pydantic and the application's own code, which may
 quote the values.
 """
@@ -11,10 +19,10 @@ quote the values.
 from collections.abc import Iterable, Iterator
 from contextlib import suppress
 from copy import deepcopy
-from dataclasses import dataclass, is_dataclass
+from dataclasses import MISSING, dataclass, is_dataclass
 from functools import lru_cache, reduce
 from operator import or_
-from typing import Annotated, Any, TypeVar, get_args, get_origin, get_type_hints
+from typing import Annotated, Any, NamedTuple, get_args, get_origin
 
 from msgspec import ValidationError
 
@@ -24,16 +32,38 @@ from kvorum.client.type_hints import (
     Converted,
     annotation_of,
     attributes_of,
+    can_assemble,
     choices_of,
     fields_of,
+    hints_of,
     is_model,
+    is_named_tuple,
+    is_optional,
+    member_annotations,
     members_of,
+    reachable_choices,
+    substituted,
+    undefined_name,
 )
 from kvorum.client.values import convert, load_model, validate_model
 
 
+class UndefinedType(Exception):
+    """A key belongs to a field whose annotation has this name, which is not defined."""
+
+
+@dataclass(eq=False)
+class Unconverted:
+    """The plain value of a field whose converter is skipped."""
+
+    value: Any
+
+
 def build_settings(values: Any, kind: Any) -> Any:
-    """Return plain values as ``kind``. Text converts to numbers and booleans where needed."""
+    """Return plain values as ``kind``. Text converts to numbers and booleans where needed.
+
+    The value of an ``init=False`` field is removed from ``values`` unless the result has it.
+    """
     if not is_model(kind):
         return _build(values, kind)
     if getattr(kind, "__pydantic_custom_init__", False) and not kind.__pydantic_root_model__:
@@ -44,17 +74,22 @@ def build_settings(values: Any, kind: Any) -> Any:
 def check_member(value: Any, annotation: Any) -> None:
     """Raise if a field or an item with this annotation would reject a plain value."""
     argument = _build(value, annotation)
-    if (converted := _converter_of(annotation)) is not None:
+    converted = _converter_of(annotation)
+    if converted is not None and not isinstance(value, Unconverted):
         _apply(converted, argument)
 
 
 def _build(value: Any, annotation: Any) -> Any:
+    if isinstance(value, Unconverted):
+        return _build_annotated(value.value, without_converter(annotation))
     if (converted := _converter_of(annotation)) is not None:
         return _converter_input(value, annotation, converted)
     return _build_annotated(value, annotation)
 
 
 def _build_annotated(value: Any, annotation: Any) -> Any:
+    if (name := undefined_name(annotation)) is not None:
+        raise UndefinedType(name)
     if not _needs_constructor(annotation):
         return convert(value, annotation)
     choices = tuple(choices_of(annotation, keeps_roots=True))
@@ -77,8 +112,8 @@ def _members(value: Any, annotation: Any) -> Iterator[tuple[Any, Any]]:
         yield from ((name, hint) for name, hint in members_of(value, annotation) if name in value)
         return
     for choice in choices_of(annotation):
-        if _is_named_tuple(choice):
-            yield from zip(range(len(value)), _member_annotations(choice), strict=False)
+        if is_named_tuple(choice):
+            yield from zip(range(len(value)), member_annotations(choice), strict=False)
             return
     yield from members_of(value, annotation)
 
@@ -90,41 +125,24 @@ def _is_constructed(kind: Any) -> bool:
     return attributes_of(kind) is not None or (is_model(kind) and is_dataclass(kind))
 
 
-def _is_named_tuple(choice: Choice) -> bool:
-    return choice.is_a(tuple) and hasattr(choice.origin, "_fields")
-
-
 def _needs_constructor(annotation: Any) -> bool:
-    """Return whether a value with this annotation can contain a class that is built here."""
+    """Return whether a value with this annotation can contain a part that is built here."""
     if isinstance(annotation, type):  # Other annotations may not be hashable.
         return _class_needs_constructor(annotation)
-    return _reaches_class(annotation, set())
+    return _reaches_class(annotation)
 
 
 @lru_cache(maxsize=256)
 def _class_needs_constructor(kind: type) -> bool:
-    return _reaches_class(kind, set())
+    return _reaches_class(kind)
 
 
-def _reaches_class(annotation: Any, seen: set[int]) -> bool:
-    if id(annotation) in seen:  # The type is recursive.
-        return False
-    seen.add(id(annotation))
-    for choice in choices_of(annotation, keeps_roots=True):
-        if _is_constructed(choice.origin):
-            return True
-        if choice.is_container and not is_model(choice.origin):
-            members = (*choice.arguments, *_member_annotations(choice))
-            if any(_reaches_class(member, seen) for member in members):
-                return True
-    return False
+def _reaches_class(annotation: Any) -> bool:
+    def enters(choice: Choice) -> bool:
+        return choice.is_container and not is_model(choice.origin)
 
-
-def _member_annotations(choice: Choice) -> list[Any]:
-    if _is_named_tuple(choice):
-        hints = _resolved_hints(choice.origin)
-        return [hints.get(name, Any) for name in choice.origin._fields]
-    return [field.choices[0].annotation for field in fields_of(choice.origin) or ()]
+    choices = reachable_choices(annotation, enters)
+    return any(_is_constructed(choice.origin) or choice.is_backported for choice in choices)
 
 
 @dataclass
@@ -141,7 +159,7 @@ def _without_classes(choice: Choice) -> Any:
         return _Object
     annotation = choice.origin
     if choice.arguments:
-        is_plain = choice.is_container and not _member_annotations(choice)
+        is_plain = choice.is_container and not member_annotations(choice)
         arguments = tuple(
             Any if is_plain and _needs_constructor(argument) else argument
             for argument in choice.arguments
@@ -151,19 +169,14 @@ def _without_classes(choice: Choice) -> Any:
 
 
 @lru_cache(maxsize=256)
-def _resolved_hints(kind: type) -> dict[str, Any]:
-    return get_type_hints(kind, include_extras=True)
-
-
-@lru_cache(maxsize=256)
 def _annotations(kind: type) -> dict[str, Any]:
     """Return the annotation of each attribute, with the type arguments of its generic bases."""
-    hints = _resolved_hints(kind)
+    hints = hints_of(kind)
     arguments = _inherited_arguments(kind, {})
     for variable in getattr(kind, "__parameters__", ()):
         arguments.pop(variable, None)
     return {
-        attribute.name: _substituted(annotation_of(attribute, hints), arguments)
+        attribute.name: substituted(annotation_of(attribute, hints), arguments)
         for attribute in attributes_of(kind) or ()
     }
 
@@ -173,7 +186,7 @@ def _inherited_arguments(kind: type, own: dict[Any, Any]) -> dict[Any, Any]:
     found: dict[Any, Any] = {}
     for base in vars(kind).get("__orig_bases__", kind.__bases__):
         if isinstance(origin := get_origin(base) or base, type):
-            given = _bound(origin, [_substituted(argument, own) for argument in get_args(base)])
+            given = _bound(origin, [substituted(argument, own) for argument in get_args(base)])
             found |= _inherited_arguments(origin, given) | given
     return found
 
@@ -182,18 +195,16 @@ def _bound(kind: type, arguments: Iterable[Any]) -> dict[Any, Any]:
     return dict(zip(getattr(kind, "__parameters__", ()), arguments, strict=False))
 
 
-def _substituted(annotation: Any, arguments: dict[Any, Any]) -> Any:
-    if not arguments:
-        return annotation
-    if isinstance(annotation, TypeVar):
-        return arguments.get(annotation, annotation)
-    variables = getattr(annotation, "__parameters__", ()) if get_origin(annotation) else ()
-    if not variables:
-        return annotation
-    return annotation[tuple(arguments.get(variable, variable) for variable in variables)]
-
-
 # --- Classes ---------------------------------------------------------------------------------
+
+
+class _Input(NamedTuple):
+    """The values for a class, by the way in which they reach the instance."""
+
+    arguments: dict[str, Any]
+    unconverted: dict[str, Any]
+    optional: dict[str, Any]
+    """Those of fields with ``init=False``."""
 
 
 def _construct(choice: Choice, values: dict[str, Any]) -> object:
@@ -201,32 +212,112 @@ def _construct(choice: Choice, values: dict[str, Any]) -> object:
     attributes = attributes_of(kind)
     if attributes is None:
         return load_model(kind, values)
-    type_arguments = _bound(kind, choice.arguments)
-
-    def read(attribute: Attribute) -> object:
-        annotation = _substituted(_annotations(kind)[attribute.name], type_arguments)
-        for name in attribute.stored_names:
-            if name in values:
-                return _build(values[name], annotation)
-        raise ValidationError(f"{attribute.name} is missing")
-
-    def is_stored(attribute: Attribute) -> bool:
-        return not values.keys().isdisjoint(attribute.stored_names)
-
-    arguments = {
-        attribute.parameter: read(attribute)
-        for attribute in attributes
-        if attribute.parameter and (is_stored(attribute) or not attribute.has_default)
-    }
+    given = _read_input(choice, attributes, values)
     try:
-        instance = kind(**arguments)
+        instance = _instantiate(kind, given)
     except (TypeError, ValueError) as error:
         raise ValidationError(str(error)) from error
     for attribute in attributes:  # An instance that lacks a field could not be compared.
         is_unset = attribute.parameter is None and not hasattr(instance, attribute.name)
-        if is_unset and (is_stored(attribute) or attribute.is_compared):
-            object.__setattr__(instance, attribute.name, read(attribute))
+        if is_unset and (attribute.name in values or attribute.is_compared):
+            value = _build(_stored(attribute, values), _annotation_in(choice, attribute))
+            object.__setattr__(instance, attribute.name, value)
+    for name, value in given.optional.items():
+        if getattr(instance, name, MISSING) != value:
+            del values[name]
     return instance
+
+
+def _read_input(choice: Choice, attributes: Iterable[Attribute], values: dict[str, Any]) -> _Input:
+    given = _Input({}, {}, {})
+    for attribute in attributes:
+        is_stored = not values.keys().isdisjoint(attribute.stored_names)
+        if attribute.parameter is None:
+            if is_stored and is_optional(attribute, choice.origin):
+                field_type = without_converter(_annotation_in(choice, attribute))
+                given.optional[attribute.name] = _build(values[attribute.name], field_type)
+        elif is_stored or not attribute.has_default:
+            stored = _stored(attribute, values)
+            argument = _build(stored, _annotation_in(choice, attribute))
+            if isinstance(stored, Unconverted):
+                given.unconverted[attribute.name] = argument
+            else:
+                given.arguments[attribute.parameter] = argument
+    return given
+
+
+def _stored(attribute: Attribute, values: dict[str, Any]) -> Any:
+    for name in attribute.stored_names:
+        if name in values:
+            return values[name]
+    raise ValidationError(f"{attribute.name} is missing")
+
+
+def _annotation_in(choice: Choice, attribute: Attribute) -> Any:
+    annotation = _annotations(choice.origin)[attribute.name]
+    return substituted(annotation, _bound(choice.origin, choice.arguments))
+
+
+def _instantiate(kind: Any, given: _Input) -> object:
+    """Create an instance, with the ``optional`` values unless the class rejects them."""
+    arguments, unconverted, optional = given
+    if optional:
+        with suppress(Exception):  # Any error that they have not caused is raised again below.
+            return _assemble(kind, arguments, unconverted | optional)
+    if unconverted:
+        return _assemble(kind, arguments, unconverted)
+    try:
+        return kind(**arguments)
+    except Exception:
+        untried = (_is_untried(attribute, arguments) for attribute in attributes_of(kind) or ())
+        if not (any(untried) and can_assemble(kind)):
+            raise
+    return _assemble(kind, arguments, {})
+
+
+def _assemble(kind: Any, arguments: dict[str, Any], finished: dict[str, Any]) -> object:
+    """Do what a generated constructor does, but set the ``finished`` attributes as they are."""
+    attributes = attributes_of(kind) or ()
+    instance = object.__new__(kind)
+    is_attrs = hasattr(kind, "__attrs_attrs__")
+    if hasattr(instance, "__attrs_pre_init__"):
+        instance.__attrs_pre_init__()
+    for attribute in attributes:
+        if attribute.name in finished:
+            object.__setattr__(instance, attribute.name, finished[attribute.name])
+        elif attribute.parameter in arguments or attribute.has_default:
+            value = _initial_value(attribute, arguments, instance)
+            object.__setattr__(instance, attribute.name, value)
+    for attribute in attributes if is_attrs else ():
+        field = attribute.definition
+        if field.validator is not None and hasattr(instance, field.name):
+            field.validator(instance, field, getattr(instance, field.name))
+    if hook := getattr(instance, "__attrs_post_init__" if is_attrs else "__post_init__", None):
+        hook()
+    return instance
+
+
+def _initial_value(attribute: Attribute, arguments: dict[str, Any], instance: object) -> object:
+    if attribute.parameter is not None and attribute.parameter in arguments:
+        value = arguments[attribute.parameter]
+    else:
+        value = _default(attribute.definition, instance)
+    if attribute.converted is None:
+        return value
+    try:
+        return _run(attribute.converted, value, instance)
+    except Exception as error:
+        if _is_untried(attribute, arguments) and not _is_rejection(error, value):
+            return value
+        raise
+
+
+def _default(field: Any, instance: object) -> object:
+    if getattr(field, "default_factory", MISSING) is not MISSING:
+        return field.default_factory()
+    if not hasattr(field.default, "takes_self"):  # It is no attrs.Factory.
+        return field.default
+    return field.default.factory(instance) if field.default.takes_self else field.default.factory()
 
 
 # --- The converters of attrs -----------------------------------------------------------------
@@ -237,18 +328,58 @@ def _converter_of(annotation: Any) -> Converted | None:
     return marker if isinstance(marker, Converted) else None
 
 
+def without_converter(annotation: Any) -> Any:
+    """Return the type of a field, which is the same object if the field has no converter."""
+    if (converted := _converter_of(annotation)) is None:
+        return annotation
+    inner, *metadata = get_args(annotation)[:-1]
+    if inner is Any and not isinstance(converted.field.type, str | None):
+        inner = converted.field.type  # It is declared with `type=`.
+    return Annotated[inner, *metadata] if metadata else inner
+
+
+def bypass_converter(value: Any, annotation: Any) -> Unconverted | None:
+    """Mark a plain value that has the field's type, unless the converter means to reject it."""
+    try:
+        check_member(deepcopy(value), annotation)
+    except Exception as error:  # noqa: BLE001 - a converter can raise anything
+        if _is_rejection(error, value):
+            return None
+    return Unconverted(value)
+
+
+def _is_rejection(error: Exception, value: object) -> bool:
+    """Return whether a converter's error is about the value, and not about its form.
+
+    A converter that is written for text fails on a list in any way. A number has a text, which it
+    is also given, so a ``ValueError`` for that or for a string is deliberate.
+    """
+    return isinstance(error, ValueError) and isinstance(value, str | int | float)
+
+
+def _is_untried(attribute: Attribute, arguments: dict[str, Any]) -> bool:
+    """Return whether an attribute has a converter that cannot run ahead of the constructor."""
+    if attribute.converted is None:
+        return False
+    return attribute.parameter not in arguments or _needs_instance(attribute.converted)
+
+
 def _needs_instance(converted: Converted) -> bool:
     return bool(getattr(converted.field.converter, "takes_self", False))
 
 
 def _apply(converted: Converted, value: object) -> object:
     """Run a converter ahead of the constructor, unless it needs the instance."""
+    return value if _needs_instance(converted) else _run(converted, value, None)
+
+
+def _run(converted: Converted, value: object, instance: object) -> object:
     converter = converted.field.converter
-    if _needs_instance(converted):
-        return value
     if not hasattr(converter, "takes_field"):
         return converter(value)
-    extra = (converted.field,) if converter.takes_field else ()  # It is an attrs.Converter.
+    extra = [instance] if converter.takes_self else []  # It is an attrs.Converter.
+    if converter.takes_field:
+        extra.append(converted.field)
     return converter.converter(value, *extra)
 
 

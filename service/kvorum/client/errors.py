@@ -220,7 +220,10 @@ class TypeMismatch(ClientError, ValueError):
     """A stored value does not fit the requested type.
 
     ``field`` is the path of the invalid field, such as ``db.port``, or "" for the whole value.
+    Unlike a mirror's message, it names the members of a stored mapping, which can be secrets.
     """
+
+    __slots__ = ("field",)  # Keeps it out of vars(), which error reporters log.
 
     def __init__(
         self, detail: str, *, key: str = "", field: str = "", problem: Problem | None = None
@@ -228,6 +231,9 @@ class TypeMismatch(ClientError, ValueError):
         super().__init__(detail, problem=problem)
         self.key = key
         self.field = field
+
+    def __reduce__(self) -> tuple[Any, ...]:
+        return type(self), self.args, {**vars(self), "field": self.field}
 
 
 class ServerFault(ClientError):

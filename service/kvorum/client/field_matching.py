@@ -12,8 +12,14 @@ values are rearranged as pydantic-settings would do it, guided by the type's ann
 
 A ``BaseSettings`` class changes these rules with its ``model_config``. Nothing is validated here:
 a value that fits no rule is passed on unchanged.
+
+If any name has the class's ``env_prefix``, a field is also found with that prefix, and an alias
+with or without it. With another ``env_prefix_target``, the names that pydantic-settings reads win.
+
+These rules are frozen: programs depend on them, so they are neither changed nor extended.
 """
 
+from collections.abc import Iterable
 from contextlib import suppress
 from decimal import Decimal
 from difflib import get_close_matches
@@ -52,6 +58,13 @@ class _Match(NamedTuple):
     value: object
 
 
+class _Spelling(NamedTuple):
+    """The field that a name stands for. A fallback yields to the field's other names."""
+
+    field: Field
+    is_fallback: bool = False
+
+
 class ExpectedNumber(Number, frozen=True):
     """A number for a numeric field. Its text must not get it past a validator that rejects it."""
 
@@ -84,6 +97,7 @@ class Matcher:
         conflicts: The pairs of stored names for one field. The first is used.
         unknown: The stored names that match no field, each with the nearest field if there is one.
         declared: The stored names that are those of fields, and therefore no secrets.
+        optional: The annotation of each matched field whose value the class may do without.
         positions: The position of each stored name in its object, starting at 1.
     """
 
@@ -93,6 +107,7 @@ class Matcher:
         self.unknown: list[tuple[FieldPath, FieldPath]] = []
         self.declared: set[FieldPath] = set()
         self.positions: dict[FieldPath, int] = {}
+        self.optional: dict[FieldPath, Any] = {}
         self._kind = kind
         self._has_one_attempt = has_one_attempt
         self._is_settings = is_settings(kind)
@@ -197,6 +212,8 @@ class Matcher:
             at = at._replace(makes_own_text=coerces)
         for choice in choices:
             for field in fields_of(choice.origin) or ():
+                if field.is_optional and is_lax:  # pydantic builds the class, and sets none.
+                    continue
                 earlier = fields[field.name].choices if field.name in fields else ()
                 fields[field.name] = field._replace(choices=earlier + field.choices)
         is_open = not fields or any(
@@ -214,15 +231,7 @@ class Matcher:
         is_open: bool,
     ) -> dict[str, Any]:
         """Rename the values that match a field, and keep the others, which ``is_open`` expects."""
-        env_prefix = "" if at.field else self._env_prefix
-        # Beside APP_DEBUG, a name such as DEBUG is meant for another program.
-        is_prefixed = any(self._folded(name).startswith(env_prefix) for name in values)
-        spellings = {self._folded(field.name): field for field in reversed(fields)}
-        if env_prefix and is_prefixed:
-            aliases = {
-                name: field for name, field in spellings.items() if field.name != field.attribute
-            }
-            spellings = aliases | {env_prefix + name: field for name, field in spellings.items()}
+        spellings = self._spellings(values, fields, "" if at.field else self._env_prefix)
         found: dict[str, Any] = {}
         matches: dict[str, list[_Match]] = {}
         for name, value in values.items():
@@ -239,6 +248,8 @@ class Matcher:
         for several in matches.values():
             several.sort(key=lambda match: match.rank)
             name = several[0].field.name
+            if several[0].field.is_optional:
+                self.optional[*at.field, name] = several[0].field.choices[0].annotation
             for match in several:
                 place = at.below(values, name, match.stored_name)
                 if not isinstance(match.value, _Split) and not isinstance(values, _Split):
@@ -246,6 +257,27 @@ class Matcher:
                 value = self._value(match.value, match.field.choices, place, is_lax=is_lax)
                 found[name] = value if match is several[0] else _merged(value, found[name])
         return found
+
+    def _spellings(
+        self, names: Iterable[str], fields: tuple[Field, ...], env_prefix: str
+    ) -> dict[str, _Spelling]:
+        """Return the field for each folded name that a key can have."""
+        bare = {self._folded(field.name): field for field in reversed(fields)}
+        # Beside APP_DEBUG, a name such as DEBUG is meant for another program.
+        if not (env_prefix and any(self._folded(name).startswith(env_prefix) for name in names)):
+            return {name: _Spelling(field) for name, field in bare.items()}
+        target = self._config.get("env_prefix_target")
+        plain: dict[str, _Spelling] = {}
+        prefixed: dict[str, _Spelling] = {}
+        for name, field in bare.items():
+            is_alias = field.name != field.attribute
+            if is_alias:
+                plain[name] = _Spelling(field, is_fallback=target in ("alias", "all"))
+            elif target == "alias":
+                plain[name] = _Spelling(field)
+            is_fallback = target == "alias" and not is_alias
+            prefixed[env_prefix + name] = _Spelling(field, is_fallback)
+        return plain | prefixed
 
     def _note_unknown(self, name: str, fields: tuple[Field, ...], at: _Place) -> None:
         if not self._is_settings and any(field.attribute == name for field in fields):
@@ -257,21 +289,22 @@ class Matcher:
         self.unknown.append((at.stored, (*at.field[:-1], names[nearest[0]]) if nearest else ()))
 
     def _find(
-        self, name: str, value: object, fields: tuple[Field, ...], spellings: dict[str, Field]
+        self, name: str, value: object, fields: tuple[Field, ...], spellings: dict[str, _Spelling]
     ) -> _Match | None:
         """Match a name. ``DB__HOST`` overrides that member of ``DB``, as ``db/host`` does."""
         folded = self._folded(name)
         exact = next((field for field in fields if field.name == name), None)
-        if field := exact or spellings.get(folded):
-            return _Match((1, fields.index(field), exact is None), field, name, value)
-        for spelling, field in spellings.items() if self._delimiter else ():
+        if found := _Spelling(exact) if exact else spellings.get(folded):
+            rank = (found.is_fallback, 1, fields.index(found.field), exact is None)
+            return _Match(rank, found.field, name, value)
+        for spelling, (field, is_fallback) in spellings.items() if self._delimiter else ():
             start = spelling + self._delimiter
             if folded.startswith(start) and any(choice.is_container for choice in field.choices):
                 splits = int(self._config.get("env_nested_max_split") or 0) - 1
                 path = folded.removeprefix(start).split(self._delimiter, splits)
                 for part in reversed(path):
                     value = _Split({part: value})
-                return _Match((0, -len(path)), field, name, value)
+                return _Match((is_fallback, 0, -len(path)), field, name, value)
         return None
 
 

@@ -1,19 +1,27 @@
 """The keys below a prefix as settings, for ``mirror`` and ``KvorumSettingsSource``. No I/O."""
 
 import threading
-from collections.abc import Callable, Iterable
+from collections.abc import Iterable, Mapping
 from contextlib import suppress
 from dataclasses import dataclass, field
+from types import MappingProxyType
 from typing import Any, NamedTuple
 
 from kvorum.client import exact_json
 from kvorum.client.construction import build_settings
-from kvorum.client.errors import TypeMismatch
+from kvorum.client.errors import ClientError, TypeMismatch
 from kvorum.client.field_matching import Matcher
 from kvorum.client.model import MISSING, KeyValue
 from kvorum.client.request import to_text
-from kvorum.client.validation import as_arguments, failures_as_given, validate
-from kvorum.client.wording import Wording
+from kvorum.client.validation import (
+    SourceChecks,
+    as_arguments,
+    drop_invalid,
+    failures_as_given,
+    is_at,
+    validate,
+)
+from kvorum.client.wording import Wording, dotted
 from kvorum.schemas.verdicts import Remark
 from kvorum.util.text import printable
 
@@ -38,6 +46,9 @@ def _parse(item: KeyValue) -> _Stored:
     return _Stored(item.raw, item.raw)
 
 
+KeysByPrefix = Mapping[str, list[KeyValue]]
+
+
 class Checked(NamedTuple):
     """The result of a validation. With ``problems``, there is an ``error`` instead of a value."""
 
@@ -45,20 +56,49 @@ class Checked(NamedTuple):
     error: TypeMismatch | None
     problems: list[Remark]
     warnings: list[Remark]
+    other_keys: KeysByPrefix = MappingProxyType({})
+    """What the sources of valid settings have read beyond the keys under validation."""
+
+
+class StandIn(NamedTuple):
+    """Marks the validation of a value that a mirror uses until it has read its keys."""
+
+    has_keys: bool
+    """Whether the keys come from a cache file. Otherwise they are unknown."""
+    other_keys: KeysByPrefix
 
 
 @dataclass
 class Validation:
-    """A validation in progress. A ``KvorumSettingsSource`` reads from it instead of the cluster."""
+    """A validation in progress. A ``KvorumSettingsSource`` takes its ``fields`` from here."""
 
     fields: "Fields"
     kind: Any
+    stand_in: StandIn | None = None
     arguments: dict[str, Any] = field(default_factory=dict)
     """The values from which ``kind`` is being built."""
     has_source: bool = False
     """Whether ``kind`` has a source that reads ``arguments``."""
+    has_own_source: bool = False
+    """Whether ``kind`` has a source for exactly the prefix of ``fields``."""
     unread_prefixes: set[str] = field(default_factory=set)
-    """The prefixes of the sources that reach beyond the keys under validation."""
+    """The prefixes of the sources that were given ``arguments`` instead of their own keys."""
+    reads: dict[tuple[str, object], list[KeyValue] | ClientError] = field(default_factory=dict)
+    """The result for each other prefix and client, so that further attempts make no request."""
+
+    @property
+    def read_error(self) -> ClientError | None:
+        return next((read for read in self.reads.values() if isinstance(read, ClientError)), None)
+
+    @property
+    def other_keys(self) -> KeysByPrefix:
+        """The keys of each other prefix, unless its reads differ, as those of two clusters do."""
+        found: dict[str, list[KeyValue]] = {}
+        ambiguous = set()
+        for (prefix, _client), read in self.reads.items():
+            if isinstance(read, ClientError) or found.setdefault(prefix, read) != read:
+                ambiguous.add(prefix)
+        return {prefix: items for prefix, items in found.items() if prefix not in ambiguous}
 
     def build(self, values: dict[str, Any]) -> Any:
         """Build the type. This is the current validation while the application's code runs."""
@@ -105,12 +145,23 @@ class Fields:
         else:
             self._values[path] = _parse(item)
 
-    def check(self, kind: Any) -> Checked:
-        """Build a ``kind``, or nested dictionaries if that is None, and report what is wrong."""
+    def check(self, kind: Any, stand_in: StandIn | None = None) -> Checked:
+        """Build a ``kind``, or nested dictionaries if that is None, and report what is wrong.
+
+        Raises the ``ClientError`` of a source that could not read another prefix, because it is
+        then unknown whether these keys are valid.
+        """
+        validation = Validation(self, kind, stand_in)
+        checked = self._check(validation)
+        if checked.error is not None and validation.read_error is not None:
+            raise validation.read_error
+        return checked
+
+    def _check(self, validation: Validation) -> Checked:
         try:
-            if kind is None:
+            if validation.kind is None:
                 return Checked(self._nested(is_exact=False), None, [], [])
-            return self._validate(kind)
+            return self._validate(validation)
         except TypeMismatch as mismatch:
             error = mismatch
         except Exception as other:  # noqa: BLE001 - no type or value may stop a mirror
@@ -120,9 +171,9 @@ class Fields:
             error = TypeMismatch(printable(detail), key=self.prefix)
         return Checked(MISSING, error, [Remark(error.key, error.detail)], [])
 
-    def below(self, prefix: str) -> "Fields":
-        """Return those of the keys that are below another prefix."""
-        part = Fields(prefix)
+    def below(self, prefix: str, others: Iterable[KeyValue] = ()) -> "Fields":
+        """Return the keys below another prefix: these, and the ``others`` beyond their prefix."""
+        part = Fields(prefix, (item for item in others if not item.key.startswith(self.prefix)))
         for path, stored in self._values.items():
             key = self.prefix + "/".join(path)
             if key.startswith(part.prefix):
@@ -135,34 +186,40 @@ class Fields:
         values = matcher.match(self._nested(is_exact=True))
         return values, list(Wording(self.prefix, self._values, matcher).conflicts())
 
-    def source_problems(self, kind: Any, check_types: Callable[[Any], object]) -> list[Remark]:
+    def source_problems(self, kind: Any, checks: SourceChecks) -> list[Remark]:
         """Return what a class with a source rejects outside a mirror, where it has one attempt."""
         matcher = Matcher(kind, has_one_attempt=True)
-        arguments = as_arguments(matcher.match(self._nested(is_exact=True)), check_types)
+        arguments = as_arguments(matcher.match(self._nested(is_exact=True)), checks)
         validation = Validation(self, kind)
         failures = failures_as_given(arguments, validation.build)
+        if failures and validation.read_error is not None:
+            raise validation.read_error
         if not validation.has_source:
             return []
         wording = Wording(self.prefix, self._values, matcher)
         return [wording.problem(failure, kind.__name__) for failure in failures]
 
-    def _validate(self, kind: Any) -> Checked:
+    def _validate(self, validation: Validation) -> Checked:
+        kind = validation.kind
         matcher = Matcher(kind)
         values = matcher.match(self._nested(is_exact=True))
         wording = Wording(self.prefix, self._values, matcher)
-        validation = Validation(self, kind)
+        drop_invalid(values, matcher.optional)
         value, failures = validate(values, kind, validation.build, wording.private_names(values))
+        for path in matcher.optional:
+            if not is_at(values if failures else validation.arguments, path):  # It was dropped.
+                matcher.unknown.append((matcher.sources[path], ()))
         warnings = [*wording.conflicts(), *wording.unknown()]
         for prefix in sorted(validation.unread_prefixes):
             text = f"the source for {prefix!r} is skipped, because it is not below {self.prefix!r}"
             warnings.append(Remark(self.prefix, text))
         if not failures:
-            return Checked(value, None, [], warnings)
+            return Checked(value, None, [], warnings, validation.other_keys)
         name = printable(kind.__name__ if isinstance(kind, type) else str(kind))
         problems = [wording.problem(failure, name) for failure in failures]
         key = problems[0].key
         detail = f"key {key!r} does not match {name}: {summary(problems)}"
-        error = TypeMismatch(detail, key=key, field=wording.field_of(failures[0]))
+        error = TypeMismatch(detail, key=key, field=dotted(failures[0].path))
         return Checked(MISSING, error, problems, warnings)
 
     def _nested(self, *, is_exact: bool) -> dict[str, Any]:

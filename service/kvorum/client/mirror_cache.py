@@ -8,8 +8,7 @@ from pathlib import Path
 from typing import Protocol
 
 import msgspec
-from msgspec import Struct
-from msgspec.structs import replace
+from msgspec import Struct, field
 
 from kvorum.client.model import KeyValue
 from kvorum.client.request import encode, from_json
@@ -50,6 +49,16 @@ class SavedKeys(Struct):
     time_s: float = 0.0
 
 
+class CachedKeys(SavedKeys, omit_defaults=True):
+    """The content of a cache file.
+
+    ``other_keys`` are what the type's sources read below other prefixes. Unlike the file, a copy in
+    the cluster lacks them, because its readers may have no permission for them.
+    """
+
+    other_keys: dict[str, list[KeyValue]] = field(default_factory=dict)
+
+
 class CacheFile:
     """A file that several processes may share. Its errors are logged, and never stop the mirror."""
 
@@ -59,10 +68,10 @@ class CacheFile:
         self._reader = reader
         self._is_failing = False
 
-    def load(self) -> SavedKeys | None:
+    def load(self) -> CachedKeys | None:
         """Return the saved keys, or None if the file is missing, unusable or another cluster's."""
         try:
-            saved = from_json(self.path.read_bytes(), SavedKeys)
+            saved = from_json(self.path.read_bytes(), CachedKeys)
         except FileNotFoundError:
             return None
         except (OSError, ValueError, msgspec.DecodeError) as error:
@@ -77,12 +86,13 @@ class CacheFile:
         _log.warning("ignoring the cache file %s: %s", self.path, reason)
         return None
 
-    def save(self, keys: SavedKeys) -> None:
+    def save(self, keys: SavedKeys, other_keys: dict[str, list[KeyValue]]) -> None:
         """Replace the file atomically. Only its owner can read it, since keys may hold secrets."""
         origin = self._reader.origin()
+        cached = CachedKeys(keys.prefix, keys.revision, keys.items, origin, keys.time_s, other_keys)
         try:
             if not (self._reader.is_for_tests and self._may_be_another_clusters(origin)):
-                self._replace(encode(replace(keys, origin=origin)))
+                self._replace(encode(cached))
         except OSError as error:
             if not self._is_failing:
                 _log.warning("cannot write the cache file %s: %s", self.path, error)

@@ -7,6 +7,7 @@ from typing import Any, NamedTuple
 import msgspec
 from msgspec.structs import replace
 
+from kvorum.client.errors import ClientError
 from kvorum.client.fields import Checked, Fields
 from kvorum.client.mirror_cache import SavedKeys
 from kvorum.client.mirror_record import Version
@@ -95,7 +96,10 @@ def _fix(
     if rejected == changed:  # The result would be ``valid``, which needs no validation.
         return rejected
     kept = [item for item in keys.items if item.key not in rejected]
-    fixed = Fields(keys.prefix, [*kept, *old.values()]).check(kind)
+    try:
+        fixed = Fields(keys.prefix, [*kept, *old.values()]).check(kind)
+    except ClientError:  # A source could not read another prefix, so the fix is unconfirmed.
+        return []
     return rejected if fixed.error is None else []
 
 

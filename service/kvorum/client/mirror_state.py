@@ -4,6 +4,7 @@ import logging
 import math
 import time
 from collections.abc import Callable, Iterable
+from contextlib import suppress
 from datetime import timedelta
 from functools import partial
 from pathlib import Path
@@ -12,12 +13,13 @@ from typing import Any, Generic, TypeVar
 from msgspec.structs import replace
 
 from kvorum.client.errors import (
+    ClientError,
     InvalidRequest,
     TypeMismatch,
     Unavailable,
 )
 from kvorum.client.feeds import WatchFeed, WatchOptions, silence_limit_s
-from kvorum.client.fields import Checked, Fields
+from kvorum.client.fields import Checked, Fields, StandIn
 from kvorum.client.leasing import lease_clock
 from kvorum.client.mirror_cache import CacheFile, Reader, SavedKeys
 from kvorum.client.mirror_record import MirrorRecord
@@ -99,6 +101,9 @@ class MirrorState(Generic[T]):
         self._valid: SavedKeys | None = None  # The keys of ``value``.
         self._valid_revision = 0  # The last revision at which those were the stored keys.
         self._unlogged_source = ""  # The copy or file that ``value`` has just been taken from.
+        # What each source last read. One in a cached function reads only in the first validation.
+        self._other_keys: dict[str, list[KeyValue]] = {}
+        self._unchecked_cache: SavedKeys | None = None  # It needs keys that could not be read.
         self._warned: set[Remark] = set()
         if application is not None and kind is None:
             raise InvalidRequest("application requires a type, which validates the settings")
@@ -129,6 +134,7 @@ class MirrorState(Generic[T]):
 
         def roll_back() -> None:
             self.value, self.revision, self.error, self._valid, self._valid_revision = saved
+            self._unchecked_cache = None
             if self._cache is not None:
                 self._cache.discard()
 
@@ -140,14 +146,26 @@ class MirrorState(Generic[T]):
         return self._valid is not None
 
     def fall_back(self) -> None:
-        """Unless there is a value, take the cached one, or else the type's defaults."""
-        if self.value is MISSING and self._cache and (saved := self._cache.load()):
-            self._take(saved, f"the cache file {self._cache.path}")
-        if self.value is MISSING:
-            self.value = Fields(self.prefix).check(self._kind).value
+        """Unless there is a value, take the cached one, or else the type's defaults.
+
+        If a source of the type cannot read its keys, there is no value until the mirror has loaded.
+        """
+        with suppress(ClientError):  # The mirror's first read meets it again, and reports it.
+            if self.value is MISSING and self._cache and (saved := self._cache.load()):
+                self._unchecked_cache = saved
+                self._take_cache(StandIn(has_keys=True, other_keys=saved.other_keys))
+            if self.value is MISSING:
+                unknown = StandIn(has_keys=False, other_keys={})
+                defaults = Fields(self.prefix).check(self._kind, unknown)
+                self.value = defaults.value
+                self._other_keys.update(defaults.other_keys)
 
     def load(self, items: Iterable[KeyValue], revision: int) -> Checked:
-        """Replace all keys, and validate them for :meth:`publish`."""
+        """Replace all keys, and validate them for :meth:`publish`.
+
+        Like that method and :meth:`apply`, this raises the ``ClientError`` of a type's source that
+        cannot read another prefix. The value then stays, and the keys must be loaded again.
+        """
         self._fields = Fields(self.prefix)
         self._items = {}
         self._read_revision = revision
@@ -184,10 +202,11 @@ class MirrorState(Generic[T]):
         self._warn(checked.warnings)
         callbacks: list[Callback] = []
         if checked.error is None:
+            self._accept(checked, keys)
             self._save(keys)
-            self._accept(checked.value, keys)
             self.error = None
         else:
+            self._take_cache()
             self._take_newest(copies)
             callbacks += self._reject(checked.error)
             self._log_source(keys)
@@ -214,18 +233,26 @@ class MirrorState(Generic[T]):
                 self._save(copy)
                 return
 
-    def _take(self, saved: SavedKeys, source: str) -> bool:
+    def _take_cache(self, stand_in: StandIn | None = None) -> None:
+        """Take the keys of the cache file, if they are valid and have not been validated before."""
+        if self._cache is not None and self._unchecked_cache is not None:
+            self._take(self._unchecked_cache, f"the cache file {self._cache.path}", stand_in)
+            self._unchecked_cache = None
+
+    def _take(self, saved: SavedKeys, source: str, stand_in: StandIn | None = None) -> bool:
         """Take saved keys if they are valid, and return whether they are."""
-        checked = Fields(self.prefix, saved.items).check(self._kind)
+        checked = Fields(self.prefix, saved.items).check(self._kind, stand_in)
         if checked.error is not None:
             _log.warning("ignoring %s: %s", source, printable(str(checked.error)))
             return False
-        self._accept(checked.value, saved)
+        self._accept(checked, saved)
         self._unlogged_source = source
         return True
 
-    def _accept(self, value: T, keys: SavedKeys) -> None:
-        self.value = value
+    def _accept(self, checked: Checked, keys: SavedKeys) -> None:
+        self.value = checked.value
+        self._other_keys.update(checked.other_keys)
+        self._unchecked_cache = None
         self.revision = keys.revision
         self._valid = keys
         self._valid_revision = keys.revision
@@ -233,7 +260,7 @@ class MirrorState(Generic[T]):
 
     def _save(self, keys: SavedKeys) -> None:
         if self._cache is not None:
-            self._cache.save(keys)
+            self._cache.save(keys, self._other_keys)
 
     def _reject(self, error: TypeMismatch) -> list[Callback]:
         is_new = str(error) != str(self.error)

@@ -1,14 +1,33 @@
-"""A pydantic-settings source. Importing this module requires that package."""
+"""A pydantic-settings source. Importing this module requires that package.
+
+While a mirror or ``import --type`` validates keys, the application's code can create sources. Each
+takes the keys under validation from there, and reads any others from the cluster:
+
+- A class that is being validated, and has no source for the validated prefix, gets the validated
+  keys from its other sources, with a warning. So it can validate the keys of another environment.
+- Until a started mirror has read its keys, it validates a cache file or the defaults. The validated
+  class then makes no request, which would delay the start during an outage: its other prefixes come
+  from the cache file, or there is no value yet. Other classes try the cluster first, because the
+  application may keep their instances.
+- The keys are unknown while the defaults are validated, so a class that is no part of the validated
+  type reads all its keys from the cluster.
+
+These rules are frozen: programs depend on them, so they are neither changed nor extended.
+"""
 
 import logging
 from contextlib import nullcontext
-from typing import Any
+from typing import Any, NamedTuple
 
 from pydantic_settings import BaseSettings, InitSettingsSource
 
 from kvorum.client import Client
+from kvorum.client.errors import ClientError, Unavailable
 from kvorum.client.fields import Fields, Validation, current_validation
-from kvorum.client.type_checks import type_check_of
+from kvorum.client.model import KeyValue
+from kvorum.client.recipes import is_outage
+from kvorum.client.type_checks import checks_of
+from kvorum.client.type_hints import is_part_of
 from kvorum.client.validation import as_arguments
 
 _log = logging.getLogger("kvorum.client")
@@ -21,39 +40,92 @@ class KvorumSettingsSource(InitSettingsSource):
     the class has ``extra="allow"``. Without ``client``, a temporary one is created with
     ``Client.from_env()``. Raises ``ClientError`` if the keys cannot be read.
 
-    While a mirror or ``kvorum import --type`` validates the class, the source supplies the keys
-    under validation, and does not contact the cluster.
+    While a mirror or ``kvorum import --type`` validates keys, the source supplies those instead of
+    the stored ones.
     """
 
     def __init__(
         self, settings_cls: type[BaseSettings], prefix: str, client: Client | None = None
     ) -> None:
-        fields = Fields(prefix)
-        if (validation := current_validation()) is not None:
-            arguments = _under_validation(validation, settings_cls, fields.prefix)
+        source = _Source(settings_cls, Fields(prefix).prefix, client)
+        validation = current_validation()
+        self._undecided: tuple[_Source, Validation] | None = None
+        if validation is None:
+            arguments = source.read_arguments()
+        elif source.is_undecided(validation):
+            self._undecided = source, validation
+            arguments = validation.arguments
         else:
-            with Client.from_env() if client is None else nullcontext(client) as reader:
-                for item in reader.range(prefix=fields.prefix):
-                    fields.set(item.key, item)
-            values, conflicts = fields.matched(settings_cls)
-            for conflict in conflicts:
-                _log.warning("below %r, %s", fields.prefix, conflict.text)
-            arguments = as_arguments(values, type_check_of(settings_cls))
+            arguments = source.arguments_in(validation)
         super().__init__(settings_cls, arguments)
 
+    def __call__(self) -> dict[str, Any]:
+        if self._undecided is not None:  # By now, the class has created all its sources.
+            source, validation = self._undecided
+            arguments = source.arguments_in(validation)
+            self.init_kwargs = InitSettingsSource(self.settings_cls, arguments).init_kwargs
+            self._undecided = None
+        return super().__call__()
 
-def _under_validation(validation: Validation, kind: type, prefix: str) -> dict[str, Any]:
-    """Return the arguments of a source from the keys under validation.
 
-    A source for one of their folders, or for a nested class, gets the keys below its own prefix.
-    Any other gets them all, so that a class can validate the keys of another environment.
-    """
-    validated = validation.fields.prefix
-    if not prefix.startswith(validated):
-        validation.unread_prefixes.add(prefix)
-    is_folder = prefix.startswith(validated) and prefix != validated
-    if kind is validation.kind and not is_folder:
-        validation.has_source = True
-        return validation.arguments
-    values, _conflicts = validation.fields.below(prefix).matched(kind)
-    return as_arguments(values, type_check_of(kind))
+class _Source(NamedTuple):
+    """The keys that a class asks for."""
+
+    kind: type[BaseSettings]
+    prefix: str
+    client: Client | None
+
+    def read_arguments(self) -> dict[str, Any]:
+        values, conflicts = Fields(self.prefix, self._read()).matched(self.kind)
+        for conflict in conflicts:
+            _log.warning("below %r, %s", self.prefix, conflict.text)
+        return as_arguments(values, checks_of(self.kind))
+
+    def is_undecided(self, validation: Validation) -> bool:
+        """Return whether the result depends on a later source for the validated prefix."""
+        is_outside = not self.prefix.startswith(validation.fields.prefix)
+        return self.kind is validation.kind and is_outside and not validation.has_own_source
+
+    def arguments_in(self, validation: Validation) -> dict[str, Any]:
+        if self.kind is validation.kind and self.prefix == validation.fields.prefix:
+            validation.has_source = True
+            validation.has_own_source = True
+            return validation.arguments
+        if self.is_undecided(validation):
+            validation.has_source = True
+            validation.unread_prefixes.add(self.prefix)
+            return validation.arguments
+        values, _conflicts = self._fields_in(validation).matched(self.kind)
+        return as_arguments(values, checks_of(self.kind))
+
+    def _fields_in(self, validation: Validation) -> Fields:
+        are_unknown = validation.stand_in is not None and not validation.stand_in.has_keys
+        if are_unknown and not is_part_of(self.kind, validation.kind):
+            return Fields(self.prefix, self._read_once(validation))
+        if self.prefix.startswith(validation.fields.prefix):
+            return validation.fields.below(self.prefix)
+        return validation.fields.below(self.prefix, self._read_once(validation))
+
+    def _read_once(self, validation: Validation) -> list[KeyValue]:
+        request = (self.prefix, self.client)
+        if request not in validation.reads:
+            validation.reads[request] = self._read_or_recall(validation)
+        read = validation.reads[request]
+        if isinstance(read, ClientError):
+            raise read
+        return read
+
+    def _read_or_recall(self, validation: Validation) -> list[KeyValue] | ClientError:
+        stand_in = validation.stand_in
+        cached = {} if stand_in is None else stand_in.other_keys
+        if stand_in is not None and self.kind is validation.kind:
+            unread = Unavailable(f"the keys below {self.prefix!r} have not been read yet")
+            return cached.get(self.prefix, unread)
+        try:
+            return self._read()
+        except ClientError as error:
+            return cached.get(self.prefix, error) if is_outage(error) else error
+
+    def _read(self) -> list[KeyValue]:
+        with Client.from_env() if self.client is None else nullcontext(self.client) as reader:
+            return list(reader.range(prefix=self.prefix))

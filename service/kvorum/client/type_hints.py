@@ -1,13 +1,24 @@
 """Read the fields and annotations of an application's settings type. No I/O.
 
 pydantic and attrs are recognised by attribute, so they are never imported.
+
+A field with ``init=False`` is one of three kinds:
+
+- *Required:* it has no default, and the class has no hook such as ``__post_init__``.
+- *Computed:* its key matches no field. That applies to an attrs default that takes ``self``, and
+  to a class with an ``InitVar`` or a handwritten constructor, which must run as it is.
+- *Optional:* any other. It gets the value of its key ahead of the hook, which may replace it.
+
+These rules are frozen: programs depend on them, so they are neither changed nor extended.
 """
 
 import dataclasses
-from collections.abc import Collection, Iterator, Mapping
+import sys
+from collections.abc import Callable, Collection, Iterator, Mapping
+from contextlib import suppress
 from enum import Enum
 from functools import lru_cache
-from inspect import Parameter, signature
+from inspect import Parameter, get_annotations, signature
 from pathlib import PurePath
 from types import NoneType, UnionType
 from typing import (
@@ -42,6 +53,8 @@ class Choice(NamedTuple):
     """Its ``Annotated`` metadata, such as ``NoDecode``."""
     annotation: Any
     """The whole annotation, with its other alternatives and its constraints."""
+    is_backported: bool = False
+    """Whether it is behind an alias of typing_extensions, which msgspec cannot resolve."""
 
     def is_a(self, kind: type | UnionType) -> bool:
         return isinstance(self.origin, type) and issubclass(self.origin, kind)
@@ -88,15 +101,36 @@ def choices_of(annotation: Any, *, keeps_roots: bool = False) -> Iterator[Choice
     elif origin in (Union, UnionType):
         parts = arguments
     elif inner := getattr(origin, "__value__", None) or getattr(origin, "__supertype__", None):
-        parts = (inner,)  # A `type` statement or a NewType.
+        variables = getattr(origin, "__type_params__", ())  # A `type` statement or a NewType.
+        is_positional = all(isinstance(variable, TypeVar) for variable in variables)
+        bound = dict(zip(variables, arguments, strict=False)) if is_positional else {}
+        parts = (substituted(inner, bound),)
     elif getattr(origin, "__pydantic_root_model__", False) and not keeps_roots:
+        _complete(origin)
         parts = (origin.model_fields["root"].annotation,)
     else:
         yield Choice(Any if isinstance(origin, TypeVar) else origin, arguments, (), annotation)
         return
+    is_backported = type(origin).__module__ == "typing_extensions"
     for part in parts:
         for choice in choices_of(part, keeps_roots=keeps_roots):
-            yield choice._replace(metadata=choice.metadata + metadata, annotation=annotation)
+            yield choice._replace(
+                metadata=choice.metadata + metadata,
+                annotation=annotation,
+                is_backported=choice.is_backported or is_backported,
+            )
+
+
+def substituted(annotation: Any, arguments: dict[Any, Any]) -> Any:
+    """Return an annotation with these arguments in place of its type variables."""
+    if not arguments:
+        return annotation
+    if isinstance(annotation, TypeVar):
+        return arguments.get(annotation, annotation)
+    variables = getattr(annotation, "__parameters__", ()) if get_origin(annotation) else ()
+    if not variables:
+        return annotation
+    return annotation[tuple(arguments.get(variable, variable) for variable in variables)]
 
 
 def takes_only_text(choices: tuple[Choice, ...]) -> bool:
@@ -131,6 +165,14 @@ def is_model(kind: Any) -> bool:
     return hasattr(kind, "__pydantic_validator__")
 
 
+def _complete(model: Any) -> bool:
+    """Have pydantic resolve the types that were defined after a model. Return whether it could."""
+    if not getattr(model, "__pydantic_complete__", True):
+        with suppress(TypeError, RuntimeError):  # A validation reports the undefined name.
+            _ = model.__pydantic_validator__.title  # Its first use rebuilds a model or dataclass.
+    return getattr(model, "__pydantic_complete__", True)
+
+
 def is_settings(kind: Any) -> bool:
     """Return whether a class derives from ``BaseSettings``."""
     return hasattr(kind, "settings_customise_sources")
@@ -156,6 +198,13 @@ class Converted:
     field: Any
 
 
+@dataclasses.dataclass(frozen=True)
+class Undefined:
+    """The metadata that marks an annotation with a name that only a type checker imports."""
+
+    name: str
+
+
 class Attribute(NamedTuple):
     """A field of a dataclass or an attrs class, or an ``InitVar``."""
 
@@ -164,6 +213,8 @@ class Attribute(NamedTuple):
     """Its name in the constructor, or None if it has ``init=False``."""
     has_default: bool
     is_compared: bool
+    definition: Any
+    """Its ``dataclasses.Field`` or ``attrs.Attribute``."""
     converted: Converted | None = None
 
     @property
@@ -183,15 +234,23 @@ def _attributes(kind: Any) -> Iterator[Attribute]:
                 parameter if field.init else None,
                 has_default=repr(field.default) != "NOTHING",
                 is_compared=bool(field.eq),
+                definition=field,
                 converted=Converted(field) if field.converter else None,
             )
         return
-    hints = _hints(kind)
+    stored = dataclasses.fields(kind)
+    hints = hints_of(kind)
     for name, field in kind.__dataclass_fields__.items():
-        if (get_origin(hints.get(name)) or hints.get(name)) is not ClassVar:
+        if field in stored or not _is_class_variable(field, hints.get(name)):
             defaults = (field.default, field.default_factory)
             has_default = any(default is not dataclasses.MISSING for default in defaults)
-            yield Attribute(name, name if field.init else None, has_default, field.compare)
+            yield Attribute(name, name if field.init else None, has_default, field.compare, field)
+
+
+def _is_class_variable(field: dataclasses.Field[Any], hint: Any) -> bool:
+    if undefined_name(hint) is not None:
+        return "ClassVar" in str(field.type)
+    return (get_origin(hint) or hint) is ClassVar
 
 
 @lru_cache(maxsize=256)
@@ -223,10 +282,30 @@ def _is_data_class(kind: type) -> bool:
     return dataclasses.is_dataclass(kind) or hasattr(kind, "__attrs_attrs__")
 
 
-def _is_computed(attribute: Attribute, kind: type) -> bool:
-    """Return whether the constructor sets an attribute without taking it as an argument."""
+def can_assemble(kind: Any) -> bool:
+    """Return whether a class's constructor is generated, and only sets fields and runs hooks."""
+    code = getattr(kind.__init__, "__code__", None)
+    if code is None or not code.co_filename.startswith("<"):
+        return False
+    if hasattr(kind, "__attrs_attrs__"):
+        return True
+    return len(attributes_of(kind) or ()) == len(dataclasses.fields(kind))  # It has no InitVar.
+
+
+def _needs_no_key(attribute: Attribute, kind: type) -> bool:
+    """Return whether the constructor may set an attribute without taking it as an argument."""
     has_hook = hasattr(kind, "__post_init__") or hasattr(kind, "__attrs_post_init__")
     return attribute.parameter is None and (attribute.has_default or has_hook)
+
+
+def _is_computed(attribute: Attribute, kind: type) -> bool:
+    takes_self = getattr(attribute.definition.default, "takes_self", False)
+    return _needs_no_key(attribute, kind) and (takes_self or not can_assemble(kind))
+
+
+def is_optional(attribute: Attribute, kind: type) -> bool:
+    """Return whether an ``init=False`` attribute takes a key, but does not need one."""
+    return _needs_no_key(attribute, kind) and not _is_computed(attribute, kind)
 
 
 def annotation_of(attribute: Attribute, hints: Mapping[str, Any]) -> Any:
@@ -241,11 +320,38 @@ def annotation_of(attribute: Attribute, hints: Mapping[str, Any]) -> Any:
     return hint if attribute.converted is None else Annotated[hint, attribute.converted]
 
 
-def _hints(kind: type) -> dict[str, Any]:
-    try:
+@lru_cache(maxsize=256)
+def hints_of(kind: type) -> dict[str, Any]:
+    """Return the annotations of a class. One that has an undefined name is ``Any``, and marked."""
+    with suppress(NameError):
         return get_type_hints(kind, include_extras=True)
-    except NameError:  # pydantic can also resolve names that are local to a function.
-        return dict.fromkeys(kind.__annotations__, Any)
+    hints = {}
+    for base in reversed(kind.__mro__):
+        # As in get_type_hints, the names of the module take precedence over those of the class.
+        names = {**vars(base), **getattr(sys.modules.get(base.__module__), "__dict__", {})}
+        variables = getattr(base, "__type_params__", ())
+        names |= {variable.__name__: variable for variable in variables}
+        for name, annotation in _written_annotations(base).items():
+            alone = type("Alone", (), {"__annotations__": {name: annotation}})
+            try:
+                hints |= get_type_hints(alone, {}, names, include_extras=True)
+            except NameError as error:  # pydantic may still find it among a function's names.
+                hints[name] = Annotated[Any, Undefined(str(error.name))]
+    return hints
+
+
+def _written_annotations(kind: type) -> dict[str, Any]:
+    if sys.version_info >= (3, 14):
+        from annotationlib import Format  # noqa: PLC0415 - it is new in 3.14
+
+        return get_annotations(kind, format=Format.FORWARDREF)
+    return get_annotations(kind)
+
+
+def undefined_name(annotation: Any) -> str | None:
+    """Return the name for which :func:`hints_of` could not resolve an annotation, if any."""
+    markers = getattr(annotation, "__metadata__", ())
+    return next((marker.name for marker in markers if isinstance(marker, Undefined)), None)
 
 
 # --- Fields ----------------------------------------------------------------------------------
@@ -257,32 +363,46 @@ class Field(NamedTuple):
     attribute: str
     name: str
     choices: tuple[Choice, ...]
+    is_optional: bool = False
+    """Whether it has ``init=False``, and the class may do without its key."""
 
 
-@lru_cache(maxsize=256)
 def fields_of(kind: Any) -> tuple[Field, ...] | None:
     """Return the fields of a model, Struct, dataclass, attrs class or TypedDict, or else None."""
     if not isinstance(kind, type):
         return None
+    if is_model(kind) and not _complete(kind):  # Its types may be defined later, so do not cache.
+        return tuple(_pydantic_fields(kind))
+    return _fields_of_class(kind)
+
+
+@lru_cache(maxsize=256)
+def _fields_of_class(kind: type) -> tuple[Field, ...] | None:
     if is_model(kind):
         return tuple(_pydantic_fields(kind))
     if (attributes := attributes_of(kind)) is not None:
-        hints = _hints(kind)
-        return tuple(
-            Field(attribute.name, name, tuple(choices_of(annotation_of(attribute, hints))))
-            for attribute in attributes
-            if not _is_computed(attribute, kind)
-            for name in attribute.stored_names
-        )
+        return tuple(_constructed_fields(kind, attributes))
     if issubclass(kind, Struct):
         hints = {field.encode_name: field.type for field in structs.fields(kind)}
         if tag_field := kind.__struct_config__.tag_field:
             hints[tag_field] = Any
     elif _is_data_class(kind) or hasattr(kind, "__total__"):
-        hints = _hints(kind)
+        hints = hints_of(kind)
     else:
         return None
     return tuple(Field(name, name, tuple(choices_of(hint))) for name, hint in hints.items())
+
+
+def _constructed_fields(kind: type, attributes: tuple[Attribute, ...]) -> Iterator[Field]:
+    hints = hints_of(kind)
+    for attribute in attributes:
+        if not _is_computed(attribute, kind):
+            optional = is_optional(attribute, kind)
+            # The key of an optional field is no argument of the constructor, which converts those.
+            annotated = attribute._replace(converted=None) if optional else attribute
+            choices = tuple(choices_of(annotation_of(annotated, hints)))
+            for name in attribute.stored_names:
+                yield Field(attribute.name, name, choices, optional)
 
 
 def _pydantic_fields(kind: Any) -> Iterator[Field]:
@@ -301,6 +421,36 @@ def _pydantic_fields(kind: Any) -> Iterator[Field]:
             yield Field(attribute, name, tuple(choices_of(dict | list)) if path else choices)
         if by_name or not alias:
             yield Field(attribute, attribute, choices)
+
+
+def reachable_choices(annotation: Any, enters: Callable[[Choice], bool]) -> Iterator[Choice]:
+    """Yield the alternatives of an annotation, and those within each one that ``enters``."""
+    seen = [annotation]  # A type can be recursive, and an annotation may not be hashable.
+    for current in seen:
+        for choice in choices_of(current, keeps_roots=True):
+            yield choice
+            if enters(choice):
+                for member in (*choice.arguments, *member_annotations(choice)):
+                    if member not in seen:
+                        seen.append(member)
+
+
+def is_part_of(kind: type, annotation: Any) -> bool:
+    """Return whether a value with an annotation can be or contain an instance of a class."""
+    choices = reachable_choices(annotation, lambda choice: choice.is_container)
+    return any(choice.origin is kind for choice in choices)
+
+
+def is_named_tuple(choice: Choice) -> bool:
+    return choice.is_a(tuple) and hasattr(choice.origin, "_fields")
+
+
+def member_annotations(choice: Choice) -> list[Any]:
+    """Return the annotations of the fields of a class, including a ``NamedTuple``."""
+    if is_named_tuple(choice):
+        hints = hints_of(choice.origin)
+        return [hints.get(name, Any) for name in choice.origin._fields]
+    return [field.choices[0].annotation for field in fields_of(choice.origin) or ()]
 
 
 def members_of(value: dict[str, Any] | list[Any], annotation: Any) -> Iterator[tuple[Any, Any]]:
@@ -327,7 +477,8 @@ def _required_names(kind: Any, value: dict[str, Any]) -> set[str] | None:
         return {
             attribute.name
             for attribute in attributes
-            if not attribute.has_default and value.keys().isdisjoint(attribute.stored_names)
+            if not (attribute.has_default or is_optional(attribute, kind))
+            and value.keys().isdisjoint(attribute.stored_names)
         }
     info: Any = inspect.type_info(kind)
     tag = getattr(info, "tag", None)

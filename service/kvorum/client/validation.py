@@ -6,13 +6,19 @@ stores ``2028`` as a number even for a ``str`` field, and a pipe adds a line bre
 pydantic reports all invalid fields at once. msgspec stops at the first, so each part of a rejected
 value is validated with its own annotation.
 
-The exceptions of both quote their input, which may be a secret. They never leave this module, and a
-message from the application's own validator is passed on only if it quotes no value.
+Text does not get a number past a validator of a numeric field that rejects it with ``ValueError``.
+If an attrs converter raises on both readings, see :func:`.construction.bypass_converter`.
+
+These rules are frozen: programs depend on them, so they are neither changed nor extended.
+
+The libraries' exceptions quote their input, which may be a secret. They never leave this module,
+and a message from the application's own validator is passed on only if it quotes no value.
 """
 
 import re
 from collections.abc import Callable, Iterable, Iterator
 from copy import deepcopy
+from decimal import Decimal
 from functools import partial
 from itertools import takewhile
 from typing import Any, NamedTuple
@@ -20,7 +26,12 @@ from typing import Any, NamedTuple
 import msgspec
 
 from kvorum.client import exact_json
-from kvorum.client.construction import check_member
+from kvorum.client.construction import (
+    UndefinedType,
+    bypass_converter,
+    check_member,
+    without_converter,
+)
 from kvorum.client.exact_json import Number
 from kvorum.client.field_matching import ExpectedNumber, FieldPath
 from kvorum.client.model import MISSING
@@ -32,6 +43,7 @@ _Build = Callable[[Any], object]
 
 _IS_MISSING = "is missing"
 _IS_REJECTED = "is rejected by a validator"
+_IS_REJECTED_WITH = f"{_IS_REJECTED} with"
 _TYPE_NAMES = {"int": "integer", "float": "number", "bool": "boolean", "str": "string"}
 _COLLECTION_ERRORS = ("list_type", "tuple_type", "set_type", "frozen_set_type", "dict_type")
 
@@ -47,6 +59,14 @@ class Failure(NamedTuple):
     @property
     def is_missing(self) -> bool:
         return self.reason == _IS_MISSING
+
+
+class SourceChecks(NamedTuple):
+    """Functions that raise for the values of a source, which are only a part of the settings."""
+
+    types: _Build
+    field_validators: _Build
+    """It also runs the validators that get a field's stored number or boolean."""
 
 
 def validate(
@@ -68,26 +88,55 @@ def validate(
         if error is None:
             return value, []
         failures = [_raised((), error, values)]
-    return MISSING, _without_quotations(failures, texts_of([values, list(private_names)]))
+    return MISSING, _without_quotations(failures, texts_of([stored, list(private_names)]))
 
 
-def as_arguments(values: dict[str, Any], check_types: _Build) -> dict[str, Any]:
-    """Return matched values for a ``BaseSettings`` class, without running its validators.
+def drop_invalid(values: dict[str, Any], optional: dict[FieldPath, Any]) -> None:
+    """Remove the values that do not fit these annotations, after trying their text."""
+    for path, annotation in reversed(optional.items()):  # Members come before their parents.
+        if is_at(values, path):
+            parent = _at(values, path[:-1])
+            parent[path[-1]], failures = _check(parent[path[-1]], annotation)
+            if failures:
+                del parent[path[-1]]
 
-    ``check_types`` validates the types alone. A value that they reject becomes text, unless they
-    reject that too: then only a validator can accept it, which should see what is stored. Text
-    for a collection is the exception, because validators split it.
+
+def as_arguments(values: dict[str, Any], checks: SourceChecks) -> dict[str, Any]:
+    """Return matched values for a ``BaseSettings`` class, without running its model validators.
+
+    A value that the types reject becomes text, unless they reject that too: then only a validator
+    can accept it, which should see what is stored. Text for a collection is the exception, because
+    validators split it. A number or boolean also becomes text if a field's validator needs that.
     """
     texts = deepcopy(values)
-    _check_model(texts, check_types)
-    for details in _pydantic_errors(_attempt(check_types, texts)[1]):
+    _check_model(texts, checks.types)
+    for details in _pydantic_errors(_attempt(checks.types, texts)[1]):
         path = _pydantic_failure(details, texts).path
-        if _is_at(values, path) and details["type"] not in _COLLECTION_ERRORS:
+        if is_at(values, path) and details["type"] not in _COLLECTION_ERRORS:
             stored = _at(values, path)
             if isinstance(stored, Number | bool):
                 _at(texts, path[:-1])[path[-1]] = stored
+    _give_validators_text(texts, checks.field_validators)
     arguments: dict[str, Any] = exact_json.plain(texts)
     return arguments
+
+
+def _give_validators_text(values: dict[str, Any], build: _Build) -> None:
+    """Replace the numbers and booleans that a validator raises on, unless text fails there too."""
+    replaced: dict[FieldPath, object] = {}
+    while True:
+        failures = _model_failures(values, build)
+        rejected = [failure for failure in failures if failure.reason.startswith(_IS_REJECTED)]
+        count = len(replaced)
+        for failure in rejected:
+            stored = _at(values, failure.path)
+            if not isinstance(stored, str) and (text := _retry_of(failure, stored)) is not stored:
+                replaced[failure.path] = stored
+                _at(values, failure.path[:-1])[failure.path[-1]] = text
+        if len(replaced) == count:
+            break
+    for path in replaced.keys() & {failure.path for failure in rejected}:
+        _at(values, path[:-1])[path[-1]] = replaced[path]
 
 
 def failures_as_given(values: dict[str, Any], build: _Build) -> list[Failure]:
@@ -113,6 +162,16 @@ def _as_text(value: object) -> object:
 
 
 def _check(value: Any, annotation: Any) -> tuple[Any, list[Failure]]:
+    """Return a value as the annotation accepts it, and the failures that remain."""
+    checked, failures = _check_readings(value, annotation)
+    if failures and (field_type := without_converter(annotation)) is not annotation:
+        typed, type_failures = _check_readings(value, field_type)
+        if not type_failures and (kept := bypass_converter(exact_json.plain(typed), annotation)):
+            return kept, []
+    return checked, failures
+
+
+def _check_readings(value: Any, annotation: Any) -> tuple[Any, list[Failure]]:
     """Return a value with its rejected parts as text, and the failures that remain."""
     build = partial(check_member, annotation=annotation)
     if _attempt(build, value)[1] is None:
@@ -124,6 +183,8 @@ def _check(value: Any, annotation: Any) -> tuple[Any, list[Failure]]:
     elif failures := list(_check_members(value, annotation)):
         return value, failures
     error = _attempt(build, value)[1]
+    if isinstance(error, UndefinedType):
+        return value, [Failure((), f"has a type that is not defined at run time: import {error}")]
     return value, [] if error is None else [_msgspec_failure(error, value)]
 
 
@@ -161,16 +222,23 @@ def _check_model(values: Any, build: _Build) -> list[Failure]:
         failures = _model_failures(values, build)
         is_changed = False
         for failure in failures:
-            if _is_at(values, failure.path):
+            if is_at(values, failure.path):
                 parent = _at(values, failure.path[:-1])
                 stored = parent[failure.path[-1]]
-                if isinstance(stored, ExpectedNumber) and failure.reason == _IS_REJECTED:
-                    continue
-                text = _as_text(stored)
+                text = _retry_of(failure, stored)
                 parent[failure.path[-1]] = text
                 is_changed |= text is not stored and text != stored
         if not is_changed:
             return failures
+
+
+def _retry_of(failure: Failure, stored: object) -> object:
+    """Return the value to try after a failure, which is ``stored`` if there is no other."""
+    if isinstance(stored, ExpectedNumber) and failure.reason == _IS_REJECTED:
+        return stored
+    if isinstance(stored, Decimal) and failure.reason.startswith(_IS_REJECTED_WITH):
+        return str(stored)
+    return _as_text(stored)
 
 
 def _model_failures(values: Any, build: _Build) -> list[Failure]:
@@ -268,7 +336,7 @@ def _has(values: object, name: str | int) -> bool:
     return isinstance(values, dict) and name in values
 
 
-def _is_at(values: Any, path: FieldPath) -> bool:
+def is_at(values: Any, path: FieldPath) -> bool:
     return bool(path) and _has(_at(values, path[:-1]), path[-1])
 
 
@@ -282,7 +350,7 @@ def _at(values: Any, path: FieldPath) -> Any:
 
 
 def _raised(path: FieldPath, error: Exception, value: object) -> Failure:
-    reason = f"{_IS_REJECTED} with {type(error).__name__}"
+    reason = f"{_IS_REJECTED_WITH} {type(error).__name__}"
     return Failure(path, reason, unless_quoting(str(error), value))
 
 

@@ -26,16 +26,11 @@ class Wording:
         self._matcher = matcher
 
     def problem(self, failure: Failure, type_name: str) -> Remark:
-        text = f"{self.field_of(failure) or type_name} {failure.reason}"
+        public = self._public_field(failure.path, ends_in_field=failure.is_missing)
+        text = f"{dotted(public) or type_name} {failure.reason}"
         if failure.message:
             text += f" ({failure.message})"
         return self._remark(self._source_of(failure.path), text)
-
-    def field_of(self, failure: Failure) -> str:
-        """Return the path of an invalid field, such as ``db.hosts[0]``."""
-        path = self._public_field(failure.path, ends_in_field=failure.is_missing)
-        steps = (f"[{step}]" if isinstance(step, int) else f".{step}" for step in path)
-        return printable("".join(steps).removeprefix("."))
 
     def conflicts(self) -> Iterator[Remark]:
         """Yield a remark for each name whose value another name overrides."""
@@ -107,6 +102,12 @@ class Wording:
         starts = (stored[:depth] for depth in range(len(stored), 0, -1))
         key = next((start for start in starts if start in self._keys), stored)
         return Remark(self._prefix + _joined(key), printable(text))
+
+
+def dotted(path: FieldPath) -> str:
+    """Format the path of a field, as in ``db.hosts[0]``."""
+    steps = (f"[{step}]" if isinstance(step, int) else f".{step}" for step in path)
+    return printable("".join(steps).removeprefix("."))
 
 
 def _joined(path: FieldPath) -> str:

@@ -12,6 +12,7 @@ from uuid import uuid4
 
 import httpx
 import pytest
+from pydantic_settings import BaseSettings
 
 from kvorum.cli import verdicts
 from kvorum.client import (
@@ -19,6 +20,7 @@ from kvorum.client import (
     Client,
     DeadlineExceeded,
     InvalidRequest,
+    PermissionDenied,
     TypeMismatch,
     calls,
     mirror_record,
@@ -29,6 +31,7 @@ from kvorum.client.aio import recorder as async_recorder
 from kvorum.client.mirror_cache import SavedKeys
 from kvorum.client.mirror_record import MirrorRecord, Version
 from kvorum.client.mirror_report import ValidationReport
+from kvorum.client.settings import KvorumSettingsSource
 from kvorum.client.sync import recorder as sync_recorder
 from kvorum.schemas.verdicts import StoredVerdict
 from tests.support.cli.command_line import CommandLine
@@ -204,6 +207,61 @@ async def test_each_type_has_its_own_verdict_and_copy(
     for kind, expected in ((Settings, Settings(1)), (Job, Job(5))):
         async with entered(worker(client, prefix, type=kind)) as mirror:
             assert mirror.current == expected
+
+
+async def test_a_worker_starts_from_the_newest_copy_that_its_type_accepts(
+    client: Any, other: Client, prefix: str
+) -> None:
+    nightly = make_dataclass("Nightly", [("batch", int, 10)], bases=(Settings,))
+    weekly = make_dataclass("Weekly", [], bases=(Settings,))
+    other.put(f"{prefix}note", "revoked")
+    worker(other, prefix, type=nightly).start(wait_s=60).stop()
+    other.put(f"{prefix}note", "current")
+    worker(other, prefix).start(wait_s=60).stop()
+    other.put(f"{prefix}rate", "5O")
+    worker(other, prefix, type=Job).start(wait_s=60).stop()  # Its copy has the invalid rate.
+    for kind in (nightly, weekly):
+        async with entered(worker(client, prefix, type=kind)) as mirror:
+            assert (mirror.current.rate, mirror.current.note) == (1, "current")
+
+
+async def test_a_mirror_waits_for_a_second_prefix_that_cannot_be_read(
+    client: Any, other: Client, url: str, prefix: str
+) -> None:
+    shared = f"shared-{prefix}"
+    is_denied = False
+    denials = []
+
+    class Denying(httpx.HTTPTransport):
+        def handle_request(self, request: httpx.Request) -> httpx.Response:
+            if not is_denied:
+                return super().handle_request(request)
+            denials.append(request)
+            return problem_response(403, "permission-denied")
+
+    class Layered(BaseSettings):
+        rate: int
+        db_host: str = "localhost"
+
+        @classmethod
+        def settings_customise_sources(cls, settings_cls: Any, **_usual: Any) -> Any:
+            own = KvorumSettingsSource(settings_cls, prefix)
+            return own, KvorumSettingsSource(settings_cls, shared, reader)
+
+    other.put(f"{shared}db_host", "db-prod")
+    with Client(url, transport=Denying(verify=False)) as reader:
+        async with entered(worker(client, prefix, type=Layered)) as mirror:
+            is_denied = True
+            other.put(f"{prefix}rate", 2)
+            await soon(lambda: len(denials) > 1)
+            assert mirror.current.model_dump() == {"rate": 1, "db_host": "db-prod"}
+            assert (mirror.is_stale, mirror.error) == (True, None)
+            with pytest.raises(PermissionDenied):
+                await call(worker(client, prefix, type=Layered).start, wait_s=60)
+            is_denied = False
+            await soon(lambda: mirror.current.rate == 2)
+            assert mirror.current.db_host == "db-prod"
+    assert not any(b"db-prod" in item.raw for item in other.range(prefix="_mirrors/"))
 
 
 def test_late_and_interrupted_writers_do_no_harm(other: Client, prefix: str, url: str) -> None:

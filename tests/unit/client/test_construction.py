@@ -1,7 +1,7 @@
 """A mirror builds a class as its own constructor does."""
 
 import re
-from dataclasses import InitVar, dataclass, field, make_dataclass
+from dataclasses import InitVar, astuple, dataclass, field, make_dataclass
 from datetime import timedelta
 from decimal import Decimal
 from pathlib import Path
@@ -242,3 +242,92 @@ def test_a_nested_pydantic_dataclass_validates_itself() -> None:
     kind = make_dataclass("Settings", [("x", Limits)])
     assert value_of(stored(x="{}"), kind).x == Limits(5)
     assert problems(kind, x='{"rate": 0}') == {"app/x": "x.rate should be greater than 0"}
+
+
+# --- Values that a constructor cannot take ---------------------------------------------------
+
+
+def split(text: str) -> list[str]:
+    return text.split(",")
+
+
+@pytest.mark.parametrize(
+    ("annotation", "converter", "text", "expected"),
+    [
+        (tuple[Path, ...], split, '["a"]', (Path("a"),)),
+        (list[Pool], split, f"[{LARGE}]", [CAPPED]),
+        (list[int], lambda text: [int(part) for part in split(str(text))], "[1, 2]", [1, 2]),
+        (timedelta, lambda text: timedelta(seconds=int(text)), '"PT5M"', timedelta(minutes=5)),
+        (list[str], attrs.Converter(lambda text, _self: split(text), takes_self=True), "[]", []),
+    ],
+)
+def test_a_value_of_the_fields_type_is_kept_if_the_converter_raises(
+    annotation: Any, converter: Any, text: str, expected: object
+) -> None:
+    kind = converting(annotation, converter)
+    assert repr(value_of(stored(x=text), kind).x) == repr(expected)
+    assert problems(kind, x=text, other='"a"') == {"app/other": "other is not a valid integer"}
+
+
+@attrs.frozen
+class Hosts:
+    hosts: list[str] = attrs.field(
+        factory=list, converter=split, validator=attrs.validators.max_len(2)
+    )
+    zone: str = attrs.field(default="eu", converter=str.upper)
+    label: str = attrs.field(default=attrs.Factory(lambda own: own.zone, takes_self=True))
+    count: int = attrs.field(init=False)
+
+    def __attrs_post_init__(self) -> None:
+        object.__setattr__(self, "count", len(self.hosts))
+
+
+def test_only_the_converter_that_raises_is_skipped() -> None:
+    assert value_of(stored(hosts='["a", "b"]', zone='"us"'), Hosts) == Hosts("a,b", "us")
+    assert attrs.astuple(value_of([], Hosts)) == ([], "EU", "EU", 0)
+    assert "must be <= 2" in problems(Hosts, hosts='["a", "b", "c"]')["app/"]
+    assert problems(Hosts, hosts="{}") == {"app/hosts": "hosts is not a valid array"}
+
+
+@dataclass
+class Flags:
+    stage: str = "test"
+    is_live: bool = field(default=False, init=False)
+    blocked: list[str] = field(default_factory=list, init=False)
+    count: int = field(init=False)
+
+    def __post_init__(self) -> None:
+        self.is_live = self.stage == "live"
+        self.count = len(self.blocked)
+        if "root" in self.blocked:
+            raise ValueError("root cannot be blocked")
+
+
+@pytest.mark.parametrize(
+    ("texts", "blocked", "ignored"),
+    [
+        ({"BLOCKED": "[1.10]"}, ["1.10"], []),
+        ({"blocked": '["a"]', "is_live": "true", "count": '"many"'}, ["a"], ["count", "is_live"]),
+        ({"blocked": "{}"}, [], ["blocked"]),
+        ({"blocked": '["root"]'}, [], ["blocked"]),
+    ],
+)
+def test_a_field_without_init_has_its_key_unless_the_class_replaces_or_rejects_it(
+    texts: dict[str, str], blocked: list[str], ignored: list[str]
+) -> None:
+    checked = Fields("app/", stored(**texts)).check(Flags)
+    assert astuple(checked.value) == ("test", False, blocked, len(blocked))
+    warnings = sorted(warning.text for warning in checked.warnings)
+    assert warnings == [f"{name} matches no field" for name in ignored]
+
+
+def test_an_attrs_field_without_init_has_its_key_unless_its_default_computes_it() -> None:
+    @attrs.frozen
+    class Limits:
+        low: int = attrs.field(default=1, init=False, validator=attrs.validators.gt(0))
+        high: int = attrs.field(
+            default=attrs.Factory(lambda own: own.low * 2, takes_self=True), init=False
+        )
+
+    assert attrs.astuple(value_of(stored(low="4", high="5"), Limits)) == (4, 8)
+    assert attrs.astuple(value_of(stored(low="0"), Limits)) == (1, 2)

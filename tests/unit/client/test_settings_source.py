@@ -2,6 +2,7 @@
 
 from concurrent.futures import ThreadPoolExecutor
 from dataclasses import dataclass
+from decimal import Decimal
 from pathlib import Path
 from typing import Annotated, Any, Literal, NamedTuple, Self
 
@@ -13,6 +14,7 @@ from pydantic import (
     BeforeValidator,
     Field,
     PlainValidator,
+    ValidationInfo,
     field_validator,
     model_validator,
 )
@@ -185,7 +187,12 @@ def test_a_rejected_import_names_the_fields_from_a_dotenv_file(tmp_path: Path) -
 
 def test_an_import_rejects_a_number_that_only_a_mirror_would_retry_as_text() -> None:
     class Plain(BaseSettings):
-        timeout: Annotated[int, BeforeValidator(lambda text: text.rstrip("s"))]
+        timeout: int
+
+        @model_validator(mode="before")
+        @classmethod
+        def without_unit(cls, values: dict[str, str]) -> dict[str, str]:
+            return {name: text.rstrip("s") for name, text in values.items()}
 
     class Settings(with_sources(Cluster(timeout="5"), "init", "app/"), Plain):
         pass
@@ -316,3 +323,90 @@ def test_a_validator_gets_the_stored_number_that_the_type_would_reject() -> None
             return seconds * 1000
 
     assert from_source(Settings, stored(timeout_ms="1.5")).timeout_ms == 1500
+
+
+def seconds(text: str) -> int:
+    return int(text.removesuffix("s"))
+
+
+class Timeouts(BaseModel):
+    read: Annotated[int, BeforeValidator(seconds)]
+
+
+@pytest.mark.parametrize("form", ["source", "model"])
+@pytest.mark.parametrize(
+    ("annotation", "text", "expected"),
+    [
+        (dict[str, Timeouts], '{"a": {"read": 3}}', {"a": Timeouts(read="3")}),
+        (Annotated[Any, BeforeValidator(seconds)], "3", 3),
+        (Annotated[Decimal, BeforeValidator(str.strip)], "1.10", Decimal("1.10")),
+        (Annotated[int, BeforeValidator(lambda number: number * 2)], "3", 6),
+    ],
+)
+def test_a_validator_gets_text_only_if_it_raises_on_the_number(
+    form: str, annotation: Any, text: str, expected: object
+) -> None:
+    assert repr(read_field(form, annotation, text)) == repr(expected)
+
+
+def test_model_validators_run_once_beside_a_validator_that_needs_text() -> None:
+    calls = []
+
+    class Settings(BaseSettings):
+        timeout: Annotated[int, BeforeValidator(seconds)]
+
+        @model_validator(mode="before")
+        @classmethod
+        def before(cls, values: Any) -> Any:
+            calls.append("before")
+            return values
+
+        @model_validator(mode="wrap")
+        @classmethod
+        def wrap(cls, values: Any, handler: Any) -> Any:
+            calls.append("wrap")
+            return handler(values)
+
+    assert from_source(Settings, stored(timeout="30")).timeout == 30
+    assert calls == ["wrap", "before"]
+
+
+def test_a_validator_that_lacks_another_field_is_not_taken_to_need_text() -> None:
+    factors = {"minutes": 60}
+
+    def scaled_number(value: Any, info: ValidationInfo) -> Any:
+        return value * factors[info.data["unit"]] if isinstance(value, int) else value
+
+    def scaled_text(text: str, info: ValidationInfo) -> int:
+        return factors.get(info.data["unit"], 1) * seconds(text)
+
+    class Settings(BaseSettings):
+        unit: str = "minutes"
+        read: Annotated[int, BeforeValidator(scaled_number)]
+        write: Annotated[int, BeforeValidator(scaled_text)]
+
+    settings = from_source(Settings, stored(read="2", write="3"))
+    assert (settings.read, settings.write) == (120, 180)
+
+
+@pytest.mark.parametrize("target", ["variable", "alias", "all"])
+@pytest.mark.parametrize("step", [1, -1])
+def test_env_prefix_target_selects_the_names(target: str, step: int, tmp_path: Path) -> None:
+    class Settings(
+        BaseSettings,
+        env_prefix="APP_",
+        env_prefix_target=target,
+        env_nested_delimiter="__",
+        extra="ignore",
+    ):
+        port: int = Field(alias="test_port")
+        test_db: dict[str, str]
+
+    lines = ["TEST_PORT=1", "TEST_DB__HOST=bare", "APP_TEST_DB__HOST=prefixed"]
+    if target != "variable":
+        lines.append("APP_TEST_PORT=2")
+    text = "\n".join(lines[::step])
+    (tmp_path / ".env").write_text(text)
+    expected = Settings(_env_file=tmp_path / ".env").model_dump()
+    assert value_of(imported(text), Settings).model_dump() == expected
+    assert from_source(Settings, imported(text)).model_dump() == expected

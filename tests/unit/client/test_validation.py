@@ -4,6 +4,7 @@ import json
 import sys
 import traceback
 from collections.abc import Callable
+from copy import deepcopy
 from dataclasses import dataclass, make_dataclass
 from decimal import Decimal
 from ipaddress import IPv4Address
@@ -336,3 +337,10 @@ def test_the_work_to_reject_entries_is_linear(form: str, annotation: Any) -> Non
         return calls
 
     assert work(200) < 5 * work(50)
+
+
+@pytest.mark.parametrize("form", ["dataclass", "model"])
+def test_only_the_attribute_field_names_a_member(form: str) -> None:
+    error = check_field(form, dict[str, list[int]], {"ann": [], "bob": ["many"]}).error
+    assert "bob" not in str(error)
+    assert error.field == deepcopy(error).field == "x.bob[0]"

@@ -1,11 +1,14 @@
 """What a settings field of each type gets from each stored value.
 
-``python -m tests.compat.released.conversions.table`` records the results of the installed package.
-Each form has one file, with a row for each type and a column for each value.
+Each form has one file, with a row for each type and a column for each value. To record them, run
+``python -m tests.compat.released.conversions.table`` with the package of 0.10.0, and then with that
+of 0.11.0 and the argument ``merge``.
 """
 
 import csv
-from dataclasses import dataclass, make_dataclass
+import json
+import sys
+from dataclasses import dataclass, field, make_dataclass
 from datetime import date, datetime, timedelta
 from decimal import Decimal
 from enum import IntEnum, StrEnum
@@ -14,13 +17,16 @@ from pathlib import Path, PurePosixPath
 from typing import Annotated, Any, Literal
 from uuid import UUID
 
+import attrs
 from pydantic import (
     BeforeValidator,
     Field,
     Json,
+    PlainValidator,
     SecretStr,
     StrictInt,
     ValidationError,
+    WrapValidator,
     create_model,
 )
 from pydantic_settings import BaseSettings
@@ -31,6 +37,7 @@ from kvorum.client.settings import KvorumSettingsSource
 
 HERE = Path(__file__).parent
 REJECTED = "-"
+IGNORED = "(default)"
 
 Table = dict[tuple[str, str], str]
 """The result for each type and value."""
@@ -106,6 +113,44 @@ PYDANTIC_TYPES = TYPES | {
     "list[int], split before": Annotated[list[int], BeforeValidator(split)],
 }
 
+
+def seconds(text: str) -> int:
+    return int(text.removesuffix("s"))
+
+
+def split_text(text: str) -> list[str]:
+    return text.split(",")
+
+
+def is_on(text: str) -> bool:
+    return text.lower() in ("1", "true", "yes")
+
+
+TEXT_VALIDATORS = {
+    "int, seconds before": Annotated[int, BeforeValidator(seconds)],
+    "int | None, seconds before": Annotated[int, BeforeValidator(seconds)] | None,
+    "timedelta, seconds before": Annotated[timedelta, BeforeValidator(seconds)],
+    "list[int], seconds before each": list[Annotated[int, BeforeValidator(seconds)]],
+    "float, stripped before": Annotated[float, BeforeValidator(str.strip)],
+    "bool, is_on before": Annotated[bool, BeforeValidator(is_on)],
+    "list[str], split_text before": Annotated[list[str], BeforeValidator(split_text)],
+    "int, seconds plain": Annotated[int, PlainValidator(seconds)],
+    "int, stripped wrap": Annotated[int, WrapValidator(lambda text, then: then(text.strip()))],
+}
+"""Validators that were written for environment variables, and raise on anything but text."""
+
+CONVERTERS = {
+    "str, str.upper": (str, str.upper),
+    "int, at most 5": (int, lambda number: min(number, 5)),
+    "int, seconds": (int, seconds),
+    "bool, is_on": (bool, is_on),
+    "list[str], split_text": (list[str], split_text),
+    "list[str] | None, split_text": (list[str] | None, split_text),
+    "tuple[str, ...], tuple": (tuple[str, ...], tuple),
+    "dict[str, str], json.loads": (dict[str, str], json.loads),
+    "dataclass, json.loads": (Server, json.loads),
+}
+
 RAW = "raw "
 VALUES = (
     *("0", "1", "7", "-0", "1.0", "1.10", "1E3", "12345678901234567890", "true", "false", "null"),
@@ -121,7 +166,13 @@ FORMS = {
     "model": PYDANTIC_TYPES,
     "model-that-coerces-numbers": TYPES | {"SecretStr": SecretStr},
     "settings-source": PYDANTIC_TYPES,
+    "settings-source-with-text-validator": TEXT_VALIDATORS,
+    "attrs-with-converter": CONVERTERS,
+    "dataclass-without-init": TYPES,
 }
+
+MERGED = ("settings-source-with-text-validator", "attrs-with-converter", "dataclass-without-init")
+"""The forms with the results of 0.11.0, except where only 0.10.0 delivered the stored value."""
 
 
 def item_of(value: str) -> KeyValue:
@@ -133,6 +184,8 @@ def item_of(value: str) -> KeyValue:
 
 def shown(value: object) -> str:
     """Format a result in the same way on every version of Python and pydantic."""
+    if value is IGNORED:
+        return IGNORED
     if isinstance(value, SecretStr):
         return f"SecretStr({value.get_secret_value()!r})"
     if isinstance(value, date | timedelta):
@@ -165,16 +218,22 @@ def from_source(annotation: Any) -> list[str]:
         items[:] = [item_of(value)]
         try:
             results.append(shown(kind().x))
-        except (ValidationError, TypeError):  # str.strip raises TypeError.
+        except (ValidationError, TypeError, AttributeError):  # A validator raises the last two.
             results.append(REJECTED)
     return results
 
 
 def row_of(form: str, annotation: Any) -> list[str]:
-    if form == "settings-source":
+    if form.startswith("settings-source"):
         return from_source(annotation)
     if form == "dataclass":
         kind = make_dataclass("Settings", [("x", annotation)])
+    elif form == "dataclass-without-init":
+        kind = make_dataclass("Settings", [("x", annotation, field(default=IGNORED, init=False))])
+    elif form == "attrs-with-converter":
+        field_type, converter = annotation
+        members = {"__annotations__": {"x": field_type}, "x": attrs.field(converter=converter)}
+        kind = attrs.define(type("Settings", (), members))
     else:
         config = {"coerce_numbers_to_str": form == "model-that-coerces-numbers"}
         kind = create_model("Settings", __config__=config, x=annotation)
@@ -205,14 +264,28 @@ def recorded(form: str) -> Table:
     }
 
 
-def record(form: str) -> None:
+def merged(old: Table, new: Table) -> Table:
+    """Return the new results, except where they lack a value that an old result has."""
+    table = dict(new)
+    for cell, result in old.items():
+        is_lost = new[cell] in (REJECTED, IGNORED)
+        if is_lost and result != REJECTED:
+            table[cell] = result
+    return table
+
+
+def record(form: str, table: Table) -> None:
     with (HERE / f"{form}.tsv").open("w", newline="") as file:
         writer = csv.writer(file, Tabs)
         writer.writerow(["type", *VALUES])
-        for name, annotation in FORMS[form].items():
-            writer.writerow([name, *row_of(form, annotation)])
+        for name in FORMS[form]:
+            writer.writerow([name, *(table[name, value] for value in VALUES)])
 
 
 if __name__ == "__main__":
-    for each in FORMS:
-        record(each)
+    if sys.argv[1:] == ["merge"]:
+        for each in MERGED:
+            record(each, merged(recorded(each), results(each)))
+    else:
+        for each in FORMS:
+            record(each, results(each))

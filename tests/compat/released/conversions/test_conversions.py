@@ -1,4 +1,4 @@
-"""A settings field gets the same value from a key as in 0.10.0, which recorded the tables.
+"""A settings field gets the same value from a key as in the releases that recorded the tables.
 
 The tables never change. A corrected result is listed here.
 """

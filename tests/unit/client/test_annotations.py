@@ -1,0 +1,131 @@
+"""Annotations that must be resolved before keys can be matched to them."""
+
+from __future__ import annotations
+
+from dataclasses import InitVar, dataclass, field, make_dataclass
+from typing import TYPE_CHECKING, Any, ClassVar, TypeVar
+
+import attrs
+import pydantic
+import pytest
+from pydantic_settings import BaseSettings
+from typing_extensions import TypeAliasType
+
+from kvorum.client.fields import Fields
+from tests.support.client.settings_types import PlainDatabase, imported, stored, value_of
+
+if TYPE_CHECKING:
+    import ssl
+    from ssl import SSLContext
+
+# --- A model that is defined below its parent ------------------------------------------------
+
+
+class Model(pydantic.BaseModel):
+    db: Database
+
+
+class Settings(BaseSettings):
+    db: Database | None = None
+
+
+@pydantic.dataclasses.dataclass
+class PydanticDataclass:
+    db: Database
+
+
+class Root(pydantic.RootModel):
+    root: dict[str, Database]
+
+
+class Inner(pydantic.BaseModel):
+    db: Database
+
+
+class Database(pydantic.BaseModel):
+    host: str = "localhost"
+
+
+@pytest.mark.parametrize("kind", [Model, Settings, PydanticDataclass, Root])
+def test_a_model_that_is_defined_later_gets_its_keys(kind: Any) -> None:
+    assert "Database(host='a')" in repr(value_of(imported("db/HOST=a"), kind))
+
+
+def test_a_nested_model_is_resolved_too() -> None:
+    outer = pydantic.create_model("Outer", inner=Inner)
+    assert value_of(imported("INNER/DB/HOST=a"), outer).inner.db.host == "a"
+
+
+def test_a_model_that_was_incomplete_is_read_again(monkeypatch: pytest.MonkeyPatch) -> None:
+    kind = pydantic.create_model("Early", __module__=__name__, db="NotYetDefined")
+    assert Fields("app/", imported("DB/HOST=a")).check(kind).error
+    monkeypatch.setitem(globals(), "NotYetDefined", Database)
+    assert value_of(imported("DB/HOST=a"), kind).db.host == "a"
+
+
+# --- Generic aliases -------------------------------------------------------------------------
+
+T = TypeVar("T")
+U = TypeVar("U")
+Named = TypeAliasType("Named", dict[str, T], type_params=(T,))
+Same = TypeAliasType("Same", T, type_params=(T,))
+Swapped = TypeAliasType("Swapped", tuple[U, T], type_params=(T, U))
+Nested = TypeAliasType("Nested", list[Named[T]] | None, type_params=(T,))
+
+
+@attrs.frozen
+class Server:
+    host: str = attrs.field(converter=str.lower)
+
+
+OrServer = TypeAliasType("OrServer", T | Server, type_params=(T,))
+
+
+@pytest.mark.parametrize(
+    ("aliased", "plain"),
+    [
+        (Named[Server], dict[str, Server]),
+        (Named[str], dict[str, str]),
+        (Same[Server], Server),
+        (Swapped[Server, int], tuple[int, Server]),
+        (Nested[Server], list[dict[str, Server]] | None),
+        (OrServer[int], int | Server),
+    ],
+)
+def test_an_alias_reads_keys_like_the_type_that_it_stands_for(aliased: Any, plain: Any) -> None:
+    server = '{"HOST": "A"}'
+    kinds = [make_dataclass("Settings", [("x", annotation)]) for annotation in (aliased, plain)]
+    for text in (server, f'{{"a": {server}}}', f'["1", {server}]', f'[{{"a": {server}}}]', '"a"'):
+        first, second = (Fields("app/", stored(x=text)).check(kind) for kind in kinds)
+        assert (repr(first.value), first.problems) == (repr(second.value), second.problems)
+
+
+# --- Names that only a type checker imports --------------------------------------------------
+
+
+@dataclass
+class Secure:
+    db: PlainDatabase
+    contexts: ClassVar[dict[str, SSLContext]] = {}
+    computed: SSLContext | None = field(default=None, init=False)
+    given: ssl.SSLContext | None = None
+
+
+@dataclass
+class SecureChild(Secure):
+    seed: InitVar[SSLContext | None] = None
+
+
+@attrs.define
+class SecureAttrs:
+    db: PlainDatabase
+    contexts: ClassVar[dict[str, SSLContext]] = {}
+    given: ssl.SSLContext | None = None
+
+
+@pytest.mark.parametrize("kind", [Secure, SecureChild, SecureAttrs])
+def test_an_undefined_type_matters_only_to_a_key_for_its_field(kind: Any) -> None:
+    items = imported("DB/HOST=a\ncontexts=1\ncomputed=1")
+    assert value_of(items, kind) == kind(PlainDatabase("a"))
+    [problem] = Fields("app/", [*items, *stored(given="1")]).check(kind).problems
+    assert problem.text == "given has a type that is not defined at run time: import ssl"

@@ -1,0 +1,149 @@
+"""Sources that read beyond the keys under validation, and a mirror whose sources cannot."""
+
+import json
+from dataclasses import dataclass
+from functools import cache
+from pathlib import Path
+from typing import Any
+
+import pytest
+from pydantic_settings import BaseSettings
+
+from kvorum.bulk.validating import validate
+from kvorum.client import Unavailable
+from kvorum.client.fields import Fields
+from kvorum.client.mirror_cache import Origin
+from kvorum.client.mirror_state import MirrorState
+from kvorum.client.model import KeyValue
+from kvorum.client.settings import KvorumSettingsSource
+from tests.support.client.settings_types import stored, value_of
+
+
+class Cluster:
+    """Stands in for a client."""
+
+    is_for_tests = False
+
+    def __init__(self) -> None:
+        self.is_down = False
+        self.reads: list[str] = []
+        self.values = {"app/rate": 9, "shared/db_host": "db-prod", "db_host": "db-top"}
+
+    def range(self, prefix: str) -> list[KeyValue]:
+        self.reads.append(prefix)
+        if self.is_down:
+            raise Unavailable("no node responds")
+        return [
+            KeyValue(key, json.dumps(value).encode(), 1, 1, 1)
+            for key, value in self.values.items()
+            if key.startswith(prefix)
+        ]
+
+    def origin(self) -> Origin:
+        return Origin(("http://node",), "uid")
+
+
+@pytest.fixture
+def cluster() -> Cluster:
+    return Cluster()
+
+
+def settings_class(cluster: Cluster, *prefixes: str) -> Any:
+    class Settings(BaseSettings):
+        rate: int = 1
+        db_host: str = "localhost"
+        app: dict[str, int] | None = None
+
+        @classmethod
+        def settings_customise_sources(cls, settings_cls: Any, **_usual: Any) -> Any:
+            return tuple(KvorumSettingsSource(settings_cls, each, cluster) for each in prefixes)
+
+    return Settings
+
+
+def type_that_calls(get_settings: Any) -> Any:
+    @dataclass
+    class Live:
+        rate: int = 1
+
+        def __post_init__(self) -> None:
+            self.static = get_settings()
+
+    return Live
+
+
+def started(cluster: Cluster, kind: Any, cache_file: Path | None = None) -> MirrorState[Any]:
+    state = MirrorState[Any]("app/", kind, 5, cache_file, cluster)
+    state.fall_back()
+    return state
+
+
+def load(state: MirrorState[Any], rate: str) -> None:
+    state.publish(state.load(stored(rate=rate), 2))
+
+
+@pytest.mark.parametrize("prefixes", [("app/", "shared/"), ("shared", "app")])
+def test_a_second_prefix_is_read_from_the_cluster(cluster: Cluster, prefixes: Any) -> None:
+    kind = settings_class(cluster, *prefixes)
+    checked = Fields("app/", stored(rate="2")).check(kind)
+    assert (checked.value.rate, checked.value.db_host, checked.warnings) == (2, "db-prod", [])
+    assert Fields("app/", stored(rate='"many"')).check(kind).error.key == "app/rate"
+    assert cluster.reads == ["shared/"] * 2
+    assert validate(kind, "app/", stored(rate="2"), []) == []
+
+
+def test_a_wider_prefix_has_the_keys_under_validation_instead_of_the_stored_ones(
+    cluster: Cluster,
+) -> None:
+    settings = value_of(stored(new="2"), settings_class(cluster, "app/", ""))
+    assert (settings.db_host, settings.app) == ("db-top", {"new": 2})
+
+
+@pytest.mark.parametrize(("prefix", "rate", "host"), [("shared/", 1, "prod"), ("app/", 9, "local")])
+def test_a_cached_class_gets_no_defaults_when_a_mirror_starts(
+    cluster: Cluster, prefix: str, rate: int, host: str
+) -> None:
+    get_settings = cache(settings_class(cluster, prefix))
+    started(cluster, type_that_calls(get_settings))
+    assert get_settings().rate == rate
+    assert host in get_settings().db_host
+
+
+def test_a_failed_read_is_neither_a_default_nor_a_rejection(cluster: Cluster) -> None:
+    cluster.is_down = True
+    state = started(cluster, settings_class(cluster, "app/", "shared/"))
+    assert not cluster.reads
+    with pytest.raises(Unavailable, match="no node responds"):
+        load(state, "2")
+    assert cluster.reads == ["shared/"]
+    with pytest.raises(Unavailable, match="have not been read yet"):
+        state.current()
+    assert state.error is None
+
+
+@pytest.mark.parametrize("is_direct", [True, False])
+def test_the_cache_file_has_the_second_prefix_in_an_outage(
+    cluster: Cluster, tmp_path: Path, is_direct: bool
+) -> None:
+    def new_type() -> Any:
+        if is_direct:
+            return settings_class(cluster, "app/", "shared/")
+        return type_that_calls(cache(settings_class(cluster, "shared/")))
+
+    first = started(cluster, new_type(), tmp_path / "cache")
+    load(first, "2")
+    load(first, "3")
+    cluster.is_down = True
+    value = started(cluster, new_type(), tmp_path / "cache").current()
+    assert (value.rate, (value if is_direct else value.static).db_host) == (3, "db-prod")
+
+
+def test_a_cache_file_without_the_second_prefix_is_used_once_that_is_read(
+    cluster: Cluster, tmp_path: Path
+) -> None:
+    load(started(cluster, settings_class(cluster, "app/"), tmp_path / "cache"), "2")
+    state = started(cluster, settings_class(cluster, "app/", "shared/"), tmp_path / "cache")
+    with pytest.raises(Unavailable):
+        state.current()
+    load(state, '"many"')
+    assert (state.current().rate, state.current().db_host) == (2, "db-prod")
