@@ -18,7 +18,7 @@ from collections.abc import Callable, Collection, Iterator, Mapping
 from contextlib import suppress
 from enum import Enum
 from functools import lru_cache
-from inspect import Parameter, get_annotations, signature
+from inspect import Parameter, Signature, get_annotations, signature
 from pathlib import PurePath
 from types import NoneType, UnionType
 from typing import (
@@ -40,6 +40,9 @@ from typing import (
 from msgspec import Struct, inspect, structs
 
 from kvorum.client import exact_json
+
+if sys.version_info >= (3, 14):
+    from annotationlib import Format
 
 # --- Annotations -----------------------------------------------------------------------------
 
@@ -264,7 +267,7 @@ def attributes_of(kind: Any) -> tuple[Attribute, ...] | None:
     attributes = tuple(_attributes(kind))
     if kind.__init__ is object.__init__:  # type: ignore[misc]  # it is the class's
         return None
-    constructor = signature(kind.__init__)  # type: ignore[misc]  # it is the class's
+    constructor = _signature(kind.__init__)  # type: ignore[misc]  # it is the class's
     try:
         constructor.bind(kind, **{one.parameter: None for one in attributes if one.parameter})
     except TypeError:
@@ -341,11 +344,15 @@ def hints_of(kind: type) -> dict[str, Any]:
 
 
 def _written_annotations(kind: type) -> dict[str, Any]:
-    if sys.version_info >= (3, 14):
-        from annotationlib import Format  # noqa: PLC0415 - it is new in 3.14
-
+    if sys.version_info >= (3, 14):  # It evaluates annotations here, and would raise NameError.
         return get_annotations(kind, format=Format.FORWARDREF)
     return get_annotations(kind)
+
+
+def _signature(function: Callable[..., object]) -> Signature:
+    if sys.version_info >= (3, 14):
+        return signature(function, annotation_format=Format.FORWARDREF)
+    return signature(function)
 
 
 def undefined_name(annotation: Any) -> str | None:
