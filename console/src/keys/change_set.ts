@@ -4,7 +4,7 @@
  */
 
 import { plural } from "../format.ts";
-import { isInternal } from "./entries.ts";
+import { isInternal } from "./internal.ts";
 import { type Entry, type Item, operationOf } from "./item.ts";
 
 /** The most comparisons, and the most operations, that a node accepts in one transaction. */

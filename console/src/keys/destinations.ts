@@ -2,7 +2,7 @@
 
 import { commonPrefix, visible } from "../format.ts";
 import type { Wanted } from "./change_set.ts";
-import { isInternal } from "./entries.ts";
+import { isInternal } from "./internal.ts";
 import type { Entry } from "./item.ts";
 
 export interface Destination {

@@ -2,6 +2,7 @@
 
 import { visible } from "../format.ts";
 import { child, type Dictionary, joined, type Node, parse, parseOrNull, stringOf } from "../json_text.ts";
+import { isInternal } from "./internal.ts";
 import { type Entry, entryOf } from "./item.ts";
 
 const VALUES = ["value", "valueBase64", "contentType"];
@@ -29,9 +30,6 @@ function lineOf(put: string): string {
   const node = parse(put);
   return `${joined(node).slice(0, -1)},"valueText":${JSON.stringify(textOf(node, "value", put))}}\n`;
 }
-
-/** Check for an internal key: a lock, an election, or the record of a backup, migration or mirror. */
-export const isInternal = (key: string): boolean => /^_(locks|elections|backups|moves|mirrors)\//.test(key);
 
 const keyOf = (put: string): string => (JSON.parse(put) as { key: string }).key;
 

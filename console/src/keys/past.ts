@@ -2,7 +2,7 @@
 
 import { HttpError, type Options, text as ask } from "../api.ts";
 import { count, duration, stampTime, visible } from "../format.ts";
-import { isInternal } from "./entries.ts";
+import { isInternal } from "./internal.ts";
 
 /** The leader's record of a change. It is missing below format level 10. */
 export interface Stamp {
