@@ -19,6 +19,13 @@ NAMESPACE = "data"
 FEWER_COLLECTIONS = {"GOGC": "400"}
 """By default, Go's garbage collector takes over a quarter of Helm's CPU time."""
 
+OWNED = {
+    *("RESTORE_REQUEST_FILE", "RESTORE_PORT"),
+    *("SELF_ID", "SELF_ADDRESS", "OTHER_NODES", "REST_ADDRESS", "LISTEN_ADDRESS", "DATA_DIR"),
+    "READ_REPLICA",
+}
+"""The settings that only the chart may set."""
+
 Manifest = dict[str, Any]
 
 
@@ -131,3 +138,17 @@ def environment(container: Manifest) -> dict[str, Any]:
 def settings(found: Sequence[Manifest]) -> dict[str, str]:
     """Return the settings that the nodes read from their ConfigMap."""
     return one(found, "ConfigMap", node(found)["envFrom"][0]["configMapRef"]["name"])["data"]
+
+
+def expanded(manifests: list[Manifest], ordinal: int = 0) -> dict[str, str]:
+    """Return a node's environment with references expanded, as the kubelet would."""
+    name = one(manifests, "StatefulSet")["metadata"]["name"]
+    facts = {"POD_NAME": f"{name}-{ordinal}", "POD_NAMESPACE": "data", "NODE_NAME": "worker"}
+    facts["SELF_ZONE"] = "zone-a"
+    reported = dict(settings(manifests))
+    for name, value in environment(node(manifests)).items():
+        text = facts.get(name, value)
+        for fact, replacement in facts.items():
+            text = text.replace(f"$({fact})", replacement)
+        reported[name] = text
+    return reported

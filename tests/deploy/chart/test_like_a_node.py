@@ -13,8 +13,17 @@ import pytest
 from kvorum.errors import ConfigurationError
 from kvorum.settings.load import load_settings
 from kvorum.settings.model import UNIT, Settings
-from tests.deploy.chart.helm import Refused, environment, node, notes, render, settings, template
-from tests.deploy.chart.test_settings import OWNED, expanded
+from tests.deploy.chart.helm import (
+    OWNED,
+    Refused,
+    environment,
+    expanded,
+    node,
+    notes,
+    render,
+    settings,
+    template,
+)
 
 NUMBERS = (
     *("", " ", "0", "-0", "-1", "+100", " 100 ", "0100", "09", "2_000", "2__000", "_2000", "2000_"),

@@ -9,35 +9,17 @@ from kvorum.settings.load import load_settings
 from kvorum.settings.model import FIELDS
 from tests.deploy.chart.helm import (
     CHART,
+    OWNED,
     Manifest,
     Refused,
     environment,
+    expanded,
     node,
     notes,
     one,
     render,
     settings,
 )
-
-OWNED = {
-    *("RESTORE_REQUEST_FILE", "RESTORE_PORT"),
-    *("SELF_ID", "SELF_ADDRESS", "OTHER_NODES", "REST_ADDRESS", "LISTEN_ADDRESS", "DATA_DIR"),
-    "READ_REPLICA",
-}
-
-
-def expanded(manifests: list[Manifest], ordinal: int = 0) -> dict[str, str]:
-    """Return a node's environment with references expanded, as the kubelet would."""
-    name = one(manifests, "StatefulSet")["metadata"]["name"]
-    facts = {"POD_NAME": f"{name}-{ordinal}", "POD_NAMESPACE": "data", "NODE_NAME": "worker"}
-    facts["SELF_ZONE"] = "zone-a"
-    reported = dict(settings(manifests))
-    for name, value in environment(node(manifests)).items():
-        text = facts.get(name, value)
-        for fact, replacement in facts.items():
-            text = text.replace(f"$({fact})", replacement)
-        reported[name] = text
-    return reported
 
 
 def test_the_schema_knows_exactly_the_settings() -> None:
