@@ -124,6 +124,12 @@ def test_a_pattern_may_gain_an_alternative_but_not_lose_one() -> None:
     assert list(Comparison(both, one).no_longer_taken(both, one, "value"))
 
 
+def test_a_pattern_may_gain_a_unit_but_not_lose_one() -> None:
+    few, more = {"pattern": "^[0-9]+(s|d)$"}, {"pattern": "^[0-9]+(s|d|y)$"}
+    assert not list(Comparison(few, more).no_longer_taken(few, more, "value"))
+    assert list(Comparison(more, few).no_longer_taken(more, few, "value"))
+
+
 def test_a_string_may_grow_longer_and_gain_a_bounded_integer() -> None:
     short = {"type": "string", "pattern": "^[a-z]{0,8}$"}
     long = {"type": ["string", "integer"], "pattern": "^[a-z]{0,64}$", "minimum": 0}

@@ -1,5 +1,6 @@
 """The quoting of advised commands."""
 
+import re
 from pathlib import Path
 
 import kvorum
@@ -10,7 +11,8 @@ from kvorum.util.shell import path_word
 
 def test_only_one_module_quotes_for_a_shell() -> None:
     sources = Path(kvorum.__file__).parent.rglob("*.py")
-    assert [path.name for path in sources if b"shlex" in path.read_bytes()] == ["shell.py"]
+    quoting = re.compile(rb"shlex\.(quote|join)|from shlex import")
+    assert [path.name for path in sources if quoting.search(path.read_bytes())] == ["shell.py"]
 
 
 def test_an_ipv6_address_is_not_a_glob() -> None:

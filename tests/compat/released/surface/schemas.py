@@ -135,9 +135,20 @@ def _is_as_open(then: Any, now: Any) -> bool:
     """Return whether the constraint ``now`` is unchanged or excludes no more than ``then``."""
     if isinstance(then, str) and now.startswith(f"{then}|"):
         return True  # The pattern has gained an alternative.
+    if isinstance(then, str) and _has_only_gained_words(then, now):
+        return True
     if isinstance(then, str) and (old := _UP_TO.fullmatch(then)) and (new := _UP_TO.fullmatch(now)):
         return old[1] == new[1] and int(old[2]) <= int(new[2])
     return then == now or (isinstance(then, Mapping) and _refused(now) <= _refused(then))
+
+
+def _has_only_gained_words(then: str, now: str) -> bool:
+    """Return whether two patterns differ only by words added to groups such as ``(s|m|h)``."""
+    group = re.compile(r"\(([a-z|]+)\)")
+    if "(?" in then or group.sub("()", then) != group.sub("()", now):  # A lookahead can negate.
+        return False
+    pairs = zip(group.findall(then), group.findall(now), strict=True)
+    return all(set(old.split("|")) <= set(new.split("|")) for old, new in pairs)
 
 
 def _refused(schema: Mapping[str, Any]) -> frozenset[str]:
