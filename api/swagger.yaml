@@ -206,17 +206,18 @@ paths:
         in: header
         required: false
         description: Write only if the key has this ETag (its `modRevision`, as in `"42"`). `*` requires
-          the key to exist.
+          the key to exist. An empty value gets 400.
         schema:
           type: string
-          pattern: ^([*]|"[1-9][0-9]{0,17}")$
+          pattern: ^([*]|"[1-9][0-9]{0,17}")?$
       - name: If-None-Match
         in: header
         required: false
         description: Write only if the key does not have this ETag. `*` requires the key not to exist.
+          An empty value gets 400.
         schema:
           type: string
-          pattern: ^([*]|"[1-9][0-9]{0,17}")$
+          pattern: ^([*]|"[1-9][0-9]{0,17}")?$
       - name: Prefer
         in: header
         required: false
@@ -340,17 +341,18 @@ paths:
         in: header
         required: false
         description: Write only if the key has this ETag (its `modRevision`, as in `"42"`). `*` requires
-          the key to exist.
+          the key to exist. An empty value gets 400.
         schema:
           type: string
-          pattern: ^([*]|"[1-9][0-9]{0,17}")$
+          pattern: ^([*]|"[1-9][0-9]{0,17}")?$
       - name: If-None-Match
         in: header
         required: false
         description: Write only if the key does not have this ETag. `*` requires the key not to exist.
+          An empty value gets 400.
         schema:
           type: string
-          pattern: ^([*]|"[1-9][0-9]{0,17}")$
+          pattern: ^([*]|"[1-9][0-9]{0,17}")?$
       - name: Prefer
         in: header
         required: false
@@ -453,17 +455,18 @@ paths:
         in: header
         required: false
         description: Write only if the key has this ETag (its `modRevision`, as in `"42"`). `*` requires
-          the key to exist.
+          the key to exist. An empty value gets 400.
         schema:
           type: string
-          pattern: ^([*]|"[1-9][0-9]{0,17}")$
+          pattern: ^([*]|"[1-9][0-9]{0,17}")?$
       - name: If-None-Match
         in: header
         required: false
         description: Write only if the key does not have this ETag. `*` requires the key not to exist.
+          An empty value gets 400.
         schema:
           type: string
-          pattern: ^([*]|"[1-9][0-9]{0,17}")$
+          pattern: ^([*]|"[1-9][0-9]{0,17}")?$
       - name: Prefer
         in: header
         required: false
@@ -554,10 +557,10 @@ paths:
         in: header
         required: false
         description: Write only if the key has this ETag (its `modRevision`, as in `"42"`). `*` requires
-          the key to exist.
+          the key to exist. An empty value gets 400.
         schema:
           type: string
-          pattern: ^([*]|"[1-9][0-9]{0,17}")$
+          pattern: ^([*]|"[1-9][0-9]{0,17}")?$
       - name: Prefer
         in: header
         required: false

@@ -137,13 +137,13 @@ KeyTtl = Annotated[
         maximum=schemas.TTL_S_MAX,
     ),
 ]
-_TAG_PATTERN = '^([*]|"[1-9][0-9]{0,17}")$'
+_TAG_PATTERN = '^([*]|"[1-9][0-9]{0,17}")?$'
 IfMatch = Annotated[
     str | None,
     in_header(
         "If-Match",
         'Write only if the key has this ETag (its `modRevision`, as in `"42"`). `*` requires the '
-        "key to exist.",
+        "key to exist. An empty value gets 400.",
         pattern=_TAG_PATTERN,
     ),
 ]
@@ -151,7 +151,8 @@ IfNoneMatch = Annotated[
     str | None,
     in_header(
         "If-None-Match",
-        "Write only if the key does not have this ETag. `*` requires the key not to exist.",
+        "Write only if the key does not have this ETag. `*` requires the key not to exist. "
+        "An empty value gets 400.",
         pattern=_TAG_PATTERN,
     ),
 ]
