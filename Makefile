@@ -24,7 +24,7 @@ UNCOMPILED_BY_DEFAULT = $(if $(COMPILED),,--build-arg COMPILED=0)
 .DEFAULT_GOAL := help
 .PHONY: compiled-package programs runtime run-tiers types rules
 .PHONY: image image-test kind kind-down kind-test compose-test systemd-test dist installs wheels test-compiled soak object-stores generated-clients
-.PHONY: gate ci check-workflows release release-image release-image-test site publish pypi github-release audit
+.PHONY: gate ci test-changed check-workflows release release-image release-image-test site publish pypi github-release audit
 .PHONY: console console-scale help setup cluster test test-system test-deploy test-long etcd sim sim-coverage chaos upgrade coverage check fix generate lock clean accidents explore mutants pods bench
 
 ##@ Everyday targets
@@ -74,6 +74,12 @@ test-deploy: run-tiers ## chart, alerts, console, pods and chaos tests; needs ro
 test-long: setup programs ## tests that are too slow for CI, then `make accidents` unless ARGS selects tests; needs root
 	@$(BIN)/pytest --tier=long $(ARGS)
 	$(if $(ARGS),,@$(MAKE) --no-print-directory accidents)
+
+# A release is recorded after its gate, so the newest record is that of the last release.
+PRINT_LAST_RELEASE := from tests.compat.released.kept import COMMITS; print(COMMITS[-1].name)
+
+test-changed: setup programs ## the long tests whose files were added or changed since the last release; needs root
+	@$(BIN)/python -m tools.gate.changed_tests "$$($(BIN)/python -c '$(PRINT_LAST_RELEASE)')"
 
 # Most other tests pass fakes, which compiled code rejects because it checks types at run time.
 COMPILED_TESTS := tests/unit/raft tests/unit/mvcc tests/unit/net/http2 tests/unit/transport tests/properties \

@@ -140,6 +140,7 @@ STEPS = (
         reads=Reads.TESTS,
     ),
     Step("object-stores", Lane.PROCESSES, requires=(programs("zstd"),), reads=Reads.TESTS),
+    Step("test-changed", Lane.PROCESSES, requires=(root_user,)),
     Step("console-scale", Lane.ALONE, Build.COMPILED_PACKAGE, (root_user,), reads=Reads.COMMON),
     Step(
         "compose-test",
