@@ -15,6 +15,9 @@ class AbsentFounders(Workload):
         founders = [machine.name for machine in self.cluster.machines if machine.tenant.is_founder]
         self.cluster.network.divide(founders[:3], founders[3:])
 
+    def heal(self) -> None:
+        self.cluster.network.heal()
+
     def check(self, oracle: Oracle) -> None:
         assert oracle.revision > 0
         assert None not in oracle.attributions[1:], "a revision has no time or author"
