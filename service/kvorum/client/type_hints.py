@@ -328,7 +328,7 @@ def hints_of(kind: type) -> dict[str, Any]:
     """Return the annotations of a class. One that has an undefined name is ``Any``, and marked."""
     with suppress(NameError):
         return get_type_hints(kind, include_extras=True)
-    hints = {}
+    hints: dict[str, Any] = {}
     for base in reversed(kind.__mro__):
         # As in get_type_hints, the names of the module take precedence over those of the class.
         names = {**vars(base), **getattr(sys.modules.get(base.__module__), "__dict__", {})}
@@ -394,7 +394,7 @@ def _fields_of_class(kind: type) -> tuple[Field, ...] | None:
         if tag_field := kind.__struct_config__.tag_field:
             hints[tag_field] = Any
     elif _is_data_class(kind) or hasattr(kind, "__total__"):
-        hints = hints_of(kind)
+        hints = hints_of(kind)  # type: ignore[arg-type]  # mypy takes the class as unhashable.
     else:
         return None
     return tuple(Field(name, name, tuple(choices_of(hint))) for name, hint in hints.items())
