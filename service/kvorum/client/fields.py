@@ -57,7 +57,7 @@ class Checked(NamedTuple):
     problems: list[Remark]
     warnings: list[Remark]
     other_keys: KeysByPrefix = MappingProxyType({})
-    """What the sources of valid settings have read beyond the keys under validation."""
+    """What the type's sources have read beyond the keys under validation."""
 
 
 class StandIn(NamedTuple):
@@ -220,7 +220,7 @@ class Fields:
         key = problems[0].key
         detail = f"key {key!r} does not match {name}: {summary(problems)}"
         error = TypeMismatch(detail, key=key, field=dotted(failures[0].path))
-        return Checked(MISSING, error, problems, warnings)
+        return Checked(MISSING, error, problems, warnings, validation.other_keys)
 
     def _nested(self, *, is_exact: bool) -> dict[str, Any]:
         """Build new nested dictionaries. A key overrides that field of its parent's JSON object.

@@ -43,6 +43,8 @@ def report_of(
     written_at = {item.key: item.mod_revision for item in keys.items}
     # A long list is cut, and the writer must see the warning about the key that it has written.
     warnings = sorted(checked.warnings, key=lambda warning: -written_at.get(warning.key, 0))
+    if checked.problems and checked.other_keys and not _is_still_valid(kind, valid):
+        valid_revision = 0  # Another prefix has changed, so no rollback of these keys helps.
     fix = []
     if checked.problems and valid is not None and valid_revision:
         fix = _fix(kind, keys, checked.problems, valid, valid_revision)
@@ -62,6 +64,14 @@ def report_of(
 
 
 # --- The fix ---------------------------------------------------------------------------------
+
+
+def _is_still_valid(kind: Any, valid: SavedKeys | None) -> bool:
+    """Return whether keys are known to be valid with what the type's other sources read now."""
+    try:
+        return valid is not None and Fields(valid.prefix, valid.items).check(kind).error is None
+    except ClientError:
+        return False
 
 
 def changed_keys(old: Iterable[KeyValue], new: Iterable[KeyValue]) -> list[str]:

@@ -103,7 +103,7 @@ class MirrorState(Generic[T]):
         self._unlogged_source = ""  # The copy or file that ``value`` has just been taken from.
         # What each source last read. One in a cached function reads only in the first validation.
         self._other_keys: dict[str, list[KeyValue]] = {}
-        self._unchecked_cache: SavedKeys | None = None  # It needs keys that could not be read.
+        self._unchecked_cache: SavedKeys | None = None  # It needs the keys of another prefix.
         self._warned: set[Remark] = set()
         if application is not None and kind is None:
             raise InvalidRequest("application requires a type, which validates the settings")
@@ -154,6 +154,8 @@ class MirrorState(Generic[T]):
             if self.value is MISSING and self._cache and (saved := self._cache.load()):
                 self._unchecked_cache = saved
                 self._take_cache(StandIn(has_keys=True, other_keys=saved.other_keys))
+                if saved.other_keys:  # They may be outdated, such as a revoked password.
+                    self._unchecked_cache = saved
             if self.value is MISSING:
                 unknown = StandIn(has_keys=False, other_keys={})
                 defaults = Fields(self.prefix).check(self._kind, unknown)
@@ -235,9 +237,13 @@ class MirrorState(Generic[T]):
 
     def _take_cache(self, stand_in: StandIn | None = None) -> None:
         """Take the keys of the cache file, if they are valid and have not been validated before."""
-        if self._cache is not None and self._unchecked_cache is not None:
-            self._take(self._unchecked_cache, f"the cache file {self._cache.path}", stand_in)
-            self._unchecked_cache = None
+        saved = self._unchecked_cache
+        if self._cache is None or saved is None:
+            return
+        is_taken = self._take(saved, f"the cache file {self._cache.path}", stand_in)
+        self._unchecked_cache = None
+        if is_taken and stand_in is None:  # The other prefixes have just been read.
+            self._save(saved)
 
     def _take(self, saved: SavedKeys, source: str, stand_in: StandIn | None = None) -> bool:
         """Take saved keys if they are valid, and return whether they are."""

@@ -147,3 +147,30 @@ def test_a_cache_file_without_the_second_prefix_is_used_once_that_is_read(
         state.current()
     load(state, '"many"')
     assert (state.current().rate, state.current().db_host) == (2, "db-prod")
+
+
+def test_a_cache_file_does_not_outlast_a_change_of_the_second_prefix(
+    cluster: Cluster, tmp_path: Path
+) -> None:
+    kind = settings_class(cluster, "app/", "shared/")
+    load(started(cluster, kind, tmp_path / "cache"), "2")
+    cluster.values["shared/db_host"] = "db-new"
+    state = started(cluster, kind, tmp_path / "cache")
+    load(state, '"many"')
+    assert (state.current().rate, state.current().db_host) == (2, "db-new")
+    cluster.is_down = True
+    assert started(cluster, kind, tmp_path / "cache").current().db_host == "db-new"
+
+
+@pytest.mark.parametrize(("host", "rate", "fix"), [([], "3", []), ("db", '"many"', ["app/rate"])])
+def test_no_rollback_is_advised_for_an_invalid_second_prefix(
+    cluster: Cluster, host: object, rate: str, fix: list[str]
+) -> None:
+    kind = settings_class(cluster, "app/", "shared/")
+    state = MirrorState[Any]("app/", kind, 5, None, cluster, application=("shop", "v1"))
+    load(state, "2")
+    cluster.values["shared/db_host"] = host
+    state.publish(state.load(stored(rate=rate), 3))
+    verdict = state.report.verdict
+    assert verdict.problems
+    assert (verdict.rollback_keys, verdict.valid_revision) == (fix, 2 if fix else 0)
