@@ -12,6 +12,7 @@ from hypothesis import strategies as st
 from kvorum.raft.messages import EventKind
 from kvorum.raft.types import Role
 from tests.support.raft.chaos import Chaos, Recorder, long_schedule, schedule_from
+from tests.support.sampling import sampled
 
 
 @settings(max_examples=150)
@@ -32,7 +33,7 @@ def test_any_schedule_of_changes_is_safe_and_recovers(data: bytes, size: int, se
 
 
 @pytest.mark.parametrize("size", [1, 3, 4])
-@pytest.mark.parametrize("seed", range(10))
+@pytest.mark.parametrize("seed", sampled(range(10), range(3), others=pytest.mark.long))
 def test_long_runs_of_changes_are_safe_and_recover(size: int, seed: int) -> None:
     chaos = Chaos(size, seed, changing=True)
     for part in range(3):
@@ -42,7 +43,7 @@ def test_long_runs_of_changes_are_safe_and_recover(size: int, seed: int) -> None
 
 
 @pytest.mark.parametrize("size", [3, 5])
-@pytest.mark.parametrize("seed", range(12))
+@pytest.mark.parametrize("seed", sampled(range(12), range(3), others=pytest.mark.long))
 def test_long_runs_are_safe_and_recover(size: int, seed: int) -> None:
     chaos = Chaos(size, seed)
     for part in range(4):

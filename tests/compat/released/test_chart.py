@@ -6,16 +6,18 @@ from typing import Any
 import pytest
 
 from tests.compat.released.kept import COMMITS, unpack_documents
-from tests.compat.released.tiers import in_tiers
 from tests.deploy.chart.helm import CHART, NAMESPACE, Manifest, helm, manifests
+from tests.support.sampling import sampled
 
 pytestmark = pytest.mark.deploy
 
 IMMUTABLE = ("podManagementPolicy", "selector", "serviceName", "volumeClaimTemplates")
 """The StatefulSet fields that Kubernetes does not allow an upgrade to change."""
+CHARTS = sampled(COMMITS, (COMMITS[0], *COMMITS[-2:]), others=pytest.mark.long)
+"""CI upgrades from the first release and the last two."""
 
 
-@pytest.fixture(scope="module", params=in_tiers(COMMITS, older=pytest.mark.long))
+@pytest.fixture(scope="module", params=CHARTS, ids=lambda commit: commit.name)
 def released(request: pytest.FixtureRequest, tmp_path_factory: pytest.TempPathFactory) -> Path:
     """Unpack the chart of a released version."""
     tree = unpack_documents(request.param, tmp_path_factory.mktemp("chart"))

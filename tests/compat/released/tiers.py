@@ -8,9 +8,9 @@ from pathlib import Path
 
 import pytest
 
-from tests.compat.released.kept import V_0_7, V_0_8, V_0_9
+from tests.compat.released.kept import AFTER_0_7, V_0_7, V_0_8, V_0_9
 
-OLDER = (V_0_7.name, V_0_8.name, V_0_9.name, "level-10")
+OLDER = (V_0_7.name, AFTER_0_7.name, V_0_8.name, V_0_9.name, "level-10")
 """Records with the formats of a later one. Only ``make test-long`` runs their slow tests."""
 
 

@@ -1,4 +1,4 @@
-"""The sequences that CI runs, with their outcomes. Most have exposed a fault, or a mutant."""
+"""The sequences that pytest runs, with their outcomes. Most have exposed a fault, or a mutant."""
 
 from contextlib import closing
 

@@ -16,8 +16,30 @@ from tests.faults.accidents.steps import KINDS, STAGES, Step, next_steps, parse_
 from tests.faults.accidents.trial import ADVICE_WORKS, UNDETECTABLE, Trial
 from tests.faults.mutants.catalogue import MUTANTS
 from tests.faults.mutants.mutant import planted
+from tests.support.sampling import sampled
 
 DESIGN = Path(__file__).parents[3] / "docs/internals/design.md"
+
+IN_CI = (
+    "away:b crash:c back:b",
+    "delete_snapshots:abc",
+    "revert:a add_member:abc",
+    "damage_memory:ab damage_snapshot:c",
+    "clone:b rehearsal_copy:a",
+    "old_image:abc",
+    "crash:a old_image:bc compact:abc restart:bc",
+    "log_unmounted:abc",
+    "unreadable:abc restart:a",
+    "no_wait damage_memory:abc rehearsal_copy:ab late_mount:bc",
+    "damage_log:b@1 rehearsal_copy:ac",
+    "restored empty_disk:a@1 delete:bc",
+    "five empty_disk:b@3 rehearsal_copy:ac",
+    "no_wait damage_log:b@2 away:ab empty_disk:ac",
+    "grown upgrade:ab start_unmounted:bc image_before_scale_up:a",
+    "foreign_log:b",
+    "old_copy:abc",
+)
+"""Together they have every set-up, every kind and stage of step, and every outcome of SAMPLE."""
 
 pytestmark = pytest.mark.filterwarnings("ignore:.*use of fork:DeprecationWarning")  # no threads
 
@@ -35,10 +57,10 @@ def run(trials, text):
     return forked(partial(run_sequence, trials[setup], sequence))
 
 
-@pytest.mark.parametrize(("text", "outcome"), SAMPLE.items())
-def test_sequence(trials, text, outcome):
+@pytest.mark.parametrize("text", sampled(SAMPLE, IN_CI, others=pytest.mark.long))
+def test_sequence(trials, text):
     result = run(trials, text)
-    assert (result.error, result.outcome) == ("", outcome)
+    assert (result.error, result.outcome) == ("", SAMPLE[text])
 
 
 @pytest.mark.parametrize(
@@ -73,11 +95,12 @@ def test_no_empty_or_outdated_node_leads_beside_a_peer_with_the_data(text):
 
 
 def test_the_sample_has_every_set_up_and_every_kind_and_stage_of_step():
-    setups, sequences = zip(*map(parse_sequence, SAMPLE), strict=True)
+    setups, sequences = zip(*map(parse_sequence, IN_CI), strict=True)
     steps = [step for sequence in sequences for step in sequence]
     assert set(setups) == set(SETUPS)
     assert {step.kind for step in steps} == set(KINDS)
     assert {step.stage for step in steps} == {0, *STAGES}
+    assert {SAMPLE[text] for text in IN_CI} == set(SAMPLE.values())
 
 
 def test_mirror_images_are_left_out_only_while_the_followers_are_alike(trials):

@@ -29,7 +29,9 @@ def _unheard(_line: str) -> None:
 @pytest.mark.parametrize(
     "bounds",
     [
-        Bounds(terms=2, ticks=2, entries=0, messages=2, crashes=0),
+        pytest.param(
+            Bounds(terms=2, ticks=2, entries=0, messages=2, crashes=0), marks=pytest.mark.long
+        ),
         Bounds(terms=1, ticks=1, entries=1, messages=2, crashes=1, duplicates=1),
         Bounds(led=1, terms=1, ticks=0, crashes=0, forwards=1, reads=1),
         pytest.param(

@@ -13,6 +13,7 @@ from tests.faults.mutants.__main__ import main, row
 from tests.faults.mutants.catalogue import MUTANTS
 from tests.faults.mutants.hunt import SEEDS_MAX, Endless, Verdict, fails, hunt, limited
 from tests.faults.mutants.mutant import Edit, Mutant, planted
+from tests.support.sampling import sampled
 
 SAMPLE = (
     "latest-timeline-by-clock",
@@ -34,6 +35,14 @@ SAMPLE = (
     "lost-revision-trusted",
     "fixed-settings-not-reread",
 )
+IN_CI = (
+    "latest-timeline-by-clock",
+    "own-vote-not-synced",
+    "learner-counted",
+    "transfer-without-catching-up",
+    "missed-copy-not-repaired",
+)
+"""Each is hunted by another kit. ``test_sabotage.py`` shows that the simulator detects bugs."""
 HARMLESS = Mutant(
     "harmless",
     "nothing is different",
@@ -42,7 +51,7 @@ HARMLESS = Mutant(
 )
 
 
-@pytest.mark.parametrize("name", SAMPLE)
+@pytest.mark.parametrize("name", sampled(SAMPLE, IN_CI, others=pytest.mark.long))
 def test_a_mutant_is_found(name: str) -> None:
     verdict = hunt(MUTANTS[name])
     assert verdict.kit

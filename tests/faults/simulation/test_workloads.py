@@ -12,7 +12,19 @@ SEEDS = range(1, 40)
 CASES = (*VERDICTS, *RETENTION_VERDICTS)
 
 
-@pytest.mark.parametrize(("mutant", "verdict"), CASES, ids=[each.name for each, _ in CASES])
+def cases():
+    """Keep the first bug of each kit in CI, and mark the others as long."""
+    parameters = []
+    kits_in_ci = set()
+    for mutant, verdict in CASES:
+        kit = mutant.kits[0]
+        marks = pytest.mark.long if kit in kits_in_ci else ()
+        kits_in_ci.add(kit)
+        parameters.append(pytest.param(mutant, verdict, id=mutant.name, marks=marks))
+    return parameters
+
+
+@pytest.mark.parametrize(("mutant", "verdict"), cases())
 def test_a_planted_bug_is_detected(mutant: Mutant, verdict: str) -> None:
     with planted(mutant), pytest.raises(Failed, match=verdict):
         hunt(mutant)

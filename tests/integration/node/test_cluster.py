@@ -14,6 +14,7 @@ from kvorum.mvcc.commands import Put
 from kvorum.mvcc.types import Outcome
 from tests.integration.node.clients import assert_same_state, value
 from tests.support.node_cluster import NodeCluster, cluster_of
+from tests.support.sampling import sampled
 from tests.support.virtual_time import in_virtual_time
 
 
@@ -47,7 +48,7 @@ async def test_many_writes_at_once_share_few_entries() -> None:
         assert cluster[leader].core.state.log.last_index - before <= 6
 
 
-@pytest.mark.parametrize("seed", range(8))
+@pytest.mark.parametrize("seed", sampled(range(8), range(2), others=pytest.mark.long))
 @in_virtual_time
 async def test_no_request_is_left_behind_by_random_faults(seed: int) -> None:
     """The simulator checks the outcomes of such runs, but not the nodes' queues."""

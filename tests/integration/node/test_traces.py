@@ -16,6 +16,7 @@ from kvorum.telemetry.audit import Event
 from kvorum.telemetry.spans import SpanContext
 from tests.support.node_cluster import DEFAULT_TIMING, NodeCluster, cluster_of
 from tests.support.recorded_spans import TRACE, Recorded, RecordedSpans
+from tests.support.sampling import sampled
 from tests.support.virtual_time import in_virtual_time
 
 AGE_S = AGE_NS_MAX / 1e9 + 0.1
@@ -261,7 +262,7 @@ async def test_a_read_without_a_leader_fails_in_its_span_too() -> None:
         assert not spans.named("kvorum.read")
 
 
-@pytest.mark.parametrize("seed", range(6))
+@pytest.mark.parametrize("seed", sampled(range(6), range(2), others=pytest.mark.long))
 @in_virtual_time
 async def test_no_span_stays_open_under_faults(seed: int) -> None:
     """After crashes, partitions and message loss, every span has ended and none is retained."""

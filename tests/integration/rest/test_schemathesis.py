@@ -43,6 +43,25 @@ pytest_plugins = ["schemathesis.pytest.plugin"]
 EXAMPLES = 15
 WAIT_S_MAX = 0.02
 STREAMS = ["watchKeys", "observeElection"]
+IN_CI = [
+    "getKey",
+    "putKey",
+    "compareAndSetKey",
+    "listKeys",
+    "keyHistory",
+    "txn",
+    "grantLease",
+    "acquireLock",
+    "proclaim",
+    "login",
+    "addRole",
+    "createToken",
+    "clusterStatus",
+    "transferLeadership",
+    "setRetention",
+    "readyz",
+]
+"""Operations from each group of routes. ``tests/unit/rest/test_openapi.py`` covers all of them."""
 REFUSALS = ["4xx"]  # For invalid requests. A mutated path may get a 404.
 _REQUEST_ID = re.compile(r"[!-~]{1,90}")
 
@@ -129,7 +148,8 @@ def furnished(base_url: str) -> None:
         client.put("/key/colour", json={"value": {"colour": "green"}}).raise_for_status()
 
 
-answered_at_once = schema.exclude(operation_id=STREAMS)
+in_ci = schema.include(operation_id=IN_CI)
+others = schema.exclude(operation_id=[*IN_CI, *STREAMS])
 streamed = schema.include(operation_id=STREAMS)
 bounded = settings(
     max_examples=EXAMPLES,
@@ -139,13 +159,28 @@ bounded = settings(
 )
 
 
-@answered_at_once.parametrize()
+@in_ci.parametrize()
 @bounded
 @pytest.mark.usefixtures("furnished")
 def test_responses_match_the_openapi_document(
     case: AnyCase, base_url: str, session: requests.Session
 ) -> None:
     case.call_and_validate(base_url=base_url, session=session, checks=CHECKS)
+
+
+@pytest.mark.long
+@others.parametrize()
+@bounded
+@pytest.mark.usefixtures("furnished")
+def test_the_other_responses_match_the_openapi_document(
+    case: AnyCase, base_url: str, session: requests.Session
+) -> None:
+    case.call_and_validate(base_url=base_url, session=session, checks=CHECKS)
+
+
+def test_the_sampled_operations_exist() -> None:
+    found = [each.ok().definition.raw["operationId"] for each in in_ci.get_all_operations()]
+    assert sorted(found) == sorted(IN_CI)
 
 
 @streamed.parametrize()

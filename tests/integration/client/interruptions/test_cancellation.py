@@ -13,13 +13,16 @@ import pytest
 
 from tests.integration.client.interruptions.application import TTL_S, Application
 from tests.integration.client.interruptions.scenarios import SCENARIOS
+from tests.support.sampling import sampled
 
 NewApplication = Callable[[], Application]
 
 SILENCE_S = 2.5
 """Longer than the 2 s after which the client gives up waiting for a release."""
 
-each_scenario = pytest.mark.parametrize("name", SCENARIOS)
+TWICE_IN_CI = ("put", "watch", "lease", "lock", "started_mirror", "close")
+"""A request, a stream, and each kind of cleanup that a second interruption can cut short."""
+WAIT_FOR_A_RELEASE = ("lease", "lock")
 
 
 class Run:
@@ -82,7 +85,7 @@ def timeout(kind: str) -> type[BaseException]:
     return asyncio.CancelledError if kind == "async" else TimeoutError
 
 
-@each_scenario
+@pytest.mark.parametrize("name", SCENARIOS)
 @pytest.mark.parametrize(
     ("error_of", "silence_s"), [(timeout, 0), (ctrl_c, SILENCE_S)], ids=["healthy", "silent"]
 )
@@ -103,7 +106,7 @@ def test_one_interruption(
     assert runs
 
 
-@each_scenario
+@pytest.mark.parametrize("name", sampled(SCENARIOS, TWICE_IN_CI, others=pytest.mark.long))
 def test_two_interruptions(
     kind: str,
     name: str,
@@ -120,3 +123,7 @@ def test_two_interruptions(
         if not run.interrupted_s:
             break
     record_property("runs", runs)
+    assert first, "no run was interrupted"
+    # Some operations never wait again after an interruption, so they have no pair of points.
+    if name in WAIT_FOR_A_RELEASE:
+        assert runs, "no run was interrupted twice"

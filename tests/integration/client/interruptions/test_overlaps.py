@@ -18,6 +18,7 @@ from kvorum.client.txn import put
 from tests.integration.client.interruptions.application import TTL_S, Application, Use
 from tests.integration.client.interruptions.scenarios import RECIPES
 from tests.support.client.scripted import settled
+from tests.support.sampling import sampled
 
 BLOCK_S = 0.1
 WAIT_S = 0.3
@@ -199,6 +200,8 @@ SUBJECTS = (
     Watch,
     Range,
 )
+IN_CI = (Lock, Lease, Registration, Watch, Range)
+"""The other subjects are further kinds of locks and of background recipes."""
 
 
 class Overlap:
@@ -239,7 +242,7 @@ class Overlap:
         await app.close()
 
 
-@pytest.mark.parametrize("subject", SUBJECTS)
+@pytest.mark.parametrize("subject", sampled(SUBJECTS, IN_CI, others=pytest.mark.long))
 def test_two_calls_overlap(
     subject: type[Subject],
     new_application: Callable[[], Application],
