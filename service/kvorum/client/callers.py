@@ -12,6 +12,7 @@ import os
 import sys
 import threading
 import weakref
+from collections.abc import Container
 from contextvars import ContextVar
 from dataclasses import dataclass, field, replace
 from types import FrameType
@@ -21,6 +22,8 @@ Runner = int | weakref.ref[Any] | None
 """The ID of a thread, or a weak reference to a task."""
 
 _POOL_MODULES = ("concurrent.futures.thread", "multiprocessing.pool")
+_ANCESTORS_MAX = 16
+"""Bounds the memory of tasks that each start the next one. Earlier ancestors are forgotten."""
 
 
 @dataclass(frozen=True)
@@ -33,6 +36,8 @@ class Caller:
 
     runner: Runner = field(compare=False)
     identity: object = field(default_factory=object)
+    ancestors: tuple[object, ...] = field(default=(), compare=False)
+    """The identities of the callers whose marks it has inherited and replaced, nearest first."""
 
     def copy(self) -> "Caller":
         return replace(self)
@@ -50,9 +55,11 @@ releaser: Mark = ContextVar("kvorum_releaser", default=None)
 def mark_context(mark: Mark, runner: Runner) -> Caller:
     """Set ``mark`` to the running code, whose task or thread is ``runner``, and return it."""
     caller = mark.get()
-    if caller is None or caller.runner != runner:
-        caller = Caller(runner)
-        mark.set(caller)
+    if caller is not None and caller.runner == runner:
+        return caller
+    ancestors = () if caller is None else (caller.identity, *caller.ancestors)
+    caller = Caller(runner, ancestors=ancestors[:_ANCESTORS_MAX])
+    mark.set(caller)
     return caller
 
 
@@ -69,14 +76,14 @@ class Origin:
     """The code that calls ``acquire()`` or ``release()``. Creating it marks the current context.
 
     Attributes:
-        parent: The other caller whose context it has inherited, if any.
+        parent: The nearest of its ancestors that is among ``known``, if any.
         job: The first frame of the pool job that made the call, if any.
     """
 
-    def __init__(self, runner: Runner, mark: Mark) -> None:
-        parent = mark.get()
+    def __init__(self, runner: Runner, mark: Mark, known: Container[Caller] = ()) -> None:
         self.caller = mark_context(mark, runner).copy()
-        self.parent = None if parent is None or parent == self.caller else parent.copy()
+        ancestors = (Caller(None, identity) for identity in self.caller.ancestors)
+        self.parent = next((ancestor for ancestor in ancestors if ancestor in known), None)
         self.job = _pool_job(inspect.currentframe())
         self.pid = os.getpid()
         self._mark = mark

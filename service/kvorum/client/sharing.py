@@ -24,9 +24,10 @@ caller that released it, with no other caller waiting or holding in between. For
 task stays the leader if a background task releases after each loss, and campaigns again.
 
 A task or thread that acquires and then returns has acted on behalf of another caller, and counts as
-that caller. For a task, that is the caller whose context it has inherited. If that is the owner,
-others may have held the lock in between, but the task must not have waited for the owner's own
-acquisition. A thread has no such context, so it counts if there was no other caller in between.
+that caller. For a task, that is the nearest user of the lock whose context it has inherited. If
+that is the owner, others may have held the lock in between, but the task must not have waited for
+the owner's own acquisition. A thread has no such context, so it counts if there was no other caller
+in between.
 
 Unknown callers
 ---------------
@@ -216,8 +217,12 @@ def _release_order(acquisition: Acquisition) -> tuple[bool, bool, int]:
     return acquisition.holder.is_held, acquisition.is_in_block, acquisition.token
 
 
-def _is_block_of_another(acquisition: Acquisition, runner: Runner) -> bool:
-    """Return whether a block holds it, and the running code was not started in that block."""
+def _is_block_of_another(
+    acquisition: Acquisition, former: Acquisition | None, runner: Runner
+) -> bool:
+    """Return whether a block holds it that neither is the running code's, nor has started it."""
+    if former is not None and acquisition.is_handed_over and acquisition.continues(former):
+        return False  # A task or thread has entered the block on its behalf.
     is_held_by_block = acquisition.is_in_block and acquisition.holder.is_held
     return is_held_by_block and not acquisition.origin.has_started(runner)
 
@@ -242,7 +247,7 @@ class Acquisitions(Generic[A]):
         if released is not previous:
             released_by = None
         return Attempt(
-            Origin(runner, acquirer),
+            Origin(runner, acquirer, known=self._last_of),
             held=[acquisition for acquisition in live if acquisition.holder.is_held],
             previous=previous,
             is_by_releaser=released_by is not None and released_by.is_running(runner),
@@ -330,7 +335,7 @@ class Acquisitions(Generic[A]):
                 return self._end_one_of(self._successors(former), confirmed)
         live = [each for each in self._possible(runner) if each.is_live]
         has_released = former is not None or releaser.get() in self._releasers
-        if has_released and all(_is_block_of_another(each, runner) for each in live):
+        if has_released and all(_is_block_of_another(each, former, runner) for each in live):
             return None
         return self._end_one_of(live, confirmed)
 

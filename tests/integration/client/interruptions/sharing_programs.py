@@ -189,6 +189,33 @@ async def a_task_of_the_owner_acquires_after_another_holder(
     await settled(shared.release())
 
 
+@program
+async def a_helper_of_the_owner_takes_another_lock_first(app: Application, create: Create) -> None:
+    shared = create(app.client)
+
+    async def acquire_under_another_lock() -> None:
+        async with app.block(app.client.lock("other")):
+            await acquire_elsewhere(app, shared)
+
+    async with app.block(shared):
+        pass
+    await join(app.spawn(acquire_under_another_lock))
+    await check_holds(app, shared, holds=True)
+    await settled(shared.release())
+
+
+@program
+async def a_helper_of_the_owner_enters_its_block(app: Application, create: Create) -> None:
+    shared = create(app.client)
+    block = app.block(shared)
+    async with block:
+        pass
+    await join(app.spawn(block.__aenter__))
+    await settled(shared.release())
+    assert not app.node.leased_keys
+    await block.__aexit__(None, None, None)
+
+
 # --- Acquisitions that do not ----------------------------------------------------------------
 
 
