@@ -8,8 +8,9 @@ before the first test: it points the ``KVORUM_…`` variables and all clients of
 test node for the rest of the run. A client that is created earlier, on import, is redirected as it
 is created. The run's summary reports what was replaced. ``--kvorum-redirect`` has three modes:
 
-- ``on`` also starts the node as soon as the plugin is loaded, and from then on keeps the real
-  cluster out of KVORUM_ENDPOINT until the process exits. Only this mode is guaranteed.
+- ``on`` also replaces a cluster in KVORUM_ENDPOINT as soon as the plugin is loaded, and keeps it
+  out until the process exits. The real values return only if a conftest or a later
+  ``pytest.main()`` chooses another mode. Only this mode is guaranteed.
 - ``off`` never takes over. A fixture replaces the variables only while it is in use.
 - ``auto`` takes over if a collected test requests a fixture, if ``fixture_search`` finds a use in
   the project, or else when a fixture starts. Before that and after the run, the variables name the
@@ -20,7 +21,7 @@ is created. The run's summary reports what was replaced. ``--kvorum-redirect`` h
 import os
 import shlex
 from collections.abc import Iterator, Sequence
-from contextlib import ExitStack, contextmanager
+from contextlib import ExitStack, contextmanager, suppress
 from functools import cached_property
 from itertools import pairwise
 from typing import TYPE_CHECKING, Any
@@ -43,6 +44,9 @@ _REDIRECT_HELP = (
 )
 _IN_PROJECT = "a test of this project requests a kvorum fixture"
 
+_left_behind: list["StandIn"] = []
+"""The stand-in of the last finished run, which the next ``pytest.main()`` continues or undoes."""
+
 
 class _Nodes:
     """The clusters of one pytest run, and the application's clients that must use them."""
@@ -60,7 +64,7 @@ class _Nodes:
         self._active: list[LocalCluster] = []  # Of the fixtures in use; the last one counts.
         self._clients: WeakSet[Any] = WeakSet()
         self._real_endpoints: set[str] = set()
-        self._stand_in: StandIn | None = None  # Only in the mode "on".
+        self._stand_in = _left_behind.pop() if _left_behind else None
         self._has_taken_over = False
         self._start_error: Exception | None = None
         self._unused_endpoints: tuple[str, ...] = ()  # In place of a node that has not started.
@@ -70,34 +74,45 @@ class _Nodes:
         """Handle the clients that exist, and each one that is created from now on."""
         client_hooks.on_created.append(self._client_created)
         existing = client_hooks.existing.copy()
-        if _is_on(self._config):
-            self._hide_real_cluster()
+        self.follow_mode()
         for client, is_from_env in existing.items():
             self._client_created(client, is_from_env)
 
-    def _hide_real_cluster(self) -> None:
-        """Start the single node, and put it into the environment for good."""
+    def follow_mode(self) -> None:
+        """Keep the real cluster out of the environment if the mode is "on", or else put it back.
+
+        Several hooks call this, because the project can change the mode or load a .env file.
+        """
+        if self._has_taken_over:
+            return
+        if _is_on(self._config):
+            from kvorum.testing.redirect import StandIn
+
+            self._stand_in = self._stand_in or StandIn()
+            self._stand_in.apply(lambda: self._stand_in_url)
+        elif self._stand_in:
+            self._stand_in.restore()
+
+    @cached_property
+    def _stand_in_url(self) -> str:
+        """The single node's URL, or an unused port if no test will run or the node cannot start."""
         from kvorum.testing.cluster import reserve_address
-        from kvorum.testing.redirect import StandIn
 
-        try:
-            [url] = self._cluster(1).endpoints
-        except (OSError, RuntimeError):
+        options = self._config.known_args_namespace
+        if not (options.help or options.version):
             # A conftest may yet put the server on the PATH. take_over() tries again, and reports.
-            url = f"http://{reserve_address(self._stack)}"
-        self._stand_in = StandIn(url)
-        self._stand_in.apply()
-
-    def keep_real_cluster_hidden(self) -> None:
-        """Replace a URL that the project has put into the environment, such as from a .env file."""
-        if self._stand_in and not self._has_taken_over:
-            self._stand_in.apply()
+            with suppress(OSError, RuntimeError):
+                return self._cluster(1).endpoints[0]
+        return f"http://{reserve_address(self._stack)}"
 
     def _client_created(self, client: Any, is_from_env: bool) -> None:
         """Take charge of a client that the environment has configured."""
         from kvorum.client.environment import DEFAULT_ENDPOINT
         from kvorum.testing.redirect import redirect
 
+        if self._stand_in and not (self._has_taken_over or _is_on(self._config)):
+            self._stand_in.restore()
+            self._stand_in.correct(client)
         if not (self._has_taken_over or self._active):
             self._note_real_endpoints()
         endpoints = client.router.endpoints
@@ -117,7 +132,7 @@ class _Nodes:
 
     @property
     def _mode(self) -> str:
-        if self._stand_in:
+        if _is_on(self._config):
             return "on"
         config = self._config  # Its options are not yet complete while a conftest is imported.
         early = getattr(config.known_args_namespace, "kvorum_redirect", None)
@@ -169,7 +184,7 @@ class _Nodes:
 
         if self._has_taken_over:
             return
-        self.keep_real_cluster_hidden()
+        self.follow_mode()
         self._note_real_endpoints()
         self._report_replacement(reason)
         if self._mode == "off":
@@ -208,7 +223,9 @@ class _Nodes:
 
     def close(self) -> None:
         client_hooks.on_created.remove(self._client_created)
-        self.keep_real_cluster_hidden()
+        self.follow_mode()
+        if self._stand_in:
+            _left_behind[:] = [self._stand_in]
         with self._stack:
             if self._clusters:
                 from kvorum.testing.redirect import stop_recipes
@@ -263,17 +280,23 @@ def pytest_addoption(parser: pytest.Parser, pluginmanager: pytest.PytestPluginMa
     parser.addini("kvorum_redirect", "the default of --kvorum-redirect", default="auto")
     config = pluginmanager.get_plugin("pytestconfig")
     # pytest.main(plugins=...) registers a plugin before the configuration is read.
-    if config is not None and hasattr(config, "known_args_namespace") and _is_on(config):
+    if config is None or not hasattr(config, "known_args_namespace"):
+        return
+    if _is_on(config):
         _nodes(config)
+    elif _left_behind:
+        _left_behind[0].restore()
 
 
 def _is_on(config: pytest.Config) -> bool:
     """Return whether the mode is "on", even if pytest has not yet parsed this plugin's option."""
     mode = config.getini("kvorum_redirect")
+    # The command line takes precedence over a conftest that assigns to config.option.
+    early = getattr(config.known_args_namespace, "kvorum_redirect", None)
     if config.args:  # They are set once all options are parsed.
-        return bool((config.getoption("kvorum_redirect", None) or mode) == "on")
+        return bool((early or config.getoption("kvorum_redirect", None) or mode) == "on")
     if hasattr(config.known_args_namespace, "kvorum_redirect"):
-        return bool((config.known_args_namespace.kvorum_redirect or mode) == "on")
+        return bool((early or mode) == "on")
     from_variable = shlex.split(os.environ.get("PYTEST_ADDOPTS", ""))
     words = [*config.getini("addopts"), *from_variable, *map(str, config.invocation_params.args)]
     if any(word.startswith("@") for word in words):
@@ -294,25 +317,31 @@ def pytest_load_initial_conftests(early_config: pytest.Config) -> None:
 @pytest.hookimpl(specname="pytest_load_initial_conftests")
 def pytest_before_initial_conftests(early_config: pytest.Config) -> None:
     """Run again after the plugins that set variables, such as pytest-env."""
-    _nodes(early_config).keep_real_cluster_hidden()
+    _nodes(early_config).follow_mode()
 
 
 def pytest_plugin_registered(manager: pytest.PytestPluginManager) -> None:
     """Run after each conftest is imported, and before its hooks."""
     config = manager.get_plugin("pytestconfig")
     if config is not None and _NODES in config.stash:
-        _nodes(config).keep_real_cluster_hidden()
+        _nodes(config).follow_mode()
 
 
 def pytest_configure(config: pytest.Config) -> None:
     # The earlier hooks are not called if a conftest loads this plugin.
-    _nodes(config).keep_real_cluster_hidden()
+    _nodes(config).follow_mode()
+
+
+@pytest.hookimpl(tryfirst=True)
+def pytest_sessionstart(session: pytest.Session) -> None:
+    """Run after every ``pytest_configure``, and before xdist starts its workers."""
+    _nodes(session.config).follow_mode()
 
 
 @pytest.hookimpl(tryfirst=True)
 def pytest_collectstart(collector: pytest.Collector) -> None:
     """Run before each test module is imported."""
-    _nodes(collector.config).keep_real_cluster_hidden()
+    _nodes(collector.config).follow_mode()
 
 
 def pytest_itemcollected(item: pytest.Item) -> None:
@@ -328,6 +357,7 @@ def pytest_collection_finish(session: pytest.Session) -> None:
         return
     nodes = _nodes(session.config)
     nodes.is_collecting = False
+    nodes.follow_mode()
     if reason := nodes.reason():
         nodes.take_over(reason)
 

@@ -8,14 +8,16 @@ cluster in the ``KVORUM_…`` variables. They are never moved back, since their 
 # ruff: noqa: SLF001  # The recipes have no public interface for the plugin.
 import json
 import os
-from collections.abc import Collection, Iterator, Mapping, Sequence
+from collections.abc import Callable, Collection, Iterator, Mapping, Sequence
 from contextlib import contextmanager
 from typing import Any
 
 from kvorum.client.environment import Environment
 from kvorum.client.errors import InvalidRequest
+from kvorum.client.http import short_socket_path
 from kvorum.client.leasing import lease_clock
-from kvorum.client.state import ClientState
+from kvorum.client.retry import socket_in
+from kvorum.client.state import ClientState, tls_context
 from kvorum.client.sync.runtime import started
 
 _INHERITED = "PYTEST_KVORUM_REPLACED"
@@ -23,34 +25,74 @@ _INHERITED = "PYTEST_KVORUM_REPLACED"
 
 
 class StandIn:
-    """A test node's URL, which takes the real cluster's place in the environment until exit.
+    """Puts a test node's URL in the real cluster's place in the environment, and can undo that.
 
     The URL is spelled differently from the one that the fixtures provide. The plugin can therefore
     treat a client for it like one for the real cluster, and move it to each test's nodes.
 
     Attributes:
-        urls: This stand-in's URL, and those of parent processes.
+        urls: The URLs that this process and its parents have put into the environment.
         replaced: The URLs that the environment has named instead.
     """
 
-    def __init__(self, node_url: str) -> None:
-        self._url = node_url.replace("127.0.0.1", "localhost")
+    def __init__(self) -> None:
         inherited = json.loads(os.environ.get(_INHERITED, "{}"))
-        self.urls: set[str] = {self._url, *inherited.get("urls", ())}
+        self.urls: set[str] = set(inherited.get("urls", ()))
         self.replaced: set[str] = set(inherited.get("replaced", ()))
+        self._written: dict[str, str] = {}  # By the variable's name, as are the originals.
+        self._originals: dict[str, str | None] = {}
 
-    def apply(self) -> None:
-        """Point the environment at the test node.
+    def apply(self, node_url: Callable[[], str]) -> None:
+        """If the environment names a cluster, point it at the test node.
 
-        Other variables stay, because an application may require them on import. The node ignores
-        credentials.
+        An unset variable stays unset, because a project may skip tests without it or give it a
+        default. Other variables stay too, because an application may require them on import. The
+        node ignores credentials.
         """
+        names = [name for name in ("KVORUM_ENDPOINT", "KVORUM_ENDPOINTS") if os.environ.get(name)]
+        if not names:
+            return
+        url = node_url().replace("127.0.0.1", "localhost")
+        self.urls.add(url)
         self.replaced |= endpoints_in_environment() - self.urls
-        os.environ["KVORUM_ENDPOINT"] = self._url
-        for name, value in (("KVORUM_ENDPOINTS", self._url), ("KVORUM_CLUSTER_UID", "")):
-            if name in os.environ:
-                os.environ[name] = value
-        os.environ[_INHERITED] = json.dumps({"urls": [*self.urls], "replaced": [*self.replaced]})
+        for name in names:
+            self._set(name, url)
+        if "KVORUM_CLUSTER_UID" in os.environ:
+            self._set("KVORUM_CLUSTER_UID", "")
+        self._set(_INHERITED, json.dumps({"urls": [*self.urls], "replaced": [*self.replaced]}))
+
+    def restore(self) -> None:
+        """Put the real values back, except in variables that the project has changed since."""
+        for name, value in self._written.items():
+            if os.environ.get(name) != value:
+                continue
+            original = self._originals[name]
+            if original is None:
+                del os.environ[name]
+            else:
+                os.environ[name] = original
+        self._written.clear()
+
+    def correct(self, client: ClientState) -> None:
+        """Give a new client the real URLs, if its URL was read before ``restore()``."""
+        if not self._originals or self.urls.isdisjoint(client.router.endpoints):
+            return
+        originals = {name: value or "" for name, value in self._originals.items()}
+        urls = Environment(originals).endpoints()
+        # The constructor has dropped its TLS files, because the stand-in's URL needs none.
+        files = Environment(os.environ)
+        tls = tls_context(urls, files.ca_file, files.cert_file, files.key_file)
+        path = socket_in(urls)
+        socket_file = short_socket_path(path) if path else client._config.socket_file
+        client._config = client._config._replace(endpoints=urls, tls=tls, socket_file=socket_file)
+        client._forget_cluster()
+
+    def _set(self, name: str, value: str) -> None:
+        current = os.environ.get(name)
+        if name not in self._written or current != self._written[name]:
+            self._originals[name] = current
+        self._written[name] = value
+        os.environ[name] = value
 
 
 def endpoints_in_environment(environ: Mapping[str, str] = os.environ) -> set[str]:

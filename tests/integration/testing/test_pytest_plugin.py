@@ -244,6 +244,7 @@ def test_options_turn_the_redirection_on_and_off(run_pytest: RunPytest, tmp_path
     assert "replaced" not in run_pytest("test_a.py", "--kvorum-redirect=off", real_writes=1)
 
 
+ON = "[pytest]\nkvorum_redirect = on\n"
 CHILD = """
     import os, subprocess, sys
 
@@ -290,7 +291,7 @@ def test_with_on_the_variable_never_names_the_real_cluster(
                     assert len(client.cluster.members().members) == 3
     """
     write_files(tmp_path, child=CHILD, conftest=conftest, test_app=tests)
-    (tmp_path / "pytest.ini").write_text("[pytest]\nkvorum_redirect = on\n")
+    (tmp_path / "pytest.ini").write_text(ON)
     [url] = real.endpoints
     printed = run_pytest(
         *options.split(),
@@ -322,6 +323,112 @@ def test_the_mode_is_known_before_pytest_has_parsed_the_option(
     (tmp_path / "pytest.ini").write_text(f"[pytest]\n{ini}\n")
     (tmp_path / "off.txt").write_text("--kvorum-redirect=off\n")
     run_pytest(*arguments, real_writes=0 if is_replaced else 1, PYTEST_PLUGINS="late")
+
+
+@pytest.mark.parametrize("options", ["", pytest.param("-pxdist -n1", marks=pytest.mark.long)])
+def test_a_conftest_can_turn_the_redirection_off(
+    run_pytest: RunPytest, tmp_path: Path, options: str
+) -> None:
+    conftest = """
+        import os, pytest
+        from kvorum.client import Client
+
+        URL = os.environ["KVORUM_ENDPOINT"]
+
+        def pytest_configure(config):
+            config.option.kvorum_redirect = "off"
+
+        @pytest.fixture
+        def client():
+            with Client(URL) as client:
+                yield client
+    """
+    tests = """
+        import child, os
+
+        ENV = dict(os.environ)
+
+        def test_live(client):
+            child.put("from a child", ENV)
+            client.put("for the URL that was read on import", 1)
+            assert ENV["KVORUM_CLUSTER_UID"] == " "
+    """
+    write_files(tmp_path, child=CHILD, conftest=conftest, test_app=tests)
+    (tmp_path / "pytest.ini").write_text(ON)
+    assert "replaced" not in run_pytest(*options.split(), real_writes=2, KVORUM_CLUSTER_UID=" ")
+
+
+def test_with_on_an_unset_variable_stays_unset_until_the_project_sets_it(
+    run_pytest: RunPytest, real: LocalCluster, tmp_path: Path
+) -> None:
+    skipped = """
+        import os, pytest
+
+        @pytest.mark.skipif("KVORUM_ENDPOINT" not in os.environ, reason="needs a deployed cluster")
+        def test_deployed():
+            assert False
+    """
+    default = "import os; os.environ.setdefault('KVORUM_ENDPOINT', os.environ['REAL'])"
+    tests = """
+        import child, os
+        from kvorum.client import Client
+
+        ENV = dict(os.environ)
+
+        def test_the_default_is_replaced():
+            child.put("k", ENV)
+            with Client(ENV["REAL"]) as client:
+                assert client.increment("k") == 2
+    """
+    unset = "import os; del os.environ['KVORUM_ENDPOINT']"
+    write_files(tmp_path, child=CHILD, unset=unset, test_a=skipped, test_b=default, test_c=tests)
+    (tmp_path / "pytest.ini").write_text(ON)
+    assert "1 passed, 1 skipped" in run_pytest("-punset", REAL=real.endpoints[0])
+
+
+def test_a_later_run_in_the_same_process_gets_the_real_cluster_back(
+    real: LocalCluster, tmp_path: Path
+) -> None:
+    program = f"""
+        import os, pytest
+
+        REAL = os.environ["KVORUM_ENDPOINT"]
+        for mode in ("on", "on", "off"):
+            assert pytest.main(["-p{PLUGIN}", "--kvorum-redirect", mode]) == 0
+            assert (os.environ["KVORUM_ENDPOINT"] == REAL) == (mode == "off")
+    """
+    tests = """
+        from kvorum.client import Client
+
+        def test_mode(pytestconfig):
+            with Client.from_env() as client:
+                client.put("modes/" + pytestconfig.getoption("kvorum_redirect"), 1)
+    """
+    write_files(tmp_path, program=program, test_app=tests)
+    variables = {"PYTEST_DISABLE_PLUGIN_AUTOLOAD": "1", "KVORUM_ENDPOINT": real.endpoints[0]}
+    command = [sys.executable, "program.py"]
+    subprocess.run(command, cwd=tmp_path, env=os.environ | variables, check=True)
+    with Client(real.endpoints) as client:
+        assert [item.key for item in client.range(prefix="modes/")] == ["modes/off"]
+
+
+@pytest.mark.parametrize("option", ["--help", "-VV"])
+def test_help_and_version_start_no_node(
+    run_pytest: RunPytest, real: LocalCluster, tmp_path: Path, option: str
+) -> None:
+    spy = """
+        import kvorum.testing.cluster
+
+        def launcher(directory):
+            raise SystemExit("a node was started")
+
+        kvorum.testing.cluster.launcher = launcher
+    """
+    conftest = "import os, pathlib; pathlib.Path('seen').write_text(os.environ['KVORUM_ENDPOINT'])"
+    write_files(tmp_path, spy=spy, conftest=conftest)
+    (tmp_path / "pytest.ini").write_text(ON)
+    run_pytest("-pspy", option)
+    assert (tmp_path / "seen").read_text() != real.endpoints[0]
 
 
 def test_a_mirror_does_not_keep_the_settings_of_the_previous_test(
