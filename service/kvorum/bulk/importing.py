@@ -176,11 +176,12 @@ class FileImport:
         entries = self._complete_entries()
         kept = []
         self._skipped = Skipped()  # The import counts them again.
-        if not self._options.replace:
-            with self._connect() as client:
-                kept = [item for item in client.range(prefix=folder) if item.key not in entries]
         written = list(_written(entries).values())
-        for warning in validate_each(settings_types, folder, kept, written):
+        with self._connect() as client:
+            if not self._options.replace:
+                kept = [item for item in client.range(prefix=folder) if item.key not in entries]
+            warnings = validate_each(settings_types, folder, kept, written, client)
+        for warning in warnings:
             self._reporter.warn(warning)
 
     def _preview(self) -> ImportResult:

@@ -82,7 +82,7 @@ def _read_sources(
     class Observing(kind):  # type: ignore[misc]  # it is the application's class
         @classmethod
         def settings_customise_sources(cls, settings_cls: Any, **defaults: Any) -> Any:
-            sources.extend(super().settings_customise_sources(settings_cls, **defaults))
+            sources[:] = super().settings_customise_sources(settings_cls, **defaults)
             return *sources, Observer(settings_cls, {})
 
     with suppress(_Observed):

@@ -6,7 +6,7 @@ from pkgutil import resolve_name
 from typing import Any, get_origin
 
 from kvorum.bulk.readers import Entry
-from kvorum.client.fields import Checked, Fields, summary
+from kvorum.client.fields import Checked, Cluster, Fields, summary
 from kvorum.client.model import KeyValue
 from kvorum.client.type_hints import is_settings
 from kvorum.schemas.verdicts import Remark
@@ -35,7 +35,11 @@ def load_type(name: str) -> Any:
 
 
 def validate_each(
-    kinds: Mapping[str, Any], prefix: str, stored: Sequence[KeyValue], entries: Sequence[Entry]
+    kinds: Mapping[str, Any],
+    prefix: str,
+    stored: Sequence[KeyValue],
+    entries: Sequence[Entry],
+    cluster: Cluster | None = None,
 ) -> list[str]:
     """Call :func:`validate` for each named type, and report all that reject the settings.
 
@@ -47,7 +51,7 @@ def validate_each(
     for name, kind in kinds.items():
         label = f"{printable(name)}: " if len(kinds) > 1 else ""
         try:
-            warnings += [label + text for text in validate(kind, prefix, stored, entries)]
+            warnings += [label + text for text in validate(kind, prefix, stored, entries, cluster)]
         except InvalidOption:  # The prefix is wrong for every type.
             raise
         except ToolError as error:
@@ -59,10 +63,14 @@ def validate_each(
 
 
 def validate(
-    kind: Any, prefix: str, stored: Iterable[KeyValue], entries: Iterable[Entry]
+    kind: Any,
+    prefix: str,
+    stored: Iterable[KeyValue],
+    entries: Iterable[Entry],
+    cluster: Cluster | None = None,
 ) -> list[str]:
     """Return the warnings for ``entries`` on top of ``stored``. Raise ``ToolError`` if invalid."""
-    fields = Fields(prefix, stored)
+    fields = Fields(prefix, stored, cluster)
     if fields.prefix != prefix:
         folder = printable(fields.prefix)
         raise InvalidOption(f"--type validates a folder, so give the prefix as {folder}")

@@ -10,13 +10,16 @@ must return that type. If it raises on that and on the value's text, the value i
 A constructor cannot skip a converter, or take a value for an ``init=False`` field. In those two
 cases :func:`_assemble` takes the steps of the generated constructor instead.
 
+An ``init=False`` field takes its key only if nothing computes it: the constructor leaves it unset,
+or at its default. A default factory computes, unless it is a class or returns a mutable value.
+
 These rules are frozen: programs depend on them, so they are neither changed nor extended.
 
 These functions raise the exceptions of msgspec, pydantic and the application's own code, which may
 quote the values.
 """
 
-from collections.abc import Iterable, Iterator
+from collections.abc import Hashable, Iterable, Iterator
 from contextlib import suppress
 from copy import deepcopy
 from dataclasses import MISSING, dataclass, is_dataclass
@@ -46,6 +49,9 @@ from kvorum.client.type_hints import (
     undefined_name,
 )
 from kvorum.client.values import convert, load_model, validate_model
+
+_HASH_CACHE = "_attrs_cached_hash"
+"""The attribute that the constructor of an attrs class with ``cache_hash=True`` initializes."""
 
 
 class UndefinedType(Exception):
@@ -259,11 +265,47 @@ def _annotation_in(choice: Choice, attribute: Attribute) -> Any:
 
 
 def _instantiate(kind: Any, given: _Input) -> object:
-    """Create an instance, with the ``optional`` values unless the class rejects them."""
+    """Create an instance, with the ``optional`` values that it neither computes nor rejects."""
+    if not given.optional:
+        return _call_constructor(kind, given.arguments, given.unconverted)
     arguments, unconverted, optional = given
-    if optional:
-        with suppress(Exception):  # Any error that they have not caused is raised again below.
-            return _assemble(kind, arguments, unconverted | optional)
+    try:  # It gets copies, because the class may modify its arguments.
+        plain = _call_constructor(kind, _copied(arguments), _copied(unconverted))
+    except Exception:  # noqa: BLE001 - the class may need the optional values
+        return _assemble(kind, arguments, unconverted | optional)
+    uncomputed = {}
+    for attribute in attributes_of(kind) or ():
+        if attribute.name in optional and not _has_computed(plain, attribute):
+            uncomputed[attribute.name] = optional[attribute.name]
+    if uncomputed:
+        with suppress(Exception):  # The class rejects them, and does without.
+            return _assemble(kind, arguments, unconverted | uncomputed)
+    return plain
+
+
+def _copied(value: Any) -> Any:
+    """Copy nested lists, dictionaries and sets. An instance in them may not support copying."""
+    if type(value) is dict:
+        return {name: _copied(member) for name, member in value.items()}
+    if type(value) in (list, set):
+        return type(value)(map(_copied, value))
+    return value
+
+
+def _has_computed(instance: object, attribute: Attribute) -> bool:
+    """Return whether the constructor has given an ``init=False`` field more than its default."""
+    value = getattr(instance, attribute.name, MISSING)
+    if value is MISSING:
+        return False
+    if not attribute.has_default:
+        return True
+    factory = _factory_of(attribute.definition)
+    if factory is not None and not isinstance(factory, type) and isinstance(value, Hashable):
+        return True  # Only a mutable constant needs a function to be a default.
+    return bool(value != _initial_value(attribute, {}, instance))
+
+
+def _call_constructor(kind: Any, arguments: dict[str, Any], unconverted: dict[str, Any]) -> object:
     if unconverted:
         return _assemble(kind, arguments, unconverted)
     try:
@@ -292,6 +334,9 @@ def _assemble(kind: Any, arguments: dict[str, Any], finished: dict[str, Any]) ->
         field = attribute.definition
         if field.validator is not None and hasattr(instance, field.name):
             field.validator(instance, field, getattr(instance, field.name))
+    constructor = kind.__init__.__code__
+    if _HASH_CACHE in (*constructor.co_names, *constructor.co_consts):
+        object.__setattr__(instance, _HASH_CACHE, None)
     if hook := getattr(instance, "__attrs_post_init__" if is_attrs else "__post_init__", None):
         hook()
     return instance
@@ -312,12 +357,18 @@ def _initial_value(attribute: Attribute, arguments: dict[str, Any], instance: ob
         raise
 
 
-def _default(field: Any, instance: object) -> object:
+def _factory_of(field: Any) -> Any:
     if getattr(field, "default_factory", MISSING) is not MISSING:
-        return field.default_factory()
-    if not hasattr(field.default, "takes_self"):  # It is no attrs.Factory.
+        return field.default_factory
+    is_attrs_factory = hasattr(field.default, "takes_self")
+    return field.default.factory if is_attrs_factory else None
+
+
+def _default(field: Any, instance: object) -> object:
+    factory = _factory_of(field)
+    if factory is None:
         return field.default
-    return field.default.factory(instance) if field.default.takes_self else field.default.factory()
+    return factory(instance) if getattr(field.default, "takes_self", False) else factory()
 
 
 # --- The converters of attrs -----------------------------------------------------------------

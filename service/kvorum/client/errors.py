@@ -220,10 +220,11 @@ class TypeMismatch(ClientError, ValueError):
     """A stored value does not fit the requested type.
 
     ``field`` is the path of the invalid field, such as ``db.port``, or "" for the whole value.
-    Unlike a mirror's message, it names the members of a stored mapping, which can be secrets.
+    It names the members of a stored mapping, which can be secrets. A mirror's message shows their
+    positions instead, and so does ``vars()``, which error reporters log.
     """
 
-    __slots__ = ("field",)  # Keeps it out of vars(), which error reporters log.
+    __slots__ = ("_named_field",)  # A slot is no part of vars().
 
     def __init__(
         self, detail: str, *, key: str = "", field: str = "", problem: Problem | None = None
@@ -232,8 +233,17 @@ class TypeMismatch(ClientError, ValueError):
         self.key = key
         self.field = field
 
+    @property
+    def field(self) -> str:
+        return self._named_field
+
+    @field.setter
+    def field(self, path: str) -> None:
+        self._named_field = path
+        vars(self)["field"] = path
+
     def __reduce__(self) -> tuple[Any, ...]:
-        return type(self), self.args, {**vars(self), "field": self.field}
+        return type(self), self.args, {**vars(self), "_named_field": self._named_field}
 
 
 class ServerFault(ClientError):

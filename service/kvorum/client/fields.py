@@ -5,7 +5,7 @@ from collections.abc import Iterable, Mapping
 from contextlib import suppress
 from dataclasses import dataclass, field
 from types import MappingProxyType
-from typing import Any, NamedTuple
+from typing import Any, NamedTuple, Protocol
 
 from kvorum.client import exact_json
 from kvorum.client.construction import build_settings
@@ -44,6 +44,12 @@ def _parse(item: KeyValue) -> _Stored:
         with suppress(ValueError, RecursionError):  # It exceeds a limit of Python's JSON parser.
             return _Stored(item.value, exact_json.loads(item.raw))
     return _Stored(item.raw, item.raw)
+
+
+class Cluster(Protocol):
+    """A client, as far as a source needs one."""
+
+    def range(self, *, prefix: str) -> Iterable[KeyValue]: ...
 
 
 KeysByPrefix = Mapping[str, list[KeyValue]]
@@ -105,7 +111,14 @@ class Validation:
         self.arguments = values
         outer = current_validation()
         _thread.validation = self
+        had_own_source = self.has_own_source
         try:
+            return build_settings(values, self.kind)
+        except ClientError:
+            if had_own_source or not self.has_own_source:
+                raise
+            # A source that precedes the class's own one has read late. This time it raises in its
+            # constructor, where the class may catch the error. No validator has run yet.
             return build_settings(values, self.kind)
         finally:
             _thread.validation = outer
@@ -128,9 +141,15 @@ def summary(remarks: list[Remark]) -> str:
 
 
 class Fields:
-    """The keys below a prefix as nested fields. A prefix that ends in a word gets a "/" added."""
+    """The keys below a prefix as nested fields. A prefix that ends in a word gets a "/" added.
 
-    def __init__(self, prefix: str, items: Iterable[KeyValue] = ()) -> None:
+    While they are validated, a source without a client reads other prefixes from ``cluster``.
+    """
+
+    def __init__(
+        self, prefix: str, items: Iterable[KeyValue] = (), cluster: Cluster | None = None
+    ) -> None:
+        self.cluster = cluster
         prefix = to_text(prefix, "prefix")
         self.prefix = f"{prefix}/" if prefix[-1:].isalnum() else prefix
         self._values: dict[tuple[str, ...], _Stored] = {}
@@ -220,6 +239,7 @@ class Fields:
         key = problems[0].key
         detail = f"key {key!r} does not match {name}: {summary(problems)}"
         error = TypeMismatch(detail, key=key, field=dotted(failures[0].path))
+        vars(error)["field"] = wording.field_of(failures[0])
         return Checked(MISSING, error, problems, warnings, validation.other_keys)
 
     def _nested(self, *, is_exact: bool) -> dict[str, Any]:

@@ -5,6 +5,7 @@ import math
 import time
 from collections.abc import Callable, Iterable
 from contextlib import suppress
+from copy import copy
 from datetime import timedelta
 from functools import partial
 from pathlib import Path
@@ -115,7 +116,7 @@ class MirrorState(Generic[T]):
         if self.value is not MISSING:
             return self.value
         if (error := self.error) is not None:
-            raise TypeMismatch(error.detail, key=error.key, field=error.field)
+            raise copy(error)  # Raising the same one would extend its traceback each time.
         raise Unavailable(
             f"the keys below {self.prefix!r} have not been read yet, and the mirror has "
             "neither a cache_file with their last values nor a default for every field"
@@ -227,12 +228,12 @@ class MirrorState(Generic[T]):
 
     def _take_newest(self, copies: Iterable[SavedKeys]) -> None:
         """Take the newest valid copy, unless the mirror's own keys are at least as new."""
-        for copy in sorted(copies, key=lambda copy: -copy.revision):
-            if self._valid is not None and copy.revision <= self._valid.revision:
+        for saved in sorted(copies, key=lambda saved: -saved.revision):
+            if self._valid is not None and saved.revision <= self._valid.revision:
                 return
-            is_taken = self._take(copy, "the copy in the cluster")
+            is_taken = self._take(saved, "the copy in the cluster")
             if is_taken:
-                self._save(copy)
+                self._save(saved)
                 return
 
     def _take_cache(self, stand_in: StandIn | None = None) -> None:

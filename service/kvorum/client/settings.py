@@ -7,8 +7,10 @@ takes the keys under validation from there, and reads any others from the cluste
   keys from its other sources, with a warning. So it can validate the keys of another environment.
 - Until a started mirror has read its keys, it validates a cache file or the defaults. The validated
   class then makes no request, which would delay the start during an outage: its other prefixes come
-  from the cache file, or there is no value yet. Other classes try the cluster first, because the
-  application may keep their instances.
+  from the cache file. If the file lacks them, there is no value yet, unless its keys leave nothing
+  to default or to merge. Other classes try the cluster first, because the application may keep
+  their instances.
+- Under ``import --type``, a source without a client reads from the cluster of that command.
 - The keys are unknown while the defaults are validated, so a class that is no part of the validated
   type reads all its keys from the cluster.
 
@@ -23,11 +25,11 @@ from pydantic_settings import BaseSettings, InitSettingsSource
 
 from kvorum.client import Client
 from kvorum.client.errors import ClientError, Unavailable
-from kvorum.client.fields import Fields, Validation, current_validation
+from kvorum.client.fields import Cluster, Fields, Validation, current_validation
 from kvorum.client.model import KeyValue
 from kvorum.client.recipes import is_outage
 from kvorum.client.type_checks import checks_of
-from kvorum.client.type_hints import is_part_of
+from kvorum.client.type_hints import fields_of, is_part_of
 from kvorum.client.validation import as_arguments
 
 _log = logging.getLogger("kvorum.client")
@@ -76,7 +78,7 @@ class _Source(NamedTuple):
     client: Client | None
 
     def read_arguments(self) -> dict[str, Any]:
-        values, conflicts = Fields(self.prefix, self._read()).matched(self.kind)
+        values, conflicts = Fields(self.prefix, self._read(self.client)).matched(self.kind)
         for conflict in conflicts:
             _log.warning("below %r, %s", self.prefix, conflict.text)
         return as_arguments(values, checks_of(self.kind))
@@ -95,8 +97,25 @@ class _Source(NamedTuple):
             validation.has_source = True
             validation.unread_prefixes.add(self.prefix)
             return validation.arguments
+        if self._is_dispensable(validation):
+            return {}
         values, _conflicts = self._fields_in(validation).matched(self.kind)
         return as_arguments(values, checks_of(self.kind))
+
+    def _is_dispensable(self, validation: Validation) -> bool:
+        """Return whether a cache file lacks this prefix, but has the whole value of every field."""
+        stand_in = validation.stand_in
+        if stand_in is None or self.kind is not validation.kind:
+            return False
+        if self.prefix in stand_in.other_keys or self.prefix.startswith(validation.fields.prefix):
+            return False
+        fields = fields_of(self.kind) or ()
+        missing = {field.attribute for field in fields}
+        for field in fields:
+            # Sources merge their objects, so one of those may be incomplete.
+            if not isinstance(validation.arguments.get(field.name, {}), dict):
+                missing.discard(field.attribute)
+        return not missing
 
     def _fields_in(self, validation: Validation) -> Fields:
         are_unknown = validation.stand_in is not None and not validation.stand_in.has_keys
@@ -122,10 +141,10 @@ class _Source(NamedTuple):
             unread = Unavailable(f"the keys below {self.prefix!r} have not been read yet")
             return cached.get(self.prefix, unread)
         try:
-            return self._read()
+            return self._read(validation.fields.cluster if self.client is None else self.client)
         except ClientError as error:
             return cached.get(self.prefix, error) if is_outage(error) else error
 
-    def _read(self) -> list[KeyValue]:
-        with Client.from_env() if self.client is None else nullcontext(self.client) as reader:
+    def _read(self, cluster: Cluster | None) -> list[KeyValue]:
+        with Client.from_env() if cluster is None else nullcontext(cluster) as reader:
             return list(reader.range(prefix=self.prefix))

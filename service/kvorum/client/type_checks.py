@@ -4,12 +4,18 @@ A settings source has only a part of the settings, which the class's validators 
 checks therefore use copies of the model's core schema, without validators, hooks and defaults.
 
 One copy keeps the ``before``, ``wrap`` and ``plain`` validators of fields, to find those that raise
-on a stored number or boolean and need its text. It runs them only on values that contain one.
+on a stored number or boolean and need its text. It runs them only on values that contain one, and
+only as far as it matches the real validation. Beyond that, the stored value is kept:
+
+- A model's ``before`` or ``wrap`` validator runs only once, so what its fields get is unknown.
+- The other fields are incomplete, so what a validator makes of them is unknown.
+- The handler of a ``wrap`` validator omits ``after`` validators, so its result is unknown.
 
 These rules are frozen: programs depend on them, so they are neither changed nor extended.
 """
 
 from collections.abc import Callable, Mapping
+from dataclasses import dataclass
 from decimal import Decimal
 from functools import lru_cache, partial
 from typing import Any
@@ -49,20 +55,21 @@ def _bare(part: Any, *, tries_fields: bool) -> Any:
     if not isinstance(part.get("type"), str):  # Its names are those of fields, or tags.
         return {name: copy(member) for name, member in part.items()}
     schema = {name: member for name, member in part.items() if name not in _NOT_NEEDED}
+    if tries_fields and _can_rewrite_fields(schema):
+        schema = _wrapped(schema, {"type": "any"})
     if _is_applications(schema):
-        if not (tries_fields and _gets_stored_field(schema)):
+        if not tries_fields or schema["type"] == "function-after":
             return _wrapped(schema, copy(schema.get("schema", {"type": "any"})))
         validator = schema["function"]
         has_info = validator["type"] == "with-info"
-        trial = partial(_try, validator["function"], has_info)
+        has_handler = schema["type"] == "function-wrap"
+        trial = _Trial(validator["function"], has_handler=has_handler, has_info=has_info)
         schema["function"] = validator | {"function": trial}
     if schema["type"] == "default":
         return with_default_schema(copy(schema["schema"]), default=None, validate_default=False)
     if schema["type"] in _CLASSES:
         schema = {name: member for name, member in schema.items() if name not in _OF_THE_CLASS}
         schema["cls"] = _Instance
-        if tries_fields:  # The outermost validators in a class are its model validators.
-            schema["schema"] = _inside_validators(schema["schema"])
     return {name: copy(member) for name, member in schema.items()}
 
 
@@ -96,11 +103,12 @@ def _inside_validators(schema: Mapping[str, Any]) -> Mapping[str, Any]:
     return schema
 
 
-def _gets_stored_field(validator: Mapping[str, Any]) -> bool:
-    """Return whether a validator runs ahead of a field's type. A model's ``wrap`` one does not."""
-    if validator["type"] == "function-wrap":
-        return _inside_validators(validator)["type"] not in _CLASSES
-    return bool(validator["type"] != "function-after")
+def _can_rewrite_fields(schema: Mapping[str, Any]) -> bool:
+    """Return whether this is a model's ``wrap`` validator, or a class with a ``before`` one."""
+    if schema["type"] in _CLASSES:
+        return _is_applications(schema["schema"])
+    is_wrap = schema["type"] == "function-wrap" and _is_applications(schema)
+    return is_wrap and _inside_validators(schema)["type"] in _CLASSES
 
 
 class _WatchedInfo:
@@ -116,20 +124,49 @@ class _WatchedInfo:
         return getattr(self._info, name)
 
 
-def _try(validator: Callable[..., object], has_info: bool, value: object, *rest: object) -> object:
-    """Run a validator on a value with a number. Raise only what complete settings would too."""
-    if not _has_number(value):
-        return value
-    if not has_info:
-        return validator(value, *rest)
-    info = _WatchedInfo(rest[-1])
-    try:
-        return validator(value, *rest[:-1], info)
-    except Exception as error:
-        is_about_value = isinstance(error, AttributeError) and error.obj is value
-        if info.is_data_used and not is_about_value:
+class _WatchedHandler:
+    """The handler of a ``wrap`` validator, which notes whether it has returned a result."""
+
+    def __init__(self, handler: Any) -> None:
+        self._handler = handler
+        self.has_returned = False
+
+    def __call__(self, *arguments: object, **options: object) -> object:
+        result = self._handler(*arguments, **options)
+        self.has_returned = True
+        return result
+
+
+_UNKNOWN = object()
+"""The result of a trial that has left the real validation. No further validator is tried on it."""
+
+
+@dataclass(frozen=True)
+class _Trial:
+    """Runs a validator on a value with a number. Raises only what the real validation would too."""
+
+    validator: Callable[..., object]
+    has_handler: bool
+    has_info: bool
+
+    def __call__(self, value: object, *rest: object) -> object:
+        if not _has_number(value):
             return value
-        raise
+        handler = _WatchedHandler(rest[0] if self.has_handler else None)
+        info = _WatchedInfo(rest[-1] if self.has_info else None)
+        arguments = [value]
+        if self.has_handler:
+            arguments.append(handler)
+        if self.has_info:
+            arguments.append(info)
+        try:
+            result = self.validator(*arguments)
+        except Exception as error:
+            is_about_value = isinstance(error, AttributeError) and error.obj is value
+            if handler.has_returned or (info.is_data_used and not is_about_value):
+                return _UNKNOWN
+            raise
+        return _UNKNOWN if info.is_data_used else result
 
 
 def _has_number(value: object) -> bool:

@@ -26,11 +26,14 @@ class Wording:
         self._matcher = matcher
 
     def problem(self, failure: Failure, type_name: str) -> Remark:
-        public = self._public_field(failure.path, ends_in_field=failure.is_missing)
-        text = f"{dotted(public) or type_name} {failure.reason}"
+        text = f"{self.field_of(failure) or type_name} {failure.reason}"
         if failure.message:
             text += f" ({failure.message})"
         return self._remark(self._source_of(failure.path), text)
+
+    def field_of(self, failure: Failure) -> str:
+        """Return the path of an invalid field, without the names of a mapping's members."""
+        return dotted(self._public_field(failure.path, ends_in_field=failure.is_missing))
 
     def conflicts(self) -> Iterator[Remark]:
         """Yield a remark for each name whose value another name overrides."""

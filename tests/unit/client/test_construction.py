@@ -331,3 +331,41 @@ def test_an_attrs_field_without_init_has_its_key_unless_its_default_computes_it(
 
     assert attrs.astuple(value_of(stored(low="4", high="5"), Limits)) == (4, 8)
     assert attrs.astuple(value_of(stored(low="0"), Limits)) == (1, 2)
+
+
+@dataclass
+class Summary:
+    hosts: list[str]
+    url: str = field(default="", init=False)
+    total: int = field(default=0, init=False)
+    urls: dict[str, str] = field(default_factory=dict, init=False)
+    worker: str = field(default_factory=lambda: "this-host", init=False)
+    zones: list[str] = field(default_factory=lambda: ["eu"], init=False)
+
+    def __post_init__(self) -> None:
+        self.hosts.append("spare")
+        self.url = self.url or f"http://{self.hosts[0]}"
+        for host in self.hosts:
+            self.total += 1
+            self.urls[host] = f"http://{host}"
+
+
+@pytest.mark.parametrize(
+    ("name", "text"), [("url", '"old"'), ("total", "7"), ("urls", '{"b": ""}'), ("worker", '"b"')]
+)
+def test_a_key_neither_seeds_nor_overrides_a_computed_field(name: str, text: str) -> None:
+    checked = Fields("app/", stored(hosts='["a"]', zones='["us"]', **{name: text})).check(Summary)
+    expected = Summary(["a"])
+    expected.zones = ["us"]
+    assert checked.value == expected
+    assert [warning.text for warning in checked.warnings] == [f"{name} matches no field"]
+
+
+@pytest.mark.parametrize("slots", [True, False])
+@pytest.mark.parametrize("frozen", [True, False])
+def test_an_assembled_instance_can_cache_its_hash(slots: bool, frozen: bool) -> None:
+    @attrs.define(slots=slots, frozen=frozen, unsafe_hash=True, cache_hash=True)
+    class Hashed:
+        limit: int = attrs.field(default=1, init=False)
+
+    assert hash(value_of(stored(limit="1"), Hashed)) == hash(Hashed())

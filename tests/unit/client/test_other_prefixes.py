@@ -1,6 +1,7 @@
 """Sources that read beyond the keys under validation, and a mirror whose sources cannot."""
 
 import json
+from contextlib import suppress
 from dataclasses import dataclass
 from functools import cache
 from pathlib import Path
@@ -174,3 +175,34 @@ def test_no_rollback_is_advised_for_an_invalid_second_prefix(
     verdict = state.report.verdict
     assert verdict.problems
     assert (verdict.rollback_keys, verdict.valid_revision) == (fix, 2 if fix else 0)
+
+
+@pytest.mark.parametrize("prefixes", [("app/", "shared/"), ("shared/", "app/")])
+def test_a_class_can_catch_the_error_of_an_optional_source(cluster: Cluster, prefixes: Any) -> None:
+    class Settings(settings_class(cluster)):
+        @classmethod
+        def settings_customise_sources(cls, settings_cls: Any, **_usual: Any) -> Any:
+            sources = []
+            for prefix in prefixes:
+                with suppress(Unavailable):
+                    sources.append(KvorumSettingsSource(settings_cls, prefix, cluster))
+            return tuple(sources)
+
+    cluster.is_down = True
+    assert value_of(stored(rate="2"), Settings).rate == 2
+    assert cluster.reads == ["shared/"]
+    assert validate(Settings, "app/", stored(rate="2"), []) == []
+
+
+def test_a_cache_file_with_every_field_does_without_the_second_prefix(
+    cluster: Cluster, tmp_path: Path
+) -> None:
+    def restarted(app: str) -> MirrorState[Any]:
+        old = started(cluster, settings_class(cluster, "app/"), tmp_path / "cache")
+        old.publish(old.load(stored(rate="2", db_host='"db-1"', app=app), 2))
+        return started(cluster, settings_class(cluster, "app/", "shared/"), tmp_path / "cache")
+
+    cluster.is_down = True
+    assert restarted(app="null").current().db_host == "db-1"
+    with pytest.raises(Unavailable):  # The second prefix may have further members.
+        restarted(app='{"a": 1}').current()

@@ -2,6 +2,7 @@
 
 from concurrent.futures import ThreadPoolExecutor
 from dataclasses import dataclass
+from datetime import timedelta
 from decimal import Decimal
 from pathlib import Path
 from typing import Annotated, Any, Literal, NamedTuple, Self
@@ -15,6 +16,7 @@ from pydantic import (
     Field,
     PlainValidator,
     ValidationInfo,
+    WrapValidator,
     field_validator,
     model_validator,
 )
@@ -355,20 +357,62 @@ def test_model_validators_run_once_beside_a_validator_that_needs_text() -> None:
     class Settings(BaseSettings):
         timeout: Annotated[int, BeforeValidator(seconds)]
 
-        @model_validator(mode="before")
-        @classmethod
-        def before(cls, values: Any) -> Any:
-            calls.append("before")
-            return values
-
-        @model_validator(mode="wrap")
-        @classmethod
-        def wrap(cls, values: Any, handler: Any) -> Any:
-            calls.append("wrap")
-            return handler(values)
+        @model_validator(mode="after")
+        def after(self) -> Self:
+            calls.append("after")
+            return self
 
     assert from_source(Settings, stored(timeout="30")).timeout == 30
-    assert calls == ["wrap", "before"]
+    assert calls == ["after"]
+
+
+@pytest.mark.parametrize("mode", ["before", "wrap"])
+def test_a_model_validator_gets_the_number_that_it_rewrites_for_a_field(mode: Any) -> None:
+    calls = []
+
+    def from_minutes(values: dict[str, Any]) -> dict[str, Any]:
+        calls.append(values["read"])
+        return {"read": f"{values['read'] * 60}s"}
+
+    def around(values: dict[str, Any], handler: Any) -> Any:
+        return handler(from_minutes(values))
+
+    class Old(Timeouts):
+        rewrite = model_validator(mode=mode)(
+            staticmethod(around if mode == "wrap" else from_minutes)
+        )
+
+    class Flat(Old, BaseSettings):
+        pass
+
+    class Nested(BaseSettings):
+        first: Old
+        second: Old
+        timeout: Annotated[int, BeforeValidator(seconds)]
+
+    assert from_source(Flat, stored(read="5")).read == 300
+    nested = from_source(Nested, stored(first='{"read": 1}', second='{"read": 2}', timeout="3"))
+    assert (nested.first.read, nested.second.read, nested.timeout) == (60, 120, 3)
+    assert calls == [5, 1, 2]
+
+
+def test_a_wrap_validator_that_needs_an_after_validator_gets_the_number() -> None:
+    def total(value: Any, handler: Any) -> Any:
+        return value if isinstance(value, str) else handler(value).total_seconds()
+
+    annotation = Annotated[int, AfterValidator(lambda n: timedelta(days=n)), WrapValidator(total)]
+    assert read_field("source", annotation, "1") == 86400
+
+
+def test_a_validator_gets_the_number_that_it_rewrites_with_another_field() -> None:
+    def with_unit(value: Any, info: ValidationInfo) -> Any:
+        return f"{value * info.data['factor']}s" if isinstance(value, int) else value
+
+    class Settings(BaseSettings):
+        factor: int = 60
+        read: Annotated[int, BeforeValidator(seconds), BeforeValidator(with_unit)]
+
+    assert from_source(Settings, stored(read="5")).read == 300
 
 
 def test_a_validator_that_lacks_another_field_is_not_taken_to_need_text() -> None:

@@ -344,3 +344,4 @@ def test_only_the_attribute_field_names_a_member(form: str) -> None:
     error = check_field(form, dict[str, list[int]], {"ann": [], "bob": ["many"]}).error
     assert "bob" not in str(error)
     assert error.field == deepcopy(error).field == "x.bob[0]"
+    assert vars(error)["field"] == vars(deepcopy(error))["field"] == "x.<member 2>[0]"

@@ -1,9 +1,12 @@
 """`kvorum import` with several types, against a real node."""
 
 from dataclasses import dataclass
+from typing import Any
 
 import pytest
+from pydantic_settings import BaseSettings
 
+from kvorum.client.settings import KvorumSettingsSource
 from tests.support.cli.command_line import CommandLine
 
 
@@ -47,3 +50,26 @@ def test_the_advice_for_a_doubled_prefix_repeats_no_option(kvorum: CommandLine, 
     words = ("import", "-", "--format", "json", "--only", f"{own}a/", f"--prefix={own}")
     warning = kvorum(*words, stdin=b'{"%sa/b": 1}' % own.encode()).err
     assert warning.endswith(f"run: kvorum import - --format json --only {own}a/\n")
+
+
+@pytest.mark.parametrize("options", [(), ("--dry-run",), ("--replace", "--dry-run")])
+def test_a_second_source_reads_from_the_cluster_of_the_command(
+    kvorum: CommandLine, own: str, options: tuple[str, ...], monkeypatch: pytest.MonkeyPatch
+) -> None:
+    class Two(BaseSettings):
+        rate: int
+        db_host: str
+
+        @classmethod
+        def settings_customise_sources(cls, settings_cls: Any, **_usual: Any) -> Any:
+            prefixes = (f"{own}app/", f"{own}shared/")
+            return tuple(KvorumSettingsSource(settings_cls, prefix) for prefix in prefixes)
+
+    def from_env() -> None:
+        pytest.fail("the source ignores the connection options of the command")
+
+    monkeypatch.setitem(globals(), "Two", Two)
+    monkeypatch.setattr("kvorum.client.Client.from_env", from_env)
+    kvorum("put", f"{own}shared/db_host", "db-prod")
+    words = ("import", "-", "--format", "env", "--prefix", f"{own}app/", *options)
+    assert not kvorum(*words, "--type", f"{__name__}:Two", stdin=b"rate=1").err
