@@ -72,7 +72,6 @@ class Oracle:
         self._kept: deque[_Kept] = deque()
         self._kept_ids: set[str] = set()
         self._evicted_index = 0
-        self._records_times = False
         for number, entry in enumerate(log, 1):
             if entry.index != number:
                 raise WrongAnswer(f"no node was seen to commit entry {number}")
@@ -82,7 +81,6 @@ class Oracle:
                 level = decode_level(entry.data)
                 self.store.ends_whole_leases |= level >= WHOLE_LEASES_LEVEL
                 self.store.charges_leases |= level >= LEASE_QUOTA_LEVEL
-                self._records_times |= level >= ATTRIBUTION_LEVEL
 
     @property
     def revision(self) -> int:
@@ -101,8 +99,6 @@ class Oracle:
 
     def _apply(self, entry: Entry) -> None:
         stamp, commands = decode_batch(entry.data)
-        if commands and bool(stamp.unix_ms) != self._records_times:
-            raise WrongAnswer(f"the Unix time of entry {entry.index} does not fit its format level")
         self.store.index = entry.index
         self.store.begin(stamp)
         self.users.now_ms = self.store.now_ms
@@ -166,6 +162,24 @@ class Oracle:
             evicted = kept.popleft()
             self._kept_ids.discard(evicted.request_id)
             self._evicted_index = evicted.index
+
+
+def check_unix_times(log: Iterable[Entry]) -> None:
+    """Check that writes have a Unix time from the entry that enables it on, and never before.
+
+    This is a property of this release's leaders, so :class:`Oracle` does not require it. A leader
+    of release 0.11 omits the time until it has applied that entry, and its log is still valid.
+    """
+    records_times = False
+    for entry in log:
+        if entry.kind is EntryKind.LEVEL:
+            records_times |= decode_level(entry.data) >= ATTRIBUTION_LEVEL
+        elif entry.kind is EntryKind.COMMANDS:
+            stamp, commands = decode_batch(entry.data)
+            if commands and bool(stamp.unix_ms) != records_times:
+                raise WrongAnswer(
+                    f"the Unix time of entry {entry.index} does not fit its format level"
+                )
 
 
 def check_answers(oracle: Oracle, history: History) -> None:

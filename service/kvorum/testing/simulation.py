@@ -17,7 +17,7 @@ from kvorum.testing.checks import log_of, recorded_index, require
 from kvorum.testing.history import WrongAnswer, check_revisions
 from kvorum.testing.linearizability import check
 from kvorum.testing.log_clock import CLOCK_FAULTS, check_log_clock, stamps_of
-from kvorum.testing.oracle import Oracle, check_answers, check_state
+from kvorum.testing.oracle import Oracle, check_answers, check_state, check_unix_times
 from kvorum.testing.sim_backups import check_saved
 from kvorum.testing.sim_clients import ClientOptions
 from kvorum.testing.sim_clock import LoopClock
@@ -252,6 +252,7 @@ class _Simulation:
         if not CLOCK_FAULTS & cluster.trace.faults.keys():
             invariants = cluster.invariants
             check_log_clock(stamps_of(invariants.decided, invariants.born_s))
+        check_unix_times(log_of(cluster.invariants.decided))
         oracle = Oracle(log_of(cluster.invariants.decided), cluster.options.node.thresholds)
         check_answers(oracle, history)
         check_told(oracle, cluster.told)

@@ -1,15 +1,17 @@
 """The oracle, a reference model of the state machine, and the checks that use it."""
 
 import pytest
+from msgspec.structs import replace
 
 from kvorum.mvcc.commands import Command, CompareAndSet, Delete, Put, Stamp, encode_batch
 from kvorum.mvcc.commands import encode_command as encoded
+from kvorum.mvcc.format_level import ATTRIBUTION_LEVEL, encode_level
 from kvorum.mvcc.state_machine import StateMachine
 from kvorum.mvcc.types import Status
 from kvorum.raft.types import Entry, EntryKind, Index, Term
 from kvorum.testing.history import History, Read, WrongAnswer, check_revisions
 from kvorum.testing.linearizability import Answer, Kind, Operation
-from kvorum.testing.oracle import Oracle, check_answers, check_state
+from kvorum.testing.oracle import Oracle, check_answers, check_state, check_unix_times
 
 KEEP = Stamp(time_ms=1, outcomes_count_max=100, outcomes_age_s_max=100)
 
@@ -64,6 +66,28 @@ def test_detects_a_second_execution() -> None:
     assert Oracle([*log, entry(3, put("a", b"1", after=0))]).revision == 2
     with pytest.raises(WrongAnswer, match="a was executed by entry 1 and again by entry 3"):
         Oracle([*log, entry(3, put("a", b"1", after=2))])
+
+
+TIMED = replace(KEEP, unix_ms=1_800_000_000_000)
+
+
+def around_the_level_of_times(before: Stamp, after: Stamp) -> list[Entry]:
+    level = Entry(Term(1), Index(2), EntryKind.LEVEL, encode_level(ATTRIBUTION_LEVEL))
+    return [entry(1, put("a", b"1"), stamp=before), level, entry(3, put("b", b"2"), stamp=after)]
+
+
+def test_replays_a_write_that_an_older_leader_left_without_a_time() -> None:
+    oracle = Oracle(around_the_level_of_times(KEEP, KEEP))
+    assert oracle.revision == 2
+    assert oracle.attributions[2] is None
+
+
+def test_detects_a_unix_time_that_does_not_fit_the_format_level() -> None:
+    check_unix_times(around_the_level_of_times(KEEP, TIMED))
+    with pytest.raises(WrongAnswer, match="Unix time of entry 1"):
+        check_unix_times(around_the_level_of_times(TIMED, TIMED))
+    with pytest.raises(WrongAnswer, match="Unix time of entry 3"):
+        check_unix_times(around_the_level_of_times(KEEP, KEEP))
 
 
 def test_detects_a_lost_write() -> None:

@@ -16,7 +16,7 @@ from kvorum.raft.types import Index, NodeId
 from kvorum.storage.recover_cluster import RecoveryReport, force_new_cluster
 from kvorum.testing.checks import Durable, log_of, require
 from kvorum.testing.memory_fs import MemoryFileSystem
-from kvorum.testing.oracle import Oracle, check_state
+from kvorum.testing.oracle import Oracle, check_state, check_unix_times
 from kvorum.testing.sim_boot import DATA
 from kvorum.testing.sim_cluster import SimulatedCluster
 from kvorum.testing.sim_disk import PowerCut
@@ -76,6 +76,7 @@ class QuorumLoss(Workload):
         _require_log_kept(new, survivor.durable)
         for machine in [machine for machine in new.machines if machine is not first][:2]:
             await _add_voter(new, machine)
+        check_unix_times(log_of(new.invariants.decided))
         oracle = Oracle(log_of(new.invariants.decided), options.node.thresholds)
         for node in new.running:
             check_state(oracle, node.machine, node.id)
