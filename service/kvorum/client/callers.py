@@ -12,7 +12,6 @@ import os
 import sys
 import threading
 import weakref
-from collections.abc import Container
 from contextvars import ContextVar
 from dataclasses import dataclass, field, replace
 from types import FrameType
@@ -76,14 +75,11 @@ class Origin:
     """The code that calls ``acquire()`` or ``release()``. Creating it marks the current context.
 
     Attributes:
-        parent: The nearest of its ancestors that is among ``known``, if any.
         job: The first frame of the pool job that made the call, if any.
     """
 
-    def __init__(self, runner: Runner, mark: Mark, known: Container[Caller] = ()) -> None:
+    def __init__(self, runner: Runner, mark: Mark) -> None:
         self.caller = mark_context(mark, runner).copy()
-        ancestors = (Caller(None, identity) for identity in self.caller.ancestors)
-        self.parent = next((ancestor for ancestor in ancestors if ancestor in known), None)
         self.job = _pool_job(inspect.currentframe())
         self.pid = os.getpid()
         self._mark = mark
@@ -91,6 +87,10 @@ class Origin:
 
     def is_same_caller(self, other: "Origin") -> bool:
         return (self.caller, self.job, self.pid) == (other.caller, other.job, other.pid)
+
+    def descends_from(self, other: "Origin") -> bool:
+        """Return whether this one's caller has inherited its context from the other's."""
+        return other.caller.identity in self.caller.ancestors
 
     def is_running(self, runner: Runner) -> bool:
         """Return whether this is the running code, whose task or thread is ``runner``."""

@@ -24,10 +24,14 @@ caller that released it, with no other caller waiting or holding in between. For
 task stays the leader if a background task releases after each loss, and campaigns again.
 
 A task or thread that acquires and then returns has acted on behalf of another caller, and counts as
-that caller. For a task, that is the nearest user of the lock whose context it has inherited. If
-that is the owner, others may have held the lock in between, but the task must not have waited for
-the owner's own acquisition. A thread has no such context, so it counts if there was no other caller
-in between.
+that caller:
+
+- A task acts for the callers whose context it has inherited. If the owner is one of them, others
+  may have held the lock in between. So a former holder passes the fence of a task that it has
+  started, if that task acquires through ``wait_for``.
+- A pool's job has no such context, so it counts only if there was no other caller in between.
+- A thread that has exited could have acted for any former holder, and all of them get its
+  acquisition, because released programs depend on that.
 
 Unknown callers
 ---------------
@@ -87,14 +91,12 @@ class Attempt:
     """What a call of ``acquire()`` found when it began.
 
     Attributes:
-        held: The acquisitions that were held, which it may have to wait for.
         previous: The last acquisition, if all had been released.
         is_by_releaser: Whether the caller had released ``previous``.
         is_for_releaser: Whether the caller was started by the one that had.
     """
 
     origin: Origin
-    held: list["Acquisition"]
     previous: "Acquisition | None"
     is_by_releaser: bool
     is_for_releaser: bool
@@ -121,7 +123,6 @@ class Acquisition:
         self.fence = fence
         self.was_chosen = False
         self.is_in_doubt = False
-        self._waited_for: set[int] = set()  # The tokens of other acquisitions.
         self._series: Acquisition | None = None  # The first of the series that it may belong to.
         self._is_for_another = False  # Whether it belongs to the series only once handed over.
         self._was_handed_over = False
@@ -183,13 +184,9 @@ class Acquisition:
         is_thread = isinstance(origin.caller.runner, int)
         if attempt.is_by_releaser or origin.is_same_caller(previous.origin):
             self._series = previous.first
-        elif attempt.is_for_releaser or origin.parent == previous.origin.caller or is_thread:
+        elif attempt.is_for_releaser or origin.descends_from(previous.origin) or is_thread:
             self._is_for_another = True
             self._series = previous.first
-
-    def record_wait(self, attempt: Attempt) -> None:
-        """Record the acquisitions that were held when ``acquire()`` began, and no longer are."""
-        self._waited_for = {earlier.token for earlier in attempt.held if not earlier.holder.is_held}
 
     def continues(self, earlier: "Acquisition") -> bool:
         """Return whether the owner of ``earlier``, which has ended, now stands for this one."""
@@ -202,11 +199,13 @@ class Acquisition:
         """Return whether the owner of ``earlier`` has made it, or has had it made."""
         if self.origin.is_same_caller(earlier.origin):
             return True
-        return self.has_context_of(earlier) and earlier.token not in self._waited_for
+        return self.origin.descends_from(earlier.origin) and self.is_handed_over
 
-    def has_context_of(self, earlier: "Acquisition") -> bool:
-        """Return whether it was made for the owner of ``earlier``, or for code that it started."""
-        return self.origin.parent == earlier.origin.caller and self.is_handed_over
+    def may_replace(self, former: "Acquisition") -> bool:
+        """Return whether the owner of ``former``, which has ended, may now be using this one."""
+        origin = self.origin
+        is_own_thread = isinstance(origin.caller.runner, int) and origin.job is None
+        return self.is_live and (self.continues(former) or (is_own_thread and origin.has_finished))
 
 
 A = TypeVar("A", bound=Acquisition)
@@ -241,14 +240,12 @@ class Acquisitions(Generic[A]):
 
     def begin(self, runner: Runner) -> Attempt:
         """Mark the running code as a caller of ``acquire()``, and return what it finds."""
-        live = self.live()
-        previous = None if live else self._last
+        previous = None if self.live() else self._last
         released, released_by = self._last_release or (None, None)
         if released is not previous:
             released_by = None
         return Attempt(
-            Origin(runner, acquirer, known=self._last_of),
-            held=[acquisition for acquisition in live if acquisition.holder.is_held],
+            Origin(runner, acquirer),
             previous=previous,
             is_by_releaser=released_by is not None and released_by.is_running(runner),
             is_for_releaser=released_by is not None and released_by.has_started(runner),
@@ -304,7 +301,7 @@ class Acquisitions(Generic[A]):
         doubts = {doubt for each in found for doubt in tuple(self._open.get(each, ()))}
         found += [doubt for doubt in doubts if doubt.is_in_doubt and doubt not in found]
         former = self._former(runner)
-        if former is not None and not self._has_moved_on(former, found, runner):
+        if former is not None and not any(each.may_replace(former) for each in found):
             found.append(former)
         if not found and self._last is not None:
             return [self._last]
@@ -362,15 +359,6 @@ class Acquisitions(Generic[A]):
 
     def live(self) -> list[A]:
         return [each for each in tuple(self._open) if each.is_live]
-
-    def _has_moved_on(self, former: A, possible: list[A], runner: Runner) -> bool:
-        """Return whether the running code may now own one of ``possible`` instead of ``former``."""
-        live = [acquisition for acquisition in possible if acquisition.is_live]
-        if any(acquisition.continues(former) for acquisition in live):
-            return True
-        # A task that the former holder has started may have waited for the lock itself.
-        is_started = former.origin.has_started(runner)
-        return is_started and any(acquisition.has_context_of(former) for acquisition in live)
 
     def _successors(self, ended: A) -> list[A]:
         """Return what the owner of an ended acquisition has acquired since."""

@@ -73,11 +73,6 @@ SHARING = (
         Edit(Acquisitions, "link", " and attempt.previous is self._last", ""),
     ),
     _mutant(
-        "waiter-continues",
-        "a former holder passes the fence of a task that it started, and that waited for the lock",
-        Edit(Acquisition, "is_by_owner_of", " and earlier.token not in self._waited_for", ""),
-    ),
-    _mutant(
         "running-thread-acts-for-the-owner",
         "a former holder passes the fence of a thread that has acquired for itself",
         Edit(Acquisition, "follow", "self._is_for_another = True", "pass"),

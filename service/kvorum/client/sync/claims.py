@@ -187,7 +187,6 @@ class _Held(Holding[_Acquisition]):
         self._all_acquisitions.link(acquisition, attempt)
         held = self._add(acquisition)
         self._mark_superseded()
-        acquisition.record_wait(attempt)
         if holder.lost.is_set():  # Lost before on_lost could be registered.
             held.release()
             raise LeaseNotFound(f"the lease {acquisition.lease_id} was lost during the wait")

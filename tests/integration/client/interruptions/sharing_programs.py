@@ -219,9 +219,7 @@ async def a_helper_of_the_owner_enters_its_block(app: Application, create: Creat
 # --- Acquisitions that do not ----------------------------------------------------------------
 
 
-async def _fence_the_former_holder(
-    app: Application, create: Create, *, starts_first: bool, is_lost: bool
-) -> None:
+async def _fence_the_former_holder(app: Application, create: Create, *, is_lost: bool) -> None:
     """Have a successor acquire elsewhere, and wait while the first caller holds."""
     is_released, first_holds, next_holds, is_over = (threading.Event() for _ in range(4))
 
@@ -239,9 +237,8 @@ async def _fence_the_former_holder(
         await check_holds(app, shared, holds=True)
         await settled(shared.release())
 
-    successor = app.spawn(succeed) if starts_first else None
+    successor = app.spawn(succeed)
     await acquire(app, shared)
-    successor = successor or app.spawn(succeed)
     first_holds.set()
     try:
         await app.until("the successor waits", lambda: len(app.node.leased_keys) == 2, TTL_S)
@@ -254,14 +251,9 @@ async def _fence_the_former_holder(
     await join(successor)
 
 
-PROGRAMS["a_successor_acquires_elsewhere"] = partial(
-    _fence_the_former_holder, starts_first=True, is_lost=False
-)
+PROGRAMS["a_successor_acquires_elsewhere"] = partial(_fence_the_former_holder, is_lost=False)
 PROGRAMS["a_successor_acquires_elsewhere_after_a_loss"] = partial(
-    _fence_the_former_holder, starts_first=True, is_lost=True
-)
-PROGRAMS["a_successor_that_the_holder_started_acquires_elsewhere"] = partial(
-    _fence_the_former_holder, starts_first=False, is_lost=False
+    _fence_the_former_holder, is_lost=True
 )
 
 
