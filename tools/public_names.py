@@ -15,7 +15,12 @@ from tools.generated_files import ROOT
 _COMPATIBILITY = ROOT / "docs" / "reference" / "compatibility.md"
 _GUIDES = (
     ROOT / "docs" / "reference" / "python.md",
+    ROOT / "docs" / "reference" / "python-behaviour.md",
     ROOT / "docs" / "how-to" / "connect-an-application.md",
+    ROOT / "docs" / "how-to" / "run-an-application.md",
+    ROOT / "docs" / "how-to" / "test-an-application.md",
+    ROOT / "examples" / "servers.md",
+    ROOT / "examples" / "testing.md",
 )
 
 

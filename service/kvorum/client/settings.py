@@ -43,7 +43,12 @@ class KvorumSettingsSource(InitSettingsSource):
     ``Client.from_env()``. Raises ``ClientError`` if the keys cannot be read.
 
     While a mirror or ``kvorum import --type`` validates keys, the source supplies those instead of
-    the stored ones.
+    the stored ones. A second source, for another prefix, is read from the cluster at each
+    validation, but is not watched. That read blocks an event loop. If it fails, the mirror keeps
+    its value and retries, as in an outage. A ``cache_file`` also holds those keys.
+
+    Model validators run once, on the complete settings. A field's ``before`` validator may also run
+    beforehand, to find out whether it needs text.
     """
 
     def __init__(

@@ -42,9 +42,9 @@ class Reader:
     def client(self, user: str) -> Client:
         return Client(self.node.url, token=Path(f"{user}.token").read_text("utf-8").strip())
 
-    def follow(self, cli: CommandLine, example: str = "", actual: object = "") -> str:
-        """Run the next block with an example revision replaced, and return its last output."""
-        for command, expected in commands(self.blocks.pop(0).replace(example, str(actual))):
+    def follow(self, cli: CommandLine) -> str:
+        """Run the next block, and return its last output."""
+        for command, expected in commands(self.blocks.pop(0)):
             program, *words = shlex.split(command)
             if program == "cat":
                 Path(words[0]).write_text(expected, "utf-8")
@@ -104,7 +104,7 @@ def test_the_guide(
             client.put("shop/greeting", "hello")
         old = shop["Settings"]
         shop["settings"].catch_up()
-        valid = int(reader.follow(ops).split()[-1])
+        valid = reader.follow(ops).split()[-1]
         with client.mirror(PREFIX, type=old, application=("shop", "v42")) as worker:
             assert (worker.current, worker.is_stale) == (old(50), True)
         assert "shop v42 rejects" in ops("status", "--once").out
@@ -115,8 +115,8 @@ def test_the_guide(
         assert REGISTRY.get_sample_value("shop_settings_invalid") == 1
         with reader.client("ops") as reading:
             assert [item.prefix for item in reading.retention.list()] == [PREFIX]
-        reader.follow(ops)
-        reader.follow(ops, "40", valid)
+        assert fits(f"…ops    ~ {PREFIX}rate_limit…", ops("history", "--prefix", PREFIX).out)
+        assert "shop v42 accepts" in ops("rollback", "--prefix", PREFIX, "--to", valid).err
         assert REGISTRY.get_sample_value("shop_settings_invalid") == 0
         assert "rejects" not in ops("status", "--once").out
 
@@ -130,22 +130,38 @@ def test_the_guide(
             v43.start(wait_s=60)
         reader.follow(ops)
         v43.start(wait_s=60)
-        undo = reader.follow(ops).partition("To undo it: kvorum ")[2]
+        undo = delete_the_new_field(ops)
         assert v43.current.currency == "EUR"
         assert "shop v43 accepts this change" in ops(*shlex.split(undo)).err
 
         shop["settings"].catch_up()
         shop["settings"].stop()
         client.delete_range(prefix=f"_mirrors/{PREFIX}@shop/verdict/v42/")  # As if it had expired.
-        reader.follow(ops)
+        ops("put", f"{PREFIX}rate_limit", "null")  # Only v43 accepts this.
+        ops("put", f"{PREFIX}maintenance", "true")
         v43.stop()
         client.delete_range(prefix=f"_mirrors/{PREFIX}@shop/verdict/v43/")
         with client.mirror(PREFIX, type=old, application=("shop", "v42")) as rolled_back:
             assert rolled_back.current == old(50, maintenance=False)
-            assert fits(reader.blocks.pop(0), caplog.messages[-1])
-            ops(*shlex.split(reader.follow(ops).partition("rejected key: kvorum ")[2]))
+            assert f"changed since: {PREFIX}maintenance, {PREFIX}rate_limit" in caplog.messages[-1]
+            roll_back_as_advised(ops)
             assert rolled_back.current == old(50, maintenance=True)
     assert not reader.blocks
+
+
+def delete_the_new_field(ops: CommandLine) -> str:
+    """Check that each release gives its own verdict, and return the advised command."""
+    verdicts = ops("del", f"{PREFIX}currency").err
+    assert "shop v42 accepts this change" in verdicts
+    assert "shop v43 rejects this change: currency is missing" in verdicts
+    return verdicts.partition("To undo it: kvorum ")[2]
+
+
+def roll_back_as_advised(ops: CommandLine) -> None:
+    """Run the rollback that the status gives, which keeps the valid change."""
+    status, _ = ops.shown("status", "--once")
+    assert f"shop v42 also takes these changes: {PREFIX}maintenance (added)" in status
+    ops(*shlex.split(status.partition("rejected key: kvorum ")[2]))
 
 
 def check_other_users(reader: Reader, kind: type, caplog: pytest.LogCaptureFixture) -> None:

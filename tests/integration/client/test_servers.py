@@ -25,8 +25,13 @@ from tests.support.plain_http import NO_TLS
 from tests.support.ports import free_port
 from tests.support.wait import eventually
 
-GUIDE = (Path(__file__).parents[3] / "docs/how-to/connect-an-application.md").read_text()
-PAGE = GUIDE.partition("\n## Run in a server\n")[2]
+PAGES = (
+    "docs/how-to/run-an-application.md",
+    "docs/how-to/test-an-application.md",
+    "examples/servers.md",
+    "examples/testing.md",
+)
+PAGE = "".join((Path(__file__).parents[3] / page).read_text() for page in PAGES)
 FILES = dict(re.findall(r"^```python\n# (\S+)\n(.*?)^```$", PAGE, re.MULTILINE | re.DOTALL))
 NAMES = ("gunicorn", "uwsgi", "celery", "uvicorn")
 COMMANDS = {

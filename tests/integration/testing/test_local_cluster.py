@@ -77,7 +77,7 @@ def test_failover_and_restart_without_linux_calls(
 
 
 def test_the_unittest_example_ignores_the_configured_cluster(tmp_path: Path) -> None:
-    page = (Path(__file__).parents[3] / "docs/how-to/connect-an-application.md").read_text()
+    page = (Path(__file__).parents[3] / "examples/testing.md").read_text()
     example = page.partition("In unittest:\n\n```python\n")[2].partition("```")[0]
     (tmp_path / "test_example.py").write_text(example)
     environ = {**os.environ, "KVORUM_ENDPOINT": "not a URL", "KVORUM_TOKEN_FILE": "missing"}

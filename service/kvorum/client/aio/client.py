@@ -167,8 +167,8 @@ class AsyncClient(OldClientNames):
     async def close(self) -> None:
         """Stop the started recipes, then close all connections and abort calls in progress.
 
-        Other leases and locks are no longer renewed, and expire after their TTL. If one step
-        raises an exception, the others still run.
+        Other leases and locks are no longer renewed. They are left to expire, because the work that
+        they protect may still be running. If one step raises an exception, the others still run.
         """
         await self._executor.close()
 
@@ -402,7 +402,8 @@ class AsyncClient(OldClientNames):
         The result is written only if the key has not changed since it was read. Otherwise the
         call starts again after a random delay, so ``function`` may run several times, but only its
         last result is stored, once. The key keeps its lease or TTL, and the stored fields
-        that ``type`` lacks.
+        that ``type`` lacks. This raises ``TypeMismatch`` if it cannot determine where such a field
+        belongs, because list elements were both changed and rearranged.
 
         Args:
             key: The key to update.
@@ -544,6 +545,8 @@ class AsyncClient(OldClientNames):
 
         Build comparisons and operations with :mod:`kvorum.client.txn`; a transaction can have up to
         512 in total. A comparison that fails is not an error: check ``succeeded`` in the result.
+        Only two numbers or two strings have an order. Decimals and datetimes are stored as strings,
+        so the client rejects them in ``<`` and similar comparisons.
         """
         call = calls.txn(when, then, otherwise, request_id=request_id)
         return await self._executor.run(call, timeout_s)
@@ -585,7 +588,8 @@ class AsyncClient(OldClientNames):
                     print(change.revision, change.events)
 
         Each revision is delivered once, in order, with all its events. After a lost connection, the
-        watch resumes on any endpoint without a gap.
+        watch resumes on any endpoint without a gap. It does so after an outage or a rejected client
+        certificate too. Any other error stops it.
 
         Args:
             key: Watch this key only.
@@ -645,7 +649,8 @@ class AsyncClient(OldClientNames):
                 await run_job(fencing_token=lock.token)
 
         Callers that share the object take turns. If an operator releases the lock, its holder
-        notices within one TTL.
+        notices within one TTL, and the lease's other locks stay held. That check costs one read per
+        renewal, once the lock has been held for a quarter of the TTL.
 
         Args:
             name: The name of the lock.
@@ -710,6 +715,7 @@ class AsyncClient(OldClientNames):
         At most ``limit`` holders have a valid lease at any time, provided that all callers pass the
         same ``limit``. Permits are granted in the order in which the cluster received the requests.
         The other arguments, the errors and the permissions are those of :meth:`lock`.
+        Each waiter reads the queue every third of ``ttl_s``, so keep queues to a few hundred.
         """
         return Semaphore(self._executor, name, limit, ttl_s=ttl_s, wait_s=wait_s, on_lost=on_lost)
 
@@ -838,7 +844,7 @@ class AsyncClient(OldClientNames):
                 and stored in ``error``, and ``current`` keeps the last valid value.
             heartbeat_s: As in :meth:`watch`.
             cache_file: A file in which to keep the last valid keys, for the next ``start``. It
-                is ignored by a client of another cluster.
+                is ignored by a client of another cluster. Processes can share it.
             application: The application's name and release, such as ``("shop", "v42")``. The
                 mirror then stores its verdict on each change, and the last valid keys, in the
                 cluster. New workers start from that copy while the keys are invalid.
