@@ -11,11 +11,12 @@ from pathlib import Path
 import pytest
 
 from kvorum.cli.arguments import parse
-from tests.deploy.chart.helm import ROOT, one, render
+from tests.deploy.chart.helm import CHART, ROOT, one, render
 
 GUIDES = ROOT / "docs" / "how-to"
 PAGES = ("kubernetes.md", "restore.md", "restore-on-kubernetes.md")
-PAGE = "\n".join((GUIDES / name).read_text("utf-8") for name in PAGES)
+FILES = (*(GUIDES / name for name in PAGES), CHART / "README.md")
+PAGE = "\n".join(file.read_text("utf-8") for file in FILES)
 RUNBOOKS = sorted((ROOT / "docs" / "runbooks").glob("*.md"))
 BLOCK = re.compile(r"^( *)```sh\n(.*?)^\1```", re.DOTALL | re.MULTILINE)
 

@@ -480,6 +480,7 @@ all members. On a terminal, the tables refresh until you press q. Keys you may n
 
 SHARE is a row's part of its heaviest load: requests, writes, bytes, time, watches or leases.
 TIME/S is the server time of its requests per second. ~ marks a row that is estimated from a sample.
+Requests for /livez, /readyz, /metrics and /cluster/info are not counted.
 
 examples:
   kvorum top

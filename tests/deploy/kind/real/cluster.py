@@ -86,9 +86,9 @@ def create(*manifests):
     run(["kubectl", "create", f"--filename={file}"])
 
 
-def run_documented(marker, replacements=None, page="kubernetes"):
-    """Run the one shell block of a guide that contains ``marker``."""
-    text = (ROOT / f"docs/how-to/{page}.md").read_text(encoding="utf-8")
+def run_documented(marker, replacements=None, page="kubernetes", file=None):
+    """Run the one shell block that contains ``marker``, from a guide or from ``file``."""
+    text = (ROOT / (file or f"docs/how-to/{page}.md")).read_text(encoding="utf-8")
     blocks = re.findall(r"^( *)```sh\n(.*?)^\1```", text, re.DOTALL | re.MULTILINE)
     (script,) = (textwrap.dedent(block) for _, block in blocks if marker in block)
     own_values = {" production.yaml": f" {STATE}/production.yaml"}

@@ -75,7 +75,7 @@ class AppliedRelease(Release):
 
     def upgrade(self, **values):
         self.set(**values)
-        run_documented("helm template kvorum")
+        run_documented("helm template kvorum", file="deploy/helm/kvorum/README.md")
         wait_for("the Jobs", _are_jobs_complete)
         wait_for_rollout()
 
