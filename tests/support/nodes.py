@@ -273,7 +273,7 @@ class ProcessCluster(NodeGroup):
 
 
 @contextmanager
-def three_of_five(directory: Path, **first_node: str) -> Iterator[list[NodeProcess]]:
+def three_of_five(directory: Path, **first_node: str) -> Iterator[ProcessCluster]:
     """Run three nodes of a new cluster of five, as ``run1.sh`` to ``run3.sh`` do.
 
     ``first_node`` has further settings for the first one.
@@ -283,7 +283,7 @@ def three_of_five(directory: Path, **first_node: str) -> Iterator[list[NodeProce
         cluster[2].launch()
         cluster[3].launch()
         cluster.await_ready((1, 2, 3))
-        yield cluster.nodes[:3]
+        yield cluster
 
 
 def _is_leader(node: NodeProcess) -> bool:

@@ -33,7 +33,8 @@ def test_the_compose_nodes_form_one_cluster_on_separate_volumes() -> None:
         assert f":{published['8081']}" in settings.rest_url
         assert settings.etcd_address == "0.0.0.0:2379"
         assert settings.etcd_advertise_address == f"localhost:{published['2379']}"
-        assert settings.etcd_advertise_address in (ROOT / "README.md").read_text()
+        assert 23791 <= int(published["2379"]) <= 23793
+    assert "etcd API on 23791 to 23793" in (ROOT / "deploy/README.md").read_text()
 
 
 def test_compose_publishes_ports_only_on_localhost() -> None:

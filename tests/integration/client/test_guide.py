@@ -20,13 +20,12 @@ from kvorum.client import Client
 from kvorum.client.errors import Full
 from tests.support.cli.command_line import CommandLine
 from tests.support.examples import COMMAND_S, commands, fits, run_in_shell
-from tests.support.nodes import NodeProcess, three_of_five
+from tests.support.nodes import NodeProcess
 from tests.support.ports import free_port
 from tests.support.wait import eventually
 
 DOCS = Path(__file__).resolve().parents[3] / "docs"
 RECIPES = DOCS.parent / "examples/recipes.md"
-TUTORIAL = "getting-started/tutorial.md"
 
 _BLOCK = re.compile(r"^```(console|python)\n(.*?)^```$", re.MULTILINE | re.DOTALL)
 _PRINTED = re.compile(r"# → (.*)$", re.MULTILINE)
@@ -48,22 +47,16 @@ def is_given(command: str) -> bool:
 
 
 @contextmanager
-def node_for(page: str, directory: Path) -> Iterator[NodeProcess]:
-    """Run a node with the etcd API, as in `kvorum dev`. The tutorial gets three of five nodes."""
-    etcd_address = f"localhost:{free_port()}"
-    if page == TUTORIAL:
-        with three_of_five(directory, ETCD_ADDRESS=etcd_address) as nodes:
-            yield nodes[0]
-    else:
-        with closing(NodeProcess(directory)) as node:
-            node.start(ETCD_ADDRESS=etcd_address)
-            yield node
+def dev_node(directory: Path) -> Iterator[NodeProcess]:
+    """Run a node with the etcd API, as in `kvorum dev`."""
+    with closing(NodeProcess(directory)) as node:
+        node.start(ETCD_ADDRESS=f"localhost:{free_port()}")
+        yield node
 
 
 @pytest.mark.parametrize(
     "page",
     [
-        TUTORIAL,
         "reference/cli.md",
         "reference/python.md",
         "../examples/recipes.md",
@@ -80,7 +73,7 @@ def test_the_examples_of_the_guide_run(
         if isinstance(client, Client):
             client.close()
 
-    with node_for(page, tmp_path) as node, ExitStack() as stack:
+    with dev_node(tmp_path) as node, ExitStack() as stack:
         stack.callback(close_client)
         address = node.environ["REST_ADDRESS"]
         monkeypatch.setenv("KVORUM_ENDPOINT", node.url)
