@@ -522,7 +522,9 @@ paths:
       - keys
       summary: Compare and set a key
       description: 'Stores `newValue` if the key''s value equals `oldValue`. Values are compared deeply:
-        `1` equals `1.0`, and the order of an object''s fields is irrelevant. The key keeps its lease.'
+        `1` equals `1.0`, and the order of an object''s fields is irrelevant. The key keeps its lease.
+        Numbers are compared exactly. If either value exceeds 64 KiB, integers equal only integers, and
+        floats are compared as doubles.'
       operationId: compareAndSetKey
       parameters:
       - name: key

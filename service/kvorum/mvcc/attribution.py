@@ -7,6 +7,8 @@ them, and a wrong time is never corrected.
 Consecutive revisions with the same time and author form a *run*, so a batch of one user's writes
 costs one run. As in :mod:`kvorum.mvcc.event_history`, each run has the running total of the digests
 before it, which makes compaction cheap however much it discards.
+
+A run has the user's name as it was when the entry started. Runs are hashed, and are in snapshots.
 """
 
 from array import array

@@ -10,6 +10,10 @@ candidate, because its own membership may be outdated (§4.1).
 An election succeeds however long a vote takes to persist. While a node persists its vote, it does
 not time out, and it rejects pre-votes. A candidate that times out keeps counting the votes of its
 term until it starts the next one.
+
+After a split vote, candidates retry before a full timeout, but late enough for votes in flight to
+arrive. A slow election takes two syncs, or four after a split vote. A restarted node requests
+pre-votes after about one heartbeat, then two, and so on, in case all nodes restarted together.
 """
 
 from kvorum.raft import replication

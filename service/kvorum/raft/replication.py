@@ -9,6 +9,10 @@ its own term when a majority stores it, which also commits all earlier entries (
 
 A follower that is too far behind installs a snapshot instead, at the end of this module. The
 leader's side of that is in :mod:`kvorum.raft.compaction`.
+
+If a follower's client is waiting for a commit, or no append follows within about 2 ms, the leader
+sends an empty AppendEntries as a *notice*. It gets no response, which is safe because Raft
+tolerates the loss of any response (§3.3). A notice never replaces a heartbeat.
 """
 
 from kvorum.raft import compaction, early_commit, read_only, reconfiguration, transfer

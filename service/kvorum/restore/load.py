@@ -8,6 +8,11 @@ Each member restores the same file independently. The result is deterministic gi
 members, the revision bump and the restore id, so the members agree without communicating. Every
 restore has a new restore id. Two clusters restored from one backup therefore reject each other, and
 the later one starts at a higher revision.
+
+The first revision is at least ``--bump-revision`` above the backup and the replaced data. This
+matters if the clock is behind, or after another restore in the last hours. With ``--replace``, the
+restore ID carries the first machine's revision to the others, and each rejects an ID that would
+lower its own. A restore into an empty directory knows only the backup.
 """
 
 import gzip

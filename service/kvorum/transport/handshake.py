@@ -25,6 +25,9 @@ A node that is behind may not know a new member or leader yet. It accepts such a
 The rules about members and data directories are in ``members``, and those about copies of a data
 directory in ``processes``. ``membership_changes`` decides how a rejection changes this node or the
 membership.
+
+Members redial an unreachable peer more often than MIN_ELECTION_TIMEOUT_MS, so that an empty node
+hears from them before it can form a second cluster.
 """
 
 from collections.abc import Iterable

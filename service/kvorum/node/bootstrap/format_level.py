@@ -1,4 +1,9 @@
-"""Raises the cluster's format level once every member supports a newer one."""
+"""Raises the cluster's format level once every member supports a newer one.
+
+A new or restored cluster starts at the highest level that its connected members and the previous
+minor release support. The leader appends that entry before the first write, and the handshake tells
+an older node that comes later to upgrade. With AUTH_SETUP_DIR, a new cluster waits for all members.
+"""
 
 import logging
 from collections.abc import Callable

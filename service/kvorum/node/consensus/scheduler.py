@@ -1,4 +1,8 @@
-"""Decides when the driver takes a step: on wake-ups, on ticks, and once a batch is complete."""
+"""Decides when the driver takes a step: on wake-ups, on ticks, and once a batch is complete.
+
+Periodic work runs once per heartbeat interval, and more often only on a node that is idle, starting
+or leaderless. A busy node checks Raft's timers, timeouts, leases and stalls ten times as often.
+"""
 
 import asyncio
 from asyncio import Future, Handle, TimerHandle

@@ -9,6 +9,12 @@ Raft assumes that no disk goes back in time. If one does, two members can disagr
 A fork shows in a committed entry that differs, in cluster UIDs that differ, or in records that
 expose both sides. Terms alone do not show it, because both histories can elect a leader for the
 same term. Once one side has compacted the entries in which they differ, only the records are left.
+
+If a disk from a recovery test has compacted those entries, the intact nodes look like old copies.
+They stop, and wait for an operator. So does a node with another history, once a peer has compacted
+beyond that node's whole log. If a cluster had grown, or was restored or recovered, emptied nodes
+form one with another ID. No histories are compared then, so ``kvorum status`` can only say that a
+returning node *may* hold lost writes.
 """
 
 from dataclasses import dataclass

@@ -297,6 +297,8 @@ class KeyController(Controller):
 
         Stores `newValue` if the key's value equals `oldValue`. Values are compared deeply: `1`
         equals `1.0`, and the order of an object's fields is irrelevant. The key keeps its lease.
+        Numbers are compared exactly. If either value exceeds 64 KiB, integers equal only integers,
+        and floats are compared as doubles.
         """
         name = _key_bytes(request, key)
         new, expected = swap_values(data, request.options.value_bytes_max)
