@@ -15,6 +15,7 @@ PAGES = [
         "deploy/**/*.md",
         "client/*.md",
         "examples/*.md",
+        "service/**/README.md",
         "tests/faults/*.md",
     )
     for page in sorted(ROOT.glob(pattern))

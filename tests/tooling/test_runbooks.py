@@ -14,8 +14,11 @@ def test_no_command_assumes_plain_http(page: Path) -> None:
     assert "http://" not in page.read_text(encoding="utf-8")
 
 
-def test_the_quarantines_table_quotes_messages_that_exist() -> None:
-    page = (ROOT / "docs/runbooks/quarantined.md").read_text(encoding="utf-8")
+@pytest.mark.parametrize(
+    "path", ["docs/runbooks/quarantined.md", "service/kvorum/node/integrity/README.md"]
+)
+def test_the_quarantines_table_quotes_messages_that_exist(path: str) -> None:
+    page = (ROOT / path).read_text(encoding="utf-8")
     first_cells = re.findall(r"^\| (.+?) \|", page, re.MULTILINE)
     quotes = re.findall(r"`(.+?)`", " ".join(first_cells))
     modules = (ROOT / "service/kvorum").rglob("*.py")

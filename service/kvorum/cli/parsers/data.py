@@ -187,7 +187,8 @@ examples:
 
 ROLLBACK = """\
 Give a key or a prefix the values that it had at a revision or a time, and delete the keys that were
-added since. Keys with a lease, now or then, are left alone.
+added since. Exact bytes and content types are restored. Keys with a lease, now or then, are left
+alone.
 
 The command shows its changes, asks on a terminal, and writes them in one transaction of at most 511
 keys. If another client has changed a selected key since the preview, nothing is written, and the

@@ -17,6 +17,7 @@ _BYTES_MAX = 1 << 40
 RETENTION = """\
 Manage the prefixes that keep their own history. `kvorum history` and `kvorum rollback` then reach
 back to its start, regardless of other writes and of compaction. Changes require the role root.
+A wider selection, such as shop/ for shop/settings/, gets only the history that all keys share.
 
 examples:
   kvorum retention set shop/settings/ --age 365d --bytes 16MiB
@@ -39,6 +40,7 @@ examples:
 
 LIST = """\
 List the retained prefixes that you may read, with their limits, their size and their start.
+START shows why older changes are gone.
 
 examples:
   kvorum retention list
