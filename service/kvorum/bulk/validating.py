@@ -1,6 +1,7 @@
 """``import --type``: validate the settings that an import would leave, as a mirror does."""
 
 import sys
+from collections import defaultdict
 from collections.abc import Iterable, Iterator, Mapping, Sequence
 from pkgutil import resolve_name
 from typing import Any, get_origin
@@ -43,23 +44,57 @@ def validate_each(
 ) -> list[str]:
     """Call :func:`validate` for each named type, and report all that reject the settings.
 
-    If there are several types, each warning and each rejection starts with its type's name.
+    If there are several types, each of their warnings and rejections starts with the type's name,
+    and a key is reported as unknown only if no type has a field for it.
     """
-    warnings: list[str] = []
+    is_alone = len(kinds) == 1
+    unknown: list[Remark] = []
+    if not is_alone:
+        fields = _fields(prefix, stored, entries, cluster)
+        unknown = _unknown_to_all([fields.check(kind) for kind in kinds.values()])
+    warnings = [remark.text for remark in unknown]
     rejections: list[str] = []
     hint = ""
     for name, kind in kinds.items():
-        label = f"{printable(name)}: " if len(kinds) > 1 else ""
+        label = "" if is_alone else f"{printable(name)}: "
         try:
-            warnings += [label + text for text in validate(kind, prefix, stored, entries, cluster)]
+            texts = validate(kind, prefix, stored, entries, cluster, names_unknown=is_alone)
+            warnings += [label + text for text in texts]
         except InvalidOption:  # The prefix is wrong for every type.
             raise
         except ToolError as error:
             rejections.append(f"{label}{error}")
             hint = max(hint, error.hint, key=len)  # A longer hint only adds advice.
     if rejections:
+        if unknown:  # A misspelt key may be the reason.
+            rejections.append(summary(unknown))
         raise ToolError(". ".join(rejections), hint=hint)
     return warnings
+
+
+def _unknown_to_all(results: Sequence[Checked]) -> list[Remark]:
+    """Return one warning for each name that no type uses. The longest may suggest a field."""
+    remarks = defaultdict(list)
+    for checked in results:
+        for path, remark in checked.unknown.items():
+            # Within a document, a type reports only the outermost name that it does not know.
+            starts = [path[:depth] for depth in range(1, len(path) + 1)]
+            if not any(other.unknown.keys().isdisjoint(starts) for other in results):
+                remarks[path].append(remark)
+    return [max(same, key=lambda remark: len(remark.text)) for same in remarks.values()]
+
+
+def _fields(
+    prefix: str, stored: Iterable[KeyValue], entries: Iterable[Entry], cluster: Cluster | None
+) -> Fields:
+    fields = Fields(prefix, stored, cluster)
+    if fields.prefix != prefix:
+        folder = printable(fields.prefix)
+        raise InvalidOption(f"--type validates a folder, so give the prefix as {folder}")
+    for entry in entries:
+        item = KeyValue(entry.key, entry.raw, 0, 0, 0, content_type=entry.content_type)
+        fields.set(entry.key, item)
+    return fields
 
 
 def validate(
@@ -68,17 +103,15 @@ def validate(
     stored: Iterable[KeyValue],
     entries: Iterable[Entry],
     cluster: Cluster | None = None,
+    *,
+    names_unknown: bool = True,
 ) -> list[str]:
     """Return the warnings for ``entries`` on top of ``stored``. Raise ``ToolError`` if invalid."""
-    fields = Fields(prefix, stored, cluster)
-    if fields.prefix != prefix:
-        folder = printable(fields.prefix)
-        raise InvalidOption(f"--type validates a folder, so give the prefix as {folder}")
-    for entry in entries:
-        item = KeyValue(entry.key, entry.raw, 0, 0, 0, content_type=entry.content_type)
-        fields.set(entry.key, item)
+    fields = _fields(prefix, stored, entries, cluster)
     checked = fields.check(kind)
-    warnings = [*_other_sources(fields, kind, checked), *checked.warnings]
+    omitted = set() if names_unknown else set(checked.unknown.values())
+    warnings = list(_other_sources(fields, kind, checked))
+    warnings += [warning for warning in checked.warnings if warning not in omitted]
     if checked.problems:
         reasons = "; ".join(summary(remarks) for remarks in (checked.problems, warnings) if remarks)
         raise ToolError(

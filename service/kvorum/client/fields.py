@@ -10,7 +10,7 @@ from typing import Any, NamedTuple, Protocol
 from kvorum.client import exact_json
 from kvorum.client.construction import build_settings
 from kvorum.client.errors import ClientError, TypeMismatch
-from kvorum.client.field_matching import Matcher
+from kvorum.client.field_matching import FieldPath, Matcher
 from kvorum.client.model import MISSING, KeyValue
 from kvorum.client.request import to_text
 from kvorum.client.validation import (
@@ -64,6 +64,8 @@ class Checked(NamedTuple):
     warnings: list[Remark]
     other_keys: KeysByPrefix = MappingProxyType({})
     """What the type's sources have read beyond the keys under validation."""
+    unknown: Mapping[FieldPath, Remark] = MappingProxyType({})
+    """The warnings about names that match no field, by their public path in the keys."""
 
 
 class StandIn(NamedTuple):
@@ -228,19 +230,20 @@ class Fields:
         for path in matcher.optional:
             if not is_at(values if failures else validation.arguments, path):  # It was dropped.
                 matcher.unknown.append((matcher.sources[path], ()))
-        warnings = [*wording.conflicts(), *wording.unknown()]
+        unknown = dict(wording.unknown())
+        warnings = [*wording.conflicts(), *unknown.values()]
         for prefix in sorted(validation.unread_prefixes):
             text = f"the source for {prefix!r} is skipped, because it is not below {self.prefix!r}"
             warnings.append(Remark(self.prefix, text))
         if not failures:
-            return Checked(value, None, [], warnings, validation.other_keys)
+            return Checked(value, None, [], warnings, validation.other_keys, unknown)
         name = printable(kind.__name__ if isinstance(kind, type) else str(kind))
         problems = [wording.problem(failure, name) for failure in failures]
         key = problems[0].key
         detail = f"key {key!r} does not match {name}: {summary(problems)}"
         error = TypeMismatch(detail, key=key, field=dotted(failures[0].path))
         vars(error)["field"] = wording.field_of(failures[0])
-        return Checked(MISSING, error, problems, warnings, validation.other_keys)
+        return Checked(MISSING, error, problems, warnings, validation.other_keys, unknown)
 
     def _nested(self, *, is_exact: bool) -> dict[str, Any]:
         """Build new nested dictionaries. A key overrides that field of its parent's JSON object.

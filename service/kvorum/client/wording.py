@@ -41,13 +41,14 @@ class Wording:
             reason = f"{self._shown(used)} names the same field"
             yield self._remark(ignored, f"{self._shown(ignored)} is ignored, because {reason}")
 
-    def unknown(self) -> Iterator[Remark]:
-        """Yield a remark for each unknown name, or for each key in it if it is a folder."""
+    def unknown(self) -> Iterator[tuple[FieldPath, Remark]]:
+        """Yield a path and a remark for each unknown name, or for each key in such a folder."""
         for stored, nearest in self._matcher.unknown:
             suggestion = _joined(self._public_field(nearest, ends_in_field=True))
             hint = f" (did you mean {suggestion}?)" if nearest else ""
             for path in self._keys_at.get(stored, [stored]):
-                yield self._remark(path, f"{self._shown(path)} matches no field{hint}")
+                text = f"{self._shown(path)} matches no field{hint}"
+                yield self._public_path(path), self._remark(path, text)
 
     def private_names(self, value: object, field: FieldPath = ()) -> Iterator[str]:
         """Yield the names in matched values that no text may contain."""
@@ -90,9 +91,12 @@ class Wording:
         ]
         return *steps, *field[len(checked) :]
 
-    def _shown(self, stored: FieldPath) -> str:
+    def _public_path(self, stored: FieldPath) -> FieldPath:
         depths = enumerate(stored, start=1)
-        return _joined(tuple(self._public_step(step, stored[:depth]) for depth, step in depths))
+        return tuple(self._public_step(step, stored[:depth]) for depth, step in depths)
+
+    def _shown(self, stored: FieldPath) -> str:
+        return _joined(self._public_path(stored))
 
     def _source_of(self, field: FieldPath) -> FieldPath:
         """Return where a field is stored. A missing one belongs into its parent."""

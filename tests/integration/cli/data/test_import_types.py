@@ -6,6 +6,8 @@ from typing import Any
 import pytest
 from pydantic_settings import BaseSettings
 
+from kvorum.bulk.validating import validate_each
+from kvorum.client.model import KeyValue
 from kvorum.client.settings import KvorumSettingsSource
 from tests.support.cli.command_line import CommandLine
 
@@ -40,10 +42,25 @@ def test_each_type_can_reject_the_file(
     kvorum("get", f"{own}rate", code=3)
 
 
-def test_a_warning_names_its_type(kvorum: CommandLine, own: str) -> None:
-    done = kvorum(*command(own), stdin=b"rate=1")
-    assert done.err == f"kvorum: {JOB}: rate matches no field\n"
-    kvorum("get", f"{own}rate")
+def test_only_a_key_of_no_type_gets_a_warning(kvorum: CommandLine, own: str) -> None:
+    unknown = "bach matches no field (did you mean batch?)"
+    error = kvorum(*command(own), stdin=b"rate=x\nbatch=1\nbach=1", code=1).err
+    assert unknown in error
+    assert error.count("matches no field") == 1
+    assert not kvorum(*command(own), stdin=b"rate=1\nbatch=1").err
+    assert kvorum(*command(own), stdin=b"bach=1").err == f"kvorum: {unknown}\n"
+
+
+def test_the_members_of_a_document_are_matched_with_each_type() -> None:
+    @dataclass
+    class Nested:
+        web: Web
+
+    stored = [
+        KeyValue("app/web", b'{"rate": 1, "zzz": 2}', 0, 0, 0, content_type="application/json")
+    ]
+    warnings = validate_each({"Job": Job, "Nested": Nested}, "app/", stored, [])
+    assert warnings == ["web/<member 2> matches no field"]
 
 
 def test_the_advice_for_a_doubled_prefix_repeats_no_option(kvorum: CommandLine, own: str) -> None:
