@@ -210,7 +210,7 @@ def _retention_steps(
             planned[prefix] = limits
     if steps:
         for warning in budget_warnings(client, planned.values()):
-            console.warn(f"kvorum: {warning}")
+            console.warn(f"warning: {warning}")
     return steps
 
 
@@ -220,7 +220,7 @@ def run_apply(client: ToolClient, arguments: Namespace, console: Console) -> Non
     file_name, wanted = parse_applications(_read(arguments.file, console), file)
     for name, application in wanted.items():
         for warning in application.warnings():
-            console.warn(printable(f"kvorum: application {name}: {warning}"))
+            console.warn(printable(f"warning: application {name}: {warning}"))
     passwords = {
         name: _read_password(file.parent / application.password_file)
         for name, application in wanted.items()

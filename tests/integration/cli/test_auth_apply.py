@@ -281,6 +281,12 @@ def test_budgets_above_half_of_the_quota_get_a_warning(shared: OidcNode) -> None
         retention = {"a/": {"bytes": "512MiB"}, "b/": {"bytes": size}}
         done = shared.apply({"keeper": {"retention": retention}}, "--dry-run", name="large")
         assert ("more than half of the quota" in done.err) == is_large
+        assert ("warning: retention budgets" in done.err) == is_large
+
+
+def test_a_short_age_limit_gets_a_warning(shared: OidcNode) -> None:
+    done = shared.apply({"keeper": {"retention": {"a/": {"age": "6m"}}}}, "--dry-run", name="short")
+    assert "warning: application keeper: retention of 'a/'" in done.err
 
 
 def test_retention_is_only_declared_and_raised(shared: OidcNode) -> None:
