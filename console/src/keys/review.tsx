@@ -181,6 +181,10 @@ export function RemedyReview({ note, onClose }: { note: Note; onClose: () => voi
               </li>
             ))}
           </ul>
+          <p>
+            If one of these changes is part of the accident, first roll that key back to revision{" "}
+            {count(note.verdict.validRevision)}.
+          </p>
         </div>
       )}
     </Rollback>

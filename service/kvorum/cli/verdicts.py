@@ -119,7 +119,9 @@ def _rejection_notes(verdict: Verdict, name: str, arguments: Namespace) -> list[
     if command is None:
         return [note]
     advice = f"{note}. {_purpose(remedy)}: {command}"
-    return [_kept_changes(remedy, name), advice] if remedy.kept else [advice]
+    if not remedy.kept:
+        return [advice]
+    return [_kept_changes(remedy, name), _rest_of_accident(verdict), advice]
 
 
 def _read(
@@ -190,20 +192,22 @@ def _describe_rejection(
         f"It ignores {ignored} until this is fixed."
     )
     remedy = _remedy(verdict, write if is_cause else None)
-    purpose = _purpose(remedy)
-    if is_cause and (remedy.prefix or remedy.keys) and not remedy.kept and _is_last_change(verdict):
-        purpose = "To undo it"
-        if write.prefix and not write.keys and not write.is_within(verdict.prefix):
-            # Other applications may have accepted the loss of their keys, so restore those too.
-            remedy = Remedy(prefix=write.prefix, key_count=remedy.key_count)
-        elif not write.is_within(verdict.prefix):
-            # A prefix that covers all of its keys could also undo the writes of other clients.
-            purpose = f"To undo it below {verdict.prefix}"
     command = _command(remedy, valid, arguments)
-    if command is not None:
-        if remedy.kept:
-            yield f"warning: {_kept_changes(remedy, name)}"
-        yield f"{purpose}: {command}"
+    if command is None:
+        return
+    if remedy.kept:
+        yield f"warning: {_kept_changes(remedy, name)}"
+        yield _rest_of_accident(verdict)
+    if remedy.kept or not (is_cause and _is_last_change(verdict)):
+        yield f"{_purpose(remedy)}: {command}"
+    elif write.is_within(verdict.prefix):
+        yield f"To undo it: {command}"
+    else:
+        # The settings come first, because a wider rollback can undo the writes of other clients.
+        yield f"To undo it below {verdict.prefix}: {command}"
+        whole = Remedy(prefix=write.prefix or "", key_count=remedy.key_count)
+        if not write.keys and (command := _command(whole, valid, arguments)):
+            yield f"To undo all of it, and also every later write below {whole.prefix}: {command}"
 
 
 def _is_last_change(verdict: Verdict) -> bool:
@@ -245,6 +249,13 @@ def _kept_changes(remedy: Remedy, name: str) -> str:
     """Name every change that a remedy releases, because it may be a part of the accident."""
     changes = ", ".join(f"{kept.key} ({kept.change})" for kept in remedy.kept)
     return f"after the following rollback, {name} also takes these changes: {changes}"
+
+
+def _rest_of_accident(verdict: Verdict) -> str:
+    return (
+        "If one of these changes is part of the accident, first roll that key back to revision "
+        f"{verdict.valid_revision}."
+    )
 
 
 def _name(verdict: Verdict, release: list[Verdict]) -> str:

@@ -87,9 +87,14 @@ def test_a_deleted_folder_is_restored_in_one_transaction(shop: Shop) -> None:
     assert seen == []
 
 
-def test_a_wider_delete_is_undone_as_a_whole(shop: Shop, prefix: str) -> None:
+def test_a_wider_delete_is_undone_for_the_settings_first(shop: Shop, prefix: str) -> None:
     shop.client.put(f"{prefix}jobs/batch", 7)
-    assert shop.follow(shop.cli("del", "--prefix", prefix).err) == BEFORE
+    *_, narrow, whole = shop.cli("del", "--prefix", prefix).err.splitlines()
+    shop.client.put(f"{prefix}orders/3", 1)
+    assert shop.follow(narrow) == BEFORE
+    assert shop.client.get(f"{prefix}orders/3").value == 1
+    assert f"and also every later write below {prefix}: " in whole
+    assert shop.follow(whole) == BEFORE
     assert shop.client.get(f"{prefix}jobs/batch").value == 7
 
 
@@ -131,9 +136,19 @@ def test_a_valid_change_stays_and_the_other_changes_are_named(shop: Shop) -> Non
     assert shop.follow(warning) == Settings("db-1", password="new")
 
 
+def test_a_valid_change_stays_although_its_write_is_invalid_too(shop: Shop) -> None:
+    shop.put("rate", "x")
+    words = ("import", "-", "--format", "env", "--prefix", shop.folder)
+    warning = shop.cli(*words, stdin=b"rate=y\npassword=rotated").err
+    assert f"also takes these changes: {shop.folder}password (changed)\n" in warning
+    assert shop.follow(warning) == replace(BEFORE, password="rotated")
+
+
 def test_the_rest_of_an_accident_can_be_rolled_back_first(shop: Shop) -> None:
     valid = shop.delete_all().split()[-1]
-    shop.put("password", "new")
+    hint = f"part of the accident, first roll that key back to revision {valid}."
+    assert hint in shop.put("password", "new")
+    assert hint in shop.cli("status", "--once").out
     shop.cli("rollback", f"{shop.folder}rate", "--to", valid)
     warning = shop.cli("rollback", f"{shop.folder}maintenance", "--to", valid).err
     assert f"also takes these changes: {shop.folder}password (changed)\n" in warning

@@ -4,10 +4,10 @@ Workers keep the settings of their last valid revision. As soon as the stored ke
 they take all of them. So restoring only the rejected keys would release the rest of an accident:
 after a folder is deleted, every optional setting would fall back to its default.
 
-The history shows which writes made the keys differ from that revision. If it was one write, or if
-each of them changed a rejected key, the remedy undoes them all. Any other write may be a valid
-change that must stay, such as a new password. The remedy is then the rejected keys alone, which a
-worker has validated, and it lists the other changes that the workers will take.
+The history shows which writes made the keys differ from that revision. If one write caused the
+rejection, and later ones changed only rejected keys, the remedy undoes them all. Any other change
+may be a valid one that must stay, such as a new password. The remedy is then the rejected keys
+alone, which a worker has validated, and it lists the other changes that the workers will take.
 """
 
 import asyncio
@@ -81,14 +81,15 @@ def choose_remedy(
 
 
 def _is_all_accident(differences: Sequence[Difference], rejected: list[str]) -> bool:
-    """Return whether there was only one write, or each write changed a rejected key."""
+    """Return whether the first write caused the rejection, and no valid change has followed."""
     keys_by_write = defaultdict(set)
     for difference in differences:
         for revision in difference.revisions:
             keys_by_write[revision].add(difference.name)
-    if len(keys_by_write) == 1:
+    if len(keys_by_write) <= 1:
         return True
-    return not any(keys.isdisjoint(rejected) for keys in keys_by_write.values())
+    first, *later = (keys_by_write[revision] for revision in sorted(keys_by_write))
+    return not first.isdisjoint(rejected) and set().union(*later).issubset(rejected)
 
 
 def _undo(

@@ -40,12 +40,20 @@ def test_a_remedy_stays_within_a_prefix_that_is_no_folder() -> None:
     assert choose_remedy("app/web", differences, [], read_all).prefix == "app/web"
 
 
-def test_several_writes_are_undone_only_if_each_changed_a_rejected_key() -> None:
-    again = [deleted(b"app/db/host", 4, 5), deleted(b"app/db/hosts", 5)]
+def test_several_writes_are_undone_only_if_the_later_ones_changed_only_rejected_keys() -> None:
+    again = [deleted(b"app/db/host", 4, 5), deleted(b"app/db/hosts", 4)]
     assert choose_remedy("app/", again, ["app/db/host"], read_all).prefix == "app/db/"
     assert choose_remedy("app/", again, [], read_all) == Remedy()
     later = [deleted(b"app/db/host", 5), deleted(b"app/db/hosts", 5, 6)]
     assert choose_remedy("app/", later, ["app/db/host"], read_all) == ONLY_HOST
+
+
+@pytest.mark.parametrize(("host", "hosts"), [((4, 5), (5,)), ((4, 5), (4, 5)), ((5,), (4,))])
+def test_a_valid_change_in_another_write_is_kept(
+    host: tuple[int, ...], hosts: tuple[int, ...]
+) -> None:
+    differences = [deleted(b"app/db/host", *host), deleted(b"app/db/hosts", *hosts)]
+    assert choose_remedy("app/", differences, ["app/db/host"], read_all) == ONLY_HOST
 
 
 def test_a_caller_gets_only_a_remedy_whose_keys_it_may_read() -> None:
