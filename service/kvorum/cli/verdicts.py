@@ -121,7 +121,7 @@ def _rejection_notes(verdict: Verdict, name: str, arguments: Namespace) -> list[
     advice = f"{note}. {_purpose(remedy)}: {command}"
     if not remedy.kept:
         return [advice]
-    return [_kept_changes(remedy, name), _rest_of_accident(verdict), advice]
+    return [_rest_of_accident(verdict), _kept_changes(remedy, name), advice]
 
 
 def _read(
@@ -253,8 +253,8 @@ def _kept_changes(remedy: Remedy, name: str) -> str:
 
 def _rest_of_accident(verdict: Verdict) -> str:
     return (
-        "If one of these changes is part of the accident, first roll that key back to revision "
-        f"{verdict.valid_revision}."
+        "If one of the listed changes is part of the accident, first roll that key back to "
+        f"revision {verdict.valid_revision}."
     )
 
 
