@@ -148,7 +148,7 @@ def _problems(
 def _retention_problems(
     application: Application, others: Mapping[str, Application]
 ) -> Iterator[str]:
-    retained = [prefix for each in (application, *others.values()) for prefix in each.retention]
+    retained = [prefix for app in (application, *others.values()) for prefix in app.retention]
     for prefix, limits in application.retention.items():
         if not prefix:
             yield "retention requires a prefix that is not empty"

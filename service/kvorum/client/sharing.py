@@ -280,15 +280,15 @@ class Acquisitions(Generic[A]):
 
     def prune(self) -> None:
         """Remove the acquisitions that have ended and whose blocks have exited."""
-        for each in tuple(self._open):
-            if not (each.is_live or each.is_in_block):
-                self._open.pop(each, None)
-                if not each.is_in_doubt:
-                    each.origin.job = None  # The frame would keep the job's variables alive.
+        for acquisition in tuple(self._open):
+            if not (acquisition.is_live or acquisition.is_in_block):
+                self._open.pop(acquisition, None)
+                if not acquisition.is_in_doubt:
+                    acquisition.origin.job = None  # The frame would keep the job's variables alive.
 
     def is_held_by(self, origin: Origin) -> bool:
         """Return whether this task, thread or pool job has an acquisition that is live."""
-        return any(each.origin.is_same_caller(origin) for each in self.live())
+        return any(acquisition.origin.is_same_caller(origin) for acquisition in self.live())
 
     def of_caller(self, runner: Runner) -> list[A]:
         """Return every acquisition that the running code could own, lost ones first.
@@ -298,10 +298,10 @@ class Acquisitions(Generic[A]):
         if own := self._own(runner):
             return sorted(own, key=_release_order)
         found = self._possible(runner)
-        doubts = {doubt for each in found for doubt in tuple(self._open.get(each, ()))}
+        doubts = {doubt for possible in found for doubt in tuple(self._open.get(possible, ()))}
         found += [doubt for doubt in doubts if doubt.is_in_doubt and doubt not in found]
         former = self._former(runner)
-        if former is not None and not any(each.may_replace(former) for each in found):
+        if former is not None and not any(acquisition.may_replace(former) for acquisition in found):
             found.append(former)
         if not found and self._last is not None:
             return [self._last]
@@ -311,7 +311,7 @@ class Acquisitions(Generic[A]):
         """Return the live acquisitions that an unknown caller could own, if there are several."""
         if self._own(runner):
             return []
-        live = [each for each in self._possible(runner) if each.is_live]
+        live = [acquisition for acquisition in self._possible(runner) if acquisition.is_live]
         return live if len(live) > 1 else []
 
     def release(self, runner: Runner, confirmed: Collection[A] = ()) -> A | None:
@@ -321,7 +321,7 @@ class Acquisitions(Generic[A]):
         and another one is chosen, it counts as lost, because its holder may not have noticed yet.
         """
         if own := self._own(runner):
-            ended = next((each for each in sorted(own, key=_release_order) if each.end()), None)
+            ended = next((mine for mine in sorted(own, key=_release_order) if mine.end()), None)
             if ended is not None and ended.origin.is_running(runner) and not ended.is_in_block:
                 ended.is_in_doubt = False  # Its owner has stopped working.
             return ended
@@ -330,9 +330,9 @@ class Acquisitions(Generic[A]):
             former.is_in_doubt = False
             if not former.was_chosen:  # Another caller has released it after its loss.
                 return self._end_one_of(self._successors(former), confirmed)
-        live = [each for each in self._possible(runner) if each.is_live]
+        live = [acquisition for acquisition in self._possible(runner) if acquisition.is_live]
         has_released = former is not None or releaser.get() in self._releasers
-        if has_released and all(_is_block_of_another(each, former, runner) for each in live):
+        if has_released and all(_is_block_of_another(other, former, runner) for other in live):
             return None
         return self._end_one_of(live, confirmed)
 
@@ -349,8 +349,8 @@ class Acquisitions(Generic[A]):
         if successors := self._successors(block):
             return self._end_one_of(successors, confirmed)
         if block.was_chosen:  # That caller's own acquisition is left, and no block will end it.
-            outside = [each for each in self.live() if not each.is_in_block]
-            handed_over = [each for each in outside if each.origin.has_finished]
+            outside = [acquisition for acquisition in self.live() if not acquisition.is_in_block]
+            handed_over = [other for other in outside if other.origin.has_finished]
             ended = self._end_one_of(handed_over, confirmed)
             if ended is not None:
                 ended.was_chosen = True  # If it was a third caller's, that caller gets a warning.
@@ -358,24 +358,24 @@ class Acquisitions(Generic[A]):
         return None
 
     def live(self) -> list[A]:
-        return [each for each in tuple(self._open) if each.is_live]
+        return [acquisition for acquisition in tuple(self._open) if acquisition.is_live]
 
     def _successors(self, ended: A) -> list[A]:
         """Return what the owner of an ended acquisition has acquired since."""
-        return [each for each in self.live() if not each.is_in_block and each.continues(ended)]
+        return [later for later in self.live() if not later.is_in_block and later.continues(ended)]
 
     def _empty_blocks(self) -> list[A]:
         """Return the ended acquisitions of blocks that are still running, and hold nothing."""
-        ended = [each for each in tuple(self._open) if each.is_in_block and not each.is_live]
-        return [each for each in ended if not self._successors(each)]
+        ended = [block for block in tuple(self._open) if block.is_in_block and not block.is_live]
+        return [block for block in ended if not self._successors(block)]
 
     def _own(self, runner: Runner) -> list[A]:
         """Return the acquisitions that the running code has made itself, or is notified about."""
         live = self.live()
         return (
-            [each for each in live if each.origin.is_running(runner)]
-            or [each for each in live if each is _notified.get()]
-            or [each for each in self._empty_blocks() if each.origin.is_running(runner)]
+            [acquisition for acquisition in live if acquisition.origin.is_running(runner)]
+            or [acquisition for acquisition in live if acquisition is _notified.get()]
+            or [block for block in self._empty_blocks() if block.origin.is_running(runner)]
         )
 
     def _former(self, runner: Runner) -> A | None:
@@ -399,10 +399,10 @@ class Acquisitions(Generic[A]):
         """
         live = self.live()
         empty = self._empty_blocks()
-        if inherited := [each for each in live + empty if each.origin.has_started(runner)]:
-            outside = [each for each in live if not each.is_in_block and each not in inherited]
+        if inherited := [parent for parent in live + empty if parent.origin.has_started(runner)]:
+            outside = [other for other in live if not other.is_in_block and other not in inherited]
             return inherited + outside
-        return live + [each for each in empty if each.is_in_doubt]
+        return live + [block for block in empty if block.is_in_doubt]
 
     def _end_one_of(self, candidates: list[A], confirmed: Collection[A]) -> A | None:
         """End the acquisition whose end is safe whichever of ``candidates`` the caller owns."""
@@ -414,7 +414,7 @@ class Acquisitions(Generic[A]):
 
     def _pass_on_doubt(self, chosen: A, candidates: list[A], confirmed: Collection[A]) -> None:
         """Record that the owner of ``chosen`` may keep working in place of another owner."""
-        others = [each for each in candidates if each is not chosen]
+        others = [other for other in candidates if other is not chosen]
         if others and chosen.is_live:
             chosen.was_chosen = True
             if chosen not in confirmed:
@@ -426,9 +426,9 @@ class Acquisitions(Generic[A]):
 
     def _close_block(self, runner: Runner, confirmed: Collection[A]) -> A | None:
         """Close the caller's innermost block. For an unknown caller, choose as in a release."""
-        while blocks := [each for each in tuple(self._open) if each.is_in_block]:
-            own = [each for each in blocks if each.origin.is_running(runner)]
-            own = own or [each for each in blocks if each.origin.has_started(runner)]
+        while blocks := [block for block in tuple(self._open) if block.is_in_block]:
+            own = [block for block in blocks if block.origin.is_running(runner)]
+            own = own or [block for block in blocks if block.origin.has_started(runner)]
             block = own[-1] if own else min(blocks, key=_release_order)
             if not own:
                 self._pass_on_doubt(block, blocks, confirmed)

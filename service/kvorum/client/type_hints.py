@@ -138,7 +138,7 @@ def substituted(annotation: Any, arguments: dict[Any, Any]) -> Any:
 
 def takes_only_text(choices: tuple[Choice, ...]) -> bool:
     """Return whether text is the only scalar, apart from None, that these alternatives accept."""
-    scalars = [one for one in choices if not (one.is_container or one.origin is NoneType)]
+    scalars = [kind for kind in choices if not (kind.is_container or kind.origin is NoneType)]
     return bool(scalars) and all(choice.is_text for choice in scalars)
 
 
@@ -269,15 +269,15 @@ def attributes_of(kind: Any) -> tuple[Attribute, ...] | None:
         return None
     constructor = _signature(kind.__init__)  # type: ignore[misc]  # it is the class's
     try:
-        constructor.bind(kind, **{one.parameter: None for one in attributes if one.parameter})
+        constructor.bind(kind, **{field.parameter: None for field in attributes if field.parameter})
     except TypeError:
         return None
     parameters = constructor.parameters
     return tuple(
-        one._replace(has_default=parameters[one.parameter].default is not Parameter.empty)
-        if one.parameter is not None and one.parameter in parameters
-        else one
-        for one in attributes
+        field._replace(has_default=parameters[field.parameter].default is not Parameter.empty)
+        if field.parameter is not None and field.parameter in parameters
+        else field
+        for field in attributes
     )
 
 

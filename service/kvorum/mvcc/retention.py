@@ -274,8 +274,10 @@ def _first_expiry_ms(tables: list[RetentionTable]) -> int:
 def as_members(declarations: Iterable[Declaration]) -> dict[str, Introduction]:
     """Encode declarations as the member entries that a backup stores."""
     return {
-        DECLARED + each.prefix.hex(): Introduction(str(each.bytes_max), str(each.age_s_max))
-        for each in declarations
+        DECLARED + declaration.prefix.hex(): Introduction(
+            str(declaration.bytes_max), str(declaration.age_s_max)
+        )
+        for declaration in declarations
     }
 
 

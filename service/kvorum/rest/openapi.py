@@ -309,7 +309,7 @@ def _merge_variants(operation: Json, response: Json, schemas: Json) -> None:
         "description": f"One of these, depending on the parameters:\n\n{forms}",
         "type": "object",
         "properties": fields,
-        "required": [name for name in fields if all(name in one["required"] for one in variants)],
+        "required": [name for name in fields if all(name in form["required"] for form in variants)],
         "x-variants": references,
     }
     media["schema"] = {"$ref": _SCHEMAS + title}

@@ -172,7 +172,8 @@ class RestoreHistory(Struct, frozen=True, kw_only=True):
     @property
     def highest_revision(self) -> int:
         """The highest revision that the records show this cluster or a predecessor to have had."""
-        return max((0, *self.first_revisions, *(each.former_revision for each in self.switches)))
+        former_revisions = [switch.former_revision for switch in self.switches]
+        return max((0, *self.first_revisions, *former_revisions))
 
     def replacement_of(self, cluster_id: str) -> Replacement | None:
         """Return the restore that created this cluster, with the time of its first switch."""
@@ -183,8 +184,8 @@ class RestoreHistory(Struct, frozen=True, kw_only=True):
 
     def switched_s(self, record: Replacement) -> int:
         """Return when a restore switched its first node. It may have waited long after loading."""
-        times_s = (each.time_s for each in self.switches if each.cluster_id == record.cluster_id)
-        return min(times_s, default=record.time_s)
+        switches = [switch for switch in self.switches if switch.cluster_id == record.cluster_id]
+        return min((switch.time_s for switch in switches), default=record.time_s)
 
     def last_failure_of(self, cluster_id: str) -> Failure | None:
         """Return the last restore that was meant to replace this cluster, and did not."""

@@ -614,7 +614,8 @@ def restore_backup(
 
 def retained_prefixes(machine: StateMachine) -> tuple[str, ...]:
     """Return the prefixes whose declarations a restore keeps."""
-    return tuple(each.prefix.decode(errors="backslashreplace") for each in machine.declarations)
+    prefixes = [declaration.prefix for declaration in machine.declarations]
+    return tuple(prefix.decode(errors="backslashreplace") for prefix in prefixes)
 
 
 def inherited_uid(backup: Backup, members: Sequence[str]) -> str:

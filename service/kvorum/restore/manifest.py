@@ -60,7 +60,7 @@ def build_job(template: str, request: RestoreRequest, source: Source) -> Manifes
     arguments = ["--request", request.text, *source.arguments]
 
     def mount(name: str, path: str, volume: Manifest) -> None:
-        others = [each for each in container["volumeMounts"] if each["mountPath"] != path]
+        others = [other for other in container["volumeMounts"] if other["mountPath"] != path]
         container["volumeMounts"] = [*others, {"name": name, "mountPath": path, "readOnly": True}]
         pod["volumes"].append({"name": name, **volume})
 
@@ -90,7 +90,7 @@ def _parts(template: str) -> tuple[Manifest, Manifest, Manifest]:
 
 
 def _check_mounted(path: PurePosixPath, mounts: Sequence[Manifest]) -> None:
-    volumes = {each["name"] for each in mounts if path.is_relative_to(each["mountPath"])}
+    volumes = {mount["name"] for mount in mounts if path.is_relative_to(mount["mountPath"])}
     if _SCRATCH_VOLUME in volumes:
         raise InvalidOption(
             f"the Job cannot read {path}, because it runs in another pod",

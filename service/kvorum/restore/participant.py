@@ -89,8 +89,8 @@ class Participant:
 
     def _holder(self, request: RestoreRequest) -> str:
         seen = self._opening(request)
-        claims = (each for each in self.history.openings if each.attempt)
-        return next((each.attempt for each in claims if replace(each, attempt="") == seen), "")
+        claims = (opening for opening in self.history.openings if opening.attempt)
+        return next((claim.attempt for claim in claims if replace(claim, attempt="") == seen), "")
 
     def _record(self, opening: Opening) -> None:
         self.history |= RestoreHistory(openings=frozenset({opening}))
@@ -129,12 +129,12 @@ class Participant:
 
     def see(self, request: RestoreRequest | None, operation: str, now_s: float) -> None:
         """Take the configured request, and close what has ended. Call ``save`` afterwards."""
-        held = [each for each in self.open_requests() if self._holder(each)]
+        held = [held_request for held_request in self.open_requests() if self._holder(held_request)]
         self.configured = Configured(request, operation)
         self.history = self.configured.recorded_in(self.history)
-        for each in held:
-            if not self._is_open(each):
-                self._record_failure(each, is_cancelled=True)
+        for held_request in held:
+            if not self._is_open(held_request):
+                self._record_failure(held_request, is_cancelled=True)
         self._expire(now_s)
 
     def _expire(self, now_s: float) -> None:

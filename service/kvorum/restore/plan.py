@@ -185,7 +185,7 @@ def _after_commit(attempt: Attempt, survey: Survey, progress: Progress) -> Step:
         return _superseded(request, survey, progress)
     newest = max(restored, key=lambda state: state.has_leader)
     cluster_id = newest.cluster_id
-    others = {node: one for node, one in survey.states.items() if one.cluster_id != cluster_id}
+    others = {node: seen for node, seen in survey.states.items() if seen.cluster_id != cluster_id}
     for node, state in others.items():
         if state.staged == cluster_id:
             return Switch(node, cluster_id)

@@ -58,10 +58,10 @@ class Survey(Struct, frozen=True):
     def current(self) -> dict[str, NodeState]:
         """The nodes that speak for the cluster: those with a leader, else with data, else all."""
         nodes = self.states.items()
-        with_data = {node: one for node, one in nodes if one.cluster_id and not one.is_empty}
-        with_leader = {node: one for node, one in with_data.items() if one.has_leader}
-        unreadable = {node: one for node, one in nodes if not one.is_empty}
-        return with_leader or with_data or unreadable or dict(nodes)
+        not_empty = {node: state for node, state in nodes if not state.is_empty}
+        with_data = {node: state for node, state in not_empty.items() if state.cluster_id}
+        with_leader = {node: state for node, state in with_data.items() if state.has_leader}
+        return with_leader or with_data or not_empty or dict(nodes)
 
     @property
     def clusters(self) -> dict[str, str]:

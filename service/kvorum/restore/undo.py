@@ -32,7 +32,8 @@ def cluster_to_bring_back(choice: str, node: NodeState, kept: Mapping[str, str])
         raise ToolError("this pod knows of no restore that has replaced data")
     if choice in kept:
         return kept[choice]
-    if choice in {*kept.values(), *(each.former_cluster_id for each in node.history.replacements)}:
+    replaced = {record.former_cluster_id for record in node.history.replacements}
+    if choice in {*kept.values(), *replaced}:
         return choice
     found = ", ".join(f"{name} (cluster {cluster_id})" for name, cluster_id in kept.items())
     raise InvalidOption(
@@ -60,18 +61,18 @@ def _check_is_last(node: NodeState, replaced: str) -> None:
 
 def describe_replaced(history: RestoreHistory, cluster_id: str) -> str:
     """Say from when the data of a replaced cluster is, and which revision it has reached."""
-    switches = [each for each in history.switches if each.former_cluster_id == cluster_id]
-    records = [each for each in history.replacements if each.former_cluster_id == cluster_id]
+    switches = [switch for switch in history.switches if switch.former_cluster_id == cluster_id]
+    records = [record for record in history.replacements if record.former_cluster_id == cluster_id]
     if records:  # If several restores have replaced it, the earlier ones were left unfinished.
         last = max(records, key=history.switched_s)
-        switches = [each for each in switches if each.cluster_id == last.cluster_id]
+        switches = [switch for switch in switches if switch.cluster_id == last.cluster_id]
         time_s = history.switched_s(last)
     else:
-        time_s = max((each.time_s for each in switches), default=0)
+        time_s = max((switch.time_s for switch in switches), default=0)
     when = f"at {minute_text(time_s)}" if time_s else "when it was replaced, at an unknown time"
     text = f"the data that cluster {cluster_id} had {when}"
     # A node can apply a few more writes while it stops.
-    if revision := max((each.former_revision for each in switches), default=0):
+    if revision := max((switch.former_revision for switch in switches), default=0):
         return f"{text}, when it had reached revision {revision}"
     return f"{text} (`kvorum snapshot status` shows the revision of each before-restore-N)"
 

@@ -66,7 +66,8 @@ class PlainRetention:
 
     def forget(self, key: bytes, revisions: Sequence[Revision]) -> None:
         """Move the start to the last of ``revisions`` that changed ``key``, if that is later."""
-        last = max((n for n, each in enumerate(revisions, 1) if key in each.sizes_bytes), default=0)
+        changed = [n for n, revision in enumerate(revisions, 1) if key in revision.sizes_bytes]
+        last = max(changed, default=0)
         for prefix, table in self.tables.items():
             if key.startswith(prefix) and last > table.start:
                 self.tables[prefix] = replace(table, start=last, reason=StartReason.FORGET)
@@ -76,15 +77,15 @@ class PlainRetention:
         for prefix, table in self.tables.items():
             limits = table.declaration
             later = list(enumerate(revisions[table.start :], table.start + 1))
-            size_bytes = sum(each.size_in(prefix) for _, each in later)
-            for number, each in later:
-                if not each.size_in(prefix):
+            size_bytes = sum(revision.size_in(prefix) for _, revision in later)
+            for number, revision in later:
+                if not revision.size_in(prefix):
                     continue
                 if size_bytes > limits.bytes_max:
                     reason = StartReason.BUDGET
-                elif limits.age_s_max and now_ms - each.time_ms > limits.age_s_max * 1000:
+                elif limits.age_s_max and now_ms - revision.time_ms > limits.age_s_max * 1000:
                     reason = StartReason.AGE
                 else:
                     break
-                size_bytes -= each.size_in(prefix)
+                size_bytes -= revision.size_in(prefix)
                 self.tables[prefix] = PlainTable(limits, number, reason)

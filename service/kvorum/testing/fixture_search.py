@@ -90,7 +90,7 @@ class _Scope:
                 self._explained.add(names)  # ``name in request.fixturenames`` requests nothing.
             case ast.ImportFrom(str(module), names) if node in self._certain:
                 stem = module.rpartition(".")[2]
-                self.imported |= {(stem, each.name) for each in names if not each.asname}
+                self.imported |= {(stem, alias.name) for alias in names if not alias.asname}
             case ast.Assign([ast.Name("pytest_plugins")], value):
                 stems = re.findall(r"(\w+)'", ast.unparse(value))
                 self.imported |= {(stem, "*") for stem in stems}
@@ -122,7 +122,7 @@ class _Scope:
             self._classes[node.name] = inner.supplied
         else:
             fixture = _fixture_name(node)
-            is_test = any(fnmatch(node.name, f"{each}*") for each in self._test_names)
+            is_test = any(fnmatch(node.name, f"{prefix}*") for prefix in self._test_names)
             if is_test or not all(_HELPER.search(ast.unparse(d)) for d in node.decorator_list):
                 inner.requested |= _parameters(node)
             if fixture and fixture not in _parameters(node) and node in self._certain:
@@ -170,11 +170,11 @@ def _fixture_name(function: ast.FunctionDef | ast.AsyncFunctionDef) -> str | Non
 def _parameters(function: ast.FunctionDef | ast.AsyncFunctionDef) -> set[str]:
     """Return the parameters that pytest fills: those without a default or a mock from ``patch``."""
     given, decorators = function.args, map(ast.unparse, function.decorator_list)
-    mocks = sum(bool(re.fullmatch(r"[\w.]*patch\('[\w.]+'\)", each)) for each in decorators)
+    mocks = sum(bool(re.fullmatch(r"[\w.]*patch\('[\w.]+'\)", source)) for source in decorators)
     required = given.args[: len(given.args) - len(given.defaults)]
-    positional = [each.arg for each in required if each.arg != "self"][mocks:]
+    positional = [argument.arg for argument in required if argument.arg != "self"][mocks:]
     named = zip(given.kwonlyargs, given.kw_defaults, strict=True)
-    return {*positional, *(each.arg for each, default in named if default is None)}
+    return {*positional, *(argument.arg for argument, default in named if default is None)}
 
 
 class Project:
@@ -184,7 +184,7 @@ class Project:
         self._config = config
         self._root = config.rootpath
         loaded = (plugin for _, plugin in config.pluginmanager.list_name_plugin())
-        plugins = [Path(file) for each in loaded if (file := getattr(each, "__file__", ""))]
+        plugins = [Path(file) for plugin in loaded if (file := getattr(plugin, "__file__", ""))]
         self._plugins = set(plugins)
         own = Path(__file__).with_name("pytest_plugin.py")
         later = takewhile(lambda file: file != own, reversed(plugins))
@@ -237,7 +237,7 @@ class Project:
             names |= scope.strings
         conftests = filter(self._files.__contains__, (up / "conftest.py" for up in file.parents))
         visible = [file, *conftests, *self._overriding]
-        return {name for name in names if not any(self._supplies(each, name) for each in visible)}
+        return {name for name in names if not any(self._supplies(path, name) for path in visible)}
 
     @cached_property
     def _has_computed_lookup(self) -> bool:
@@ -262,7 +262,7 @@ class Project:
     def _modules_supply(self, stem: str, name: str) -> bool:
         """Return whether there are modules with this last name, and all of them supply a name."""
         modules = self._modules[stem]
-        return bool(modules) and all(name in self._scope(each).supplied for each in modules)
+        return bool(modules) and all(name in self._scope(module).supplied for module in modules)
 
     def _parse(self, file: Path) -> _Scope:
         with warnings.catch_warnings(action="ignore"):

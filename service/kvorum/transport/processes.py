@@ -319,7 +319,7 @@ class ProcessRules:
         to start over because it has missed a restore.
         """
         node, is_dialled = self._own_node, isinstance(peer, HelloReply)
-        listed = [each for each in self._known.members if address_of(each) == address_of(member)]
+        listed = [known for known in self._known.members if address_of(known) == address_of(member)]
         has_other_id = peer.cluster_id != self._options.cluster_id
         is_other_cluster = has_other_id and not (peer.has_empty_log or node.has_empty_log())
         if has_other_id and not listed:
@@ -327,14 +327,14 @@ class ProcessRules:
         if is_other_cluster and (not is_dialled or node.has_replaced(peer.cluster_id)):
             return
         has_lost_disk = any(
-            node.uid_of(each) not in (None, peer.uid) or is_successor(peer.member, each)
-            for each in listed
+            node.uid_of(known) not in (None, peer.uid) or is_successor(peer.member, known)
+            for known in listed
         )
         condition = replace(
             stated,
             is_other_cluster=is_other_cluster,
             has_lost_disk=has_lost_disk,
-            is_replaced=bool(listed) and all(is_successor(each, peer.member) for each in listed),
+            is_replaced=bool(listed) and all(is_successor(known, peer.member) for known in listed),
         )
         node.on_peer_condition(member, condition, is_dialled=is_dialled)
 

@@ -9,7 +9,7 @@ def drop_traceback(error: BaseException) -> None:
     """
     pending = [error]
     while pending:
-        each = pending.pop()
-        if each.__traceback__ is not None:  # This also ends a chain of causes that is a loop.
-            each.__traceback__ = None
-            pending += [cause for cause in (each.__cause__, each.__context__) if cause is not None]
+        link = pending.pop()
+        if link.__traceback__ is not None:  # This also ends a chain of causes that is a loop.
+            link.__traceback__ = None
+            pending += [cause for cause in (link.__cause__, link.__context__) if cause is not None]

@@ -230,7 +230,7 @@ class Cleanups:
         """Wait for other threads only, because a signal handler may have interrupted this one."""
         over_s, own = monotonic() + within_s, threading.get_ident()
         while self._pid == os.getpid():
-            others = (one for one in tuple(self._pending) if one.thread != own and is_wanted(one))
+            others = (job for job in tuple(self._pending) if job.thread != own and is_wanted(job))
             if (cleanup := next(others, None)) is None:
                 break
             if (left_s := over_s - monotonic()) <= 0:

@@ -325,7 +325,7 @@ class _Held(Holding[_Acquisition]):
                 self._kind.noun,
                 self.name,
             )
-        elif acquisition is None and any(each.was_chosen for each in self._of_caller()):
+        elif acquisition is None and any(own.was_chosen for own in self._of_caller()):
             _log.warning(
                 "another caller's release() has already ended this acquisition of the %s %r, so "
                 "its own may stay held. Call release() on the object that acquire() returns",
@@ -344,10 +344,10 @@ class _Held(Holding[_Acquisition]):
             queued = self._executor.run_flow(plan.queued_keys())
         except ClientError:  # None is confirmed, and the release reports the error.
             return []
-        for each in choices:
-            if each.holder.is_held and each.plan.key not in queued:
-                each.entry.mark_removed()
-        return [each for each in choices if each.plan.key in queued]
+        for candidate in choices:
+            if candidate.holder.is_held and candidate.plan.key not in queued:
+                candidate.entry.mark_removed()
+        return [candidate for candidate in choices if candidate.plan.key in queued]
 
     def _undo(self, acquisition: _Acquisition, *, is_exit: bool) -> None:
         """Remove the queue entry of an acquisition that has just ended."""

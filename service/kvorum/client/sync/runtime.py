@@ -232,8 +232,8 @@ def is_exiting(*, is_awaited: bool) -> bool:
         return True
     main = threading.main_thread()
     pooled = getattr(sys.modules.get("concurrent.futures.thread"), "_threads_queues", ())
-    threads = threading.enumerate()
-    return not is_awaited and all(one.daemon or one is main or one in pooled for one in threads)
+    others = [thread for thread in threading.enumerate() if thread is not main]
+    return not is_awaited and all(thread.daemon or thread in pooled for thread in others)
 
 
 def _stop_all() -> None:

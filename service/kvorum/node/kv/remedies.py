@@ -75,7 +75,7 @@ def choose_remedy(
     if _is_all_accident(differences, rejected):
         remedy = _undo(prefix, differences, rejected, may_read)
     if remedy is None and rejected:
-        kept = [each.as_kept() for each in differences if each.name not in rejected]
+        kept = [change.as_kept() for change in differences if change.name not in rejected]
         remedy = Remedy(keys=rejected, key_count=len(rejected), kept=kept)
     return remedy if remedy is not None and len(remedy.kept) <= KEPT_MAX else Remedy()
 
@@ -99,9 +99,9 @@ def _undo(
     may_read: Callable[[KeyRange], bool],
 ) -> Remedy | None:
     """Return the one rollback that undoes all differences, or None if there is none."""
-    restored = [each.name for each in differences if not each.has_lease]
-    kept = [each.as_kept() for each in differences if each.has_lease]
-    if not restored or not all(each.is_utf8 for each in differences):
+    restored = [difference.name for difference in differences if not difference.has_lease]
+    kept = [difference.as_kept() for difference in differences if difference.has_lease]
+    if not restored or not all(difference.is_utf8 for difference in differences):
         return None
     if kept and not rejected:  # The settings may be invalid because of a key with a lease.
         return None
@@ -174,7 +174,7 @@ def _writes(
     if after < history.oldest_revision:
         raise Compacted("compacted meanwhile", oldest_revision=history.oldest_revision)
     changes = history.changes_of_key(until + 1, WRITES_MAX + 1)
-    writes = [(each.revision, each.record) for each in reversed(changes) if each.revision > after]
+    writes = [(past.revision, past.record) for past in reversed(changes) if past.revision > after]
     if len(writes) > WRITES_MAX:
         raise _TooLarge
     return writes

@@ -48,7 +48,7 @@ async def find_verdicts(
     machine: StateMachine, keys: KeyRange, may_read: Callable[[KeyRange], bool]
 ) -> list[Verdict]:
     """Return the verdicts on the prefixes that overlap ``keys``. Each prefix is scanned once."""
-    found = [each async for each in _stored_verdicts(machine, keys, may_read)]
+    found = [stored async for stored in _stored_verdicts(machine, keys, may_read)]
     summaries: dict[str, _Summary] = {}
     differences: dict[tuple[str, int], list[Difference] | None] = {}
     verdicts = []

@@ -213,12 +213,12 @@ def hand_overs(seen: Mapping[Group, Seen], live: Iterable[str]) -> Iterator[tupl
     """Yield ``(group, target)`` for the leadership transfers that balance leaders across nodes."""
     live = set(live)
     load = Counter(group.leader for group in seen.values())
-    for group, one in seen.items():
-        able = [voter for voter in one.voters if voter in live]
-        if one.membership.is_joint or not able:
+    for group, status in seen.items():
+        able = [voter for voter in status.voters if voter in live]
+        if status.membership.is_joint or not able:
             continue
         target = min(able, key=lambda n: (load[n], n))
-        if load[one.leader] - load[target] > 1:
-            load[one.leader] -= 1
+        if load[status.leader] - load[target] > 1:
+            load[status.leader] -= 1
             load[target] += 1
             yield group, target

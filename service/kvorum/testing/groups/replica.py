@@ -214,7 +214,7 @@ class Replica:
     def _keep(self, snapshot: Snapshot, data: bytes) -> None:
         """Store a new snapshot, and drop older ones that are not being sent."""
         sending = self.core.sending
-        self._files = {one: kept for one, kept in self._files.items() if one in sending}
+        self._files = {sent: kept for sent, kept in self._files.items() if sent in sending}
         self._files[snapshot] = data
 
     def _chunk(self, wanted: ChunkWanted) -> Message:

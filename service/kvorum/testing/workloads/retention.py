@@ -190,7 +190,7 @@ class Retention(Workload):
     async def _list_versions(self) -> None:
         key = self._key()
         if read := await self.attempt(lambda service: service.history("", key, limit=1000)):
-            found = [(each.revision, _kept(each.record), each.attribution) for each in read.changes]
+            found = [(past.revision, _kept(past.record), past.attribution) for past in read.changes]
             self._expect(
                 partial(_check_versions, key, read.reach.oldest_revision, read.revision, found)
             )
