@@ -57,7 +57,7 @@ from kvorum.app.web import WebServer, allow_descriptors
 from kvorum.errors import CorruptLog, StartError
 from kvorum.etcd.metrics import EtcdAliasRegistry
 from kvorum.mvcc.commands import Introduce
-from kvorum.mvcc.members import RECORD
+from kvorum.mvcc.member_records import restore_record_id
 from kvorum.mvcc.state_machine import StateMachine
 from kvorum.net.listen import bind
 from kvorum.node.consensus.internal_writes import InternalWrites
@@ -601,7 +601,7 @@ class _Process:
             )
             missing = self._agent.update(state)
             for record in missing if state.has_leader else ():
-                writes.write(Introduce, RECORD + record, "", "")
+                writes.write(Introduce, restore_record_id(record), "", "")
             await asyncio.sleep(_RESTORE_POLL_S)
         self._stop.set()
 

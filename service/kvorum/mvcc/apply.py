@@ -49,7 +49,7 @@ from kvorum.mvcc.commands import (
 from kvorum.mvcc.etcd_txn import RELATIONS, Decision
 from kvorum.mvcc.json_compare import differ_trivially, json_equal, json_less
 from kvorum.mvcc.leases import Lease, Leases
-from kvorum.mvcc.members import Introduction, Introductions
+from kvorum.mvcc.members import Introductions
 from kvorum.mvcc.outcome_table import OutcomeTable
 from kvorum.mvcc.retention import Retention
 from kvorum.mvcc.store import LEASE_BYTES, Store, charge, charge_of, charge_of_put
@@ -70,6 +70,7 @@ from kvorum.mvcc.types import (
     TOO_MANY_DELETED_MESSAGE,
     BranchRejected,
     Incremented,
+    Introduction,
     KeyRange,
     Outcome,
     Record,

@@ -20,9 +20,9 @@ from msgspec.structs import replace
 from kvorum.mvcc.auth import Counters, Token, UsersTable, UsersView
 from kvorum.mvcc.hashing import PRIME, combine, records_digest
 from kvorum.mvcc.leases import LeaseRow, Leases
+from kvorum.mvcc.member_records import declaration_entries
 from kvorum.mvcc.members import Introductions
 from kvorum.mvcc.outcome_table import OutcomeTable
-from kvorum.mvcc.retention import as_members
 from kvorum.mvcc.snapshot import BLOCK_BYTES, BLOCK_ITEMS, UsersBlock
 from kvorum.mvcc.state_machine import StateMachine
 from kvorum.mvcc.store import Store
@@ -343,7 +343,7 @@ class Replay:
             store=store,
             leases=leases,
             outcomes=OutcomeTable(now_ms=self._log_ms),
-            members=Introductions(as_members(self._declarations)),
+            members=Introductions(declaration_entries(self._declarations)),
             users=users,
         )
 

@@ -1,42 +1,15 @@
 """The replicated metadata of members (directory UID, name, address, progress) and the cluster."""
 
 from collections.abc import Collection, Mapping, Sequence
-from typing import Final
 from zlib import crc32
 
 import msgspec
 
 from kvorum.mvcc.member_progress import MemberProgress, merge_progress
-from kvorum.mvcc.types import Row
-
-CLUSTER: Final = ""
-"""The member ID under which the cluster itself is introduced, with its UID (format level 9).
-
-Earlier releases accept such an entry in a backup and drop it, so they can still restore the backup.
-"""
-
-RECORD: Final = "#"
-"""The prefix of IDs that are no members, but records of :mod:`kvorum.restore.lineage`.
-
-Every release stores them like members, so they need no format level. A membership change drops
-them, and the nodes introduce them again.
-"""
-
-DECLARED: Final = "="
-"""The prefix of IDs under which only backups store declarations (:mod:`kvorum.mvcc.retention`)."""
+from kvorum.mvcc.member_records import CLUSTER, cluster_entries
+from kvorum.mvcc.types import Introduction
 
 _encode = msgspec.msgpack.Encoder().encode
-
-
-class Introduction(Row, frozen=True):
-    """The metadata that a member registers about itself.
-
-    ``uid`` is generated with its data directory, so a different one means a different disk.
-    ``name`` is its SELF_ID.
-    """
-
-    uid: str
-    name: str
 
 
 class Introductions:
@@ -61,8 +34,7 @@ class Introductions:
     @property
     def stored(self) -> dict[str, Introduction]:
         """The introductions as a snapshot stores them: sorted, and including the cluster's."""
-        cluster = {CLUSTER: Introduction(self.cluster_uid, "")} if self.cluster_uid else {}
-        return cluster | dict(sorted(self.introductions.items()))
+        return cluster_entries(self.cluster_uid) | dict(sorted(self.introductions.items()))
 
     def advertise(self, member: str, etcd_address: str) -> None:
         """Set the address at which a member serves etcd's API, or clear it with "".

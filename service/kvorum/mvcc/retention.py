@@ -7,19 +7,16 @@ Commands only add, change and remove tables, or move a start. The last step of a
 copies the entry's events from the store's history and enforces the limits. That step can pause,
 because one revision can have any number of events.
 
-Backups contain the declarations but no rows. They store them among the members, under IDs that
-start with ``DECLARED``. Earlier releases load such entries and drop them at a restore, so backups
-keep their format level.
+Backups contain the declarations (:mod:`kvorum.mvcc.member_records`) but no rows.
 """
 
 from bisect import bisect_right
-from collections.abc import Iterable, Iterator, Mapping
+from collections.abc import Iterable, Iterator
 from typing import Final
 
 from kvorum.mvcc.attribution import Attributions
 from kvorum.mvcc.commands import SetRetention
 from kvorum.mvcc.hashing import combine
-from kvorum.mvcc.members import DECLARED, Introduction
 from kvorum.mvcc.retention_table import RetentionTable, TableView
 from kvorum.mvcc.store import Store
 from kvorum.mvcc.types import (
@@ -266,28 +263,6 @@ def _first_expiry_ms(tables: list[RetentionTable]) -> int:
         if expiry_ms is not None:
             first_ms = min(first_ms, expiry_ms)
     return first_ms
-
-
-# --- Declarations in backups --------------------------------------------------------------
-
-
-def as_members(declarations: Iterable[Declaration]) -> dict[str, Introduction]:
-    """Encode declarations as the member entries that a backup stores."""
-    return {
-        DECLARED + declaration.prefix.hex(): Introduction(
-            str(declaration.bytes_max), str(declaration.age_s_max)
-        )
-        for declaration in declarations
-    }
-
-
-def declared_in(members: Mapping[str, Introduction]) -> list[Declaration]:
-    """Decode the declarations among the member entries of a backup, in key order."""
-    return [
-        Declaration(bytes.fromhex(name.removeprefix(DECLARED)), int(entry.uid), int(entry.name))
-        for name, entry in sorted(members.items())
-        if name.startswith(DECLARED)
-    ]
 
 
 def restored_retention(

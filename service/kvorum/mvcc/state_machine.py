@@ -36,10 +36,11 @@ from kvorum.mvcc.hashing import combine
 from kvorum.mvcc.history_sources import HistorySource, choose_source
 from kvorum.mvcc.leases import Lease, LeaseRow, Leases
 from kvorum.mvcc.member_progress import MemberProgress
-from kvorum.mvcc.members import RECORD, Introduction, Introductions
+from kvorum.mvcc.member_records import declaration_entries, declarations_in, restore_records_in
+from kvorum.mvcc.members import Introductions
 from kvorum.mvcc.outcome_table import OutcomeTable
 from kvorum.mvcc.results import with_result_in_message
-from kvorum.mvcc.retention import Retention, as_members, declared_in, restored_retention
+from kvorum.mvcc.retention import Retention, restored_retention
 from kvorum.mvcc.snapshot import FrozenState, Head, LastingHistory
 from kvorum.mvcc.store import LEASE_BYTES, Store, StoreReads
 from kvorum.mvcc.thresholds import Thresholds
@@ -48,6 +49,7 @@ from kvorum.mvcc.types import (
     EXPIRED_MESSAGE,
     Author,
     Declaration,
+    Introduction,
     KeyRange,
     Outcome,
     Repeated,
@@ -157,7 +159,7 @@ class StateReads:
     @property
     def declarations(self) -> list[Declaration]:
         """The prefixes that retain their history or, in a loaded backup, will after a restore."""
-        return self.retention.declarations or declared_in(self.members)
+        return self.retention.declarations or declarations_in(self.members)
 
     @property
     def granted_leases(self) -> int:
@@ -204,7 +206,7 @@ class StateReads:
     @property
     def restore_history(self) -> frozenset[str]:
         """The clusters that this one has replaced, and the restore requests that it has closed."""
-        return frozenset(name[1:] for name in self.members if name.startswith(RECORD))
+        return restore_records_in(self.members)
 
     def etcd_address_of(self, member: str) -> str:
         """Return the address that a member last advertised for etcd's API, or ""."""
@@ -582,7 +584,8 @@ class StateMachine(StateReads):
         alarms = sorted(self._quota.alarms) if with_past else ()
         members = self._members
         if not with_past:
-            members = Introductions(members.stored | as_members(self.retention.declarations))
+            declared = declaration_entries(self.retention.declarations)
+            members = Introductions(members.stored | declared)
         store_digest = store.digest if with_past else store.records_only_digest
         head = Head(
             applied_index=self.applied_index,

@@ -293,6 +293,17 @@ class Attribution(Row, frozen=True):
     author: Author
 
 
+class Introduction(Row, frozen=True):
+    """The metadata that a member registers about itself.
+
+    ``uid`` is generated with its data directory, so a different one means a different disk.
+    ``name`` is its SELF_ID.
+    """
+
+    uid: str
+    name: str
+
+
 class Declaration(Row, frozen=True):
     """A prefix that retains its history, up to a size and an age in log time (0 for any age)."""
 

@@ -17,7 +17,9 @@ from msgspec import Struct
 from kvorum.errors import KvorumError
 from kvorum.mvcc.auth import AuthChangeRejected
 from kvorum.mvcc.commands import Mode
-from kvorum.mvcc.members import CLUSTER, RECORD, Introduction, Introductions
+from kvorum.mvcc.member_records import cluster_entries, restore_record_id
+from kvorum.mvcc.members import Introductions
+from kvorum.mvcc.types import Introduction
 from kvorum.raft.membership import Membership
 from kvorum.raft.types import EntryId, Index, NodeId
 from kvorum.restore.calls import WARNINGS_HEADER, call_agent
@@ -144,9 +146,9 @@ class _Snapshot(Struct, frozen=True):
 
 def _first_members(uid: str, history: RestoreHistory, directories: dict[str, str]) -> Introductions:
     """Return the new cluster's table of members, which also holds its UID and its history."""
-    table = {CLUSTER: Introduction(uid, "")}
+    table = cluster_entries(uid)
     for record in history.records():
-        table[RECORD + record] = Introduction("", "")
+        table[restore_record_id(record)] = Introduction("", "")
     for voter, directory in directories.items():
         table[voter] = Introduction(directory, "")
     return Introductions(table)

@@ -35,8 +35,8 @@ from msgspec.structs import replace
 from kvorum.errors import DataDirectoryError, SnapshotDamaged
 from kvorum.etcd.snapshot import INDEX, database_bytes, is_etcd_snapshot, read_snapshot
 from kvorum.mvcc.format_level import decode_level
+from kvorum.mvcc.member_records import declaration_entries
 from kvorum.mvcc.restore import Restore
-from kvorum.mvcc.retention import as_members
 from kvorum.mvcc.state_machine import StateMachine
 from kvorum.raft.membership import Membership, decode_membership
 from kvorum.raft.types import ORIGIN, Entry, EntryId, EntryKind, Index, NodeId, Term
@@ -584,7 +584,8 @@ def restore_backup(
     if not with_users:
         inputs.append("without users")
     declarations = machine.declarations
-    inputs += as_members(declarations)  # Releases that drop them must get another cluster ID.
+    # Releases that drop the declarations must get another cluster ID.
+    inputs += declaration_entries(declarations)
     cluster_id = hashlib.sha256("\n".join(inputs).encode()).hexdigest()[:16]
     voters = tuple(NodeId(member) for member in sorted(members))
     head = Head(cluster_id, last, Membership(voters))

@@ -17,10 +17,9 @@ from prometheus_client import CollectorRegistry
 
 from kvorum.mvcc.commands import Put, Stamp, encode_batch, encode_command
 from kvorum.mvcc.format_level import FIRST_LEVEL
-from kvorum.mvcc.members import Introduction
 from kvorum.mvcc.state_machine import StateMachine
 from kvorum.mvcc.thresholds import Thresholds
-from kvorum.mvcc.types import Outcome, Status
+from kvorum.mvcc.types import Introduction, Outcome, Status
 from kvorum.node.consensus.context import NodeContext, core_options
 from kvorum.node.consensus.leader import KnownLeader
 from kvorum.node.consensus.linearizable import LinearizableReads, ReadBatchDelay

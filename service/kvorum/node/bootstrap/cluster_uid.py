@@ -16,7 +16,7 @@ from typing import Final
 
 from kvorum.mvcc.commands import Introduce
 from kvorum.mvcc.format_level import CLUSTER_UID_LEVEL, FIRST_LEVEL
-from kvorum.mvcc.members import CLUSTER
+from kvorum.mvcc.member_records import CLUSTER
 from kvorum.node.bootstrap.first_revision import LEVEL_WAIT_S
 from kvorum.node.bootstrap.first_users import is_new
 from kvorum.node.bootstrap.format_level import common_level
