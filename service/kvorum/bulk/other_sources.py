@@ -12,7 +12,7 @@ from pydantic_settings import EnvSettingsSource, InitSettingsSource, SecretsSett
 from kvorum.client import exact_json
 from kvorum.client.fields import Fields, Validation
 from kvorum.client.settings import KvorumSettingsSource
-from kvorum.client.type_hints import Choice, choices_of, fields_of, is_settings
+from kvorum.client.type_hints import Variant, fields_of, is_settings, variants_of
 
 _Path = tuple[str, ...]
 
@@ -55,7 +55,7 @@ def _supplied(fields: Fields, kind: Any, given: dict[str, Any]) -> Iterator[tupl
     """Yield the origin and the path of each field that another source wins."""
     taken: set[_Path] = set()
     for source, values in _read_sources(fields, kind, given):
-        for path in _leaves(values, tuple(choices_of(kind))):
+        for path in _leaves(values, tuple(variants_of(kind))):
             if path not in taken and (origin := _origin(source)):
                 yield origin, path
             taken.add(path)
@@ -102,15 +102,15 @@ def _origin(source: object) -> str | None:
     return name
 
 
-def _leaves(values: dict[str, Any], choices: tuple[Choice, ...]) -> Iterator[_Path]:
+def _leaves(values: dict[str, Any], variants: tuple[Variant, ...]) -> Iterator[_Path]:
     """Yield the paths of the innermost fields that have values. A mapping is one field."""
     fields = {
         name.lower(): field
-        for choice in choices
-        for field in fields_of(choice.origin) or ()
+        for variant in variants
+        for field in fields_of(variant.origin) or ()
         for name in (field.attribute, field.name)
     }
     for name, value in values.items():
         if (field := fields.get(str(name).lower())) is not None:
-            inner = list(_leaves(value, field.choices)) if isinstance(value, dict) else []
+            inner = list(_leaves(value, field.variants)) if isinstance(value, dict) else []
             yield from ((field.attribute, *path) for path in inner or [()])

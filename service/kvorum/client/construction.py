@@ -31,12 +31,11 @@ from msgspec import ValidationError
 
 from kvorum.client.type_hints import (
     Attribute,
-    Choice,
     Converted,
+    Variant,
     annotation_of,
     attributes_of,
     can_assemble,
-    choices_of,
     fields_of,
     hints_of,
     is_model,
@@ -44,9 +43,10 @@ from kvorum.client.type_hints import (
     is_optional,
     member_annotations,
     members_of,
-    reachable_choices,
+    reachable_variants,
     substituted,
     undefined_name,
+    variants_of,
 )
 from kvorum.client.values import convert, load_model, validate_model
 
@@ -98,8 +98,8 @@ def _build_annotated(value: Any, annotation: Any) -> Any:
         raise UndefinedType(name)
     if not _needs_constructor(annotation):
         return convert(value, annotation)
-    choices = tuple(choices_of(annotation, keeps_roots=True))
-    objects = [choice for choice in choices if fields_of(choice.origin) is not None]
+    variants = tuple(variants_of(annotation, keeps_roots=True))
+    objects = [variant for variant in variants if fields_of(variant.origin) is not None]
     if isinstance(value, dict) and len(objects) == 1 and _is_constructed(objects[0].origin):
         return _construct(objects[0], value)
     if isinstance(value, dict | list):
@@ -109,7 +109,7 @@ def _build_annotated(value: Any, annotation: Any) -> Any:
                 value[name] = _build(value[name], member_annotation)
     if len(objects) > 1:
         return convert(value, annotation)  # msgspec decides whether such a union is supported.
-    return convert(value, reduce(or_, map(_without_classes, choices)))
+    return convert(value, reduce(or_, map(_without_classes, variants)))
 
 
 def _members(value: Any, annotation: Any) -> Iterator[tuple[Any, Any]]:
@@ -117,9 +117,9 @@ def _members(value: Any, annotation: Any) -> Iterator[tuple[Any, Any]]:
     if isinstance(value, dict):
         yield from ((name, hint) for name, hint in members_of(value, annotation) if name in value)
         return
-    for choice in choices_of(annotation):
-        if is_named_tuple(choice):
-            yield from zip(range(len(value)), member_annotations(choice), strict=False)
+    for variant in variants_of(annotation):
+        if is_named_tuple(variant):
+            yield from zip(range(len(value)), member_annotations(variant), strict=False)
             return
     yield from members_of(value, annotation)
 
@@ -144,11 +144,11 @@ def _class_needs_constructor(kind: type) -> bool:
 
 
 def _reaches_class(annotation: Any) -> bool:
-    def enters(choice: Choice) -> bool:
-        return choice.is_container and not is_model(choice.origin)
+    def enters(variant: Variant) -> bool:
+        return variant.is_container and not is_model(variant.origin)
 
-    choices = reachable_choices(annotation, enters)
-    return any(_is_constructed(choice.origin) or choice.is_backported for choice in choices)
+    variants = reachable_variants(annotation, enters)
+    return any(_is_constructed(variant.origin) or variant.is_backported for variant in variants)
 
 
 @dataclass
@@ -156,22 +156,22 @@ class _Object:
     """Stands in for a class, so that msgspec rejects a value that is not an object."""
 
 
-def _without_classes(choice: Choice) -> Any:
+def _without_classes(variant: Variant) -> Any:
     """Return an annotation for a value whose members are built already.
 
     msgspec rejects an annotation that mentions a class with, for example, an ``InitVar``.
     """
-    if _is_constructed(choice.origin):
+    if _is_constructed(variant.origin):
         return _Object
-    annotation = choice.origin
-    if choice.arguments:
-        is_plain = choice.is_container and not member_annotations(choice)
+    annotation = variant.origin
+    if variant.arguments:
+        is_plain = variant.is_container and not member_annotations(variant)
         arguments = tuple(
             Any if is_plain and _needs_constructor(argument) else argument
-            for argument in choice.arguments
+            for argument in variant.arguments
         )
         annotation = annotation[arguments]
-    return Annotated[annotation, *choice.metadata] if choice.metadata else annotation
+    return Annotated[annotation, *variant.metadata] if variant.metadata else annotation
 
 
 @lru_cache(maxsize=256)
@@ -213,12 +213,12 @@ class _Input(NamedTuple):
     """Those of fields with ``init=False``."""
 
 
-def _construct(choice: Choice, values: dict[str, Any]) -> object:
-    kind = choice.origin
+def _construct(variant: Variant, values: dict[str, Any]) -> object:
+    kind = variant.origin
     attributes = attributes_of(kind)
     if attributes is None:
         return load_model(kind, values)
-    given = _read_input(choice, attributes, values)
+    given = _read_input(variant, attributes, values)
     try:
         instance = _instantiate(kind, given)
     except (TypeError, ValueError) as error:
@@ -226,7 +226,7 @@ def _construct(choice: Choice, values: dict[str, Any]) -> object:
     for attribute in attributes:  # An instance that lacks a field could not be compared.
         is_unset = attribute.parameter is None and not hasattr(instance, attribute.name)
         if is_unset and (attribute.name in values or attribute.is_compared):
-            value = _build(_stored(attribute, values), _annotation_in(choice, attribute))
+            value = _build(_stored(attribute, values), _annotation_in(variant, attribute))
             object.__setattr__(instance, attribute.name, value)
     for name, value in given.optional.items():
         if getattr(instance, name, MISSING) != value:
@@ -234,17 +234,19 @@ def _construct(choice: Choice, values: dict[str, Any]) -> object:
     return instance
 
 
-def _read_input(choice: Choice, attributes: Iterable[Attribute], values: dict[str, Any]) -> _Input:
+def _read_input(
+    variant: Variant, attributes: Iterable[Attribute], values: dict[str, Any]
+) -> _Input:
     given = _Input({}, {}, {})
     for attribute in attributes:
         is_stored = not values.keys().isdisjoint(attribute.stored_names)
         if attribute.parameter is None:
-            if is_stored and is_optional(attribute, choice.origin):
-                field_type = without_converter(_annotation_in(choice, attribute))
+            if is_stored and is_optional(attribute, variant.origin):
+                field_type = without_converter(_annotation_in(variant, attribute))
                 given.optional[attribute.name] = _build(values[attribute.name], field_type)
         elif is_stored or not attribute.has_default:
             stored = _stored(attribute, values)
-            argument = _build(stored, _annotation_in(choice, attribute))
+            argument = _build(stored, _annotation_in(variant, attribute))
             if isinstance(stored, Unconverted):
                 given.unconverted[attribute.name] = argument
             else:
@@ -259,9 +261,9 @@ def _stored(attribute: Attribute, values: dict[str, Any]) -> Any:
     raise ValidationError(f"{attribute.name} is missing")
 
 
-def _annotation_in(choice: Choice, attribute: Attribute) -> Any:
-    annotation = _annotations(choice.origin)[attribute.name]
-    return substituted(annotation, _bound(choice.origin, choice.arguments))
+def _annotation_in(variant: Variant, attribute: Attribute) -> Any:
+    annotation = _annotations(variant.origin)[attribute.name]
+    return substituted(annotation, _bound(variant.origin, variant.arguments))
 
 
 def _instantiate(kind: Any, given: _Input) -> object:

@@ -29,17 +29,17 @@ from typing import Any, NamedTuple
 from kvorum.client import exact_json
 from kvorum.client.exact_json import Number
 from kvorum.client.type_hints import (
-    Choice,
     Converted,
     Field,
-    choices_of,
+    Variant,
     config_of,
     fields_of,
     is_model,
     is_settings,
-    item_choices,
+    item_variants,
     takes_only_text,
-    value_choices,
+    value_variants,
+    variants_of,
 )
 
 FieldPath = tuple[str | int, ...]
@@ -118,7 +118,7 @@ class Matcher:
     def match(self, values: dict[str, Any]) -> Any:
         """Return nested values with the names and the structure that the fields expect."""
         if not self._is_settings:
-            return self._value(values, tuple(choices_of(self._kind)), _Place(), is_lax=False)
+            return self._value(values, tuple(variants_of(self._kind)), _Place(), is_lax=False)
         fields = fields_of(self._kind) or ()
         is_open = self._config.get("extra") == "allow"
         root = _Place(makes_own_text=bool(self._config.get("coerce_numbers_to_str")))
@@ -130,39 +130,43 @@ class Matcher:
     def _folded(self, name: str) -> str:
         return name if self._config.get("case_sensitive") else name.lower()
 
-    def _value(self, value: Any, choices: tuple[Choice, ...], at: _Place, *, is_lax: bool) -> Any:
+    def _value(self, value: Any, variants: tuple[Variant, ...], at: _Place, *, is_lax: bool) -> Any:
         """Adapt a value. ``is_lax`` is true inside a pydantic model, which converts text itself."""
         used = self.sources.setdefault(at.field, at.stored)
-        if _makes_own_text(choices):
+        if _makes_own_text(variants):
             at = at._replace(makes_own_text=True)
-        value = self._adapted(value, choices, at, is_lax=is_lax)
+        value = self._adapted(value, variants, at, is_lax=is_lax)
         is_in_list = int in map(type, at.field)
         if used != at.stored and not (isinstance(value, dict) or is_in_list):  # Mappings merge.
             self.conflicts.append((used, at.stored))
         return value
 
-    def _adapted(self, value: Any, choices: tuple[Choice, ...], at: _Place, *, is_lax: bool) -> Any:
-        if any(choice.origin in (Any, object) or choice.has_marker("Json") for choice in choices):
+    def _adapted(
+        self, value: Any, variants: tuple[Variant, ...], at: _Place, *, is_lax: bool
+    ) -> Any:
+        if any(
+            variant.origin in (Any, object) or variant.has_marker("Json") for variant in variants
+        ):
             return value
         needs_text = at.makes_own_text or self._has_one_attempt
-        if needs_text and isinstance(value, Number | bool) and takes_only_text(choices):
+        if needs_text and isinstance(value, Number | bool) and takes_only_text(variants):
             return exact_json.text_of(value)
         if isinstance(value, Number):
-            return _number(value, choices)
+            return _number(value, variants)
         if isinstance(value, bytes) and not any(
-            choice.is_a(bytes | bytearray) for choice in choices
+            variant.is_a(bytes | bytearray) for variant in variants
         ):
             with suppress(UnicodeDecodeError):
                 value = value.decode()
         if isinstance(value, str):
-            value = self._parsed(value, choices, is_lax=is_lax)
+            value = self._parsed(value, variants, is_lax=is_lax)
         if isinstance(value, dict):
-            return self._mapping(value, choices, at, is_lax=is_lax)
+            return self._mapping(value, variants, at, is_lax=is_lax)
         if isinstance(value, list):
             return [
                 self._value(
                     item,
-                    item_choices(choices, index),
+                    item_variants(variants, index),
                     at.below(value, index, index),
                     is_lax=is_lax,
                 )
@@ -170,18 +174,18 @@ class Matcher:
             ]
         return value
 
-    def _parsed(self, text: str, choices: tuple[Choice, ...], *, is_lax: bool) -> object:
+    def _parsed(self, text: str, variants: tuple[Variant, ...], *, is_lax: bool) -> object:
         if text == self._config.get("env_parse_none_str"):
             return None
-        if any(map(self._takes_json, choices)):
+        if any(map(self._takes_json, variants)):
             with suppress(ValueError, RecursionError):
                 if isinstance(parsed := exact_json.loads(text), dict | list):
                     return parsed
-        origins = [choice.origin for choice in choices]
+        origins = [variant.origin for variant in variants]
         if self._config.get("env_parse_enums"):
-            for choice in choices:
-                if choice.is_a(Enum) and text in choice.origin.__members__:
-                    return choice.origin[text]
+            for variant in variants:
+                if variant.is_a(Enum) and text in variant.origin.__members__:
+                    return variant.origin[text]
         if str in origins or (is_lax and not self._config.get("strict")):
             return text
         for number in (int, float):
@@ -190,34 +194,36 @@ class Matcher:
                     return number(text)
         return _BOOLEANS.get(text.rstrip("\r\n").lower(), text) if bool in origins else text
 
-    def _takes_json(self, choice: Choice) -> bool:
-        is_enabled = self._config.get("enable_decoding", True) or choice.has_marker("ForceDecode")
-        return is_enabled and choice.is_container and not choice.has_marker("NoDecode")
+    def _takes_json(self, variant: Variant) -> bool:
+        is_enabled = self._config.get("enable_decoding", True) or variant.has_marker("ForceDecode")
+        return is_enabled and variant.is_container and not variant.has_marker("NoDecode")
 
     def _mapping(
-        self, values: dict[str, Any], choices: tuple[Choice, ...], at: _Place, *, is_lax: bool
+        self, values: dict[str, Any], variants: tuple[Variant, ...], at: _Place, *, is_lax: bool
     ) -> dict[str, Any]:
         if not isinstance(values, _Split):
             for position, name in enumerate(values, start=1):
                 self.positions[*at.stored, name] = position
-        if items := value_choices(choices):
+        if items := value_variants(variants):
             return {
                 name: self._value(stored, items, at.below(values, name, name), is_lax=is_lax)
                 for name, stored in values.items()
             }
         fields: dict[str, Field] = {}  # In a union of types, a name can have several annotations.
-        if configs := [config_of(choice.origin) for choice in choices if is_model(choice.origin)]:
+        if configs := [
+            config_of(variant.origin) for variant in variants if is_model(variant.origin)
+        ]:
             is_lax = True
             coerces = any(config.get("coerce_numbers_to_str") for config in configs)
             at = at._replace(makes_own_text=coerces)
-        for choice in choices:
-            for field in fields_of(choice.origin) or ():
+        for variant in variants:
+            for field in fields_of(variant.origin) or ():
                 if field.is_optional and is_lax:  # pydantic builds the class, and sets none.
                     continue
-                earlier = fields[field.name].choices if field.name in fields else ()
-                fields[field.name] = field._replace(choices=earlier + field.choices)
+                earlier = fields[field.name].variants if field.name in fields else ()
+                fields[field.name] = field._replace(variants=earlier + field.variants)
         is_open = not fields or any(
-            config_of(choice.origin).get("extra") == "allow" for choice in choices
+            config_of(variant.origin).get("extra") == "allow" for variant in variants
         )
         return self._members(values, tuple(fields.values()), at, is_lax=is_lax, is_open=is_open)
 
@@ -249,12 +255,12 @@ class Matcher:
             several.sort(key=lambda match: match.rank)
             name = several[0].field.name
             if several[0].field.is_optional:
-                self.optional[*at.field, name] = several[0].field.choices[0].annotation
+                self.optional[*at.field, name] = several[0].field.variants[0].annotation
             for match in several:
                 place = at.below(values, name, match.stored_name)
                 if not isinstance(match.value, _Split) and not isinstance(values, _Split):
                     self.declared.add(place.stored)
-                value = self._value(match.value, match.field.choices, place, is_lax=is_lax)
+                value = self._value(match.value, match.field.variants, place, is_lax=is_lax)
                 found[name] = value if match is several[0] else _merged(value, found[name])
         return found
 
@@ -299,7 +305,7 @@ class Matcher:
             return _Match(rank, found.field, name, value)
         for spelling, (field, is_fallback) in spellings.items() if self._delimiter else ():
             start = spelling + self._delimiter
-            if folded.startswith(start) and any(choice.is_container for choice in field.choices):
+            if folded.startswith(start) and any(variant.is_container for variant in field.variants):
                 splits = int(self._config.get("env_nested_max_split") or 0) - 1
                 path = folded.removeprefix(start).split(self._delimiter, splits)
                 for part in reversed(path):
@@ -308,18 +314,18 @@ class Matcher:
         return None
 
 
-def _number(stored: Number, choices: tuple[Choice, ...]) -> object:
+def _number(stored: Number, variants: tuple[Variant, ...]) -> object:
     """Keep a number for a ``Decimal`` field from passing through a float."""
-    origins = [choice.origin for choice in choices]
+    origins = [variant.origin for variant in variants]
     if float in origins or type(stored.value) in origins:
         return ExpectedNumber(stored.text, stored.value)
     return Decimal(stored.text) if Decimal in origins else stored
 
 
-def _makes_own_text(choices: tuple[Choice, ...]) -> bool:
+def _makes_own_text(variants: tuple[Variant, ...]) -> bool:
     """Return whether a field has an attrs converter, or pydantic's ``coerce_numbers_to_str``."""
-    for choice in choices:
-        for marker in choice.metadata:
+    for variant in variants:
+        for marker in variant.metadata:
             if isinstance(marker, Converted) or _coerces(marker):
                 return True
     return False

@@ -47,15 +47,15 @@ if sys.version_info >= (3, 14):
 # --- Annotations -----------------------------------------------------------------------------
 
 
-class Choice(NamedTuple):
-    """One alternative of an annotation. ``list[int]`` has the origin ``list``."""
+class Variant(NamedTuple):
+    """A member of a union, or a plain annotation. ``list[int]`` has the origin ``list``."""
 
     origin: Any
     arguments: tuple[Any, ...]
     metadata: tuple[Any, ...]
     """Its ``Annotated`` metadata, such as ``NoDecode``."""
     annotation: Any
-    """The whole annotation, with its other alternatives and its constraints."""
+    """The whole annotation, with its other variants and its constraints."""
     is_backported: bool = False
     """Whether it is behind an alias of typing_extensions, which msgspec cannot resolve."""
 
@@ -87,15 +87,15 @@ class Choice(NamedTuple):
         return self.is_a(str | PurePath)
 
 
-def choices_of(annotation: Any, *, keeps_roots: bool = False) -> Iterator[Choice]:
-    """Yield the alternatives of an annotation, without its unions, aliases and qualifiers.
+def variants_of(annotation: Any, *, keeps_roots: bool = False) -> Iterator[Variant]:
+    """Yield the variants of an annotation, without its unions, aliases and qualifiers.
 
     A ``RootModel`` counts as the type of its content, unless ``keeps_roots`` is true.
     """
     origin = get_origin(annotation) or annotation
     arguments = get_args(annotation)
     if arguments and origin in (Final, Required, NotRequired):
-        yield from choices_of(arguments[0], keeps_roots=keeps_roots)
+        yield from variants_of(arguments[0], keeps_roots=keeps_roots)
         return
     metadata: tuple[Any, ...] = ()
     if origin is Annotated:
@@ -112,15 +112,15 @@ def choices_of(annotation: Any, *, keeps_roots: bool = False) -> Iterator[Choice
         _complete(origin)
         parts = (origin.model_fields["root"].annotation,)
     else:
-        yield Choice(Any if isinstance(origin, TypeVar) else origin, arguments, (), annotation)
+        yield Variant(Any if isinstance(origin, TypeVar) else origin, arguments, (), annotation)
         return
     is_backported = type(origin).__module__ == "typing_extensions"
     for part in parts:
-        for choice in choices_of(part, keeps_roots=keeps_roots):
-            yield choice._replace(
-                metadata=choice.metadata + metadata,
+        for variant in variants_of(part, keeps_roots=keeps_roots):
+            yield variant._replace(
+                metadata=variant.metadata + metadata,
                 annotation=annotation,
-                is_backported=choice.is_backported or is_backported,
+                is_backported=variant.is_backported or is_backported,
             )
 
 
@@ -136,30 +136,30 @@ def substituted(annotation: Any, arguments: dict[Any, Any]) -> Any:
     return annotation[tuple(arguments.get(variable, variable) for variable in variables)]
 
 
-def takes_only_text(choices: tuple[Choice, ...]) -> bool:
-    """Return whether text is the only scalar, apart from None, that these alternatives accept."""
-    scalars = [kind for kind in choices if not (kind.is_container or kind.origin is NoneType)]
-    return bool(scalars) and all(choice.is_text for choice in scalars)
+def takes_only_text(variants: tuple[Variant, ...]) -> bool:
+    """Return whether text is the only scalar, apart from None, that these variants accept."""
+    scalars = [kind for kind in variants if not (kind.is_container or kind.origin is NoneType)]
+    return bool(scalars) and all(variant.is_text for variant in scalars)
 
 
-def value_choices(choices: tuple[Choice, ...]) -> tuple[Choice, ...]:
-    """Return the types of the values in the mappings among ``choices``."""
-    found: list[Choice] = []
-    for choice in choices:
-        if choice.is_a(Mapping) and fields_of(choice.origin) is None:
-            for argument in choice.arguments[1:] or (Any,):
-                found += choices_of(argument)
+def value_variants(variants: tuple[Variant, ...]) -> tuple[Variant, ...]:
+    """Return the types of the values in the mappings among ``variants``."""
+    found: list[Variant] = []
+    for variant in variants:
+        if variant.is_a(Mapping) and fields_of(variant.origin) is None:
+            for argument in variant.arguments[1:] or (Any,):
+                found += variants_of(argument)
     return tuple(found)
 
 
-def item_choices(choices: tuple[Choice, ...], at: int) -> tuple[Choice, ...]:
-    """Return the types of the item at a position in the sequences among ``choices``."""
-    found: list[Choice] = []
-    for choice in choices:
-        if choice.is_container and not choice.is_a(Mapping) and fields_of(choice.origin) is None:
-            is_positional = choice.origin is tuple and ... not in choice.arguments
-            arguments = choice.arguments[at : at + 1] if is_positional else choice.arguments[:1]
-            found += choices_of(arguments[0] if arguments else Any)
+def item_variants(variants: tuple[Variant, ...], at: int) -> tuple[Variant, ...]:
+    """Return the types of the item at a position in the sequences among ``variants``."""
+    found: list[Variant] = []
+    for variant in variants:
+        if variant.is_container and not variant.is_a(Mapping) and fields_of(variant.origin) is None:
+            is_positional = variant.origin is tuple and ... not in variant.arguments
+            arguments = variant.arguments[at : at + 1] if is_positional else variant.arguments[:1]
+            found += variants_of(arguments[0] if arguments else Any)
     return tuple(found)
 
 
@@ -183,7 +183,7 @@ def is_settings(kind: Any) -> bool:
 
 def model_of(annotation: Any) -> Any:
     """Return the pydantic model that an annotation stands for, or None."""
-    kinds = (annotation, *(choice.origin for choice in choices_of(annotation)))
+    kinds = (annotation, *(variant.origin for variant in variants_of(annotation)))
     return next(filter(is_model, kinds), None)
 
 
@@ -369,7 +369,7 @@ class Field(NamedTuple):
 
     attribute: str
     name: str
-    choices: tuple[Choice, ...]
+    variants: tuple[Variant, ...]
     is_optional: bool = False
     """Whether it has ``init=False``, and the class may do without its key."""
 
@@ -397,7 +397,7 @@ def _fields_of_class(kind: type) -> tuple[Field, ...] | None:
         hints = hints_of(kind)  # type: ignore[arg-type]  # mypy takes the class as unhashable.
     else:
         return None
-    return tuple(Field(name, name, tuple(choices_of(hint))) for name, hint in hints.items())
+    return tuple(Field(name, name, tuple(variants_of(hint))) for name, hint in hints.items())
 
 
 def _constructed_fields(kind: type, attributes: tuple[Attribute, ...]) -> Iterator[Field]:
@@ -407,9 +407,9 @@ def _constructed_fields(kind: type, attributes: tuple[Attribute, ...]) -> Iterat
             optional = is_optional(attribute, kind)
             # The key of an optional field is no argument of the constructor, which converts those.
             annotated = attribute._replace(converted=None) if optional else attribute
-            choices = tuple(choices_of(annotation_of(annotated, hints)))
+            variants = tuple(variants_of(annotation_of(annotated, hints)))
             for name in attribute.stored_names:
-                yield Field(attribute.name, name, choices, optional)
+                yield Field(attribute.name, name, variants, optional)
 
 
 def _pydantic_fields(kind: Any) -> Iterator[Field]:
@@ -418,63 +418,63 @@ def _pydantic_fields(kind: Any) -> Iterator[Field]:
     for attribute, info in (
         getattr(kind, "model_fields", None) or getattr(kind, "__pydantic_fields__", {})
     ).items():
-        choices = tuple(
-            choice._replace(metadata=(*choice.metadata, *info.metadata))
-            for choice in choices_of(info.annotation)
+        variants = tuple(
+            variant._replace(metadata=(*variant.metadata, *info.metadata))
+            for variant in variants_of(info.annotation)
         )
         alias = info.validation_alias if config.get("validate_by_alias", True) else None
         for choice in getattr(alias, "choices", [alias]) if alias else ():
             name, *path = getattr(choice, "path", [choice])  # An AliasPath leads into JSON.
-            yield Field(attribute, name, tuple(choices_of(dict | list)) if path else choices)
+            yield Field(attribute, name, tuple(variants_of(dict | list)) if path else variants)
         if by_name or not alias:
-            yield Field(attribute, attribute, choices)
+            yield Field(attribute, attribute, variants)
 
 
-def reachable_choices(annotation: Any, enters: Callable[[Choice], bool]) -> Iterator[Choice]:
-    """Yield the alternatives of an annotation, and those within each one that ``enters``."""
+def reachable_variants(annotation: Any, enters: Callable[[Variant], bool]) -> Iterator[Variant]:
+    """Yield the variants of an annotation, and those within each one that ``enters``."""
     seen = [annotation]  # A type can be recursive, and an annotation may not be hashable.
     for current in seen:
-        for choice in choices_of(current, keeps_roots=True):
-            yield choice
-            if enters(choice):
-                for member in (*choice.arguments, *member_annotations(choice)):
+        for variant in variants_of(current, keeps_roots=True):
+            yield variant
+            if enters(variant):
+                for member in (*variant.arguments, *member_annotations(variant)):
                     if member not in seen:
                         seen.append(member)
 
 
 def is_part_of(kind: type, annotation: Any) -> bool:
     """Return whether a value with an annotation can be or contain an instance of a class."""
-    choices = reachable_choices(annotation, lambda choice: choice.is_container)
-    return any(choice.origin is kind for choice in choices)
+    variants = reachable_variants(annotation, lambda variant: variant.is_container)
+    return any(variant.origin is kind for variant in variants)
 
 
-def is_named_tuple(choice: Choice) -> bool:
-    return choice.is_a(tuple) and hasattr(choice.origin, "_fields")
+def is_named_tuple(variant: Variant) -> bool:
+    return variant.is_a(tuple) and hasattr(variant.origin, "_fields")
 
 
-def member_annotations(choice: Choice) -> list[Any]:
+def member_annotations(variant: Variant) -> list[Any]:
     """Return the annotations of the fields of a class, including a ``NamedTuple``."""
-    if is_named_tuple(choice):
-        hints = hints_of(choice.origin)
-        return [hints.get(name, Any) for name in choice.origin._fields]
-    return [field.choices[0].annotation for field in fields_of(choice.origin) or ()]
+    if is_named_tuple(variant):
+        hints = hints_of(variant.origin)
+        return [hints.get(name, Any) for name in variant.origin._fields]
+    return [field.variants[0].annotation for field in fields_of(variant.origin) or ()]
 
 
 def members_of(value: dict[str, Any] | list[Any], annotation: Any) -> Iterator[tuple[Any, Any]]:
     """Yield the name and annotation of each member that a value has, or that its type requires."""
-    choices = tuple(choices_of(annotation))
+    variants = tuple(variants_of(annotation))
     if isinstance(value, list):
         for index in range(len(value)):
-            yield from ((index, item.annotation) for item in item_choices(choices, index)[:1])
-    elif items := value_choices(choices):
+            yield from ((index, item.annotation) for item in item_variants(variants, index)[:1])
+    elif items := value_variants(variants):
         yield from ((name, items[0].annotation) for name in value)
     else:
-        for choice in choices:
-            fields = fields_of(choice.origin)
-            if fields and (required := _required_names(choice.origin, value)) is not None:
+        for variant in variants:
+            fields = fields_of(variant.origin)
+            if fields and (required := _required_names(variant.origin, value)) is not None:
                 for field in fields:
                     if field.name in value or field.name in required:
-                        yield field.name, field.choices[0].annotation
+                        yield field.name, field.variants[0].annotation
                 return
 
 
