@@ -45,6 +45,7 @@ from kvorum.client.type_hints import (
 FieldPath = tuple[str | int, ...]
 """The names and list positions that lead to a nested value."""
 
+_Variants = tuple[Variant, ...]
 _BOOLEANS = dict.fromkeys(("1", "t", "true", "y", "yes", "on"), True)
 _BOOLEANS |= dict.fromkeys(("0", "f", "false", "n", "no", "off"), False)
 
@@ -73,17 +74,17 @@ class _Split(dict[str, Any]):
     """A level of nesting that comes from a name such as ``DB__HOST``."""
 
 
-class _Place(NamedTuple):
+class _Location(NamedTuple):
     """Where a value belongs in the type, and where it is stored."""
 
     field: FieldPath = ()
     stored: FieldPath = ()
-    makes_own_text: bool = False
+    coerces_numbers: bool = False
     """Whether the type would accept a number for a text field here, and format it itself."""
 
-    def below(self, parent: object, field: str | int, stored: str | int) -> "_Place":
+    def below(self, parent: object, field: str | int, stored: str | int) -> "_Location":
         inner = self.stored if isinstance(parent, _Split) else (*self.stored, stored)
-        return _Place((*self.field, field), inner, self.makes_own_text)
+        return _Location((*self.field, field), inner, self.coerces_numbers)
 
 
 class Matcher:
@@ -118,10 +119,10 @@ class Matcher:
     def match(self, values: dict[str, Any]) -> Any:
         """Return nested values with the names and the structure that the fields expect."""
         if not self._is_settings:
-            return self._value(values, tuple(variants_of(self._kind)), _Place(), is_lax=False)
+            return self._value(values, tuple(variants_of(self._kind)), _Location(), is_lax=False)
         fields = fields_of(self._kind) or ()
         is_open = self._config.get("extra") == "allow"
-        root = _Place(makes_own_text=bool(self._config.get("coerce_numbers_to_str")))
+        root = _Location(coerces_numbers=bool(self._config.get("coerce_numbers_to_str")))
         found = self._members(values, fields, root, is_lax=True, is_open=is_open)
         if is_open:
             return found
@@ -130,32 +131,28 @@ class Matcher:
     def _folded(self, name: str) -> str:
         return name if self._config.get("case_sensitive") else name.lower()
 
-    def _value(self, value: Any, variants: tuple[Variant, ...], at: _Place, *, is_lax: bool) -> Any:
+    def _value(self, value: Any, variants: _Variants, at: _Location, *, is_lax: bool) -> Any:
         """Adapt a value. ``is_lax`` is true inside a pydantic model, which converts text itself."""
         used = self.sources.setdefault(at.field, at.stored)
-        if _makes_own_text(variants):
-            at = at._replace(makes_own_text=True)
+        if _coerces_numbers(variants):
+            at = at._replace(coerces_numbers=True)
         value = self._adapted(value, variants, at, is_lax=is_lax)
-        is_in_list = int in map(type, at.field)
+        is_in_list = any(isinstance(step, int) for step in at.field)
         if used != at.stored and not (isinstance(value, dict) or is_in_list):  # Mappings merge.
             self.conflicts.append((used, at.stored))
         return value
 
-    def _adapted(
-        self, value: Any, variants: tuple[Variant, ...], at: _Place, *, is_lax: bool
-    ) -> Any:
-        if any(
-            variant.origin in (Any, object) or variant.has_marker("Json") for variant in variants
-        ):
+    def _adapted(self, value: Any, variants: _Variants, at: _Location, *, is_lax: bool) -> Any:
+        is_untyped = any(variant.origin in (Any, object) for variant in variants)
+        if is_untyped or any(variant.has_marker("Json") for variant in variants):
             return value
-        needs_text = at.makes_own_text or self._has_one_attempt
+        needs_text = at.coerces_numbers or self._has_one_attempt
         if needs_text and isinstance(value, Number | bool) and takes_only_text(variants):
             return exact_json.text_of(value)
         if isinstance(value, Number):
             return _number(value, variants)
-        if isinstance(value, bytes) and not any(
-            variant.is_a(bytes | bytearray) for variant in variants
-        ):
+        takes_bytes = (variant.is_a(bytes | bytearray) for variant in variants)
+        if isinstance(value, bytes) and not any(takes_bytes):
             with suppress(UnicodeDecodeError):
                 value = value.decode()
         if isinstance(value, str):
@@ -174,7 +171,7 @@ class Matcher:
             ]
         return value
 
-    def _parsed(self, text: str, variants: tuple[Variant, ...], *, is_lax: bool) -> object:
+    def _parsed(self, text: str, variants: _Variants, *, is_lax: bool) -> object:
         if text == self._config.get("env_parse_none_str"):
             return None
         if any(map(self._takes_json, variants)):
@@ -199,7 +196,7 @@ class Matcher:
         return is_enabled and variant.is_container and not variant.has_marker("NoDecode")
 
     def _mapping(
-        self, values: dict[str, Any], variants: tuple[Variant, ...], at: _Place, *, is_lax: bool
+        self, values: dict[str, Any], variants: _Variants, at: _Location, *, is_lax: bool
     ) -> dict[str, Any]:
         if not isinstance(values, _Split):
             for position, name in enumerate(values, start=1):
@@ -209,29 +206,21 @@ class Matcher:
                 name: self._value(stored, items, at.below(values, name, name), is_lax=is_lax)
                 for name, stored in values.items()
             }
-        fields: dict[str, Field] = {}  # In a union of types, a name can have several annotations.
-        if configs := [
-            config_of(variant.origin) for variant in variants if is_model(variant.origin)
-        ]:
+        models = [variant.origin for variant in variants if is_model(variant.origin)]
+        if models:
             is_lax = True
-            coerces = any(config.get("coerce_numbers_to_str") for config in configs)
-            at = at._replace(makes_own_text=coerces)
-        for variant in variants:
-            for field in fields_of(variant.origin) or ():
-                if field.is_optional and is_lax:  # pydantic builds the class, and sets none.
-                    continue
-                earlier = fields[field.name].variants if field.name in fields else ()
-                fields[field.name] = field._replace(variants=earlier + field.variants)
-        is_open = not fields or any(
-            config_of(variant.origin).get("extra") == "allow" for variant in variants
-        )
-        return self._members(values, tuple(fields.values()), at, is_lax=is_lax, is_open=is_open)
+            coerces = any(config_of(model).get("coerce_numbers_to_str") for model in models)
+            at = at._replace(coerces_numbers=coerces)
+        fields = _fields_of_union(variants, is_lax=is_lax)
+        extras = (config_of(variant.origin).get("extra") for variant in variants)
+        is_open = not fields or "allow" in extras
+        return self._members(values, fields, at, is_lax=is_lax, is_open=is_open)
 
     def _members(
         self,
         values: dict[str, Any],
         fields: tuple[Field, ...],
-        at: _Place,
+        at: _Location,
         *,
         is_lax: bool,
         is_open: bool,
@@ -247,22 +236,30 @@ class Matcher:
                 matches.setdefault(match.field.attribute, []).append(match)
             else:
                 found[name] = value
-                place = at.below(values, name, name)
-                self.sources.setdefault(place.field, place.stored)
+                location = at.below(values, name, name)
+                self.sources.setdefault(location.field, location.stored)
                 if not is_open:
-                    self._note_unknown(name, fields, place)
-        for several in matches.values():
-            several.sort(key=lambda match: match.rank)
-            name = several[0].field.name
-            if several[0].field.is_optional:
-                self.optional[*at.field, name] = several[0].field.variants[0].annotation
-            for match in several:
-                place = at.below(values, name, match.stored_name)
-                if not isinstance(match.value, _Split) and not isinstance(values, _Split):
-                    self.declared.add(place.stored)
-                value = self._value(match.value, match.field.variants, place, is_lax=is_lax)
-                found[name] = value if match is several[0] else _merged(value, found[name])
+                    self._note_unknown(name, fields, location)
+        for field_matches in matches.values():
+            found |= self._field_value(values, field_matches, at, is_lax=is_lax)
         return found
+
+    def _field_value(
+        self, values: dict[str, Any], matches: list[_Match], at: _Location, *, is_lax: bool
+    ) -> dict[str, Any]:
+        """Merge the stored values of one field, and return the result under the best name."""
+        matches = sorted(matches, key=lambda match: match.rank)
+        field = matches[0].field
+        if field.is_optional:
+            self.optional[*at.field, field.name] = field.variants[0].annotation
+        merged: Any = None
+        for match in matches:
+            location = at.below(values, field.name, match.stored_name)
+            if not isinstance(match.value, _Split) and not isinstance(values, _Split):
+                self.declared.add(location.stored)
+            value = self._value(match.value, match.field.variants, location, is_lax=is_lax)
+            merged = value if match is matches[0] else _merged(value, merged)
+        return {field.name: merged}
 
     def _spellings(
         self, names: Iterable[str], fields: tuple[Field, ...], env_prefix: str
@@ -285,7 +282,7 @@ class Matcher:
             prefixed[env_prefix + name] = _Spelling(field, is_fallback)
         return plain | prefixed
 
-    def _note_unknown(self, name: str, fields: tuple[Field, ...], at: _Place) -> None:
+    def _note_unknown(self, name: str, fields: tuple[Field, ...], at: _Location) -> None:
         if not self._is_settings and any(field.attribute == name for field in fields):
             self.declared.add(at.stored)
             return  # A model also accepts the name of a field that has an alias.
@@ -314,7 +311,19 @@ class Matcher:
         return None
 
 
-def _number(stored: Number, variants: tuple[Variant, ...]) -> object:
+def _fields_of_union(variants: _Variants, *, is_lax: bool) -> tuple[Field, ...]:
+    """Return the fields of all variants. A name that several have gets all their annotations."""
+    fields: dict[str, Field] = {}
+    for variant in variants:
+        for field in fields_of(variant.origin) or ():
+            if field.is_optional and is_lax:  # pydantic builds the class, and sets none.
+                continue
+            earlier = fields[field.name].variants if field.name in fields else ()
+            fields[field.name] = field._replace(variants=earlier + field.variants)
+    return tuple(fields.values())
+
+
+def _number(stored: Number, variants: _Variants) -> object:
     """Keep a number for a ``Decimal`` field from passing through a float."""
     origins = [variant.origin for variant in variants]
     if float in origins or type(stored.value) in origins:
@@ -322,7 +331,7 @@ def _number(stored: Number, variants: tuple[Variant, ...]) -> object:
     return Decimal(stored.text) if Decimal in origins else stored
 
 
-def _makes_own_text(variants: tuple[Variant, ...]) -> bool:
+def _coerces_numbers(variants: _Variants) -> bool:
     """Return whether a field has an attrs converter, or pydantic's ``coerce_numbers_to_str``."""
     for variant in variants:
         for marker in variant.metadata:
