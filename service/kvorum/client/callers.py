@@ -17,7 +17,7 @@ from dataclasses import dataclass, field, replace
 from types import FrameType
 from typing import Any
 
-Runner = int | weakref.ref[Any] | None
+TaskOrThread = int | weakref.ref[Any] | None
 """The ID of a thread, or a weak reference to a task."""
 
 _POOL_MODULES = ("concurrent.futures.thread", "multiprocessing.pool")
@@ -33,7 +33,7 @@ class Caller:
     Whatever the lock refers to must therefore have a :meth:`copy`, which compares equal.
     """
 
-    runner: Runner = field(compare=False)
+    runner: TaskOrThread = field(compare=False)
     identity: object = field(default_factory=object)
     ancestors: tuple[object, ...] = field(default=(), compare=False)
     """The identities of the callers whose marks it has inherited and replaced, nearest first."""
@@ -51,7 +51,7 @@ releaser: Mark = ContextVar("kvorum_releaser", default=None)
 """The last caller that released something in this context."""
 
 
-def mark_context(mark: Mark, runner: Runner) -> Caller:
+def mark_context(mark: Mark, runner: TaskOrThread) -> Caller:
     """Set ``mark`` to the running code, whose task or thread is ``runner``, and return it."""
     caller = mark.get()
     if caller is not None and caller.runner == runner:
@@ -78,7 +78,7 @@ class Origin:
         job: The first frame of the pool job that made the call, if any.
     """
 
-    def __init__(self, runner: Runner, mark: Mark) -> None:
+    def __init__(self, runner: TaskOrThread, mark: Mark) -> None:
         self.caller = mark_context(mark, runner).copy()
         self.job = _pool_job(inspect.currentframe())
         self.pid = os.getpid()
@@ -92,13 +92,13 @@ class Origin:
         """Return whether this one's caller has inherited its context from the other's."""
         return other.caller.identity in self.caller.ancestors
 
-    def is_running(self, runner: Runner) -> bool:
+    def is_running(self, runner: TaskOrThread) -> bool:
         """Return whether this is the running code, whose task or thread is ``runner``."""
         if self.caller != self._mark.get() or self.caller.runner != runner:
             return False
         return self.job is _pool_job(inspect.currentframe())
 
-    def has_started(self, runner: Runner) -> bool:
+    def has_started(self, runner: TaskOrThread) -> bool:
         """Return whether the running code is another task or thread with this one's context."""
         return self.caller == self._mark.get() and self.caller.runner != runner
 

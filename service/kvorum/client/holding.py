@@ -4,7 +4,7 @@ from collections.abc import Callable
 from typing import Any, ClassVar, Generic, Self
 
 from kvorum.client import calls, errors
-from kvorum.client.callers import Runner
+from kvorum.client.callers import TaskOrThread
 from kvorum.client.calls import Kind
 from kvorum.client.leasing import (
     ClaimPlan,
@@ -35,7 +35,7 @@ class Holding(KeepsOldNames, Generic[A]):
         "is_over": "_holder.is_over",
         "waits": "_warn_of_wait",
     }
-    _current_runner: Callable[[], Runner]
+    _current_runner: Callable[[], TaskOrThread]
     _limit = 1
 
     def __init__(

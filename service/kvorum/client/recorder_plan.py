@@ -44,12 +44,14 @@ from kvorum.schemas.verdicts import StoredVerdict
 CHECK_S = 60.0
 """The longest time between a worker's checks that the record exists and is not about to expire."""
 RETRY_S = 5.0
+"""The longest wait after an outage or an outdated copy, during which the record is incomplete."""
 VALUE_BYTES = 256 << 10
-_VALUE_BYTES_MIN = 256
-_VERDICT_RENEWAL_S = 120
-_COPY_RENEWAL_S = 86_400
-_SLOT_S = 0.2
-_SLOT_S_MAX = 5.0
+"""Well below the default limit for values. It is divided by 4 whenever the cluster rejects it."""
+_VALUE_BYTES_MIN = 256  # Ends that shrinking, because a verdict must still fit.
+_VERDICT_RENEWAL_S = 120  # With the wait for the next check, still within VERDICT_TTL_S.
+_COPY_RENEWAL_S = 86_400  # A small part of COPY_TTL_S, and each renewal is a request.
+_SLOT_S = 0.2  # Longer than a usual write, so that the next slot finds it done.
+_SLOT_S_MAX = 5.0  # Bounds how long a slow cluster makes the workers defer.
 
 
 class Stored(NamedTuple):
@@ -60,7 +62,7 @@ class Stored(NamedTuple):
     copy: Version | None
 
 
-class Memory(Struct, frozen=True):
+class RecorderState(Struct, frozen=True):
     """What a recorder remembers between its steps."""
 
     record: MirrorRecord
@@ -78,7 +80,7 @@ class Memory(Struct, frozen=True):
     is_failing: bool = False
 
 
-class Moment(NamedTuple):
+class Inputs(NamedTuple):
     """The mirror's newest report, the time, and a random number between 0 and 1."""
 
     report: ValidationReport
@@ -182,33 +184,33 @@ class Failed(Struct, frozen=True):
 Request = Defer | Read | Renew | Write
 Step = Idle | Request
 Outcome = Woken | Stopping | Polled | Found | Renewed | Wrote | Lost | Oversized | Failed
-Decision = tuple[Memory, Step]
+Decision = tuple[RecorderState, Step]
 
 
 # --- Decisions -------------------------------------------------------------------------------
 
 
-def next_step(memory: Memory, outcome: Outcome, moment: Moment) -> Decision:
+def next_step(state: RecorderState, outcome: Outcome, inputs: Inputs) -> Decision:
     """Return what to remember and what to do next. Only a running recorder defers."""
     match outcome:
         case Woken():
-            decision = _start_due_work(memory, moment)
+            decision = _start_due_work(state, inputs)
         case Stopping():
-            decision = _stop(memory, moment)
+            decision = _stop(state, inputs)
         case Polled():
-            decision = _after_poll(memory, outcome, moment)
+            decision = _after_poll(state, outcome, inputs)
         case Found():
-            decision = _after_read(memory, outcome, moment)
+            decision = _after_read(state, outcome, inputs)
         case Renewed():
-            decision = _update(memory, outcome.step.stored, moment)
+            decision = _update(state, outcome.step.stored, inputs)
         case Wrote():
-            decision = _after_write(memory, outcome, moment)
+            decision = _after_write(state, outcome, inputs)
         case Lost():
-            decision = _after_lost_race(memory, moment)
+            decision = _after_lost_race(state, inputs)
         case Oversized():
-            decision = _check(replace(memory, value_bytes=memory.value_bytes // 4), moment)
+            decision = _check(replace(state, value_bytes=state.value_bytes // 4), inputs)
         case Failed():
-            decision = _after_failure(memory, outcome, moment)
+            decision = _after_failure(state, outcome, inputs)
         case _:
             assert_never(outcome)
     return decision
@@ -223,85 +225,86 @@ def is_outdated(revision: int, copies: list[SavedKeys]) -> bool:
     return any(copy.revision > revision for copy in copies)
 
 
-def _start_due_work(memory: Memory, moment: Moment) -> Decision:
+def _start_due_work(state: RecorderState, inputs: Inputs) -> Decision:
     """Start on whatever is due: a check, or a new report."""
-    if moment.now_s >= memory.check_s:
-        return _check(memory, moment)
-    if moment.report is memory.attempted:
-        return _idle(memory)
-    memory = replace(memory, attempted=moment.report)
-    written = memory.written
-    if written is not None and not _has_verdict(written.verdict, moment.report):
+    if inputs.now_s >= state.check_s:
+        return _check(state, inputs)
+    if inputs.report is state.attempted:
+        return _idle(state)
+    state = replace(state, attempted=inputs.report)
+    written = state.written
+    if written is not None and not _has_verdict(written.verdict, inputs.report):
         # The last writer neither defers nor reads. Its comparison fails if the record has changed.
-        return _update(memory, written, moment)
-    return memory, _defer(moment.report, _SLOT_S, moment)
+        return _update(state, written, inputs)
+    return state, _defer(inputs.report, _SLOT_S, inputs)
 
 
-def _idle(memory: Memory) -> Decision:
-    return replace(memory, phase="running"), Idle()
+def _idle(state: RecorderState) -> Decision:
+    return replace(state, phase="running"), Idle()
 
 
-def _stop(memory: Memory, moment: Moment) -> Decision:
-    if moment.report is memory.recorded or memory.is_failing:
-        return _idle(memory)
-    return _check(replace(memory, phase="stopping"), moment)
+def _stop(state: RecorderState, inputs: Inputs) -> Decision:
+    if inputs.report is state.recorded or state.is_failing:
+        return _idle(state)
+    return _check(replace(state, phase="stopping"), inputs)
 
 
-def _check(memory: Memory, moment: Moment) -> Decision:
-    check_s = _time_within(CHECK_S, moment)
-    return replace(memory, check_s=check_s, attempted=moment.report), Read(deferred=None)
+def _check(state: RecorderState, inputs: Inputs) -> Decision:
+    check_s = _time_within(CHECK_S, inputs)
+    return replace(state, check_s=check_s, attempted=inputs.report), Read(deferred=None)
 
 
-def _check_soon(memory: Memory, moment: Moment) -> Memory:
-    return replace(memory, check_s=min(memory.check_s, _time_within(RETRY_S, moment)))
+def _check_soon(state: RecorderState, inputs: Inputs) -> RecorderState:
+    return replace(state, check_s=min(state.check_s, _time_within(RETRY_S, inputs)))
 
 
-def _time_within(limit_s: float, moment: Moment) -> float:
+def _time_within(limit_s: float, inputs: Inputs) -> float:
     """Return a time in the second half of a limit, so that the workers' checks are spread out."""
-    return moment.now_s + limit_s * (1 + moment.chance) / 2
+    return inputs.now_s + limit_s * (1 + inputs.chance) / 2
 
 
-def _defer(report: ValidationReport, slot_s: float, moment: Moment) -> Defer:
+def _defer(report: ValidationReport, slot_s: float, inputs: Inputs) -> Defer:
     """Choose a delay of up to four slots. Each earlier slot gets a tenth as many workers.
 
     Of 1,000 workers, about 1 wakes in the first slot, 18 in the second, and 180 in the third.
     """
-    delay_s = slot_s * math.log10(5 + 4995 * moment.chance)
-    return Defer(report, moment.now_s, delay_s, slot_s)
+    # The logarithm of a uniform number from 5 to 5,000 is between 0.7 and 3.7 slots.
+    delay_s = slot_s * math.log10(5 + 4995 * inputs.chance)
+    return Defer(report, inputs.now_s, delay_s, slot_s)
 
 
-def _after_poll(memory: Memory, polled: Polled, moment: Moment) -> Decision:
+def _after_poll(state: RecorderState, polled: Polled, inputs: Inputs) -> Decision:
     step = polled.step
     verdict = decode_verdict(polled.verdict)
     if verdict is not None and _has_verdict(verdict, step.report):
-        return _leave_to_writer(memory, verdict, step.report, moment)
+        return _leave_to_writer(state, verdict, step.report, inputs)
     # A write takes about as long as this poll did. Unless a slot is longer, many workers overlap.
-    latency_s = moment.now_s - step.start_s - step.delay_s
+    latency_s = inputs.now_s - step.start_s - step.delay_s
     slot_s = min(2 * latency_s, _SLOT_S_MAX)
     if slot_s > step.slot_s:
-        return memory, _defer(step.report, slot_s, moment)
-    return memory, Read(deferred=step.report)
+        return state, _defer(step.report, slot_s, inputs)
+    return state, Read(deferred=step.report)
 
 
 def _leave_to_writer(
-    memory: Memory, verdict: StoredVerdict, report: ValidationReport, moment: Moment
+    state: RecorderState, verdict: StoredVerdict, report: ValidationReport, inputs: Inputs
 ) -> Decision:
     """Accept that another worker has written the verdict of a report."""
     if covers(Version(verdict.copy_revision, verdict.copy_digest), report.valid_version):
-        return _finish(memory, report, moment)
-    return _start_due_work(_check_soon(memory, moment), moment)
+        return _finish(state, report, inputs)
+    return _start_due_work(_check_soon(state, inputs), inputs)
 
 
-def _finish(memory: Memory, report: ValidationReport, moment: Moment) -> Decision:
-    return _start_due_work(replace(memory, recorded=report, is_failing=False), moment)
+def _finish(state: RecorderState, report: ValidationReport, inputs: Inputs) -> Decision:
+    return _start_due_work(replace(state, recorded=report, is_failing=False), inputs)
 
 
-def _after_read(memory: Memory, found: Found, moment: Moment) -> Decision:
+def _after_read(state: RecorderState, found: Found, inputs: Inputs) -> Decision:
     verdict = decode_verdict(found.verdict)
     deferred = found.step.deferred
     if deferred is not None and verdict is not None and _has_verdict(verdict, deferred):
-        return _leave_to_writer(memory, verdict, deferred, moment)
-    if memory.phase == "starting" and _contradicts(verdict, moment.report):
+        return _leave_to_writer(state, verdict, deferred, inputs)
+    if state.phase == "starting" and _contradicts(verdict, inputs.report):
         # Only at the start, or workers that disagree would keep overwriting each other.
         verdict = None
     stored = Stored(
@@ -309,9 +312,9 @@ def _after_read(memory: Memory, found: Found, moment: Moment) -> Decision:
         verdict=verdict,
         copy=None if found.copy is None else found.copy.version,
     )
-    if deferred is None and (renewals := _renewals(found, stored, moment.report)):
-        return memory, Renew(renewals, stored)
-    return _update(memory, stored, moment)
+    if deferred is None and (renewals := _renewals(found, stored, inputs.report)):
+        return state, Renew(renewals, stored)
+    return _update(state, stored, inputs)
 
 
 def _has_verdict(stored: StoredVerdict | None, report: ValidationReport) -> bool:
@@ -337,22 +340,22 @@ def _renewals(found: Found, stored: Stored, report: ValidationReport) -> list[Re
     return [renewal for renewal in renewals if renewal.leases]
 
 
-def _update(memory: Memory, stored: Stored, moment: Moment) -> Decision:
+def _update(state: RecorderState, stored: Stored, inputs: Inputs) -> Decision:
     """Write what the record lacks of the newest report."""
-    report = moment.report
-    memory = replace(memory, attempted=report)
+    report = inputs.report
+    state = replace(state, attempted=report)
     if _has_verdict(stored.verdict, report) and covers(stored.copy, report.valid_version):
-        return _finish(memory, report, moment)
-    return replace(memory, written=None), _write(memory, stored, report)
+        return _finish(state, report, inputs)
+    return replace(state, written=None), _write(state, stored, report)
 
 
-def _write(memory: Memory, stored: Stored, report: ValidationReport) -> Write:
-    record = memory.record
+def _write(state: RecorderState, stored: Stored, report: ValidationReport) -> Write:
+    record = state.record
     copy = stored.copy
     parts = [Batch([], [])]
     if report.valid and report.valid_version and not covers(copy, report.valid_version):
         copy = report.valid_version
-        parts = record.put_copy(report.valid, copy, memory.value_bytes)
+        parts = record.put_copy(report.valid, copy, state.value_bytes)
 
     verdict = report.verdict
     if stored.verdict is not None and stored.verdict.revision > verdict.revision:
@@ -362,33 +365,33 @@ def _write(memory: Memory, stored: Stored, report: ValidationReport) -> Write:
     if complete is None:
         complete = Version(0, 0)
     verdict = replace(verdict, copy_revision=complete.revision, copy_digest=complete.digest)
-    verdict = bounded(verdict, record.prefix, memory.value_bytes)
+    verdict = bounded(verdict, record.prefix, state.value_bytes)
 
     when, then = record.put_verdict(verdict, stored.mod_revision)
     batches = [Batch(when, [*then, *parts[0].then]), *parts[1:]]
-    can_shrink = memory.value_bytes > _VALUE_BYTES_MIN
+    can_shrink = state.value_bytes > _VALUE_BYTES_MIN
     return Write(batches, report, Stored(0, verdict, copy), can_shrink)
 
 
-def _after_write(memory: Memory, wrote: Wrote, moment: Moment) -> Decision:
+def _after_write(state: RecorderState, wrote: Wrote, inputs: Inputs) -> Decision:
     step = wrote.step
     result = step.result
     if not result.mod_revision:  # This was the first transaction, which has the verdict.
         result = result._replace(mod_revision=wrote.revision)
     if rest := step.batches[1:]:
-        return memory, replace(step, batches=rest, result=result)
-    return _finish(replace(memory, written=result), step.report, moment)
+        return state, replace(step, batches=rest, result=result)
+    return _finish(replace(state, written=result), step.report, inputs)
 
 
-def _after_lost_race(memory: Memory, moment: Moment) -> Decision:
+def _after_lost_race(state: RecorderState, inputs: Inputs) -> Decision:
     """Try again, because the winner may have known less."""
-    if memory.phase == "running":
-        return _start_due_work(replace(memory, attempted=None), moment)
-    return _check(memory, moment)
+    if state.phase == "running":
+        return _start_due_work(replace(state, attempted=None), inputs)
+    return _check(state, inputs)
 
 
-def _after_failure(memory: Memory, failed: Failed, moment: Moment) -> Decision:
+def _after_failure(state: RecorderState, failed: Failed, inputs: Inputs) -> Decision:
     """Retry soon after an outage. A rejection is retried with the next report or check."""
     if failed.is_outage:
-        memory = _check_soon(memory, moment)
-    return _idle(replace(memory, is_failing=True))
+        state = _check_soon(state, inputs)
+    return _idle(replace(state, is_failing=True))

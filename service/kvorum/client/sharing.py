@@ -44,16 +44,17 @@ For example, the workers A and B both acquire through ``wait_for``:
     event                        table            the shared object's fence
     A acquires                   a                passes
     a is lost, and B acquires    a, b             fails, because the caller could be A
-    one of them releases         b, doubting a    fails, because A could still be working
+    one of them releases         b (a in doubt)   fails, because A could still be working
     the other one releases       empty            fails
     C acquires                   c                passes
 
 The first release ends ``a`` even if B called it, because ending ``b`` would free the lock while B
-might be working. From then on, a caller that could own ``b`` could also be A, so the table keeps
-``a`` as a doubt of ``b``. Doubts move to the remaining acquisitions for as long as unknown callers
-release, which on a semaphore that always has a holder is forever. Such releases can also leave an
-acquisition held, with a warning, if other callers use blocks or returned objects. An application's
-own worker loop is one caller for all its jobs.
+might be working. From then on, a caller that could own ``b`` could also be A, so the table records
+with ``b`` that ``a`` is in doubt: it has ended, but its owner may still be working. That record is
+copied to the remaining acquisitions for as long as unknown callers release, which on a semaphore
+that always has a holder is forever. Such releases can also leave an acquisition held, with a
+warning, if other callers use blocks or returned objects. An application's own worker loop is one
+caller for all its jobs.
 
 The tables are thread-safe without a lock, so a signal handler can use them.
 """
@@ -64,7 +65,7 @@ from contextvars import Context, ContextVar, copy_context
 from dataclasses import dataclass
 from typing import Any, Generic, TypeVar, cast
 
-from kvorum.client.callers import Caller, Origin, Runner, acquirer, mark_context, releaser
+from kvorum.client.callers import Caller, Origin, TaskOrThread, acquirer, mark_context, releaser
 from kvorum.client.leasing import Holder
 from kvorum.client.txn import Comparison
 
@@ -109,7 +110,7 @@ class Acquisition:
     each continues all earlier ones.
 
     Attributes:
-        was_chosen: Whether an unknown caller ended it, which could have owned another one.
+        ended_by_unknown: Whether an unknown caller ended it, which could have owned another one.
         is_in_doubt: Whether it has ended, may have been lost, and may still have a working owner.
     """
 
@@ -121,7 +122,7 @@ class Acquisition:
         self.lease_id = lease_id
         self.token = token
         self.fence = fence
-        self.was_chosen = False
+        self.ended_by_unknown = False
         self.is_in_doubt = False
         self._series: Acquisition | None = None  # The first of the series that it may belong to.
         self._is_for_another = False  # Whether it belongs to the series only once handed over.
@@ -217,7 +218,7 @@ def _release_order(acquisition: Acquisition) -> tuple[bool, bool, int]:
 
 
 def _is_block_of_another(
-    acquisition: Acquisition, former: Acquisition | None, runner: Runner
+    acquisition: Acquisition, former: Acquisition | None, runner: TaskOrThread
 ) -> bool:
     """Return whether a block holds it that neither is the running code's, nor has started it."""
     if former is not None and acquisition.is_handed_over and acquisition.continues(former):
@@ -230,7 +231,8 @@ class Acquisitions(Generic[A]):
     """The acquisitions that one object can stand for."""
 
     def __init__(self) -> None:
-        self._open: dict[A, set[A]] = {}  # Those that are live or in a block, with their doubts.
+        self._open: dict[A, set[A]] = {}
+        """Those that are live or in a block, with the ended ones that their caller could own."""
         self._last: A | None = None
         self._last_of: weakref.WeakKeyDictionary[Caller, A] = weakref.WeakKeyDictionary()
         self._ever_added: weakref.WeakSet[Acquisition] = weakref.WeakSet()
@@ -238,7 +240,7 @@ class Acquisitions(Generic[A]):
         """The callers that have released an acquisition of their own, or one handed to them."""
         self._last_release: tuple[A, Origin] | None = None
 
-    def begin(self, runner: Runner) -> Attempt:
+    def begin(self, runner: TaskOrThread) -> Attempt:
         """Mark the running code as a caller of ``acquire()``, and return what it finds."""
         previous = None if self.live() else self._last
         released, released_by = self._last_release or (None, None)
@@ -269,7 +271,7 @@ class Acquisitions(Generic[A]):
                 self._open.pop(other, None)
         self.prune()
 
-    def record_release(self, ended: A, runner: Runner) -> None:
+    def record_release(self, ended: A, runner: TaskOrThread) -> None:
         """Record that the running code has just ended an acquisition."""
         is_owner = ended.origin.is_running(runner)
         if is_owner or (ended.is_handed_over and not ended.is_in_block):
@@ -290,7 +292,7 @@ class Acquisitions(Generic[A]):
         """Return whether this task, thread or pool job has an acquisition that is live."""
         return any(acquisition.origin.is_same_caller(origin) for acquisition in self.live())
 
-    def of_caller(self, runner: Runner) -> list[A]:
+    def of_caller(self, runner: TaskOrThread) -> list[A]:
         """Return every acquisition that the running code could own, lost ones first.
 
         That includes its last one after the release, unless it could have a newer one.
@@ -298,8 +300,8 @@ class Acquisitions(Generic[A]):
         if own := self._own(runner):
             return sorted(own, key=_release_order)
         found = self._possible(runner)
-        doubts = {doubt for possible in found for doubt in tuple(self._open.get(possible, ()))}
-        found += [doubt for doubt in doubts if doubt.is_in_doubt and doubt not in found]
+        earlier = {ended for possible in found for ended in tuple(self._open.get(possible, ()))}
+        found += [ended for ended in earlier if ended.is_in_doubt and ended not in found]
         former = self._former(runner)
         if former is not None and not any(acquisition.may_replace(former) for acquisition in found):
             found.append(former)
@@ -307,14 +309,14 @@ class Acquisitions(Generic[A]):
             return [self._last]
         return sorted(found, key=_release_order)
 
-    def choices(self, runner: Runner) -> list[A]:
+    def candidates(self, runner: TaskOrThread) -> list[A]:
         """Return the live acquisitions that an unknown caller could own, if there are several."""
         if self._own(runner):
             return []
         live = [acquisition for acquisition in self._possible(runner) if acquisition.is_live]
         return live if len(live) > 1 else []
 
-    def release(self, runner: Runner, confirmed: Collection[A] = ()) -> A | None:
+    def release(self, runner: TaskOrThread, confirmed: Collection[A] = ()) -> A | None:
         """End the acquisition that a ``release()`` by the running code refers to, and return it.
 
         ``confirmed`` are those that the cluster has just reported as held. If the caller is unknown
@@ -328,7 +330,7 @@ class Acquisitions(Generic[A]):
         former = self._former(runner)
         if former is not None and former.is_in_doubt and former.origin.is_running(runner):
             former.is_in_doubt = False
-            if not former.was_chosen:  # Another caller has released it after its loss.
+            if not former.ended_by_unknown:  # Another caller has released it after its loss.
                 return self._end_one_of(self._successors(former), confirmed)
         live = [acquisition for acquisition in self._possible(runner) if acquisition.is_live]
         has_released = former is not None or releaser.get() in self._releasers
@@ -336,7 +338,7 @@ class Acquisitions(Generic[A]):
             return None
         return self._end_one_of(live, confirmed)
 
-    def exit_block(self, runner: Runner, confirmed: Collection[A]) -> A | None:
+    def exit_block(self, runner: TaskOrThread, confirmed: Collection[A]) -> A | None:
         """Close the running code's block, and end and return the acquisition that it holds."""
         block = self._close_block(runner, confirmed)
         if block is None:  # As in ExitStack.push().
@@ -348,12 +350,12 @@ class Acquisitions(Generic[A]):
             return block
         if successors := self._successors(block):
             return self._end_one_of(successors, confirmed)
-        if block.was_chosen:  # That caller's own acquisition is left, and no block will end it.
+        if block.ended_by_unknown:  # That caller's own is left, and no block will end it.
             outside = [acquisition for acquisition in self.live() if not acquisition.is_in_block]
             handed_over = [other for other in outside if other.origin.has_finished]
             ended = self._end_one_of(handed_over, confirmed)
             if ended is not None:
-                ended.was_chosen = True  # If it was a third caller's, that caller gets a warning.
+                ended.ended_by_unknown = True  # Its owner, if another caller, gets a warning.
             return ended
         return None
 
@@ -369,7 +371,7 @@ class Acquisitions(Generic[A]):
         ended = [block for block in tuple(self._open) if block.is_in_block and not block.is_live]
         return [block for block in ended if not self._successors(block)]
 
-    def _own(self, runner: Runner) -> list[A]:
+    def _own(self, runner: TaskOrThread) -> list[A]:
         """Return the acquisitions that the running code has made itself, or is notified about."""
         live = self.live()
         return (
@@ -378,7 +380,7 @@ class Acquisitions(Generic[A]):
             or [block for block in self._empty_blocks() if block.origin.is_running(runner)]
         )
 
-    def _former(self, runner: Runner) -> A | None:
+    def _former(self, runner: TaskOrThread) -> A | None:
         """Return the last acquisition of the running code or of its parent, if it has ended.
 
         In an ``on_lost`` callback that has neither, it is the lost one.
@@ -392,7 +394,7 @@ class Acquisitions(Generic[A]):
             return None
         return None if last is None or last.is_live else last
 
-    def _possible(self, runner: Runner) -> list[A]:
+    def _possible(self, runner: TaskOrThread) -> list[A]:
         """Return the acquisitions that an unknown caller could own.
 
         A task that a holder has started does not work for the block of another holder.
@@ -407,31 +409,31 @@ class Acquisitions(Generic[A]):
     def _end_one_of(self, candidates: list[A], confirmed: Collection[A]) -> A | None:
         """End the acquisition whose end is safe whichever of ``candidates`` the caller owns."""
         for chosen in sorted(candidates, key=_release_order):
-            self._pass_on_doubt(chosen, candidates, confirmed)
+            self._record_guess(chosen, candidates, confirmed)
             if chosen.end():
                 return chosen
         return None
 
-    def _pass_on_doubt(self, chosen: A, candidates: list[A], confirmed: Collection[A]) -> None:
+    def _record_guess(self, chosen: A, candidates: list[A], confirmed: Collection[A]) -> None:
         """Record that the owner of ``chosen`` may keep working in place of another owner."""
         others = [other for other in candidates if other is not chosen]
         if others and chosen.is_live:
-            chosen.was_chosen = True
+            chosen.ended_by_unknown = True
             if chosen not in confirmed:
                 chosen.holder.lost.set()
             chosen.is_in_doubt = not chosen.holder.is_held
         for other in others:
-            doubts = (chosen, *self._open.get(chosen, ()), *self._open.get(other, ()))
-            self._open[other] = {doubt for doubt in doubts if doubt.is_in_doubt}
+            earlier = (chosen, *self._open.get(chosen, ()), *self._open.get(other, ()))
+            self._open[other] = {ended for ended in earlier if ended.is_in_doubt}
 
-    def _close_block(self, runner: Runner, confirmed: Collection[A]) -> A | None:
+    def _close_block(self, runner: TaskOrThread, confirmed: Collection[A]) -> A | None:
         """Close the caller's innermost block. For an unknown caller, choose as in a release."""
         while blocks := [block for block in tuple(self._open) if block.is_in_block]:
             own = [block for block in blocks if block.origin.is_running(runner)]
             own = own or [block for block in blocks if block.origin.has_started(runner)]
             block = own[-1] if own else min(blocks, key=_release_order)
             if not own:
-                self._pass_on_doubt(block, blocks, confirmed)
+                self._record_guess(block, blocks, confirmed)
             if block.exit_block():
                 return block
         return None

@@ -39,7 +39,7 @@ RECORDS = (
     _mutant(
         "last-change-not-flushed",
         "a worker that stops does not record its last change",
-        Edit(recorder_plan, "_stop", "or memory.is_failing", "or True"),
+        Edit(recorder_plan, "_stop", "or state.is_failing", "or True"),
     ),
     _mutant(
         "record-not-renewed",

@@ -106,7 +106,7 @@ class Worker:
         self.is_started = False
         self._world = world
         self._store = world.store
-        self._memory = plan.Memory(self.record)
+        self._recorder_state = plan.RecorderState(self.record)
         self._epoch = world.epoch
         self._must_start = kind in world.store.data.protected
         self._floor = world.floors.get(kind, 0)
@@ -207,7 +207,9 @@ class Worker:
         while True:
             yield from self._proceed(plan.Woken())
             report = self.state.report
-            yield Until(lambda seen=report: self.state.report is not seen, self._memory.check_s)
+            yield Until(
+                lambda seen=report: self.state.report is not seen, self._recorder_state.check_s
+            )
 
     def _flush(self) -> Process:
         yield from self._proceed(plan.Stopping())
@@ -219,8 +221,8 @@ class Worker:
     def _proceed(self, outcome: plan.Outcome) -> Process:
         world = self._world
         while True:
-            moment = plan.Moment(self.state.report, world.now_s, world.random.random())
-            self._memory, step = plan.next_step(self._memory, outcome, moment)
+            inputs = plan.Inputs(self.state.report, world.now_s, world.random.random())
+            self._recorder_state, step = plan.next_step(self._recorder_state, outcome, inputs)
             if isinstance(step, plan.Idle):
                 return
             try:
@@ -233,7 +235,7 @@ class Worker:
         request = self._world.request
         match step:
             case plan.Defer():
-                assert self._memory.phase == "running", "a start or a stop defers"
+                assert self._recorder_state.phase == "running", "a start or a stop defers"
                 yield step.delay_s
                 return plan.Polled(step, (yield from request(self.stored_verdict)))
             case plan.Read():

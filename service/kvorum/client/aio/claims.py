@@ -308,7 +308,7 @@ class _Held(Holding[_Acquisition]):
         end = table.exit_block if is_exit else table.release
         confirmed: list[_Acquisition] = []
         try:
-            confirmed = await self._confirm(table.choices(runner))
+            confirmed = await self._confirm(table.candidates(runner))
         finally:  # An interrupted caller releases too.
             acquisition = end(runner, confirmed)
             if acquisition is not None:
@@ -317,7 +317,7 @@ class _Held(Holding[_Acquisition]):
             table.prune()
             if acquisition is not None and acquisition.origin.pid == os.getpid():
                 await self._undo(acquisition, is_exit=is_exit)
-        if acquisition is not None and acquisition.was_chosen and acquisition.is_in_doubt:
+        if acquisition is not None and acquisition.ended_by_unknown and acquisition.is_in_doubt:
             _log.warning(
                 "a holder has lost the %s %r, and the client cannot identify its callers, "
                 "so its fence fails until all have released it. A lost one must be released too, "
@@ -326,7 +326,7 @@ class _Held(Holding[_Acquisition]):
                 self._kind.noun,
                 self.name,
             )
-        elif acquisition is None and any(own.was_chosen for own in self._of_caller()):
+        elif acquisition is None and any(own.ended_by_unknown for own in self._of_caller()):
             _log.warning(
                 "another caller's release() has already ended this acquisition of the %s %r, so "
                 "its own may stay held. Call release() on the object that acquire() returns",
@@ -334,21 +334,21 @@ class _Held(Holding[_Acquisition]):
                 self.name,
             )
 
-    async def _confirm(self, choices: list[_Acquisition]) -> list[_Acquisition]:
+    async def _confirm(self, candidates: list[_Acquisition]) -> list[_Acquisition]:
         """Return those that the cluster still has, and mark the others as lost.
 
         Only a semaphore needs to ask, because a lock's earlier holders are known to be lost.
         """
-        if not choices or not isinstance(plan := choices[0].plan, SemaphorePlan):
+        if not candidates or not isinstance(plan := candidates[0].plan, SemaphorePlan):
             return []
         try:
             queued = await self._executor.run_flow(plan.queued_keys())
         except ClientError:  # None is confirmed, and the release reports the error.
             return []
-        for candidate in choices:
+        for candidate in candidates:
             if candidate.holder.is_held and candidate.plan.key not in queued:
                 candidate.entry.mark_removed()
-        return [candidate for candidate in choices if candidate.plan.key in queued]
+        return [candidate for candidate in candidates if candidate.plan.key in queued]
 
     async def _undo(self, acquisition: _Acquisition, *, is_exit: bool) -> None:
         """Remove the queue entry of an acquisition that has just ended."""

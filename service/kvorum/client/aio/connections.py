@@ -235,24 +235,24 @@ class Connections(ClientState):
         await self._state.cleanups.settle(about)
 
     async def take_entry(
-        self, place: QueueEntry, holder: Holder[Any], within_s: float | None
+        self, entry: QueueEntry, holder: Holder[Any], within_s: float | None
     ) -> bool:
-        """Wait until no other holder in this client uses the lock queue entry ``place``; take it.
+        """Wait until no other holder in this client uses the lock queue entry ``entry``; take it.
 
         Return False if that takes longer than ``within_s``.
         """
         owners = self._state.entry_owners
         woken = asyncio.Event()
         polls = count()
-        with suppress(TimeoutError), owners.queued(place, holder, woken.set):
+        with suppress(TimeoutError), owners.queued(entry, holder, woken.set):
             async with asyncio.timeout(within_s):
                 while True:
                     woken.clear()
-                    await self.settled(place)
-                    if owners.take(place, holder):
+                    await self.settled(entry)
+                    if owners.take(entry, holder):
                         return True
-                    if owners.is_next(place, holder):
-                        warn_of_wait(place, next(polls))
+                    if owners.is_next(entry, holder):
+                        warn_of_wait(entry, next(polls))
                         await wait_for(woken, QUEUE_POLL_S)
                     else:
                         await woken.wait()

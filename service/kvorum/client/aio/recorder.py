@@ -52,7 +52,7 @@ class Recorder:
         self._background = Background()
         self._changed = asyncio.Event()
         self._latest: ValidationReport | None = None
-        self._memory = plan.Memory(record)
+        self._state = plan.RecorderState(record)
         self._logged: set[str] = set()  # The kinds of failure since the last success.
 
     async def read_copies(self, timeout_s: float | None) -> list[SavedKeys]:
@@ -94,7 +94,7 @@ class Recorder:
 
     async def _work(self) -> None:
         while True:
-            await wait_for(self._changed, max(self._memory.check_s - lease_clock(), 0))
+            await wait_for(self._changed, max(self._state.check_s - lease_clock(), 0))
             self._changed.clear()
             if self._has_stopped():
                 return
@@ -102,12 +102,12 @@ class Recorder:
 
     async def _proceed(self, outcome: plan.Outcome, deadline_s: float) -> None:
         """Carry out steps until there is nothing to do. Without a deadline, a stop ends that."""
-        memory = self._memory  # In the synchronous client, a flush can overlap with the last step.
+        state = self._state  # In the synchronous client, a flush can overlap with the last step.
         while self._latest is not None:
-            moment = plan.Moment(self._latest, lease_clock(), _random.random())
-            memory, step = plan.next_step(memory, outcome, moment)
-            self._memory = memory
-            if not memory.is_failing:
+            inputs = plan.Inputs(self._latest, lease_clock(), _random.random())
+            state, step = plan.next_step(state, outcome, inputs)
+            self._state = state
+            if not state.is_failing:
                 self._logged.discard("outage")
             if isinstance(step, plan.Idle):
                 return

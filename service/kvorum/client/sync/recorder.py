@@ -53,7 +53,7 @@ class Recorder:
         self._background = Background()
         self._changed = threading.Event()
         self._latest: ValidationReport | None = None
-        self._memory = plan.Memory(record)
+        self._state = plan.RecorderState(record)
         self._logged: set[str] = set()  # The kinds of failure since the last success.
 
     def read_copies(self, timeout_s: float | None) -> list[SavedKeys]:
@@ -95,7 +95,7 @@ class Recorder:
 
     def _work(self) -> None:
         while True:
-            wait_for(self._changed, max(self._memory.check_s - lease_clock(), 0))
+            wait_for(self._changed, max(self._state.check_s - lease_clock(), 0))
             self._changed.clear()
             if self._has_stopped():
                 return
@@ -103,12 +103,12 @@ class Recorder:
 
     def _proceed(self, outcome: plan.Outcome, deadline_s: float) -> None:
         """Carry out steps until there is nothing to do. Without a deadline, a stop ends that."""
-        memory = self._memory  # In the synchronous client, a flush can overlap with the last step.
+        state = self._state  # In the synchronous client, a flush can overlap with the last step.
         while self._latest is not None:
-            moment = plan.Moment(self._latest, lease_clock(), _random.random())
-            memory, step = plan.next_step(memory, outcome, moment)
-            self._memory = memory
-            if not memory.is_failing:
+            inputs = plan.Inputs(self._latest, lease_clock(), _random.random())
+            state, step = plan.next_step(state, outcome, inputs)
+            self._state = state
+            if not state.is_failing:
                 self._logged.discard("outage")
             if isinstance(step, plan.Idle):
                 return
