@@ -38,7 +38,7 @@ from kvorum.backup.files import (
     FileDamaged,
     FileLost,
     FileMissing,
-    Origin,
+    TimelineOrigin,
     decode_merged,
     decode_segment,
     files_of,
@@ -106,7 +106,7 @@ class Archive:
         self._intact: set[File] = set()  # the segments that were read without errors
         self._unpacking = Lock()
         self._unpacked: dict[File, bytes] = {}  # the segments of the last merged file searched
-        origins: dict[str, Origin] = {}
+        origins: dict[str, TimelineOrigin] = {}
         for name in origins_among(names, self.files):
             try:
                 origins[name] = read_origin(target, name)

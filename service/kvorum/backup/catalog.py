@@ -6,7 +6,7 @@ from threading import Lock
 from kvorum.backup.files import (
     File,
     FileDamaged,
-    Origin,
+    TimelineOrigin,
     dated,
     decode_origin,
     encode_origin,
@@ -25,7 +25,7 @@ _PAGE_NAMES = 1000
 _RECENT_MS = (600_000, 3_600_000, 86_400_000)
 
 
-def read_origin(target: Target, name: str) -> Origin:
+def read_origin(target: Target, name: str) -> TimelineOrigin:
     try:
         return decode_origin(name, b"".join(target.read(name)))
     except ValueError as error:
@@ -49,7 +49,7 @@ class Catalog:
         self._lock, self._listing = Lock(), Lock()
         self._files: set[File] = set()
         self._added: set[File] = set()  # since the current listing started
-        self._origins: dict[str, Origin] = {}  # by file name; some may not be stored yet
+        self._origins: dict[str, TimelineOrigin] = {}  # by file name; some may not be stored yet
         self._stored_origins: set[str] = set()
         self._unconfirmed: set[File] = set()
         self._stale_ms: int | None = None  # when the next listing is due
@@ -108,7 +108,7 @@ class Catalog:
             self._files.discard(file)
             self._added.discard(file)
 
-    def set_origin(self, timeline: str, origin: Origin, supplement: str = "") -> None:
+    def set_origin(self, timeline: str, origin: TimelineOrigin, supplement: str = "") -> None:
         self._origins[origin_name(self._prefix, timeline, supplement)] = origin
 
     def store_origin(self, timeline: str) -> None:

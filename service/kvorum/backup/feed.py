@@ -14,7 +14,7 @@ from msgspec.structs import replace
 from kvorum.backup.catalog import Catalog
 from kvorum.backup.choice import TOLERANCE_MS
 from kvorum.backup.cluster import MARKS, Cluster, read_marks
-from kvorum.backup.files import File, Origin, Start, series_name, time_text
+from kvorum.backup.files import File, Start, TimelineOrigin, series_name, time_text
 from kvorum.backup.ports import Clock, Log
 from kvorum.backup.timelines import Timeline, identify, origin_of
 from kvorum.client.errors import ClientError, Compacted, FutureRevision
@@ -89,7 +89,7 @@ class Feed:
         except _Broken as broken:
             file, batch = self._start_over({last.timeline} if broken.has_diverged else set())
             if file.timeline != last.timeline:  # Another process may have recorded an earlier end.
-                supplement = Origin((), 0, {last.timeline: last.index})
+                supplement = TimelineOrigin((), 0, {last.timeline: last.index})
                 self._catalog.set_origin(file.timeline, supplement, self._new_token())
             return file, batch
         if abs(step_ms := fetched.offset_ms - position.offset_ms) <= TOLERANCE_MS:

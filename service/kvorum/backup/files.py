@@ -212,7 +212,7 @@ def decode_merged(file: File, content: bytes) -> Iterator[tuple[File, bytes]]:
 # --- Origins ---------------------------------------------------------------------------------
 
 
-class Origin(Struct, frozen=True):
+class TimelineOrigin(Struct, frozen=True):
     """The ancestry of a timeline that started with a restore.
 
     ``ancestors`` are the timelines that its first state descends from, oldest first. It has the
@@ -238,17 +238,17 @@ def origin_owner(name: str) -> tuple[str, str] | None:
     return (found[1], found[2]) if found else None
 
 
-def encode_origin(name: str, origin: Origin) -> bytes:
+def encode_origin(name: str, origin: TimelineOrigin) -> bytes:
     line = msgspec.json.encode(origin)
     return b"%b\n%b\n" % (line, hashlib.sha256(name.encode() + line).hexdigest().encode())
 
 
-def decode_origin(name: str, content: bytes) -> Origin:
+def decode_origin(name: str, content: bytes) -> TimelineOrigin:
     """Verify and parse an origin file. Raises ValueError."""
     line, _, checksum = content.partition(b"\n")
     if checksum.strip() != hashlib.sha256(name.encode() + line).hexdigest().encode():
         raise ValueError("it is damaged or was renamed: its checksum is wrong")
     try:
-        return msgspec.json.decode(line, type=Origin)
+        return msgspec.json.decode(line, type=TimelineOrigin)
     except msgspec.DecodeError as error:
         raise ValueError(f"it cannot be read ({error}); use a newer release") from error

@@ -9,7 +9,7 @@ restored with the other keys and vanish with them, so they show what a cluster c
 stream of changes breaks:
 
 - a mark with the cluster's own ID: the same timeline, after a gap;
-- only marks with other IDs: those timelines, through a restore, which an ``Origin`` records;
+- only marks with other IDs: those timelines, through a restore that a ``TimelineOrigin`` records;
 - no mark: nothing. The cluster was emptied, or is another one.
 
 A restore is an operator's decision, so it *supersedes* the timelines that ended before it. The
@@ -26,7 +26,7 @@ from functools import cached_property
 from msgspec import Struct
 from msgspec.structs import replace
 
-from kvorum.backup.files import File, Origin, Start, origin_name, origin_owner, position
+from kvorum.backup.files import File, Start, TimelineOrigin, origin_name, origin_owner, position
 from kvorum.mvcc.changes import BatchHead
 
 _RESTORED_REVISION_MIN = 10**9
@@ -47,7 +47,7 @@ class Run:
 class Timeline:
     """The files of one history. It has several ``ids`` only if they are series of format 1."""
 
-    def __init__(self, files: Iterable[File], origin: Origin | None = None) -> None:
+    def __init__(self, files: Iterable[File], origin: TimelineOrigin | None = None) -> None:
         self.files = sorted(files, key=position)
         self.origin = origin
         self.first, self.end = self.files[0], self.files[-1]
@@ -99,7 +99,7 @@ class Timeline:
         return any(self.origin.ends.get(name, -1) >= other.end.index for name in other.ids)
 
 
-def timelines_of(files: Iterable[File], origins: Mapping[str, Origin]) -> list[Timeline]:
+def timelines_of(files: Iterable[File], origins: Mapping[str, TimelineOrigin]) -> list[Timeline]:
     """Group files into timelines. ``origins`` are keyed by their file names."""
     groups: dict[str, dict[str, list[File]]] = defaultdict(lambda: defaultdict(list))
     for file in files:
@@ -116,7 +116,9 @@ def timelines_of(files: Iterable[File], origins: Mapping[str, Origin]) -> list[T
     return sorted(timelines, key=lambda timeline: (timeline.end.prefix, timeline.end.revision))
 
 
-def _supplemented(origin: Origin, timeline: Timeline, origins: Mapping[str, Origin]) -> Origin:
+def _supplemented(
+    origin: TimelineOrigin, timeline: Timeline, origins: Mapping[str, TimelineOrigin]
+) -> TimelineOrigin:
     """Return a timeline's origin, with each end as far as any process had fetched."""
     owners = {(timeline.end.prefix, name) for name in timeline.ids}
     parts = [origin, *(stored for name, stored in origins.items() if origin_owner(name) in owners)]
@@ -139,7 +141,7 @@ def _inferred(series: Sequence[Timeline]) -> list[Timeline]:
         if ended and not own and first.revision >= _RESTORED_REVISION_MIN:
             ends = {timeline.end.timeline: timeline.end.index for timeline in ended}
             parent = max(ended, key=lambda timeline: timeline.end.revision)
-            new.origin = Origin(tuple(sorted(parent.ancestry)), 0, ends)
+            new.origin = TimelineOrigin(tuple(sorted(parent.ancestry)), 0, ends)
         timelines.append(new)
     return timelines
 
@@ -231,7 +233,9 @@ def identify(
     return next((name for name in own if name not in ends), None)
 
 
-def origin_of(timelines: Sequence[Timeline], marks: Marks, cluster_id: str) -> Origin | None:
+def origin_of(
+    timelines: Sequence[Timeline], marks: Marks, cluster_id: str
+) -> TimelineOrigin | None:
     """Describe a new timeline. Return None unless it was restored from one in the target."""
     inherited = [
         mark for mark in marks.completed(timelines) if mark.timeline.partition(".")[0] != cluster_id
@@ -243,4 +247,4 @@ def origin_of(timelines: Sequence[Timeline], marks: Marks, cluster_id: str) -> O
         [mark.revision for mark in inherited] + [recorded for _, recorded in marks.records]
     )
     ends = {timeline.end.timeline: timeline.end.index for timeline in timelines}
-    return Origin(ancestors, revision, ends)
+    return TimelineOrigin(ancestors, revision, ends)

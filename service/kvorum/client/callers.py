@@ -71,7 +71,7 @@ def _pool_job(frame: FrameType | None) -> FrameType | None:
     return None
 
 
-class Origin:
+class CallSite:
     """The code that calls ``acquire()`` or ``release()``. Creating it marks the current context.
 
     Attributes:
@@ -85,10 +85,10 @@ class Origin:
         self._mark = mark
         self._thread = weakref.ref(threading.current_thread())  # It can refer to its context.
 
-    def is_same_caller(self, other: "Origin") -> bool:
+    def is_same_caller(self, other: "CallSite") -> bool:
         return (self.caller, self.job, self.pid) == (other.caller, other.job, other.pid)
 
-    def descends_from(self, other: "Origin") -> bool:
+    def descends_from(self, other: "CallSite") -> bool:
         """Return whether this one's caller has inherited its context from the other's."""
         return other.caller.identity in self.caller.ancestors
 

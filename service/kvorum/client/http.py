@@ -254,7 +254,7 @@ class NotHttpError(ConnectionError):
     """The server responded with something other than HTTP/1.1."""
 
 
-class Origin(NamedTuple):
+class HttpOrigin(NamedTuple):
     """The host and port of an endpoint. ``name`` is the value of the Host header."""
 
     host: str
@@ -291,7 +291,7 @@ def base_url(endpoint: str) -> str:
 
 
 @lru_cache(1000)
-def parse_origin(endpoint: str) -> Origin:
+def parse_origin(endpoint: str) -> HttpOrigin:
     """Parse an endpoint URL. Raise ``InvalidRequest`` if the host name is not valid IDNA."""
     url = urlsplit(base_url(endpoint))
     host = url.hostname or ""
@@ -306,7 +306,7 @@ def parse_origin(endpoint: str) -> Origin:
     port = url.port or default_port
     name = f"[{host}]" if ":" in host else host
     name = name if port == default_port else f"{name}:{port}"
-    return Origin(host, port, url.scheme == "https", name)
+    return HttpOrigin(host, port, url.scheme == "https", name)
 
 
 def probe_for(step: Send, within_s: float) -> tuple[Send, bytes]:

@@ -16,13 +16,13 @@ from kvorum.client.request import encode, from_json
 _log = logging.getLogger("kvorum.client")
 
 
-class Origin(Struct):
+class SourceCluster(Struct):
     """The cluster that keys come from. During an outage, a client may know only its endpoints."""
 
     endpoints: tuple[str, ...]
     uid: str
 
-    def matches(self, other: "Origin") -> bool:
+    def matches(self, other: "SourceCluster") -> bool:
         if self.uid and other.uid:
             return self.uid == other.uid
         return not set(self.endpoints).isdisjoint(other.endpoints)
@@ -33,7 +33,7 @@ class Reader(Protocol):
 
     is_for_tests: bool
 
-    def origin(self) -> Origin: ...
+    def origin(self) -> SourceCluster: ...
 
 
 class SavedKeys(Struct):
@@ -45,7 +45,7 @@ class SavedKeys(Struct):
     prefix: str
     revision: int
     items: list[KeyValue]
-    origin: Origin | None = None
+    origin: SourceCluster | None = None
     time_s: float = 0.0
 
 
@@ -106,7 +106,7 @@ class CacheFile:
             if not self._may_be_another_clusters(self._reader.origin()):
                 self.path.unlink()
 
-    def _may_be_another_clusters(self, own: Origin) -> bool:
+    def _may_be_another_clusters(self, own: SourceCluster) -> bool:
         with suppress(FileNotFoundError, ValueError, msgspec.DecodeError):
             origin = from_json(self.path.read_bytes(), SavedKeys).origin
             return origin is None or not origin.matches(own)

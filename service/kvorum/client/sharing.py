@@ -65,7 +65,7 @@ from contextvars import Context, ContextVar, copy_context
 from dataclasses import dataclass
 from typing import Any, Generic, TypeVar, cast
 
-from kvorum.client.callers import Caller, Origin, TaskOrThread, acquirer, mark_context, releaser
+from kvorum.client.callers import Caller, CallSite, TaskOrThread, acquirer, mark_context, releaser
 from kvorum.client.leasing import Holder
 from kvorum.client.txn import Comparison
 
@@ -79,7 +79,7 @@ def notify(acquisition: "weakref.ref[Acquisition]", on_lost: Callable[[], object
     return on_lost()
 
 
-def background_context(origin: Origin) -> Context:
+def background_context(origin: CallSite) -> Context:
     """Return the context for an acquisition's keep-alives, which keeps no caller in a table."""
     context = copy_context()
     context.run(acquirer.set, origin.caller)
@@ -97,7 +97,7 @@ class Attempt:
         is_for_releaser: Whether the caller was started by the one that had.
     """
 
-    origin: Origin
+    origin: CallSite
     previous: "Acquisition | None"
     is_by_releaser: bool
     is_for_releaser: bool
@@ -115,7 +115,7 @@ class Acquisition:
     """
 
     def __init__(
-        self, origin: Origin, holder: Holder[Any], lease_id: str, token: int, fence: Comparison
+        self, origin: CallSite, holder: Holder[Any], lease_id: str, token: int, fence: Comparison
     ) -> None:
         self.origin = origin
         self.holder = holder
@@ -238,7 +238,7 @@ class Acquisitions(Generic[A]):
         self._ever_added: weakref.WeakSet[Acquisition] = weakref.WeakSet()
         self._releasers: weakref.WeakSet[Caller] = weakref.WeakSet()
         """The callers that have released an acquisition of their own, or one handed to them."""
-        self._last_release: tuple[A, Origin] | None = None
+        self._last_release: tuple[A, CallSite] | None = None
 
     def begin(self, runner: TaskOrThread) -> Attempt:
         """Mark the running code as a caller of ``acquire()``, and return what it finds."""
@@ -247,7 +247,7 @@ class Acquisitions(Generic[A]):
         if released is not previous:
             released_by = None
         return Attempt(
-            Origin(runner, acquirer),
+            CallSite(runner, acquirer),
             previous=previous,
             is_by_releaser=released_by is not None and released_by.is_running(runner),
             is_for_releaser=released_by is not None and released_by.has_started(runner),
@@ -278,7 +278,7 @@ class Acquisitions(Generic[A]):
             self._releasers.add(mark_context(releaser, runner))
         # An owner that continues no other caller needs no record, which would keep its job's frame.
         if not (is_owner and ended.first is ended):
-            self._last_release = ended, Origin(runner, releaser)
+            self._last_release = ended, CallSite(runner, releaser)
 
     def prune(self) -> None:
         """Remove the acquisitions that have ended and whose blocks have exited."""
@@ -288,7 +288,7 @@ class Acquisitions(Generic[A]):
                 if not acquisition.is_in_doubt:
                     acquisition.origin.job = None  # The frame would keep the job's variables alive.
 
-    def is_held_by(self, origin: Origin) -> bool:
+    def is_held_by(self, origin: CallSite) -> bool:
         """Return whether this task, thread or pool job has an acquisition that is live."""
         return any(acquisition.origin.is_same_caller(origin) for acquisition in self.live())
 

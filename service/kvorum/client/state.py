@@ -12,7 +12,7 @@ from kvorum.client.cluster_tag import KnownCluster
 from kvorum.client.errors import ClientClosed, InvalidRequest
 from kvorum.client.http import FileName, Identity, parse_origin, socket_endpoint, span_maker
 from kvorum.client.leasing import RecentOutage, lease_clock
-from kvorum.client.mirror_cache import Origin
+from kvorum.client.mirror_cache import SourceCluster
 from kvorum.client.model import Duration
 from kvorum.client.outage_log import OutageLog
 from kvorum.client.request import Call, fork_lock, to_seconds
@@ -132,9 +132,9 @@ class ClientState:
         """Return a router for asking one endpoint about itself: of any cluster, unless pinned."""
         return single_endpoint_router(endpoint, KnownCluster(self._config.cluster_uid))
 
-    def origin(self) -> Origin:
+    def origin(self) -> SourceCluster:
         """Return what the client knows about the identity of its cluster."""
-        return Origin(self._config.endpoints, self.router.cluster.uid)
+        return SourceCluster(self._config.endpoints, self.router.cluster.uid)
 
     def _known_cluster(self) -> KnownCluster:
         return self.router.cluster

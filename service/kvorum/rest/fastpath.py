@@ -78,7 +78,7 @@ from kvorum.rest.keys import (
     write_response,
 )
 from kvorum.rest.load import error_of, txn_operation
-from kvorum.rest.middleware import Origin, RestObserver, set_status, start_span
+from kvorum.rest.middleware import RequestAddress, RestObserver, set_status, start_span
 from kvorum.rest.ranges import (
     PREVIEW_MAX,
     SLICE_ITEMS,
@@ -770,7 +770,7 @@ class FastPath:
             request.start(kv, connection, self._on_done)
             return True
         host = _HOST.search(data)
-        origin = Origin(connection.scheme, "1.1", host[1] if host else b"", None)
+        origin = RequestAddress(connection.scheme, "1.1", host[1] if host else b"", None)
         span = self._traced[request] = start_span(admission, request.method, request.route, origin)
         with spans.activate(span):
             request.start(kv, connection, self._on_done)

@@ -416,7 +416,7 @@ class TracingMiddleware(Struct):
             await self.app(scope, receive, send)
             return
         host = next((value for name, value in scope["headers"] if name == b"host"), b"")
-        origin = Origin(scope["scheme"], scope["http_version"], host[:255], scope["server"])
+        origin = RequestAddress(scope["scheme"], scope["http_version"], host[:255], scope["server"])
         span, error = start_span(admission, context.method, context.route, origin), ""
 
         def record(status: int, headers: list[tuple[bytes, bytes]]) -> None:
@@ -440,7 +440,7 @@ def _header(scope: HTTPScope, wanted: bytes) -> str:
     )
 
 
-class Origin(Struct, frozen=True, gc=False):
+class RequestAddress(Struct, frozen=True, gc=False):
     """How a request addressed this node. ``server`` is used if ``host`` is missing or invalid."""
 
     scheme: str | None
@@ -449,13 +449,13 @@ class Origin(Struct, frozen=True, gc=False):
     server: tuple[str, int | None] | None
 
 
-def start_span(admission: Admission, method: str, route: str, origin: Origin) -> Span:
+def start_span(admission: Admission, method: str, route: str, origin: RequestAddress) -> Span:
     """Start a span by OpenTelemetry's conventions for HTTP servers, but without the path."""
     return admission.start(*_describe(method_label(method), route, origin))
 
 
 @lru_cache(maxsize=256)
-def _describe(method: str, route: str, origin: Origin) -> tuple[str, Attributes]:
+def _describe(method: str, route: str, origin: RequestAddress) -> tuple[str, Attributes]:
     try:
         url = urlsplit("//" + origin.host.decode("latin-1"))
         address, port = url.hostname, url.port

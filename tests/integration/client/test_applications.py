@@ -17,7 +17,7 @@ import pytest
 from msgspec import Struct
 
 from kvorum.client import Client, DeadlineExceeded, Unavailable, leasing, mirror_state
-from kvorum.client.mirror_cache import Origin
+from kvorum.client.mirror_cache import SourceCluster
 from tests.support.client.fake_cluster import until
 from tests.support.client.scripted import (
     call,
@@ -129,7 +129,7 @@ async def test_catch_up_waits_for_all_earlier_writes(
 def test_a_cluster_is_recognized_by_its_uid_or_else_an_endpoint(
     endpoints: str, uid: str, is_same: bool
 ) -> None:
-    assert Origin(("a", "b"), "one").matches(Origin(tuple(endpoints), uid)) is is_same
+    assert SourceCluster(("a", "b"), "one").matches(SourceCluster(tuple(endpoints), uid)) is is_same
 
 
 def test_only_its_own_cluster_starts_from_a_cache(

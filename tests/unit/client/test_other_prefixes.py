@@ -13,7 +13,7 @@ from pydantic_settings import BaseSettings
 from kvorum.bulk.validating import validate
 from kvorum.client import Unavailable
 from kvorum.client.fields import Fields
-from kvorum.client.mirror_cache import Origin
+from kvorum.client.mirror_cache import SourceCluster
 from kvorum.client.mirror_state import MirrorState
 from kvorum.client.model import KeyValue
 from kvorum.client.settings import KvorumSettingsSource
@@ -40,8 +40,8 @@ class Cluster:
             if key.startswith(prefix)
         ]
 
-    def origin(self) -> Origin:
-        return Origin(("http://node",), "uid")
+    def origin(self) -> SourceCluster:
+        return SourceCluster(("http://node",), "uid")
 
 
 @pytest.fixture

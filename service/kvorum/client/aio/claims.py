@@ -13,7 +13,7 @@ from kvorum.client.aio.executor import Executor, Namespace
 from kvorum.client.aio.lease import EntryChecks, LateRevocation, Lease, OnLost, OwnLease
 from kvorum.client.aio.runtime import current_runner
 from kvorum.client.aio.streams import Items, Stream
-from kvorum.client.callers import Origin
+from kvorum.client.callers import CallSite
 from kvorum.client.calls import Kind
 from kvorum.client.errors import (
     ClientError,
@@ -87,7 +87,7 @@ class _Acquisition(Acquisition):
 
     def __init__(
         self,
-        origin: Origin,
+        origin: CallSite,
         holder: Holder[Lost],
         plan: ClaimPlan,
         token: int,
@@ -199,7 +199,7 @@ class _Held(Holding[_Acquisition]):
                 if earlier.holder.is_held:
                     earlier.entry.mark_removed()
 
-    async def _acquire(self, origin: Origin, holder: Holder[Lost]) -> _Acquisition:
+    async def _acquire(self, origin: CallSite, holder: Holder[Lost]) -> _Acquisition:
         plan = self._new_plan()
         started_s = lease_clock()
         if self._given_lease_id and not await self._executor.take_entry(

@@ -19,7 +19,7 @@ from kvorum.client.http import (
     IDLE_S,
     KEPT_IDLE_S,
     FileName,
-    Origin,
+    HttpOrigin,
     ResponseReader,
 )
 from kvorum.client.request import Query, Response
@@ -188,7 +188,7 @@ class ConnectionPool:
             return ""
         return http.cluster_tag_of(reader.response(step.endpoint))
 
-    def _tls_options(self, origin: Origin) -> dict[str, Any]:
+    def _tls_options(self, origin: HttpOrigin) -> dict[str, Any]:
         if not origin.is_tls:
             return {}
         return {"ssl": self._tls, "server_hostname": origin.host.removesuffix(".")}

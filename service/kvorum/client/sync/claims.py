@@ -9,7 +9,7 @@ from functools import partial
 from typing import Any, Self
 
 from kvorum.client import calls
-from kvorum.client.callers import Origin
+from kvorum.client.callers import CallSite
 from kvorum.client.calls import Kind
 from kvorum.client.errors import (
     ClientError,
@@ -88,7 +88,7 @@ class _Acquisition(Acquisition):
 
     def __init__(
         self,
-        origin: Origin,
+        origin: CallSite,
         holder: Holder[Lost],
         plan: ClaimPlan,
         token: int,
@@ -200,7 +200,7 @@ class _Held(Holding[_Acquisition]):
                 if earlier.holder.is_held:
                     earlier.entry.mark_removed()
 
-    def _acquire(self, origin: Origin, holder: Holder[Lost]) -> _Acquisition:
+    def _acquire(self, origin: CallSite, holder: Holder[Lost]) -> _Acquisition:
         plan = self._new_plan()
         started_s = lease_clock()
         if self._given_lease_id and not self._executor.take_entry(plan.entry, holder, self.wait_s):

@@ -20,7 +20,7 @@ from kvorum.client.http import (
     IDLE_S,
     KEPT_IDLE_S,
     FileName,
-    Origin,
+    HttpOrigin,
     ResponseReader,
 )
 from kvorum.client.interruptions import raise_interruption
@@ -275,7 +275,7 @@ class ConnectionPool:
         raise failure
 
     def _open(
-        self, origin: Origin, family: int, address: Any, connect_s: float, deadline_s: float
+        self, origin: HttpOrigin, family: int, address: Any, connect_s: float, deadline_s: float
     ) -> socket.socket:
         """Connect to one address, allowing ``connect_s`` for that and for the TLS handshake."""
         connection = socket.socket(family)
@@ -294,7 +294,9 @@ class ConnectionPool:
     def _is_tls_error(self, error: OSError) -> bool:
         return self._tls is not None and self._tls.is_tls_error(error)
 
-    def _secure(self, connection: socket.socket, origin: Origin, within_s: float) -> socket.socket:
+    def _secure(
+        self, connection: socket.socket, origin: HttpOrigin, within_s: float
+    ) -> socket.socket:
         assert self._tls is not None, "an https endpoint has a TLS context"
         connection.settimeout(within_s)
         return self._tls.wrap_socket(connection, server_hostname=origin.host.removesuffix("."))
