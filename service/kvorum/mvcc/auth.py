@@ -705,16 +705,16 @@ def _add_role(table: UsersTable, name: str, index: int) -> None:
 def _grant_permission(table: UsersTable, role: Role, permission: Permission, index: int) -> None:
     """Grant a permission, replacing any for the same range, as etcd does."""
     permissions = list(role.permissions)
-    place = next((at for at, held in enumerate(permissions) if held.keys == permission.keys), None)
-    if len(permissions) - (place is not None) >= PERMISSIONS_MAX or table.size_bytes >= BYTES_MAX:
+    slot = next((at for at, held in enumerate(permissions) if held.keys == permission.keys), None)
+    if len(permissions) - (slot is not None) >= PERMISSIONS_MAX or table.size_bytes >= BYTES_MAX:
         raise AuthChangeRejected(AuthReason.FULL)
     revokes = False
-    if place is None:
+    if slot is None:
         permissions.append(permission)
         permissions.sort(key=lambda held: held.keys.start)  # stable: the newest last on ties
     else:
-        revokes = permission.access not in (permissions[place].access, Access.BOTH)
-        permissions[place] = permission
+        revokes = permission.access not in (permissions[slot].access, Access.BOTH)
+        permissions[slot] = permission
     table.put_role(Role(role.name, tuple(permissions)))
     table.changed(index, revokes=revokes)
 

@@ -17,7 +17,7 @@ from itertools import chain, islice, repeat
 from operator import attrgetter, itemgetter, methodcaller, mul
 from typing import Final, cast
 
-from kvorum.mvcc.hashing import PRIME, event_factor, event_factors, event_places
+from kvorum.mvcc.hashing import PRIME, event_factor, event_factors, revision_factors
 from kvorum.mvcc.keys import OrderedKeys
 from kvorum.mvcc.types import Change, Event, KeyRange, Record
 
@@ -87,10 +87,10 @@ class Segment:
         last = self.entries[-1]
         if isinstance(last, Event):
             last = self.entries[-1] = [last]
-        place = len(last)
+        ordinal = len(last)
         last += events
         self.deleted += events
-        return place
+        return ordinal
 
     def complete(self) -> None:
         """Convert a full segment's lists to tuples and arrays, to reduce garbage collection."""
@@ -277,13 +277,13 @@ class EventHistory:
         ``change`` is the amount by which the event changed the sum of all record digests.
         """
         revision, previous = event.revision, event.previous
-        segment, place = self._segments[-1], 0
+        segment, ordinal = self._segments[-1], 0
         if revision == self.newest:
-            place = segment.add_more(event)
+            ordinal = segment.add_more(event)
         else:
             segment = self._start_revision(revision, event, time_ms)
         self._added += 1
-        self._digest += change * event_factor(revision, place, time_ms)
+        self._digest += change * event_factor(revision, ordinal, time_ms)
         if previous is None:
             self._size += EVENT_BYTES + len(event.key)
             self._link(event.key, revision, segment)
@@ -309,7 +309,7 @@ class EventHistory:
         is_shared = newest == first and len(events) > 1
         if is_shared:
             segment.add_revision(events, time_ms, size, digest)
-            factors = event_places(first, len(events), time_ms)
+            factors = revision_factors(first, len(events), time_ms)
         else:
             segment.entries += events
             segment.times.extend([time_ms] * len(events))
@@ -348,8 +348,8 @@ class EventHistory:
             return
         if revision != self.newest:
             self._start_revision(revision, [], time_ms)
-        place = self._segments[-1].add_deletions(events)
-        factors = event_places(revision, place + len(events), time_ms)[place:]
+        ordinal = self._segments[-1].add_deletions(events)
+        factors = revision_factors(revision, ordinal + len(events), time_ms)[ordinal:]
         self._digest -= sum(map(mul, digests, factors))
         self._size += EVENT_BYTES * len(events) + sum(map(len, keys))
         self._size += sum(map(len, map(_value_of, records)))
@@ -428,17 +428,17 @@ class EventHistory:
                 return True
         return False
 
-    def back_from(self, revision: int, place: int) -> Iterator[Event]:
-        """Yield the events of ``revision`` from position ``place``, then those of earlier ones."""
+    def back_from(self, revision: int, ordinal: int) -> Iterator[Event]:
+        """Yield the events of ``revision`` from ``ordinal`` on, then those of earlier ones."""
         segment = self._segments[-1]
         while revision > self.compacted_revision:
             if revision < segment.start:
                 segment = self._segment_of(revision)
             entry = segment.entries[revision - segment.start]
             events = [entry] if isinstance(entry, Event) else entry
-            for index in range(place, len(events)):
+            for index in range(ordinal, len(events)):
                 yield events[index]
-            revision, place = revision - 1, 0
+            revision, ordinal = revision - 1, 0
 
     def later(self, revision: int) -> Iterator[Event]:
         """Iterate over all events after ``revision``."""
@@ -569,8 +569,8 @@ def _last_segment(
     segments: list[Segment], first: int, is_before: Callable[[Segment], bool]
 ) -> Segment:
     """Binary-search from index ``first`` for the last segment that satisfies ``is_before``."""
-    place = bisect_left(segments, True, first, key=lambda segment: not is_before(segment))
-    return segments[max(first, place - 1)]
+    position = bisect_left(segments, True, first, key=lambda segment: not is_before(segment))
+    return segments[max(first, position - 1)]
 
 
 def _consume(segments: list[Segment]) -> Iterator[Segment]:

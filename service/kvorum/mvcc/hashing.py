@@ -29,7 +29,7 @@ _INDEX: Final = 0x2510E527
 _TIME: Final = 0x1B05688D
 _STATUS: Final = 0x1F83D9AB
 _CHANGED: Final = 0x1B8A4E2D
-_PLACE: Final = 0x3E6C53B5
+_ORDINAL_FACTOR: Final = 0x3E6C53B5
 REVISION_FACTOR: Final = 0x1D8AF6C7
 _FOLD: Final = 0x9E3779B97F4A7C15
 _BOUNDARY: Final = 0x5BE0CD19
@@ -95,14 +95,14 @@ def _attributes(lease: str, content_type: str) -> bytes:
     return f"{lease}\0{content_type}".encode()  # Neither can contain a NUL.
 
 
-def event_factor(revision: int, place: int, time_ms: int) -> int:
+def event_factor(revision: int, ordinal: int, time_ms: int) -> int:
     """Return the multiplier with which a history event enters the state hash.
 
-    ``place`` is the event's position within its revision. An event contributes this factor times
+    ``ordinal`` is the event's position within its revision. An event contributes this factor times
     the change that it made to the sum of record hashes. Events have different factors, so a record
     that was created and later deleted does not cancel out.
     """
-    return revision * REVISION_FACTOR + place * _PLACE + time_ms
+    return revision * REVISION_FACTOR + ordinal * _ORDINAL_FACTOR + time_ms
 
 
 def event_factors(first_revision: int, count: int, time_ms: int) -> range:
@@ -111,10 +111,10 @@ def event_factors(first_revision: int, count: int, time_ms: int) -> range:
     return range(first, first + count * REVISION_FACTOR, REVISION_FACTOR)
 
 
-def event_places(revision: int, count: int, time_ms: int) -> range:
+def revision_factors(revision: int, count: int, time_ms: int) -> range:
     """Return the hash multipliers of ``count`` events of one revision, in order."""
     first = event_factor(revision, 0, time_ms)
-    return range(first, first + count * _PLACE, _PLACE)
+    return range(first, first + count * _ORDINAL_FACTOR, _ORDINAL_FACTOR)
 
 
 def attribution_digest(revision: int, unix_ms: int, author: Author) -> int:
@@ -135,12 +135,12 @@ def retained_digest(
 ) -> int:
     """Return the contribution of a retained change, which replaced ``previous``, to the state hash.
 
-    ``position`` is the change's revision, place and log time.
+    ``position`` is the change's revision, ordinal and log time.
     """
-    revision, place, time_ms = position
+    revision, ordinal, time_ms = position
     key_crc = crc32(key)
     contents = key_crc + 1 if previous is None else record_digest(key_crc, previous)
-    digest = contents * event_factor(revision, place, time_ms)
+    digest = contents * event_factor(revision, ordinal, time_ms)
     if attribution is not None:
         digest += attribution_digest(revision, attribution.unix_ms, attribution.author)
     return digest

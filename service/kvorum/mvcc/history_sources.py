@@ -69,7 +69,7 @@ class PageLimits(Struct, frozen=True):
 
 
 class ChangesPage(Struct, frozen=True):
-    """Events, newest revision first, and the revision and place at which the next page starts."""
+    """Events, newest revision first, and the revision and ordinal at which the next page starts."""
 
     events: list[PastEvent]
     rest: tuple[int, int] | None
@@ -99,13 +99,13 @@ class HistorySource(ABC):
         check_readable(before - 1, self.oldest_revision, self.revision)
         return self._changes_of_key(self.keys.start, before, limit)
 
-    def changes(self, revision: int, place: int, limits: PageLimits) -> ChangesPage:
-        """Return a page of changes, back from ``place`` in ``revision`` (0: the newest one)."""
+    def changes(self, revision: int, ordinal: int, limits: PageLimits) -> ChangesPage:
+        """Return a page of changes, back from ``ordinal`` in ``revision`` (0: the newest one)."""
         revision = revision or self.revision
         check_readable(revision, 0, self.revision)
         events: list[PastEvent] = []
         size_bytes = 0
-        for examined, (position, past) in enumerate(self._back_from(revision, place)):
+        for examined, (position, past) in enumerate(self._back_from(revision, ordinal)):
             if examined == EXAMINED_MAX:
                 return ChangesPage(events, position)
             if past is not None:
@@ -141,9 +141,9 @@ class HistorySource(ABC):
 
     @abstractmethod
     def _back_from(
-        self, revision: int, place: int
+        self, revision: int, ordinal: int
     ) -> Iterator[tuple[tuple[int, int], PastEvent | None]]:
-        """Yield the revision and place of each change, and the change if its key is selected."""
+        """Yield the revision and ordinal of each change, and the change if its key is selected."""
 
     @abstractmethod
     def _items_at(self, keys: KeyRange, revision: int) -> Iterator[tuple[bytes, Record | None]]:
@@ -171,31 +171,31 @@ class WindowSource(HistorySource):
         ]
 
     def _back_from(
-        self, revision: int, place: int
+        self, revision: int, ordinal: int
     ) -> Iterator[tuple[tuple[int, int], PastEvent | None]]:
         store, keys = self._store, self.keys
         if keys == single_key(keys.start):
-            events = self._events_near_key(keys.start, revision, place)
+            events = self._events_near_key(keys.start, revision, ordinal)
         else:
-            events = store.events_back_from(revision, place)
+            events = store.events_back_from(revision, ordinal)
         for event in events:
             if event.revision != revision:
                 revision = event.revision
-                place = 0
+                ordinal = 0
             past = None
             if event.key in keys:
                 past = PastEvent(event, store.time_of(revision), self._attributions.find(revision))
-            yield (revision, place), past
-            place += 1
+            yield (revision, ordinal), past
+            ordinal += 1
 
-    def _events_near_key(self, key: bytes, revision: int, place: int) -> Iterator[Event]:
+    def _events_near_key(self, key: bytes, revision: int, ordinal: int) -> Iterator[Event]:
         """Yield the events back from a position, but only of the revisions that changed ``key``.
 
-        The other events of those revisions are needed too, because they count as places.
+        The other events of those revisions are needed too, because they count as ordinals.
         """
         for changed in self._revisions_of(key, revision + 1):
-            first_place = place if changed == revision else 0
-            for event in self._store.events_back_from(changed, first_place):
+            first_ordinal = ordinal if changed == revision else 0
+            for event in self._store.events_back_from(changed, first_ordinal):
                 if event.revision != changed:
                     break
                 yield event
@@ -241,27 +241,27 @@ class TableSource(HistorySource):
             yield Change(record.mod_revision, record, None)
 
     def _back_from(
-        self, revision: int, place: int
+        self, revision: int, ordinal: int
     ) -> Iterator[tuple[tuple[int, int], PastEvent | None]]:
         table, keys = self._table, self.keys
-        for row in self._rows_back_from(revision, place):
+        for row in self._rows_back_from(revision, ordinal):
             past = None
             if row.key in keys:
                 record = self._record_before(row.key, table.next_of_key(row))
                 event = Event(row.revision, row.key, record, row.previous)
                 past = PastEvent(event, row.time_ms, row.attribution)
-            yield (row.revision, row.place), past
+            yield (row.revision, row.ordinal), past
 
-    def _rows_back_from(self, revision: int, place: int) -> Iterator[RetainedChange]:
+    def _rows_back_from(self, revision: int, ordinal: int) -> Iterator[RetainedChange]:
         """Iterate over the rows back from a position. With few selected keys, skip all others."""
         table = self._table
         if self.keys == prefix_range(table.declaration.prefix):  # There is nothing to skip.
-            return table.back_from(revision, place)
+            return table.back_from(revision, ordinal)
         indexed = table.firsts_after(self.keys, self.oldest_revision)
         keys = [key for key, _ in islice(indexed, INDEXED_KEYS_MAX + 1)]
         if len(keys) > INDEXED_KEYS_MAX:
-            return table.back_from(revision, place)
-        rows_by_key = [table.of_key_back_from(key, revision, place) for key in keys]
+            return table.back_from(revision, ordinal)
+        rows_by_key = [table.of_key_back_from(key, revision, ordinal) for key in keys]
         return merge(*rows_by_key, key=_page_order)
 
     def _items_at(self, keys: KeyRange, revision: int) -> Iterator[tuple[bytes, Record | None]]:
@@ -283,7 +283,7 @@ class TableSource(HistorySource):
 
 
 def _page_order(row: RetainedChange) -> tuple[int, int]:
-    return -row.revision, row.place
+    return -row.revision, row.ordinal
 
 
 def choose_source(

@@ -234,17 +234,17 @@ class OrderedKeys(Generic[K]):
 
     def skip(self, start: K, end: K | None, count: int) -> K | None:
         """Return the key at position ``count`` in [``start``, ``end``), or None."""
-        place = self.rank(start) + count
-        if place >= self._len:
+        index = self.rank(start) + count
+        if index >= self._len:
             return None
         chunks, first = self._chunks, 0
-        while (here := sum(map(len, chunks[first : first + _STEP]))) <= place:
-            place -= here
+        while (here := sum(map(len, chunks[first : first + _STEP]))) <= index:
+            index -= here
             first += _STEP
         for chunk in chunks[first : first + _STEP]:
-            if place < len(chunk):
-                return chunk[place] if end is None or chunk[place] < end else None
-            place -= len(chunk)
+            if index < len(chunk):
+                return chunk[index] if end is None or chunk[index] < end else None
+            index -= len(chunk)
         return None
 
     def drain(self) -> Iterator[None]:

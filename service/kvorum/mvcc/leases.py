@@ -72,9 +72,9 @@ class Lease:
         if isinstance(keys, OrderedKeys):
             keys.remove(key)
         else:
-            place = bisect_left(keys, key)
-            assert keys[place] == key, "the key must be attached"
-            del keys[place]
+            index = bisect_left(keys, key)
+            assert keys[index] == key, "the key must be attached"
+            del keys[index]
 
     def detach_all(self, keys: Sequence[bytes]) -> None:
         """Detach sorted keys, which must be attached."""

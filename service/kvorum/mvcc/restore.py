@@ -184,7 +184,7 @@ class LastingRestore:
         self.tables: list[RetentionTable] = []
         self._authors: dict[Author, Author] = {}  # Equal ones are shared.
         self._newest_run = 0  # its first revision
-        self._newest_row = (0, 0)  # its revision and place, in the last table
+        self._newest_row = (0, 0)  # its revision and ordinal, in the last table
 
     def add(self, block: RunBlock | TableBlock | RetainedBlock) -> None:
         if isinstance(block, RunBlock):
@@ -214,8 +214,8 @@ class LastingRestore:
         self._newest_row = (block.start.revision + 1, -1)
 
     def _add_rows(self, table: RetentionTable, rows: Sequence[RetainedRow]) -> None:
-        for revision, place, time_ms, stored, key, previous in rows:
-            position = (revision, place)
+        for revision, ordinal, time_ms, stored, key, previous in rows:
+            position = (revision, ordinal)
             if position <= self._newest_row or revision > self._revision:
                 raise ValueError("retained changes are not in order")
             if not key.startswith(table.declaration.prefix):

@@ -50,6 +50,7 @@ class Retention:
         self._sweeping: list[RetentionTable] = []  # including removed ones
         # These two only decide when the limits are checked, so replicas may differ in them.
         self._expiry_ms = _NEVER  # No row is too old until this log time.
+        # False makes the next entry check all tables: one has changed, or its start has no time.
         self._is_settled = True
         self._use(list(tables))
 
@@ -80,7 +81,7 @@ class Retention:
         return [table.view() for table in self.tables]
 
     def table_of(self, key: bytes) -> RetentionTable | None:
-        """Return the table whose prefix ``key`` has."""
+        """Return the table that covers ``key``, if one does."""
         number = bisect_right(self._bounds, key)
         return self.tables[number // 2] if number % 2 else None
 
@@ -90,14 +91,14 @@ class Retention:
         return table if table is not None and table.declaration.prefix == prefix else None
 
     def containing(self, keys: KeyRange) -> RetentionTable | None:
-        """Return the table whose prefix all keys of a range have."""
+        """Return the table that covers a whole range of keys, if one does."""
         number = bisect_right(self._bounds, keys.start)
         if number % 2 and keys.end is not None and keys.end <= self._bounds[number]:
             return self.tables[number // 2]
         return None
 
     def overlapping(self, keys: KeyRange) -> list[RetentionTable]:
-        """Return the tables whose prefix at least one key of a range has."""
+        """Return the tables that cover any part of a range of keys."""
         bounds = self._bounds
         return [
             table
@@ -183,15 +184,15 @@ class Retention:
         """
         step_keys = store.thresholds.step_keys
         touched: list[RetentionTable] = []
-        revision = place = examined = 0
+        revision = ordinal = examined = 0
         if self.tables:
             for event, time_ms in store.timed_events(store.compactable_revision):
-                place = place + 1 if event.revision == revision else 0
+                ordinal = ordinal + 1 if event.revision == revision else 0
                 revision = event.revision
                 table = self.table_of(event.key)
                 # A single revision that exceeds the budget has become the start.
                 if table is not None and revision > table.start.revision:
-                    _copy(table, event, place, time_ms, attributions)
+                    _copy(table, event, ordinal, time_ms, attributions)
                     if table not in touched:
                         touched.append(table)
                 examined += 1
@@ -219,7 +220,7 @@ class Retention:
             if expiry_ms is not None and now_ms > expiry_ms:
                 table.drop(table.beyond_age(table.declaration.age_s_max, now_ms), StartReason.AGE)
                 self._note_dropped(table)
-            table.date_start(unix_ms)
+            table.fill_in_start_time(unix_ms)
             if not table.start.unix_ms:
                 self._is_settled = False
         self._expiry_ms = min(self._expiry_ms, _first_expiry_ms(tables))
@@ -250,10 +251,10 @@ def _prefix_of(table: RetentionTable) -> bytes:
 
 
 def _copy(
-    table: RetentionTable, event: Event, place: int, time_ms: int, attributions: Attributions
+    table: RetentionTable, event: Event, ordinal: int, time_ms: int, attributions: Attributions
 ) -> None:
     attribution = attributions.find(event.revision)
-    table.add(event.key, event.previous, (event.revision, place), time_ms, attribution)
+    table.add(event.key, event.previous, (event.revision, ordinal), time_ms, attribution)
 
 
 def _first_expiry_ms(tables: list[RetentionTable]) -> int:

@@ -33,7 +33,7 @@ from kvorum.mvcc.types import Attribution, Declaration, KeyRange, Record, Start,
 CHUNK_ROWS: Final = 256
 
 _revision_of: Final = attrgetter("revision")
-_place_of: Final = attrgetter("place")
+_ordinal_of: Final = attrgetter("ordinal")
 _time_of: Final = attrgetter("time_ms")
 _size_before: Final = attrgetter("size_before")
 
@@ -41,13 +41,13 @@ _size_before: Final = attrgetter("size_before")
 class RetainedChange(Struct, frozen=True, gc=False, order=True):
     """A row of a table. Its first three fields are unique, and order the index.
 
-    ``place`` is the change's position among all events of its revision, and ``time_ms`` is log
-    time. With the default ``place``, it sorts before the rows of its key and revision.
+    ``ordinal`` is the change's position among all events of its revision, and ``time_ms`` is log
+    time. With the default ``ordinal``, it sorts before the rows of its key and revision.
     """
 
     key: bytes
     revision: int
-    place: int = -1
+    ordinal: int = -1
     previous: Record | None = None
     time_ms: int = 0
     attribution: Attribution | None = None
@@ -87,6 +87,7 @@ class _Rows:
 
     def __getitem__(self, position: int) -> RetainedChange:
         number, offset = divmod(position + self._gone, CHUNK_ROWS)
+        # The first chunk no longer has its lost rows, so its offsets must not count them.
         return self._chunks[number][offset if number else position]
 
     def append(self, row: RetainedChange) -> None:
@@ -201,26 +202,26 @@ class RetentionTable:
             yield row.key, row if row.revision > revision else self.first_after(row.key, revision)
             row = self._index.ceiling(RetainedChange(row.key + b"\0", 0))
 
-    def back_from(self, revision: int, place: int) -> Iterator[RetainedChange]:
-        """Yield the rows of ``revision`` from position ``place``, then those of earlier ones."""
+    def back_from(self, revision: int, ordinal: int) -> Iterator[RetainedChange]:
+        """Yield the rows of ``revision`` from position ``ordinal``, then those of earlier ones."""
         rows = self._rows
         end = self._count_below(_revision_of, revision + 1)
         while end:
             last = rows[end - 1]
             # A revision has at most as many rows as events, which keeps this search short.
-            lowest = max(0, end - 1 - last.place)
+            lowest = max(0, end - 1 - last.ordinal)
             first = bisect_left(rows, last.revision, lowest, end - 1, key=_revision_of)
             skipped = first
             if last.revision == revision:
-                skipped = bisect_left(rows, place, first, end, key=_place_of)
+                skipped = bisect_left(rows, ordinal, first, end, key=_ordinal_of)
             yield from map(rows.__getitem__, range(skipped, end))
             end = first
 
-    def of_key_back_from(self, key: bytes, revision: int, place: int) -> Iterator[RetainedChange]:
+    def of_key_back_from(self, key: bytes, revision: int, ordinal: int) -> Iterator[RetainedChange]:
         """Yield the rows of :meth:`back_from` that have ``key``, without reading any others."""
         for _, same_revision in groupby(self.of_key(key, revision + 1), _revision_of):
-            for row in sorted(same_revision, key=_place_of):
-                if row.revision < revision or row.place >= place:
+            for row in sorted(same_revision, key=_ordinal_of):
+                if row.revision < revision or row.ordinal >= ordinal:
                     yield row
 
     def until(self, revision: int) -> Discards:
@@ -264,10 +265,10 @@ class RetentionTable:
         time_ms: int,
         attribution: Attribution | None,
     ) -> None:
-        """Append a change that replaced ``previous``. ``position`` is its revision and place."""
-        revision, place = position
+        """Append a change that replaced ``previous``. ``position`` is its revision and ordinal."""
+        revision, ordinal = position
         row = RetainedChange(
-            key, revision, place, previous, time_ms, attribution, self._size, self._digest
+            key, revision, ordinal, previous, time_ms, attribution, self._size, self._digest
         )
         self._rows.append(row)
         self._index.add(row)
@@ -278,7 +279,7 @@ class RetentionTable:
         """Replace the declaration. The caller must then drop what exceeds its limits."""
         self._set_head(declaration, self.start)
 
-    def date_start(self, unix_ms: int) -> None:
+    def fill_in_start_time(self, unix_ms: int) -> None:
         """Give the start a time at which the table is known to be complete, if it has none."""
         if unix_ms and not self.start.unix_ms:
             self._set_head(self.declaration, replace(self.start, unix_ms=unix_ms))
@@ -311,5 +312,5 @@ class RetentionTable:
 def digest_of(row: RetainedChange) -> int:
     """Return a row's contribution to the hash of its table."""
     return retained_digest(
-        row.key, row.previous, (row.revision, row.place, row.time_ms), row.attribution
+        row.key, row.previous, (row.revision, row.ordinal, row.time_ms), row.attribution
     )

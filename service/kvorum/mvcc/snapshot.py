@@ -17,7 +17,7 @@ Each block is a MessagePack array. The first is preceded by one byte, the curren
     [4, [[revision, time_ms, key, kind, record, previous], ...]]                  oldest first
     [10, [[first_revision, unix_ms, author], ...]]                                oldest first
     [11, [prefix, bytes_max, age_s_max], [revision, time_ms, unix_ms, reason]]    by prefix
-    [12, [[revision, place, time_ms, attribution, key, previous], ...]]           oldest first
+    [12, [[revision, ordinal, time_ms, attribution, key, previous], ...]]           oldest first
 
     author: [kind, name]; attribution: [unix_ms, author], or nil
     record: [value, create_revision, mod_revision, version, lease, content_type]
@@ -107,7 +107,7 @@ _DELETED, _PRESENT, _REPLACED = Kind  # Cached, because enum member lookup is sl
 EventRow = tuple[_Count, _Count, bytes, Kind, Record | None, Record | None]
 """An encoded event: revision, time_ms, key, kind, record and previous record."""
 RetainedRow = tuple[_Count, _Count, _Count, Attribution | None, bytes, Record | None]
-"""A retained change: revision, place, time_ms, attribution, key and previous record."""
+"""A retained change: revision, ordinal, time_ms, attribution, key and previous record."""
 
 
 class Head(Row, frozen=True, tag=0):
@@ -431,7 +431,7 @@ def _sized_rows(table: TableView) -> Iterator[tuple[RetainedRow, int]]:
     for row in verified_rows(table):
         key, previous = row.key, row.previous
         size_bytes = len(key) + (0 if previous is None else len(previous.value))
-        yield (row.revision, row.place, row.time_ms, row.attribution, key, previous), size_bytes
+        yield (row.revision, row.ordinal, row.time_ms, row.attribution, key, previous), size_bytes
 
 
 def _packed(items: Iterator[tuple[_T, int]]) -> Iterator[list[_T]]:

@@ -143,22 +143,22 @@ class Listing:
                 yield piece
             return
         first = len(self._prefix)
-        place = run_start = 0
-        while place < len(piece):
-            cut = piece[place].find(self._delimiter, first)
+        index = run_start = 0
+        while index < len(piece):
+            cut = piece[index].find(self._delimiter, first)
             if cut < 0:
-                place += 1
+                index += 1
                 continue
-            if run_start < place:
-                yield piece[run_start:place]
-            stem = piece[place][:cut]
+            if run_start < index:
+                yield piece[run_start:index]
+            stem = piece[index][:cut]
             name, end = stem + self._delimiter, stem + self._after_delimiter
-            run_start = bisect_left(piece, end, place)
-            keys = run_start - place if run_start < len(piece) else self._keys.count(name, end)
-            yield Folder(name, keys, rank + place)
-            place = run_start
-        if run_start < place:
-            yield piece[run_start:place]
+            run_start = bisect_left(piece, end, index)
+            keys = run_start - index if run_start < len(piece) else self._keys.count(name, end)
+            yield Folder(name, keys, rank + index)
+            index = run_start
+        if run_start < index:
+            yield piece[run_start:index]
 
 
 # --- Reads --------------------------------------------------------------------------------
@@ -302,8 +302,8 @@ class StoreReads:
         if not reverse:
             first = self._keys.skip(keys.start, keys.end, offset)
             return None if first is None else KeyRange(first, keys.end)
-        place = self.count(keys) - 1 - offset
-        last = None if place < 0 else self._keys.skip(keys.start, keys.end, place)
+        index = self.count(keys) - 1 - offset
+        last = None if index < 0 else self._keys.skip(keys.start, keys.end, index)
         return None if last is None else KeyRange(keys.start, last + b"\0")
 
     def level(
@@ -346,13 +346,13 @@ class StoreReads:
         self._check(after_revision)
         return self._history.after(after_revision, self.revision, max(1, limit))
 
-    def events_back_from(self, revision: int, place: int) -> Iterator[Event]:
+    def events_back_from(self, revision: int, ordinal: int) -> Iterator[Event]:
         """Iterate over the retained events, newest revision first, while the store is unchanged.
 
-        It starts at position ``place`` among those of ``revision``. Raises FutureRevision.
+        It starts at position ``ordinal`` among those of ``revision``. Raises FutureRevision.
         """
         self._check(max(revision, self.compacted_revision))
-        return self._history.back_from(revision, place)
+        return self._history.back_from(revision, ordinal)
 
     def timed_events(self, after_revision: int) -> Iterator[tuple[Event, int]]:
         """Iterate over all events after a revision, with their log times, despite later writes.
@@ -496,8 +496,8 @@ def _count_back(count: int, keys: KeyRange, later: Iterable[Event]) -> Iterator[
     This undoes the creations and deletions among the ``later`` events. It yields None between
     steps, and finally the count.
     """
-    for place, event in enumerate(later):
-        if place and not place % COUNTED_AT_ONCE:
+    for index, event in enumerate(later):
+        if index and not index % COUNTED_AT_ONCE:
             yield None
         if event.previous is None:
             count -= event.key in keys

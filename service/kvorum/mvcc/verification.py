@@ -77,15 +77,15 @@ def verified_events(
     events: Iterable[tuple[Event, int]], digest: int
 ) -> Iterator[tuple[Event, int]]:
     """Yield the history's events with their log times, which must have this hash."""
-    found = revision = place = 0
+    found = revision = ordinal = 0
     for item in events:
         event, time_ms = item
-        place = place + 1 if event.revision == revision else 0
+        ordinal = ordinal + 1 if event.revision == revision else 0
         revision, key_crc = event.revision, crc32(event.key)
         change = 0 if event.record is None else record_digest(key_crc, event.record)
         if event.previous is not None:
             change -= record_digest(key_crc, event.previous)
-        found += change * event_factor(revision, place, time_ms)
+        found += change * event_factor(revision, ordinal, time_ms)
         yield item
     _require(found % PRIME == digest, "past revisions")
 

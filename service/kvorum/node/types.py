@@ -153,7 +153,7 @@ class HistoryPosition(NamedTuple):
     """A revision, and a position among its events."""
 
     revision: int
-    place: int
+    ordinal: int
 
 
 class ChangesRead(Struct, frozen=True):
@@ -249,11 +249,11 @@ class HistoryQuery(Query[KeyHistory], frozen=True):
 
 
 class ChangesQuery(Query[ChangesRead], frozen=True):
-    """A read of a range's changes, backward from position ``place`` of ``revision``."""
+    """A read of a range's changes, backward from position ``ordinal`` of ``revision``."""
 
     keys: KeyRange
     limit: int
-    place: int = 0
+    ordinal: int = 0
     value_bytes_max: int | None = None
 
 

@@ -128,7 +128,7 @@ VERDICTS = (
             "permission-not-replaced",
             "a new permission for a range does not replace the old one",
             ("administration",),
-            (Edit(auth, "_grant_permission", "permissions[place] = permission", "pass"),),
+            (Edit(auth, "_grant_permission", "permissions[slot] = permission", "pass"),),
         ),
         "the auth table|log says|not in the log",
     ),

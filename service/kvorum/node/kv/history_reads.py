@@ -111,7 +111,7 @@ class HistoryReader:
     def of_range(self, query: ChangesQuery, staleness: Staleness | None) -> ChangesRead:
         source = self._machine.history_of(query.keys)
         limits = PageLimits(query.limit, RANGE_BYTES_MAX, query.value_bytes_max)
-        page = source.changes(query.revision, query.place, limits)
+        page = source.changes(query.revision, query.ordinal, limits)
         self.ages.tick()
         changes = [
             (

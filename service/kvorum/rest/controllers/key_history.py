@@ -238,11 +238,11 @@ class HistoryController(Controller):
         """
         selection = request.selection(key, prefix, start, end)
         keys = EVERYTHING if selection is None else selection.range
-        revision, place = _position(cursor)
+        revision, ordinal = _position(cursor)
         query = ChangesQuery(
             keys,
             limit,
-            place,
+            ordinal,
             _value_bytes_max(preview),
             revision=revision,
             stale=consistency == "stale",
@@ -252,7 +252,7 @@ class HistoryController(Controller):
         return KeyChangesResponse(
             **common_fields(kv, request_id),
             items=[_item(*change, preview or 0) for change in read.changes],
-            cursor=UNSET if read.rest is None else f"{read.rest.revision}.{read.rest.place}",
+            cursor=UNSET if read.rest is None else f"{read.rest.revision}.{read.rest.ordinal}",
             revision=read.revision,
             oldest_age_ms=read.oldest_age_ms,
             **_reach_fields(read.reach),

@@ -164,7 +164,7 @@ class Retention(Workload):
         newest = oldest = 0
         while position is not None:
             query = ChangesQuery(
-                keys, limit, position.place, revision=position.revision, stale=stale
+                keys, limit, position.ordinal, revision=position.revision, stale=stale
             )
             if (read := await self._read(query)) is None:
                 return
