@@ -72,7 +72,7 @@ def test_sequence(trials, text):
         ("other-cluster-not-reported", "grown crash:c empty_disk:ab", ADVICE_WORKS),
     ],
 )
-def test_the_advice_of_release_0_8_0_fails(trials, mutant, text, rule):
+def test_harmful_or_useless_advice_breaks_a_rule(trials, mutant, text, rule):
     with planted(MUTANTS[mutant]):
         assert rule in run(trials, text).error
 
@@ -84,7 +84,7 @@ def test_the_advice_of_release_0_8_0_fails(trials, mutant, text, rule):
         ("foreign-log-replayed", "restored foreign_log:abc", "InvariantBroken"),
     ],
 )
-def test_the_rules_of_release_0_9_0_fail(trials, mutant, text, rule):
+def test_starting_on_outdated_or_foreign_data_breaks_a_rule(trials, mutant, text, rule):
     with planted(MUTANTS[mutant]):
         assert rule in run(trials, text).error
 
