@@ -14,7 +14,7 @@ from collections.abc import Iterator
 from functools import cache
 from types import ModuleType
 
-from kvorum.client import Client, errors, feeds, model, txn
+from kvorum.client import Client, errors, model, txn
 from kvorum.client.sync import (
     backup,
     claims,
@@ -27,6 +27,7 @@ from kvorum.client.sync import (
     streams,
     users,
 )
+from kvorum.client.wire import feeds
 from tools.generated_files import ROOT, bring_up_to_date
 
 DOCUMENT = ROOT / "docs" / "reference" / "python-api.md"

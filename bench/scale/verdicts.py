@@ -19,7 +19,7 @@ from typing import Any
 
 from bench.clusters.local_cluster import local_cluster
 from kvorum.client import AsyncClient, AsyncMirror
-from kvorum.client.mirror_record import MirrorRecord
+from kvorum.client.mirrors.mirror_record import MirrorRecord
 from kvorum.client.request import Call
 from kvorum.util.text import common_prefix
 

@@ -12,9 +12,9 @@ from kvorum.backup.targets import Offer
 from kvorum.backup.timelines import Mark, Marks
 from kvorum.client.environment import ClientOptions
 from kvorum.client.errors import ClientError, Compacted, WrongCluster
-from kvorum.client.feeds import StreamInterrupted
 from kvorum.client.request import Call
 from kvorum.client.tool_client import ToolClient
+from kvorum.client.wire.feeds import StreamInterrupted
 from kvorum.mvcc.changes import END, BatchHead, decode_frame
 from kvorum.util.reporting import ToolError
 

@@ -11,10 +11,10 @@ from kvorum.backup.age import Keys
 from kvorum.backup.files import SUFFIX
 from kvorum.backup.location import PREFIX, Names
 from kvorum.backup.targets import Content, Target, VerifyingStream, store_download
-from kvorum.client.calls import Range
 from kvorum.client.errors import ClientError
 from kvorum.client.sync.backup import Backup
 from kvorum.client.tool_client import ToolClient
+from kvorum.client.wire.calls import Range
 from kvorum.util.reporting import ClusterUnavailable, Reporter, ToolError
 
 LAST_KEY = "_backups/last"

@@ -15,7 +15,7 @@ from msgspec import Struct
 from kvorum.backup.age import Keys, encrypted
 from kvorum.backup.files import FileMissing
 from kvorum.backup.location import Names
-from kvorum.client.feeds import BackupHead
+from kvorum.client.wire.feeds import BackupHead
 from kvorum.errors import SnapshotDamaged
 from kvorum.mvcc.snapshot import decode_head
 from kvorum.restore.load import Backup, BackupLoader, Download, chunks_of

@@ -8,10 +8,10 @@ from msgspec import Struct
 
 from kvorum.bulk.merging import Merge, Side, Transition
 from kvorum.bulk.past_states import ChangeHistory, Scope
-from kvorum.client.calls import reader
 from kvorum.client.model import KeyValue
 from kvorum.client.request import Call
 from kvorum.client.tool_client import ToolClient
+from kvorum.client.wire.calls import reader
 from kvorum.schemas.restore_origin import RestoreOrigin
 from kvorum.util.reporting import InvalidOption, Reporter, ToolError
 from kvorum.util.text import printable

@@ -10,7 +10,7 @@ import msgspec
 
 from kvorum.client import Client
 from kvorum.client.errors import NotFound
-from kvorum.client.mirror_cache import SavedKeys
+from kvorum.client.mirrors.mirror_cache import SavedKeys
 from kvorum.client.model import KeyValue
 from kvorum.schemas.verdicts import COPY, RECORDS
 

@@ -9,10 +9,10 @@ from typing import Any
 
 from pydantic_settings import EnvSettingsSource, InitSettingsSource, SecretsSettingsSource
 
-from kvorum.client import exact_json
-from kvorum.client.fields import Fields, Validation
 from kvorum.client.settings import KvorumSettingsSource
-from kvorum.client.type_hints import Variant, fields_of, is_settings, variants_of
+from kvorum.client.typed_settings import exact_json
+from kvorum.client.typed_settings.fields import Fields, Validation
+from kvorum.client.typed_settings.type_hints import Variant, fields_of, is_settings, variants_of
 
 _Path = tuple[str, ...]
 

@@ -8,14 +8,14 @@ from typing import NamedTuple
 
 from kvorum.bulk.change_set import KeyChange, is_same
 from kvorum.bulk.readers import INTERNAL_PREFIXES, LOCK_PREFIXES, is_internal
-from kvorum.client import history_calls
 from kvorum.client.errors import ClientError, Compacted, NotFound
-from kvorum.client.feeds import PAGE_SIZE, Pager
-from kvorum.client.history_calls import ChangesPage, WireChange
 from kvorum.client.model import Author, KeyValue
 from kvorum.client.request import Query
 from kvorum.client.sync.streams import Items
 from kvorum.client.tool_client import ToolClient
+from kvorum.client.wire import history_calls
+from kvorum.client.wire.feeds import PAGE_SIZE, Pager
+from kvorum.client.wire.history_calls import ChangesPage, WireChange
 from kvorum.util.local_time import local_time
 from kvorum.util.reporting import ToolError
 from kvorum.util.text import printable

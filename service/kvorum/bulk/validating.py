@@ -7,9 +7,9 @@ from pkgutil import resolve_name
 from typing import Any, get_origin
 
 from kvorum.bulk.readers import Entry
-from kvorum.client.fields import Checked, Cluster, Fields, summary
 from kvorum.client.model import KeyValue
-from kvorum.client.type_hints import is_settings
+from kvorum.client.typed_settings.fields import Checked, Cluster, Fields, summary
+from kvorum.client.typed_settings.type_hints import is_settings
 from kvorum.schemas.verdicts import Remark
 from kvorum.util.reporting import InvalidOption, ToolError
 from kvorum.util.text import printable
@@ -125,7 +125,7 @@ def validate(
 
 def _check_constructor(fields: Fields, kind: Any) -> None:
     """Raise ``ToolError`` for keys that only a mirror accepts, because it also tries their text."""
-    from kvorum.client.type_checks import checks_of  # noqa: PLC0415 - pydantic is optional
+    from kvorum.client.typed_settings.type_checks import checks_of  # noqa: PLC0415 - pydantic is optional
 
     if problems := fields.source_problems(kind, checks_of(kind)):
         subject = f"{kind.__name__}() would reject the settings below {fields.prefix}"

@@ -7,13 +7,13 @@ from typing import Any
 from msgspec import Struct, convert
 from msgspec.structs import replace
 
-from kvorum.client import calls
-from kvorum.client.calls import reader
 from kvorum.client.errors import ClientError, NotSignedIn, PermissionDenied
 from kvorum.client.model import RetainedPrefix
 from kvorum.client.request import Call
-from kvorum.client.retry import Cause, causes_of
 from kvorum.client.tool_client import ToolClient
+from kvorum.client.wire import calls
+from kvorum.client.wire.calls import reader
+from kvorum.client.wire.retry import Cause, causes_of
 from kvorum.schemas.health_issues import HealthIssue, check_cluster
 from kvorum.schemas.member_status import MemberStatusItem, MemberStoreItem
 

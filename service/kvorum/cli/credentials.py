@@ -22,7 +22,7 @@ from kvorum.client.environment import (
     reread_token,
 )
 from kvorum.client.errors import InvalidRequest
-from kvorum.client.retry import socket_in
+from kvorum.client.wire.retry import socket_in
 from kvorum.util.addresses import ADMIN_SOCKET, socket_path
 from kvorum.util.reporting import InvalidOption
 from kvorum.util.saved_text import with_home

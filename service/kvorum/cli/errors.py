@@ -15,7 +15,7 @@ from kvorum.client.errors import (
     PreconditionFailed,
     WrongCluster,
 )
-from kvorum.client.retry import Cause, causes_of
+from kvorum.client.wire.retry import Cause, causes_of
 from kvorum.util.reporting import (
     ClusterUnavailable,
     InProgress,

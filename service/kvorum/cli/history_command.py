@@ -13,8 +13,8 @@ from kvorum.cli.parsers.retention import DEFAULT_AGE, DEFAULT_BYTES
 from kvorum.cli.session import with_client
 from kvorum.cli.shell_commands import command_line, positional
 from kvorum.cli.wildcards import prefix_warning
-from kvorum.client.history_calls import utc
 from kvorum.client.tool_client import ToolClient
+from kvorum.client.wire.history_calls import utc
 from kvorum.util.local_time import local_time
 from kvorum.util.reporting import InvalidOption
 from kvorum.util.shell import option_text

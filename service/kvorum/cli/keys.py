@@ -37,7 +37,6 @@ from kvorum.cli.values import (
 )
 from kvorum.cli.verdicts import show_verdicts
 from kvorum.cli.wildcards import key_warning, prefix_warning, warn_of_wildcard, warning_if_empty
-from kvorum.client.calls import read_call, reader
 from kvorum.client.errors import (
     ClientError,
     NotFound,
@@ -48,6 +47,7 @@ from kvorum.client.errors import (
 from kvorum.client.model import Event, KeyValue, Written
 from kvorum.client.request import WireKeyValue
 from kvorum.client.tool_client import ToolClient
+from kvorum.client.wire.calls import read_call, reader
 from kvorum.util.reporting import InvalidOption
 from kvorum.util.shell import option_text
 from kvorum.util.text import prefix_end

@@ -19,9 +19,7 @@ from kvorum.cli.output import columns, counted, json_block, json_line, printable
 from kvorum.cli.session import with_client
 from kvorum.cli.values import from_word
 from kvorum.cli.waiting import InterruptibleEvent
-from kvorum.client.calls import Kind, queue_key
-from kvorum.client.errors import ClientError, DeadlineExceeded, LeaseNotFound, PermissionDenied
-from kvorum.client.leasing import (
+from kvorum.client.coordination.leasing import (
     EntryRemoved,
     Keeper,
     is_transient,
@@ -29,9 +27,11 @@ from kvorum.client.leasing import (
     process_name,
     semaphore_queue,
 )
+from kvorum.client.errors import ClientError, DeadlineExceeded, LeaseNotFound, PermissionDenied
 from kvorum.client.model import Claim, LeaseInfo
 from kvorum.client.sync.connections import Lost
 from kvorum.client.tool_client import ToolClient
+from kvorum.client.wire.calls import Kind, queue_key
 from kvorum.util.reporting import InvalidOption, ToolError
 
 

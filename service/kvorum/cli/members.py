@@ -13,14 +13,14 @@ from kvorum.cli.console import Console
 from kvorum.cli.errors import CACERT_HINT, endpoint_failure, has_unknown_ca, hint_of
 from kvorum.cli.output import columns
 from kvorum.cli.session import Run, options_of, reports_errors
-from kvorum.client import calls
-from kvorum.client.cluster_tag import KnownCluster
 from kvorum.client.environment import ClientOptions
 from kvorum.client.errors import ClientError, DeadlineExceeded, OutcomeUnknown
 from kvorum.client.model import Member, Members
 from kvorum.client.request import Call
-from kvorum.client.retry import Cause, causes_of, single_endpoint_router
 from kvorum.client.tool_client import ToolClient
+from kvorum.client.wire import calls
+from kvorum.client.wire.cluster_tag import KnownCluster
+from kvorum.client.wire.retry import Cause, causes_of, single_endpoint_router
 from kvorum.rollout.plan import voters_of
 from kvorum.util.addresses import split_address
 from kvorum.util.reporting import ClusterUnavailable, ToolError, UnknownOutcome

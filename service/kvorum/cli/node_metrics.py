@@ -8,10 +8,10 @@ from time import time
 from msgspec import Struct
 from prometheus_client.parser import text_string_to_metric_families
 
-from kvorum.client import calls
 from kvorum.client.errors import ClientError
 from kvorum.client.request import Call, Response
 from kvorum.client.tool_client import ToolClient
+from kvorum.client.wire import calls
 
 FSYNC = "kvorum_wal_fsync_duration_seconds"
 LOOP_LAG = "kvorum_event_loop_lag_seconds"

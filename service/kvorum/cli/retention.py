@@ -21,10 +21,11 @@ from kvorum.cli.parsers.retention import (
 from kvorum.cli.session import with_client
 from kvorum.cli.shell_commands import command_line, option, positional
 from kvorum.cli.wildcards import prefix_warning, warning_if_missing
-from kvorum.client import Client, calls, txn
+from kvorum.client import Client, txn
 from kvorum.client.errors import ClientError
 from kvorum.client.model import RetainedPrefix, RetentionResult
 from kvorum.client.tool_client import ToolClient
+from kvorum.client.wire import calls
 from kvorum.schemas.budgets import large_budgets_warning
 from kvorum.util.local_time import local_time
 from kvorum.util.reporting import ToolError

@@ -15,10 +15,10 @@ from kvorum.cli.console import Console
 from kvorum.cli.members import Cluster
 from kvorum.cli.session import options_of, reports_errors
 from kvorum.cli.waiting import InterruptibleEvent
-from kvorum.client import calls
 from kvorum.client.environment import ClientOptions
 from kvorum.client.model import Members
 from kvorum.client.request import Call
+from kvorum.client.wire import calls
 from kvorum.rollout.phases import (
     NodeSet,
     Phases,

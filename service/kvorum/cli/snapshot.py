@@ -19,12 +19,12 @@ from kvorum.cli.output import columns, json_block
 from kvorum.cli.progress import ConsoleReporter, progress
 from kvorum.cli.session import reports_errors, with_client
 from kvorum.cli.signals import graceful_termination
-from kvorum.client import calls
 from kvorum.client.errors import ClientError, DeadlineExceeded
-from kvorum.client.feeds import BACKUP_START_TIMEOUT_S
-from kvorum.client.retry import Cause, causes_of, single_endpoint_router
 from kvorum.client.sync.backup import Backup as SavedBackup
 from kvorum.client.tool_client import ToolClient
+from kvorum.client.wire import calls
+from kvorum.client.wire.feeds import BACKUP_START_TIMEOUT_S
+from kvorum.client.wire.retry import Cause, causes_of, single_endpoint_router
 from kvorum.errors import SnapshotDamaged
 from kvorum.mvcc.snapshot import decode_head
 from kvorum.restore.load import Backup, reporting, write_snapshot

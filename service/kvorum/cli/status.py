@@ -21,8 +21,8 @@ from kvorum.cli.output import columns, counted, json_block, printable
 from kvorum.cli.retention import start_text, unmatched_warnings
 from kvorum.cli.session import with_client
 from kvorum.cli.verdicts import standing_rejections
-from kvorum.client.retry import Cause
 from kvorum.client.tool_client import ToolClient
+from kvorum.client.wire.retry import Cause
 from kvorum.schemas.health_issues import (
     HEALTHY,
     Health,

@@ -13,10 +13,10 @@ from kvorum.cli.console import Console
 from kvorum.cli.live import BOLD, PLAIN, Line, show_live
 from kvorum.cli.output import columns, json_block, printable, shortened, width_of
 from kvorum.cli.session import with_client
-from kvorum.client.calls import reader
 from kvorum.client.errors import ClientError
 from kvorum.client.request import Call
 from kvorum.client.tool_client import ToolClient
+from kvorum.client.wire.calls import reader
 from kvorum.schemas.load_report import ROWS_MAX, ClusterLoad, LoadItem, LoadRates
 from kvorum.util.reporting import ToolError
 from kvorum.util.sizes import size_text

@@ -12,9 +12,9 @@ from kvorum.cli.keys import end_of_prefix, own_ranges
 from kvorum.cli.output import columns, printable
 from kvorum.cli.session import with_client
 from kvorum.cli.wildcards import warn_of_wildcard
-from kvorum.client.calls import read_call, reader
 from kvorum.client.errors import ClientError, PermissionDenied
 from kvorum.client.tool_client import ToolClient
+from kvorum.client.wire.calls import read_call, reader
 from kvorum.util.reporting import ToolError
 from kvorum.util.sizes import size_text
 

@@ -10,10 +10,10 @@ from msgspec import Struct
 from kvorum.cli.change_set import LISTED_MAX
 from kvorum.cli.console import Console
 from kvorum.cli.shell_commands import rollback_command
-from kvorum.client.calls import read_call, reader
 from kvorum.client.errors import ClientError
 from kvorum.client.request import Query
 from kvorum.client.tool_client import ToolClient
+from kvorum.client.wire.calls import read_call, reader
 from kvorum.schemas.verdicts import Remark, Remedy, Verdict
 from kvorum.util.text import ELLIPSIS, common_prefix, printable
 

@@ -11,9 +11,9 @@
 All exceptions, and every type in a public signature, can be imported from here. The types that
 belong to ``AsyncClient`` start with ``Async``. :mod:`kvorum.client.txn` builds transactions.
 
-Internally, a core without I/O builds requests (``request``, ``calls``), decides on retries
-(``retry``) and tracks streams and leases (``feeds``, ``leasing``, ``recipes``). The packages
-``aio`` and ``sync`` perform the I/O. tools/generate_client.py generates most of ``sync``.
+Internally, the packages ``wire``, ``coordination``, ``typed_settings`` and ``mirrors`` make the
+decisions, and ``aio`` and ``sync`` perform the I/O. tools/generate_client.py generates most of
+``sync``.
 """
 # ruff: noqa: F403, F405  # __all__ selects from the star imports.
 
@@ -47,10 +47,7 @@ if TYPE_CHECKING:
     from kvorum.client.aio.users import Roles as AsyncRoles
     from kvorum.client.aio.users import Tokens as AsyncTokens
     from kvorum.client.aio.users import Users as AsyncUsers
-    from kvorum.client.calls import ReadOptions
     from kvorum.client.environment import ClientOptions
-    from kvorum.client.feeds import BackupHead
-    from kvorum.client.http import RenewToken
     from kvorum.client.model import *
     from kvorum.client.recipes import Tick
     from kvorum.client.sync.backup import Backup
@@ -66,6 +63,9 @@ if TYPE_CHECKING:
     from kvorum.client.sync.streams import Items, PastChanges, RangeItems, Stream, Watch
     from kvorum.client.sync.users import Roles, Tokens, Users
     from kvorum.client.txn import Comparison, Delete, Get, Operation, Put, Subject, Subjects, Write
+    from kvorum.client.wire.calls import ReadOptions
+    from kvorum.client.wire.feeds import BackupHead
+    from kvorum.client.wire.http import RenewToken
 
 __all__ = [
     "Access",
@@ -194,7 +194,7 @@ __all__ = [
     "WrongCluster",
 ]
 
-_SHARED = ("model", "txn", "calls", "environment", "feeds", "http", "recipes")
+_SHARED = ("model", "txn", "wire.calls", "environment", "wire.feeds", "wire.http", "recipes")
 _PER_CLIENT = ("client", "backup", "connections", "streams", "users")
 """The modules in which the names are found. ``client`` imports most of those in its package."""
 

@@ -9,13 +9,13 @@ from typing import TYPE_CHECKING, Any, TypedDict
 
 from kvorum.client.errors import InvalidRequest
 from kvorum.client.model import Duration
-from kvorum.client.retry import parse_endpoints
+from kvorum.client.wire.retry import parse_endpoints
 from kvorum.util.saved_text import decoded, with_home
 
 if TYPE_CHECKING:
     from opentelemetry.trace import TracerProvider
 
-    from kvorum.client.http import RenewToken
+    from kvorum.client.wire.http import RenewToken
 
 DEFAULT_ENDPOINT = "http://localhost:8081"
 

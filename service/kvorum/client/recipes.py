@@ -20,7 +20,7 @@ from uuid import uuid4
 from msgspec import Struct
 from msgspec.structs import replace
 
-from kvorum.client import calls
+from kvorum.client.coordination.leasing import RESPONSE_S, lease_clock
 from kvorum.client.errors import (
     ClientClosed,
     ClientError,
@@ -36,13 +36,13 @@ from kvorum.client.errors import (
     TypeMismatch,
     UnexpectedAnswer,
 )
-from kvorum.client.leasing import RESPONSE_S, lease_clock
-from kvorum.client.mirror_state import MirrorState  # noqa: F401  # A released import path.
+from kvorum.client.mirrors.mirror_state import MirrorState  # noqa: F401  # A released import path.
 from kvorum.client.model import MISSING, Duration, KeyValue
-from kvorum.client.outage_log import OutageLog
 from kvorum.client.request import Call, to_seconds
 from kvorum.client.unknown_fields import with_unknown_fields
 from kvorum.client.values import decode, difference
+from kvorum.client.wire import calls
+from kvorum.client.wire.outage_log import OutageLog
 
 _log = logging.getLogger("kvorum.client")
 

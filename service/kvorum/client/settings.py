@@ -25,12 +25,12 @@ from pydantic_settings import BaseSettings, InitSettingsSource
 
 from kvorum.client import Client
 from kvorum.client.errors import ClientError, Unavailable
-from kvorum.client.fields import Cluster, Fields, Validation, current_validation
 from kvorum.client.model import KeyValue
 from kvorum.client.recipes import is_outage
-from kvorum.client.type_checks import checks_of
-from kvorum.client.type_hints import fields_of, is_part_of
-from kvorum.client.validation import as_arguments
+from kvorum.client.typed_settings.fields import Cluster, Fields, Validation, current_validation
+from kvorum.client.typed_settings.type_checks import checks_of
+from kvorum.client.typed_settings.type_hints import fields_of, is_part_of
+from kvorum.client.typed_settings.validation import as_arguments
 
 _log = logging.getLogger("kvorum.client")
 

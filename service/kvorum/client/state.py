@@ -8,15 +8,15 @@ from random import SystemRandom
 from typing import TYPE_CHECKING, Any, NamedTuple, TypeVar
 from weakref import WeakKeyDictionary
 
-from kvorum.client.cluster_tag import KnownCluster
+from kvorum.client.coordination.leasing import RecentOutage, lease_clock
 from kvorum.client.errors import ClientClosed, InvalidRequest
-from kvorum.client.http import FileName, Identity, parse_origin, socket_endpoint, span_maker
-from kvorum.client.leasing import RecentOutage, lease_clock
-from kvorum.client.mirror_cache import SourceCluster
+from kvorum.client.mirrors.mirror_cache import SourceCluster
 from kvorum.client.model import Duration
-from kvorum.client.outage_log import OutageLog
 from kvorum.client.request import Call, fork_lock, to_seconds
-from kvorum.client.retry import (
+from kvorum.client.wire.cluster_tag import KnownCluster
+from kvorum.client.wire.http import FileName, Identity, parse_origin, socket_endpoint, span_maker
+from kvorum.client.wire.outage_log import OutageLog
+from kvorum.client.wire.retry import (
     Limits,
     NoResponse,
     Reply,
@@ -32,7 +32,7 @@ from kvorum.util.dns import AddressBook, Name
 if TYPE_CHECKING:
     from opentelemetry.trace import TracerProvider
 
-    from kvorum.client.tls import FileContext
+    from kvorum.client.wire.tls import FileContext
 
 T = TypeVar("T")
 
@@ -54,7 +54,7 @@ def tls_context(
     if not any(endpoint.startswith("https:") for endpoint in endpoints):
         return None
     with _importing:
-        from kvorum.client.tls import FileContext  # noqa: PLC0415  # slow import
+        from kvorum.client.wire.tls import FileContext  # noqa: PLC0415  # slow import
     return FileContext(ca_file, cert_file, key_file)
 
 

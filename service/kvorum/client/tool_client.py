@@ -13,7 +13,7 @@ from kvorum.client.sync.executor import Executor
 class ToolClient(Client):
     """A client that can send any call, choose endpoints, and give up early.
 
-    ``unreached_s`` and ``one_round`` are described at :class:`kvorum.client.retry.Limits`.
+    ``unreached_s`` and ``one_round`` are described at :class:`kvorum.client.wire.retry.Limits`.
     """
 
     def __init__(

@@ -12,9 +12,9 @@ from typing import Protocol, TypeVar
 
 from msgspec import Struct
 
-from kvorum.client import calls
 from kvorum.client.model import Members
 from kvorum.client.request import Call
+from kvorum.client.wire import calls
 from kvorum.rollout.plan import (
     Abort,
     AddMember,

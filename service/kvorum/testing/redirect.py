@@ -12,13 +12,13 @@ from collections.abc import Callable, Collection, Iterator, Mapping, Sequence
 from contextlib import contextmanager
 from typing import Any
 
+from kvorum.client.coordination.leasing import lease_clock
 from kvorum.client.environment import Environment
 from kvorum.client.errors import InvalidRequest
-from kvorum.client.http import short_socket_path
-from kvorum.client.leasing import lease_clock
-from kvorum.client.retry import socket_in
 from kvorum.client.state import ClientState, tls_context
 from kvorum.client.sync.runtime import started
+from kvorum.client.wire.http import short_socket_path
+from kvorum.client.wire.retry import socket_in
 
 _INHERITED = "PYTEST_KVORUM_REPLACED"
 """Tells an xdist worker what its parent has replaced, since it never sees the shell's variables."""

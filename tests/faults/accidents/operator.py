@@ -11,7 +11,7 @@ from operator import attrgetter
 from kvorum.cli.cluster_view import ClusterStatus, Endpoint
 from kvorum.cli.console import Exit
 from kvorum.cli.status import Overview, exit_of
-from kvorum.client.retry import Cause
+from kvorum.client.wire.retry import Cause
 from kvorum.node.integrity.peers import REPORT_S
 from kvorum.raft.membership import address_of
 from kvorum.schemas.health_issues import Kind

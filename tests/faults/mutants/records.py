@@ -1,7 +1,7 @@
 """Mutants of the recorder, which keeps a mirror's verdict and the copy of its settings."""
 
-from kvorum.client import mirror_record, mirror_report, recorder_plan
-from kvorum.client.mirror_record import MirrorRecord
+from kvorum.client.mirrors import mirror_record, mirror_report, recorder_plan
+from kvorum.client.mirrors.mirror_record import MirrorRecord
 from tests.faults.mutants.mutant import Edit, Mutant
 
 

@@ -4,8 +4,8 @@ from itertools import product
 
 import pytest
 
-from kvorum.client import sharing
-from kvorum.client.sharing import Acquisition, Acquisitions
+from kvorum.client.coordination import sharing
+from kvorum.client.coordination.sharing import Acquisition, Acquisitions
 from tests.faults.mutants.mutant import Edit, Mutant
 from tests.integration.client.interruptions import sharing_programs
 from tests.integration.client.interruptions.application import AsyncApplication, SyncApplication

@@ -16,8 +16,10 @@ import httpx
 import pytest
 from msgspec import Struct
 
-from kvorum.client import Client, DeadlineExceeded, Unavailable, leasing, mirror_state
-from kvorum.client.mirror_cache import SourceCluster
+from kvorum.client import Client, DeadlineExceeded, Unavailable
+from kvorum.client.coordination import leasing
+from kvorum.client.mirrors import mirror_state
+from kvorum.client.mirrors.mirror_cache import SourceCluster
 from tests.support.client.fake_cluster import until
 from tests.support.client.scripted import (
     call,

@@ -22,17 +22,16 @@ from kvorum.client import (
     InvalidRequest,
     PermissionDenied,
     TypeMismatch,
-    calls,
-    mirror_record,
-    recorder_plan,
     txn,
 )
 from kvorum.client.aio import recorder as async_recorder
-from kvorum.client.mirror_cache import SavedKeys
-from kvorum.client.mirror_record import MirrorRecord, Version
-from kvorum.client.mirror_report import ValidationReport
+from kvorum.client.mirrors import mirror_record, recorder_plan
+from kvorum.client.mirrors.mirror_cache import SavedKeys
+from kvorum.client.mirrors.mirror_record import MirrorRecord, Version
+from kvorum.client.mirrors.mirror_report import ValidationReport
 from kvorum.client.settings import KvorumSettingsSource
 from kvorum.client.sync import recorder as sync_recorder
+from kvorum.client.wire import calls
 from kvorum.schemas.verdicts import StoredVerdict
 from tests.support.cli.command_line import CommandLine
 from tests.support.client.scripted import call, client_of, entered, problem_response

@@ -7,7 +7,7 @@ from uuid import uuid4
 import pytest
 
 from kvorum.client import AsyncClient, Client
-from kvorum.client.calls import Kind
+from kvorum.client.coordination.leasing import CallStep, ClaimPlan, lease_clock
 from kvorum.client.errors import (
     Compacted,
     Conflict,
@@ -21,8 +21,8 @@ from kvorum.client.errors import (
     TooLarge,
     ValueMismatch,
 )
-from kvorum.client.leasing import CallStep, ClaimPlan, lease_clock
 from kvorum.client.txn import delete, delete_range, get, get_range, key, keys, put
+from kvorum.client.wire.calls import Kind
 from tests.support.client.scripted import entered, first_of, is_set, listed, settled
 
 

@@ -7,7 +7,7 @@ import httpx
 from selenium.webdriver import Chrome
 
 from kvorum.client import Client
-from kvorum.client.leasing import process_name
+from kvorum.client.coordination.leasing import process_name
 from tests.integration.console.console_page import ConsolePage
 from tests.integration.console.editing import EXACT, put, raw
 from tests.support.browser import requested

@@ -21,7 +21,7 @@ from kvorum.backup.follower import Follower, FollowOptions
 from kvorum.backup.location import Names
 from kvorum.backup.targets import Upload
 from kvorum.client import errors as client_errors
-from kvorum.client.feeds import BackupHead
+from kvorum.client.wire.feeds import BackupHead
 from kvorum.errors import Compacted, FutureRevision
 from kvorum.mvcc import commands
 from kvorum.mvcc.changes import BatchHead, decode_frame, encode_batch

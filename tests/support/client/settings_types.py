@@ -13,9 +13,9 @@ from pydantic import (
 from pydantic_settings import BaseSettings
 
 from kvorum.bulk.readers import Entry, flattened, read_entries
-from kvorum.client.fields import Fields
 from kvorum.client.model import KeyValue
 from kvorum.client.settings import KvorumSettingsSource
+from kvorum.client.typed_settings.fields import Fields
 
 
 def imported(text: str, form: str = "env", *, flatten: bool = False) -> list[KeyValue]:

@@ -32,7 +32,7 @@ from typing import Any
 
 import pytest
 
-from kvorum.client import leasing
+from kvorum.client.coordination import leasing
 from kvorum.util import dns
 from kvorum.util.threads import start_thread
 

@@ -10,10 +10,10 @@ from dataclasses import dataclass
 import msgspec
 
 from kvorum.client import txn
-from kvorum.client.fields import Fields
-from kvorum.client.mirror_record import VERDICT_TTL_S, Batch
+from kvorum.client.mirrors.mirror_record import VERDICT_TTL_S, Batch
+from kvorum.client.mirrors.recorder_plan import CHECK_S, RETRY_S
 from kvorum.client.model import KeyValue
-from kvorum.client.recorder_plan import CHECK_S, RETRY_S
+from kvorum.client.typed_settings.fields import Fields
 from kvorum.schemas.verdicts import RECORDS, StoredVerdict
 from tests.support.records.store import PREFIX
 from tests.support.records.world import Worker, World

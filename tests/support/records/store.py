@@ -8,9 +8,9 @@ from dataclasses import dataclass, field
 from typing import Any
 
 from kvorum.client import txn
-from kvorum.client.calls import Range
-from kvorum.client.mirror_record import Batch
+from kvorum.client.mirrors.mirror_record import Batch
 from kvorum.client.model import Change, Event, KeyValue
+from kvorum.client.wire.calls import Range
 
 PREFIX = "shop/"
 RESTORE_GAP = 10**9

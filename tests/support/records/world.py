@@ -9,9 +9,9 @@ from collections.abc import Callable, Generator
 from random import Random
 from typing import Any, NamedTuple
 
-from kvorum.client import recorder_plan as plan
-from kvorum.client.calls import Range
-from kvorum.client.mirror_state import MirrorState
+from kvorum.client.mirrors import recorder_plan as plan
+from kvorum.client.mirrors.mirror_state import MirrorState
+from kvorum.client.wire.calls import Range
 from tests.support.records.store import PREFIX, Store
 
 APPLICATION = ("shop", "v1")

@@ -5,8 +5,8 @@ from types import SimpleNamespace
 import pytest
 
 from kvorum.bulk.past_states import ChangeHistory, Scope
-from kvorum.client.history_calls import ChangesPage, WireChange
 from kvorum.client.request import Call
+from kvorum.client.wire.history_calls import ChangesPage, WireChange
 from kvorum.util.reporting import ToolError
 
 NOW_MS = 1_800_000_000_000

@@ -5,7 +5,7 @@ from collections.abc import Callable
 from typing import Any, TypeVar
 
 from kvorum.client.request import Call, Response
-from kvorum.client.retry import Limits, NoResponse, Pause, Reply, Router, Send, attempts
+from kvorum.client.wire.retry import Limits, NoResponse, Pause, Reply, Router, Send, attempts
 
 T = TypeVar("T")
 

@@ -11,7 +11,7 @@ import pytest
 from pydantic_settings import BaseSettings
 from typing_extensions import TypeAliasType
 
-from kvorum.client.fields import Fields
+from kvorum.client.typed_settings.fields import Fields
 from tests.support.client.settings_types import PlainDatabase, imported, stored, value_of
 
 if TYPE_CHECKING:

@@ -11,7 +11,7 @@ import pytest
 
 from kvorum.client import AsyncClient
 from kvorum.client.aio import pool
-from kvorum.client.http import CONNECTING_MAX
+from kvorum.client.wire.http import CONNECTING_MAX
 from tests.support.client.http_node import EchoServer
 
 pytestmark = pytest.mark.usefixtures("virtual_clock")

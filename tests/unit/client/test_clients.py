@@ -8,7 +8,7 @@ import httpx
 import pytest
 from msgspec import Raw
 
-from kvorum.client import AsyncClient, Client, calls
+from kvorum.client import AsyncClient, Client
 from kvorum.client.errors import (
     ClientClosed,
     ClientError,
@@ -21,6 +21,7 @@ from kvorum.client.errors import (
     UnexpectedAnswer,
 )
 from kvorum.client.txn import delete, get, key, put
+from kvorum.client.wire import calls
 from tests.support.client.scripted import (
     Log,
     entered,

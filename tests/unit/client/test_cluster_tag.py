@@ -6,7 +6,7 @@ import httpx
 import pytest
 
 from kvorum.client import Client, InvalidRequest, OutcomeUnknown, Unavailable, WrongCluster
-from kvorum.client.cluster_tag import KnownCluster
+from kvorum.client.wire.cluster_tag import KnownCluster
 from tests.support.client.scripted import (
     AnyClient,
     call,

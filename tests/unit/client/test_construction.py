@@ -12,7 +12,7 @@ import msgspec
 import pydantic
 import pytest
 
-from kvorum.client.fields import Fields
+from kvorum.client.typed_settings.fields import Fields
 from tests.support.client.settings_types import PlainDatabase, imported, stored, value_of
 
 T = TypeVar("T")

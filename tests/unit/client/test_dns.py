@@ -10,8 +10,8 @@ import pytest
 
 from kvorum.client import ClientClosed, Unavailable
 from kvorum.client.aio import pool as aio_pool
-from kvorum.client.http import CONNECTING_MAX
 from kvorum.client.sync import pool as sync_pool
+from kvorum.client.wire.http import CONNECTING_MAX
 from kvorum.util.dns import THREADS_MAX
 from tests.support.certificates import Authority
 from tests.support.client.http_node import EchoServer

@@ -2,9 +2,9 @@
 
 import pytest
 
-from kvorum.client import http
-from kvorum.client.http import Identity, authorization
 from kvorum.client.request import Response
+from kvorum.client.wire import http
+from kvorum.client.wire.http import Identity, authorization
 
 ENDING = Response(200, {"kvorum-credential-expires-in": "259200"}, b"")
 

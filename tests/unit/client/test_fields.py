@@ -24,7 +24,7 @@ from pydantic import (
 from pydantic_settings import BaseSettings, NoDecode
 
 from kvorum.client import TypeMismatch
-from kvorum.client.fields import Fields
+from kvorum.client.typed_settings.fields import Fields
 from tests.support.client.settings_types import (
     FORMS,
     AsAttrs,

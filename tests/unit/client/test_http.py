@@ -2,11 +2,11 @@
 
 import pytest
 
-from kvorum.client.dialing import order_addresses
 from kvorum.client.errors import InvalidRequest
-from kvorum.client.http import ResponseReader, build_request, parse_origin
 from kvorum.client.request import Call, Query, Response
-from kvorum.client.retry import Send
+from kvorum.client.wire.dialing import order_addresses
+from kvorum.client.wire.http import ResponseReader, build_request, parse_origin
+from kvorum.client.wire.retry import Send
 from tests.unit.client.byte_node import WHOLE
 
 

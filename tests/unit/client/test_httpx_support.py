@@ -3,9 +3,9 @@
 import httpx
 import pytest
 
-from kvorum.client.httpx_support import build_request
 from kvorum.client.request import Call, Response
-from kvorum.client.retry import Send
+from kvorum.client.wire.httpx_support import build_request
+from kvorum.client.wire.retry import Send
 
 
 @pytest.mark.parametrize(

@@ -7,14 +7,14 @@ from typing import Any
 import httpx
 import pytest
 
-from kvorum.client import leasing
+from kvorum.client.coordination import leasing
+from kvorum.client.coordination.leasing import lease_clock
 from kvorum.client.errors import (
     DeadlineExceeded,
     OutcomeUnknown,
     Unavailable,
     WriteUnconfirmed,
 )
-from kvorum.client.leasing import lease_clock
 from tests.support.client.fake_cluster import FakeCluster, until
 from tests.support.client.scripted import (
     Log,

@@ -9,10 +9,10 @@ from typing import Annotated, Any, Literal, Optional
 import msgspec
 import pytest
 
-from kvorum.client.mirror_cache import SavedKeys
-from kvorum.client.mirror_record import MirrorRecord, Version, covers, type_name
-from kvorum.client.mirror_report import FIX_KEYS_MAX, VERDICT_BYTES_MAX, bounded
-from kvorum.client.mirror_state import MirrorState
+from kvorum.client.mirrors.mirror_cache import SavedKeys
+from kvorum.client.mirrors.mirror_record import MirrorRecord, Version, covers, type_name
+from kvorum.client.mirrors.mirror_report import FIX_KEYS_MAX, VERDICT_BYTES_MAX, bounded
+from kvorum.client.mirrors.mirror_state import MirrorState
 from kvorum.client.model import KeyValue
 from kvorum.schemas.verdicts import RecordName, StoredVerdict, is_record, parse_verdict_key
 

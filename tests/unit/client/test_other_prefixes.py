@@ -12,11 +12,11 @@ from pydantic_settings import BaseSettings
 
 from kvorum.bulk.validating import validate
 from kvorum.client import Unavailable
-from kvorum.client.fields import Fields
-from kvorum.client.mirror_cache import SourceCluster
-from kvorum.client.mirror_state import MirrorState
+from kvorum.client.mirrors.mirror_cache import SourceCluster
+from kvorum.client.mirrors.mirror_state import MirrorState
 from kvorum.client.model import KeyValue
 from kvorum.client.settings import KvorumSettingsSource
+from kvorum.client.typed_settings.fields import Fields
 from tests.support.client.settings_types import stored, value_of
 
 

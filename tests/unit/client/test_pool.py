@@ -10,7 +10,7 @@ from typing import Any
 import httpx
 import pytest
 
-from kvorum.client import AsyncClient, dialing, http
+from kvorum.client import AsyncClient
 from kvorum.client.errors import (
     ClientClosed,
     NotSignedIn,
@@ -20,6 +20,7 @@ from kvorum.client.errors import (
     UnexpectedAnswer,
     WriteUnconfirmed,
 )
+from kvorum.client.wire import dialing, http
 from tests.support.client.fake_cluster import until
 from tests.support.client.http_node import EchoServer
 from tests.support.client.scripted import call, client_of, entered, first_of, settled

@@ -3,8 +3,6 @@
 import pytest
 from msgspec.structs import replace
 
-from kvorum.client import calls
-from kvorum.client.calls import Kind, write_call
 from kvorum.client.errors import (
     ClientError,
     Conflict,
@@ -19,7 +17,9 @@ from kvorum.client.errors import (
 )
 from kvorum.client.model import UserChange
 from kvorum.client.request import Call, Response
-from kvorum.client.retry import (
+from kvorum.client.wire import calls
+from kvorum.client.wire.calls import Kind, write_call
+from kvorum.client.wire.retry import (
     BACKOFF_S_MAX,
     Cause,
     Pause,

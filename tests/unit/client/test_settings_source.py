@@ -24,9 +24,9 @@ from pydantic_settings import BaseSettings
 
 from kvorum.bulk.readers import Entry
 from kvorum.bulk.validating import validate
-from kvorum.client.fields import Fields
 from kvorum.client.model import KeyValue
 from kvorum.client.settings import KvorumSettingsSource
+from kvorum.client.typed_settings.fields import Fields
 from kvorum.util.reporting import ToolError
 from tests.support.client.settings_types import from_source, imported, read_field, stored, value_of
 

@@ -11,7 +11,7 @@ from typing import Any
 import httpx
 import pytest
 
-from kvorum.client import AsyncClient, Client, feeds, retry
+from kvorum.client import AsyncClient, Client
 from kvorum.client.errors import (
     ClientClosed,
     Compacted,
@@ -20,6 +20,7 @@ from kvorum.client.errors import (
     Unavailable,
     UnexpectedAnswer,
 )
+from kvorum.client.wire import feeds, retry
 from tests.support.client.scripted import (
     EVENT_STREAM,
     Log,

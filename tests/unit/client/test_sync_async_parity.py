@@ -7,7 +7,7 @@ from typing import Any
 import pytest
 
 from kvorum.client import AsyncClient, Client
-from kvorum.client.retry import Limits
+from kvorum.client.wire.retry import Limits
 from tools.generate_client import CLIENT
 
 

@@ -4,7 +4,7 @@ import time
 
 import pytest
 
-from kvorum.client.http import Identity, authorization
+from kvorum.client.wire.http import Identity, authorization
 from tests.support.oidc_issuer import SigningKey
 
 

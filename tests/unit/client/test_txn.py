@@ -8,7 +8,6 @@ from uuid import UUID
 import msgspec
 import pytest
 
-from kvorum.client import calls
 from kvorum.client.errors import ClientError, InvalidRequest
 from kvorum.client.request import Response
 from kvorum.client.txn import (
@@ -26,6 +25,7 @@ from kvorum.client.txn import (
     put,
     wire_operation,
 )
+from kvorum.client.wire import calls
 
 
 @pytest.mark.parametrize(

@@ -15,8 +15,8 @@ import msgspec
 import pytest
 from pydantic import AfterValidator, BaseModel, BeforeValidator, Field, SecretStr, create_model
 
-from kvorum.client.fields import Checked, Fields
 from kvorum.client.model import KeyValue
+from kvorum.client.typed_settings.fields import Checked, Fields
 from tests.support.client.settings_types import (
     FORMS,
     AsAttrs,

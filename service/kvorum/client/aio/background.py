@@ -20,10 +20,10 @@ from inspect import isawaitable
 from typing import Any, TypeVar, cast
 
 from kvorum.client.aio.runtime import wait_for
+from kvorum.client.coordination.leasing import sleep_intervals
 from kvorum.client.errors import ClientError, Refused
-from kvorum.client.http import WaitingCaller, leave_trace
 from kvorum.client.interruptions import Aborted, clean_exit_returns
-from kvorum.client.leasing import sleep_intervals
+from kvorum.client.wire.http import WaitingCaller, leave_trace
 
 T = TypeVar("T")
 Work = Callable[[], Coroutine[Any, Any, T]]

@@ -3,10 +3,10 @@
 from collections.abc import AsyncIterator
 from typing import TYPE_CHECKING, Self
 
-from kvorum.client import calls
 from kvorum.client.aio.executor import Executor
-from kvorum.client.exclusive import Exclusive
-from kvorum.client.feeds import (
+from kvorum.client.coordination.exclusive import Exclusive
+from kvorum.client.wire import calls
+from kvorum.client.wire.feeds import (
     BACKUP_START_TIMEOUT_S,
     BackupHead,
     StreamInterrupted,

@@ -8,7 +8,6 @@ from pathlib import Path
 from types import UnionType
 from typing import TYPE_CHECKING, Any, Self, TypeVar, Unpack, overload
 
-from kvorum.client import calls
 from kvorum.client.aio.background import resolve
 from kvorum.client.aio.claims import Elections, Leadership, Lock, Locks, Semaphore
 from kvorum.client.aio.cluster import Cluster
@@ -21,13 +20,9 @@ from kvorum.client.aio.recipes import Campaign, LeaderJob, Registration
 from kvorum.client.aio.retention import Retention
 from kvorum.client.aio.streams import PastChanges, RangeItems, Watch
 from kvorum.client.aio.users import Users
-from kvorum.client.calls import Range
 from kvorum.client.environment import DEFAULT_ENDPOINT, ClientOptions, Environment
 from kvorum.client.errors import NotFound, TypeMismatch
-from kvorum.client.feeds import HEARTBEAT_S, PAGE_SIZE, Pager, WatchFeed, WatchOptions
-from kvorum.client.history_calls import HistoryPager
-from kvorum.client.http import Identity, RenewToken, authorization, short_socket_path
-from kvorum.client.mirror_state import MirrorState
+from kvorum.client.mirrors.mirror_state import MirrorState
 from kvorum.client.model import (
     MISSING,
     BatchResult,
@@ -42,10 +37,15 @@ from kvorum.client.model import (
 from kvorum.client.old_names import OldClientNames
 from kvorum.client.recipes import AlreadyDecided, Once, Tick, Ticks, Update
 from kvorum.client.request import selector, to_seconds, whole_seconds
-from kvorum.client.retry import Limits, parse_endpoints, socket_in
 from kvorum.client.state import Config, tls_context
 from kvorum.client.txn import Comparison, Operation, Write
 from kvorum.client.values import decode
+from kvorum.client.wire import calls
+from kvorum.client.wire.calls import Range
+from kvorum.client.wire.feeds import HEARTBEAT_S, PAGE_SIZE, Pager, WatchFeed, WatchOptions
+from kvorum.client.wire.history_calls import HistoryPager
+from kvorum.client.wire.http import Identity, RenewToken, authorization, short_socket_path
+from kvorum.client.wire.retry import Limits, parse_endpoints, socket_in
 from kvorum.util import client_hooks
 
 if TYPE_CHECKING:

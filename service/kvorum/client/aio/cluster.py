@@ -1,11 +1,11 @@
 """Cluster status, membership, compaction and backups."""
 
-from kvorum.client import calls
 from kvorum.client.aio.backup import Backup
 from kvorum.client.aio.executor import Namespace
 from kvorum.client.errors import ClientError
 from kvorum.client.model import Duration, Members, NodeStatus
 from kvorum.client.request import to_seconds
+from kvorum.client.wire import calls
 
 
 class Cluster(Namespace):

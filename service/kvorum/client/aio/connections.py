@@ -18,9 +18,7 @@ from kvorum.client.aio.background import UNWIND_S, Cleanups, Work, resolve
 from kvorum.client.aio.httpx_adapter import HttpxAdapter  # A lazy import would block the loop.
 from kvorum.client.aio.pool import ConnectionPool
 from kvorum.client.aio.runtime import wait_for
-from kvorum.client.errors import ClientClosed, Refused
-from kvorum.client.http import is_fork_unsafe
-from kvorum.client.leasing import (
+from kvorum.client.coordination.leasing import (
     QUEUE_POLL_S,
     EntryOwners,
     Holder,
@@ -28,8 +26,10 @@ from kvorum.client.leasing import (
     QueueEntry,
     warn_of_wait,
 )
+from kvorum.client.errors import ClientClosed, Refused
 from kvorum.client.recipes import takes_argument
 from kvorum.client.state import ClientState, Config
+from kvorum.client.wire.http import is_fork_unsafe
 from kvorum.util.dns_async import AsyncResolver
 
 # --- Leases and leader jobs ------------------------------------------------------------------

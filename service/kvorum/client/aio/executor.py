@@ -6,6 +6,7 @@ from typing import TYPE_CHECKING, Any, TypeVar
 
 from kvorum.client.aio.connections import Connections
 from kvorum.client.aio.runtime import started
+from kvorum.client.coordination.leasing import CallStep, EntryOwners, Flow, lease_clock
 from kvorum.client.errors import (
     ClientClosed,
     ClientError,
@@ -14,12 +15,11 @@ from kvorum.client.errors import (
     Refused,
     Taken,
 )
-from kvorum.client.feeds import StreamInterrupted
-from kvorum.client.http import OnSend
-from kvorum.client.leasing import CallStep, EntryOwners, Flow, lease_clock
 from kvorum.client.model import Duration
 from kvorum.client.request import Call, Query, Response
-from kvorum.client.retry import NoResponse, Pause, Reply, Router, Send, Steps
+from kvorum.client.wire.feeds import StreamInterrupted
+from kvorum.client.wire.http import OnSend
+from kvorum.client.wire.retry import NoResponse, Pause, Reply, Router, Send, Steps
 
 if TYPE_CHECKING:
     from kvorum.client.aio.httpx_adapter import OpenStream

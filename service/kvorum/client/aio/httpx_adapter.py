@@ -13,24 +13,24 @@ import httpx
 from httpx_sse import EventSource, ServerSentEvent
 
 from kvorum.client.aio.pool import ConnectionPool
-from kvorum.client.feeds import StreamInterrupted
-from kvorum.client.http import (
+from kvorum.client.request import Query, Response
+from kvorum.client.state import Config
+from kvorum.client.wire.feeds import StreamInterrupted
+from kvorum.client.wire.http import (
     check_response_size,
     connect_failure,
     connection_failure,
     parse_origin,
     timeout_failure,
 )
-from kvorum.client.httpx_support import (
+from kvorum.client.wire.httpx_support import (
     POOL,
     build_request,
     httpx_failure,
     set_read_timeout,
     to_response,
 )
-from kvorum.client.request import Query, Response
-from kvorum.client.retry import NoResponse, Send
-from kvorum.client.state import Config
+from kvorum.client.wire.retry import NoResponse, Send
 from kvorum.util.dns import LookupFailed, host_and_port
 
 _STREAM_ERRORS = (httpx.RequestError, httpx.StreamError, ssl.SSLError)

@@ -6,13 +6,11 @@ from contextlib import suppress
 from functools import partial
 from typing import Protocol, Self
 
-from kvorum.client import calls
 from kvorum.client.aio.background import Background, Work, contained
 from kvorum.client.aio.connections import Lost
 from kvorum.client.aio.executor import Executor
-from kvorum.client.errors import ClientError, DeadlineExceeded, LeaseNotFound, Refused
-from kvorum.client.exclusive import Exclusive
-from kvorum.client.leasing import (
+from kvorum.client.coordination.exclusive import Exclusive
+from kvorum.client.coordination.leasing import (
     QUEUE_POLL_S,
     EntryRemoved,
     HeldEntry,
@@ -21,9 +19,11 @@ from kvorum.client.leasing import (
     lease_clock,
     new_lease_id,
 )
+from kvorum.client.errors import ClientError, DeadlineExceeded, LeaseNotFound, Refused
 from kvorum.client.model import Duration, LeaseInfo
 from kvorum.client.old_names import OldLeaseNames
 from kvorum.client.request import Call, to_seconds
+from kvorum.client.wire import calls
 
 OnLost = Callable[[], object]
 

@@ -1,10 +1,10 @@
 """Operations on leases by ID."""
 
-from kvorum.client import calls
 from kvorum.client.aio.executor import Namespace
 from kvorum.client.aio.streams import Items
-from kvorum.client.feeds import Pager
 from kvorum.client.model import Duration, LeaseInfo
+from kvorum.client.wire import calls
+from kvorum.client.wire.feeds import Pager
 
 
 class Leases(Namespace):

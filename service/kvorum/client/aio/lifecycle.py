@@ -31,11 +31,11 @@ from kvorum.client.aio.runtime import (
     started,
     wait_for,
 )
-from kvorum.client.http import WaitingCaller
-from kvorum.client.leasing import lease_clock
+from kvorum.client.coordination.leasing import lease_clock
 from kvorum.client.model import Duration
 from kvorum.client.recipes import current_worker
 from kvorum.client.request import fork_lock, to_seconds
+from kvorum.client.wire.http import WaitingCaller
 
 START_WAIT_S = 3.0
 

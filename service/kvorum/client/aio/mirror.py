@@ -6,7 +6,6 @@ from collections.abc import Callable, Iterable
 from functools import partial
 from typing import Any, Generic, Self, TypeVar
 
-from kvorum.client import calls
 from kvorum.client.aio.background import (
     contained,
     run_isolated,
@@ -22,14 +21,15 @@ from kvorum.client.errors import (
     TypeMismatch,
     Unavailable,
 )
-from kvorum.client.feeds import Pager
-from kvorum.client.fields import Checked
-from kvorum.client.mirror_cache import SavedKeys
-from kvorum.client.mirror_state import Callback, MirrorState, Pulse
+from kvorum.client.mirrors.mirror_cache import SavedKeys
+from kvorum.client.mirrors.mirror_state import Callback, MirrorState, Pulse
+from kvorum.client.mirrors.recorder_plan import is_outdated
 from kvorum.client.model import MISSING, Duration
 from kvorum.client.recipes import Retries, current_worker, is_outage
-from kvorum.client.recorder_plan import is_outdated
 from kvorum.client.request import to_seconds
+from kvorum.client.typed_settings.fields import Checked
+from kvorum.client.wire import calls
+from kvorum.client.wire.feeds import Pager
 
 T = TypeVar("T")
 

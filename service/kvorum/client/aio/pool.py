@@ -9,11 +9,12 @@ from collections.abc import AsyncGenerator, Callable
 from contextlib import aclosing, closing
 from typing import Any, cast
 
-from kvorum.client import http
-from kvorum.client.cluster_tag import KnownCluster
-from kvorum.client.dialing import DialPlan
 from kvorum.client.errors import UnexpectedAnswer
-from kvorum.client.http import (
+from kvorum.client.request import Query, Response
+from kvorum.client.wire import http
+from kvorum.client.wire.cluster_tag import KnownCluster
+from kvorum.client.wire.dialing import DialPlan
+from kvorum.client.wire.http import (
     CONNECTING_MAX,
     IDLE_MAX,
     IDLE_S,
@@ -22,8 +23,7 @@ from kvorum.client.http import (
     HttpOrigin,
     ResponseReader,
 )
-from kvorum.client.request import Query, Response
-from kvorum.client.retry import NoResponse, Send
+from kvorum.client.wire.retry import NoResponse, Send
 from kvorum.util.dns import AddrInfo, host_and_port
 from kvorum.util.dns_async import AsyncResolver
 

@@ -9,7 +9,6 @@ from contextvars import ContextVar
 from functools import partial
 from typing import Any, Generic, Self, TypeVar
 
-from kvorum.client import calls
 from kvorum.client.aio.background import (
     contained,
     is_interruption,
@@ -23,7 +22,7 @@ from kvorum.client.aio.lease import Lease, revoke_on_exit, revoke_or_warn
 from kvorum.client.aio.lifecycle import Recipe, Worker
 from kvorum.client.aio.mirror import Mirror  # noqa: F401  # A released import path.
 from kvorum.client.aio.runtime import current_runner, delays_exit, wait_for
-from kvorum.client.calls import Kind
+from kvorum.client.coordination.leasing import RESPONSE_S, ClaimPlan, lease_clock
 from kvorum.client.errors import (
     ClientClosed,
     ClientError,
@@ -32,10 +31,11 @@ from kvorum.client.errors import (
     Taken,
 )
 from kvorum.client.interruptions import is_clean_exit, raise_interruption
-from kvorum.client.leasing import RESPONSE_S, ClaimPlan, lease_clock
 from kvorum.client.model import MISSING, Duration, Json, Written
 from kvorum.client.recipes import Retries, current_worker, is_outage
 from kvorum.client.request import Call, frozen_value, to_seconds
+from kvorum.client.wire import calls
+from kvorum.client.wire.calls import Kind
 
 T = TypeVar("T")
 

@@ -1,6 +1,6 @@
 """Keeps a record up to date, beside the mirror's own work.
 
-This module only carries out the steps that :mod:`kvorum.client.recorder_plan` decides on.
+This module only carries out the steps that :mod:`kvorum.client.mirrors.recorder_plan` decides on.
 """
 
 import asyncio
@@ -13,22 +13,22 @@ from typing import TypeVar
 
 import msgspec
 
-from kvorum.client import calls
-from kvorum.client import recorder_plan as plan
 from kvorum.client.aio.background import Background, contained
 from kvorum.client.aio.executor import Executor
 from kvorum.client.aio.runtime import wait_for
 from kvorum.client.aio.streams import RangeItems
+from kvorum.client.coordination.leasing import lease_clock
 from kvorum.client.errors import DeadlineExceeded, LeaseNotFound, PermissionDenied, TooLarge
-from kvorum.client.feeds import Pager
 from kvorum.client.interruptions import raise_interruption
-from kvorum.client.leasing import lease_clock
-from kvorum.client.mirror_cache import SavedKeys
-from kvorum.client.mirror_record import MirrorRecord
-from kvorum.client.mirror_report import ValidationReport
+from kvorum.client.mirrors import recorder_plan as plan
+from kvorum.client.mirrors.mirror_cache import SavedKeys
+from kvorum.client.mirrors.mirror_record import MirrorRecord
+from kvorum.client.mirrors.mirror_report import ValidationReport
 from kvorum.client.model import KeyValue
 from kvorum.client.recipes import is_outage
 from kvorum.client.request import Call
+from kvorum.client.wire import calls
+from kvorum.client.wire.feeds import Pager
 from kvorum.util.text import printable
 
 T = TypeVar("T")

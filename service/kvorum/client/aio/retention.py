@@ -1,8 +1,8 @@
 """Prefixes that keep their own history."""
 
-from kvorum.client import history_calls
 from kvorum.client.aio.executor import Namespace
 from kvorum.client.model import Duration, RetainedPrefix, RetentionResult
+from kvorum.client.wire import history_calls
 
 
 class Retention(Namespace):

@@ -3,9 +3,7 @@
 from collections.abc import Iterable
 from datetime import timedelta
 
-from kvorum.client import calls
 from kvorum.client.aio.executor import Executor, Namespace
-from kvorum.client.calls import auth_list, auth_read, auth_write, role_path, token_path, user_path
 from kvorum.client.model import (
     Access,
     Duration,
@@ -19,6 +17,15 @@ from kvorum.client.model import (
     UsersModeName,
 )
 from kvorum.client.request import whole_seconds
+from kvorum.client.wire import calls
+from kvorum.client.wire.calls import (
+    auth_list,
+    auth_read,
+    auth_write,
+    role_path,
+    token_path,
+    user_path,
+)
 
 
 class Roles(Namespace):

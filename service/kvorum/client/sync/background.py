@@ -23,8 +23,8 @@ from time import monotonic
 from typing import Any, TypeVar
 from weakref import WeakSet
 
+from kvorum.client.coordination.leasing import sleep_intervals
 from kvorum.client.errors import ClientError, Refused
-from kvorum.client.http import WaitingCaller, leave_trace
 from kvorum.client.interruptions import (
     Aborted,
     clean_exit_returns,
@@ -32,8 +32,8 @@ from kvorum.client.interruptions import (
     is_thrown_by_gevent,
     raise_interruption,
 )
-from kvorum.client.leasing import sleep_intervals
 from kvorum.client.sync.runtime import is_cooperative, is_exiting, spawn
+from kvorum.client.wire.http import WaitingCaller, leave_trace
 
 T = TypeVar("T")
 Work = Callable[[], T]

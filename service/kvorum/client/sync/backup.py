@@ -4,16 +4,16 @@
 from collections.abc import Iterator
 from typing import TYPE_CHECKING, Self
 
-from kvorum.client import calls
-from kvorum.client.exclusive import Exclusive
-from kvorum.client.feeds import (
+from kvorum.client.coordination.exclusive import Exclusive
+from kvorum.client.sync.executor import Executor
+from kvorum.client.wire import calls
+from kvorum.client.wire.feeds import (
     BACKUP_START_TIMEOUT_S,
     BackupHead,
     StreamInterrupted,
     parse_backup_head,
     truncated_backup_error,
 )
-from kvorum.client.sync.executor import Executor
 
 if TYPE_CHECKING:
     from kvorum.client.sync.httpx_adapter import OpenStream

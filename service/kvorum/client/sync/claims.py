@@ -8,20 +8,9 @@ from contextlib import suppress
 from functools import partial
 from typing import Any, Self
 
-from kvorum.client import calls
-from kvorum.client.callers import CallSite
-from kvorum.client.calls import Kind
-from kvorum.client.errors import (
-    ClientError,
-    Conflict,
-    DeadlineExceeded,
-    InvalidRequest,
-    LeaseNotFound,
-    Taken,
-)
-from kvorum.client.feeds import LeaderFeed, Pager
-from kvorum.client.holding import Holding
-from kvorum.client.leasing import (
+from kvorum.client.coordination.callers import CallSite
+from kvorum.client.coordination.holding import Holding
+from kvorum.client.coordination.leasing import (
     ClaimPlan,
     HeldEntry,
     Holder,
@@ -30,15 +19,26 @@ from kvorum.client.leasing import (
     lease_clock,
     process_name,
 )
+from kvorum.client.coordination.sharing import Acquisition, background_context, notify
+from kvorum.client.errors import (
+    ClientError,
+    Conflict,
+    DeadlineExceeded,
+    InvalidRequest,
+    LeaseNotFound,
+    Taken,
+)
 from kvorum.client.model import Claim, ClaimQueue, Duration, Json, Observation
-from kvorum.client.retry import WRITE_RETRY_WINDOW_S
-from kvorum.client.sharing import Acquisition, background_context, notify
 from kvorum.client.sync.connections import Lost
 from kvorum.client.sync.executor import Executor, Namespace
 from kvorum.client.sync.lease import EntryChecks, LateRevocation, Lease, OnLost, OwnLease
 from kvorum.client.sync.runtime import current_runner
 from kvorum.client.sync.streams import Items, Stream
 from kvorum.client.txn import key
+from kvorum.client.wire import calls
+from kvorum.client.wire.calls import Kind
+from kvorum.client.wire.feeds import LeaderFeed, Pager
+from kvorum.client.wire.retry import WRITE_RETRY_WINDOW_S
 
 _log = logging.getLogger("kvorum.client")
 

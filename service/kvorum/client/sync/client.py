@@ -9,14 +9,9 @@ from pathlib import Path
 from types import UnionType
 from typing import TYPE_CHECKING, Any, Self, TypeVar, Unpack, overload
 
-from kvorum.client import calls
-from kvorum.client.calls import Range
 from kvorum.client.environment import DEFAULT_ENDPOINT, ClientOptions, Environment
 from kvorum.client.errors import NotFound, TypeMismatch
-from kvorum.client.feeds import HEARTBEAT_S, PAGE_SIZE, Pager, WatchFeed, WatchOptions
-from kvorum.client.history_calls import HistoryPager
-from kvorum.client.http import Identity, RenewToken, authorization, short_socket_path
-from kvorum.client.mirror_state import MirrorState
+from kvorum.client.mirrors.mirror_state import MirrorState
 from kvorum.client.model import (
     MISSING,
     BatchResult,
@@ -31,7 +26,6 @@ from kvorum.client.model import (
 from kvorum.client.old_names import OldClientNames
 from kvorum.client.recipes import AlreadyDecided, Once, Tick, Ticks, Update
 from kvorum.client.request import selector, to_seconds, whole_seconds
-from kvorum.client.retry import Limits, parse_endpoints, socket_in
 from kvorum.client.state import Config, tls_context
 from kvorum.client.sync.background import resolve
 from kvorum.client.sync.claims import Elections, Leadership, Lock, Locks, Semaphore
@@ -47,6 +41,12 @@ from kvorum.client.sync.streams import PastChanges, RangeItems, Watch
 from kvorum.client.sync.users import Users
 from kvorum.client.txn import Comparison, Operation, Write
 from kvorum.client.values import decode
+from kvorum.client.wire import calls
+from kvorum.client.wire.calls import Range
+from kvorum.client.wire.feeds import HEARTBEAT_S, PAGE_SIZE, Pager, WatchFeed, WatchOptions
+from kvorum.client.wire.history_calls import HistoryPager
+from kvorum.client.wire.http import Identity, RenewToken, authorization, short_socket_path
+from kvorum.client.wire.retry import Limits, parse_endpoints, socket_in
 from kvorum.util import client_hooks
 
 if TYPE_CHECKING:

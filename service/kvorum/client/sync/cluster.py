@@ -1,12 +1,12 @@
 # Generated from ../aio/cluster.py by tools/generate_client.py.
 """Cluster status, membership, compaction and backups."""
 
-from kvorum.client import calls
 from kvorum.client.errors import ClientError
 from kvorum.client.model import Duration, Members, NodeStatus
 from kvorum.client.request import to_seconds
 from kvorum.client.sync.backup import Backup
 from kvorum.client.sync.executor import Namespace
+from kvorum.client.wire import calls
 
 
 class Cluster(Namespace):

@@ -15,9 +15,7 @@ from time import monotonic
 from typing import TYPE_CHECKING, Any, Protocol, TypeVar
 from weakref import WeakSet
 
-from kvorum.client.errors import ClientClosed, Refused
-from kvorum.client.http import is_fork_unsafe
-from kvorum.client.leasing import (
+from kvorum.client.coordination.leasing import (
     QUEUE_POLL_S,
     EntryOwners,
     Holder,
@@ -25,6 +23,7 @@ from kvorum.client.leasing import (
     QueueEntry,
     warn_of_wait,
 )
+from kvorum.client.errors import ClientClosed, Refused
 from kvorum.client.recipes import takes_argument
 from kvorum.client.request import fork_lock
 from kvorum.client.state import ClientState, Config
@@ -32,6 +31,7 @@ from kvorum.client.sync.background import Cleanups, Work, resolve
 from kvorum.client.sync.gevent_dns import ClientResolver
 from kvorum.client.sync.pool import ConnectionPool
 from kvorum.client.sync.runtime import is_cooperative
+from kvorum.client.wire.http import is_fork_unsafe
 
 if TYPE_CHECKING:
     from kvorum.client.sync.httpx_adapter import HttpxAdapter

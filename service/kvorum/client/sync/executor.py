@@ -5,6 +5,7 @@ import threading
 from contextlib import ExitStack, suppress
 from typing import TYPE_CHECKING, Any, TypeVar
 
+from kvorum.client.coordination.leasing import CallStep, EntryOwners, Flow, lease_clock
 from kvorum.client.errors import (
     ClientClosed,
     ClientError,
@@ -13,14 +14,13 @@ from kvorum.client.errors import (
     Refused,
     Taken,
 )
-from kvorum.client.feeds import StreamInterrupted
-from kvorum.client.http import OnSend
-from kvorum.client.leasing import CallStep, EntryOwners, Flow, lease_clock
 from kvorum.client.model import Duration
 from kvorum.client.request import Call, Query, Response
-from kvorum.client.retry import NoResponse, Pause, Reply, Router, Send, Steps
 from kvorum.client.sync.connections import Connections
 from kvorum.client.sync.runtime import started
+from kvorum.client.wire.feeds import StreamInterrupted
+from kvorum.client.wire.http import OnSend
+from kvorum.client.wire.retry import NoResponse, Pause, Reply, Router, Send, Steps
 
 if TYPE_CHECKING:
     from kvorum.client.sync.httpx_adapter import OpenStream

@@ -9,21 +9,21 @@ from typing import ClassVar
 import httpx
 from httpx_sse import EventSource, ServerSentEvent
 
-from kvorum.client.feeds import StreamInterrupted
-from kvorum.client.http import check_response_size, parse_origin, timeout_failure
-from kvorum.client.httpx_support import (
+from kvorum.client.interruptions import raise_interruption
+from kvorum.client.request import Query, Response
+from kvorum.client.state import Config
+from kvorum.client.sync.pool import ConnectionPool, Deadline, shut_down, time_left_s
+from kvorum.client.sync.runtime import greenlet_timeout
+from kvorum.client.wire.feeds import StreamInterrupted
+from kvorum.client.wire.http import check_response_size, parse_origin, timeout_failure
+from kvorum.client.wire.httpx_support import (
     POOL,
     build_request,
     httpx_failure,
     set_read_timeout,
     to_response,
 )
-from kvorum.client.interruptions import raise_interruption
-from kvorum.client.request import Query, Response
-from kvorum.client.retry import NoResponse, Send
-from kvorum.client.state import Config
-from kvorum.client.sync.pool import ConnectionPool, Deadline, shut_down, time_left_s
-from kvorum.client.sync.runtime import greenlet_timeout
+from kvorum.client.wire.retry import NoResponse, Send
 from kvorum.util.dns import host_and_port
 
 

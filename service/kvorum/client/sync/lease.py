@@ -7,10 +7,8 @@ from contextlib import suppress
 from functools import partial
 from typing import Protocol, Self
 
-from kvorum.client import calls
-from kvorum.client.errors import ClientError, DeadlineExceeded, LeaseNotFound, Refused
-from kvorum.client.exclusive import Exclusive
-from kvorum.client.leasing import (
+from kvorum.client.coordination.exclusive import Exclusive
+from kvorum.client.coordination.leasing import (
     QUEUE_POLL_S,
     EntryRemoved,
     HeldEntry,
@@ -19,12 +17,14 @@ from kvorum.client.leasing import (
     lease_clock,
     new_lease_id,
 )
+from kvorum.client.errors import ClientError, DeadlineExceeded, LeaseNotFound, Refused
 from kvorum.client.model import Duration, LeaseInfo
 from kvorum.client.old_names import OldLeaseNames
 from kvorum.client.request import Call, to_seconds
 from kvorum.client.sync.background import Background, Work, contained
 from kvorum.client.sync.connections import Lost
 from kvorum.client.sync.executor import Executor
+from kvorum.client.wire import calls
 
 OnLost = Callable[[], object]
 

@@ -1,11 +1,11 @@
 # Generated from ../aio/leases.py by tools/generate_client.py.
 """Operations on leases by ID."""
 
-from kvorum.client import calls
-from kvorum.client.feeds import Pager
 from kvorum.client.model import Duration, LeaseInfo
 from kvorum.client.sync.executor import Namespace
 from kvorum.client.sync.streams import Items
+from kvorum.client.wire import calls
+from kvorum.client.wire.feeds import Pager
 
 
 class Leases(Namespace):

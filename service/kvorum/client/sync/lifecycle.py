@@ -21,8 +21,7 @@ from collections.abc import Callable
 from functools import partial
 from typing import Generic, Self, TypeVar
 
-from kvorum.client.http import WaitingCaller
-from kvorum.client.leasing import lease_clock
+from kvorum.client.coordination.leasing import lease_clock
 from kvorum.client.model import Duration
 from kvorum.client.recipes import current_worker
 from kvorum.client.request import fork_lock, to_seconds
@@ -37,6 +36,7 @@ from kvorum.client.sync.runtime import (
     started,
     wait_for,
 )
+from kvorum.client.wire.http import WaitingCaller
 
 START_WAIT_S = 3.0
 

@@ -10,11 +10,13 @@ from contextlib import suppress
 from time import monotonic
 from typing import TYPE_CHECKING, Any
 
-from kvorum.client import http
-from kvorum.client.cluster_tag import KnownCluster
-from kvorum.client.dialing import DialPlan
 from kvorum.client.errors import UnexpectedAnswer
-from kvorum.client.http import (
+from kvorum.client.interruptions import raise_interruption
+from kvorum.client.request import Query, Response
+from kvorum.client.wire import http
+from kvorum.client.wire.cluster_tag import KnownCluster
+from kvorum.client.wire.dialing import DialPlan
+from kvorum.client.wire.http import (
     CONNECTING_MAX,
     IDLE_MAX,
     IDLE_S,
@@ -23,13 +25,11 @@ from kvorum.client.http import (
     HttpOrigin,
     ResponseReader,
 )
-from kvorum.client.interruptions import raise_interruption
-from kvorum.client.request import Query, Response
-from kvorum.client.retry import NoResponse, Send
+from kvorum.client.wire.retry import NoResponse, Send
 from kvorum.util.dns import AddrInfo, Resolver
 
 if TYPE_CHECKING:
-    from kvorum.client.tls import FileContext
+    from kvorum.client.wire.tls import FileContext
 
 _READ_BYTES = 64 << 10
 

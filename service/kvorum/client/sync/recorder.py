@@ -1,7 +1,7 @@
 # Generated from ../aio/recorder.py by tools/generate_client.py.
 """Keeps a record up to date, beside the mirror's own work.
 
-This module only carries out the steps that :mod:`kvorum.client.recorder_plan` decides on.
+This module only carries out the steps that :mod:`kvorum.client.mirrors.recorder_plan` decides on.
 """
 
 import logging
@@ -14,15 +14,13 @@ from typing import TypeVar
 
 import msgspec
 
-from kvorum.client import calls
-from kvorum.client import recorder_plan as plan
+from kvorum.client.coordination.leasing import lease_clock
 from kvorum.client.errors import DeadlineExceeded, LeaseNotFound, PermissionDenied, TooLarge
-from kvorum.client.feeds import Pager
 from kvorum.client.interruptions import raise_interruption
-from kvorum.client.leasing import lease_clock
-from kvorum.client.mirror_cache import SavedKeys
-from kvorum.client.mirror_record import MirrorRecord
-from kvorum.client.mirror_report import ValidationReport
+from kvorum.client.mirrors import recorder_plan as plan
+from kvorum.client.mirrors.mirror_cache import SavedKeys
+from kvorum.client.mirrors.mirror_record import MirrorRecord
+from kvorum.client.mirrors.mirror_report import ValidationReport
 from kvorum.client.model import KeyValue
 from kvorum.client.recipes import is_outage
 from kvorum.client.request import Call
@@ -30,6 +28,8 @@ from kvorum.client.sync.background import Background, contained
 from kvorum.client.sync.executor import Executor
 from kvorum.client.sync.runtime import wait_for
 from kvorum.client.sync.streams import RangeItems
+from kvorum.client.wire import calls
+from kvorum.client.wire.feeds import Pager
 from kvorum.util.text import printable
 
 T = TypeVar("T")

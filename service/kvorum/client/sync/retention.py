@@ -1,9 +1,9 @@
 # Generated from ../aio/retention.py by tools/generate_client.py.
 """Prefixes that keep their own history."""
 
-from kvorum.client import history_calls
 from kvorum.client.model import Duration, RetainedPrefix, RetentionResult
 from kvorum.client.sync.executor import Namespace
+from kvorum.client.wire import history_calls
 
 
 class Retention(Namespace):

@@ -25,7 +25,7 @@ from functools import cache
 from importlib import import_module
 from typing import Any, TypeVar
 
-from kvorum.client.leasing import lease_clock
+from kvorum.client.coordination.leasing import lease_clock
 from kvorum.client.recipes import current_worker
 from kvorum.util.threads import start_thread
 

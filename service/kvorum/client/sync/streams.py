@@ -6,13 +6,13 @@ from collections.abc import Iterator
 from datetime import datetime
 from typing import TYPE_CHECKING, Any, Generic, Self, TypeVar
 
+from kvorum.client.coordination.exclusive import Exclusive
 from kvorum.client.errors import ClientClosed
-from kvorum.client.exclusive import Exclusive
-from kvorum.client.feeds import Feed, Pager, StreamInterrupted, WatchFeed
-from kvorum.client.history_calls import HistoryPager, utc
 from kvorum.client.model import Change, Duration, KeyValue, PastChange
 from kvorum.client.request import to_seconds
 from kvorum.client.sync.executor import Executor
+from kvorum.client.wire.feeds import Feed, Pager, StreamInterrupted, WatchFeed
+from kvorum.client.wire.history_calls import HistoryPager, utc
 
 if TYPE_CHECKING:
     from kvorum.client.sync.httpx_adapter import OpenStream

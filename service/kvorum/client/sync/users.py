@@ -4,8 +4,6 @@
 from collections.abc import Iterable
 from datetime import timedelta
 
-from kvorum.client import calls
-from kvorum.client.calls import auth_list, auth_read, auth_write, role_path, token_path, user_path
 from kvorum.client.model import (
     Access,
     Duration,
@@ -20,6 +18,15 @@ from kvorum.client.model import (
 )
 from kvorum.client.request import whole_seconds
 from kvorum.client.sync.executor import Executor, Namespace
+from kvorum.client.wire import calls
+from kvorum.client.wire.calls import (
+    auth_list,
+    auth_read,
+    auth_write,
+    role_path,
+    token_path,
+    user_path,
+)
 
 
 class Roles(Namespace):

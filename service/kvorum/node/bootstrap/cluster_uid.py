@@ -5,8 +5,8 @@ its predecessor. The UID is random. The leader proposes it as soon as the format
 the first one in the log is permanent. A cluster that continues another, after a restore or
 ``kvorum recover``, proposes the UID that it inherited instead.
 
-Clients see both in the cluster *tag*, ``ID:UID``. :mod:`kvorum.client.cluster_tag` describes what
-they do with it.
+Clients see both in the cluster *tag*, ``ID:UID``. :mod:`kvorum.client.wire.cluster_tag` describes
+what they do with it.
 """
 
 from collections.abc import Callable

@@ -31,9 +31,9 @@ from pydantic import (
 )
 from pydantic_settings import BaseSettings
 
-from kvorum.client.fields import Fields
 from kvorum.client.model import KeyValue
 from kvorum.client.settings import KvorumSettingsSource
+from kvorum.client.typed_settings.fields import Fields
 
 HERE = Path(__file__).parent
 REJECTED = "-"

@@ -7,8 +7,9 @@ from pathlib import Path
 import pytest
 
 from kvorum.backup.keys import BackupKeys
-from kvorum.client import Client, history_calls
-from kvorum.client.calls import read_call
+from kvorum.client import Client
+from kvorum.client.wire import history_calls
+from kvorum.client.wire.calls import read_call
 from kvorum.restore.load import load_backup
 from kvorum.storage.fs import OsFileSystem
 from tests.integration.cli.backup.conftest import PATIENT

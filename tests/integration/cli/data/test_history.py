@@ -7,9 +7,10 @@ from datetime import UTC, datetime, timedelta
 import pytest
 from msgspec.structs import replace
 
-from kvorum.client import Client, calls
-from kvorum.client.history_calls import ChangesPage
+from kvorum.client import Client
 from kvorum.client.request import Response
+from kvorum.client.wire import calls
+from kvorum.client.wire.history_calls import ChangesPage
 from tests.support.cli.command_line import CommandLine
 from tests.support.nodes import NodeProcess
 from tests.support.wait import eventually

@@ -9,10 +9,11 @@ from random import Random
 import pytest
 
 from kvorum.cli.console import Console
-from kvorum.client import Client, calls
+from kvorum.client import Client
 from kvorum.client.request import Response
 from kvorum.client.tool_client import ToolClient
 from kvorum.client.txn import delete, put
+from kvorum.client.wire import calls
 from tests.support.cli.command_line import CommandLine
 from tests.support.nodes import NodeProcess
 

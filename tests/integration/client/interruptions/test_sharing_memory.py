@@ -6,7 +6,7 @@ from typing import Any
 
 import pytest
 
-from kvorum.client.sharing import Acquisition
+from kvorum.client.coordination.sharing import Acquisition
 from tests.integration.client.interruptions.application import TTL_S, Application
 from tests.integration.client.interruptions.sharing_programs import join, revoke, spawn_in_pool
 from tests.support.client.scripted import settled

@@ -5,7 +5,7 @@ import pytest
 
 from kvorum.cli.cluster_view import ClusterStatus, status_call
 from kvorum.client.request import Response
-from kvorum.client.retry import error_for
+from kvorum.client.wire.retry import error_for
 from kvorum.schemas.health_issues import Kind
 from tests.support.cli.documented_status import documented
 

@@ -14,7 +14,7 @@ from kvorum.cli.live import RED
 from kvorum.cli.parsers.common import load
 from kvorum.cli.status import Overview, exit_of, fields, plain, screen
 from kvorum.client.model import RetainedPrefix
-from kvorum.client.retry import Cause
+from kvorum.client.wire.retry import Cause
 from kvorum.schemas.health_issues import Health, HealthIssue, Kind
 from kvorum.schemas.member_status import MemberStatusItem, MemberStoreItem
 from kvorum.schemas.replace_token import ReplaceToken

@@ -6,7 +6,7 @@ import httpx
 import pytest
 
 from kvorum.cli import leases
-from kvorum.client import leasing
+from kvorum.client.coordination import leasing
 from tests.support.cli.command_line import CommandLine
 from tests.support.client.scripted import ok, problem_response
 from tests.unit.cli.leases.conftest import InterceptedCluster

@@ -9,7 +9,7 @@ from typing import Any
 import httpx
 import pytest
 
-from kvorum.client import leasing
+from kvorum.client.coordination import leasing
 from kvorum.client.errors import LeaseNotFound, NotSignedIn
 from tests.support.client.fake_cluster import FakeCluster, until
 from tests.support.client.scripted import (

@@ -8,7 +8,8 @@ from typing import Any
 import httpx
 import pytest
 
-from kvorum.client import leasing
+from kvorum.client.coordination import leasing
+from kvorum.client.coordination.leasing import lease_clock
 from kvorum.client.errors import (
     ClientClosed,
     Conflict,
@@ -18,7 +19,6 @@ from kvorum.client.errors import (
     Taken,
     Unavailable,
 )
-from kvorum.client.leasing import lease_clock
 from tests.support.client.fake_cluster import FakeCluster, until
 from tests.support.client.scripted import (
     Handler,

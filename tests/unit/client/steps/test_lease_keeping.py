@@ -5,7 +5,7 @@ from typing import Any
 
 import pytest
 
-from kvorum.client.calls import Kind
+from kvorum.client.coordination.leasing import CallStep, ClaimPlan, Flow, Keeper
 from kvorum.client.errors import (
     ClientClosed,
     ClientError,
@@ -18,10 +18,10 @@ from kvorum.client.errors import (
     Unavailable,
     WriteUnconfirmed,
 )
-from kvorum.client.leasing import CallStep, ClaimPlan, Flow, Keeper
 from kvorum.client.model import Claim, LeaseInfo
 from kvorum.client.request import Call
-from kvorum.client.retry import Pause
+from kvorum.client.wire.calls import Kind
+from kvorum.client.wire.retry import Pause
 
 
 def test_a_keepalive_is_due_after_a_third_of_the_time() -> None:

@@ -20,9 +20,9 @@ These cases remain exposed to a DNS outage:
 from collections.abc import Iterator, Sequence
 from random import SystemRandom
 
-from kvorum.client.cluster_tag import KnownCluster
-from kvorum.client.http import parse_origin
-from kvorum.client.retry import Send
+from kvorum.client.wire.cluster_tag import KnownCluster
+from kvorum.client.wire.http import parse_origin
+from kvorum.client.wire.retry import Send
 from kvorum.util.dns import Addresses, AddrInfo, alternating_families
 
 _random = SystemRandom().random

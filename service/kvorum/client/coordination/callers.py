@@ -4,7 +4,8 @@ A caller marks its context when it acquires or releases. A task inherits the mar
 has started it, and a thread usually does not. A pool's thread keeps its context between jobs, so
 a job is recognized by its stack frame.
 
-This module is frozen, like :mod:`kvorum.client.sharing`, which explains what it is for.
+This module is frozen, like :mod:`kvorum.client.coordination.sharing`, which explains what it is
+for.
 """
 
 import inspect

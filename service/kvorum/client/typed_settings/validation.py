@@ -25,18 +25,23 @@ from typing import Any, NamedTuple
 
 import msgspec
 
-from kvorum.client import exact_json
-from kvorum.client.construction import (
+from kvorum.client.model import MISSING
+from kvorum.client.typed_settings import exact_json
+from kvorum.client.typed_settings.construction import (
     UndefinedType,
     bypass_converter,
     check_member,
     without_converter,
 )
-from kvorum.client.exact_json import Number
-from kvorum.client.field_matching import ExpectedNumber, FieldPath
-from kvorum.client.model import MISSING
-from kvorum.client.redaction import CHANCE_CHARACTERS, quoting, texts_of, unless_quoting
-from kvorum.client.type_hints import members_of, model_of
+from kvorum.client.typed_settings.exact_json import Number
+from kvorum.client.typed_settings.field_matching import ExpectedNumber, FieldPath
+from kvorum.client.typed_settings.redaction import (
+    CHANCE_CHARACTERS,
+    quoting,
+    texts_of,
+    unless_quoting,
+)
+from kvorum.client.typed_settings.type_hints import members_of, model_of
 from kvorum.client.values import load_model
 
 _Build = Callable[[Any], object]

@@ -35,7 +35,7 @@ from httptools import (
 from kvorum.client.errors import ClientError, InvalidRequest, UnexpectedAnswer
 from kvorum.client.interruptions import raise_interruption
 from kvorum.client.request import Call, Query, Response
-from kvorum.client.retry import PROBE, UNIX, Cause, NoResponse, Send
+from kvorum.client.wire.retry import PROBE, UNIX, Cause, NoResponse, Send
 from kvorum.util.dns import LookupFailed, Name
 from kvorum.util.saved_text import with_home
 

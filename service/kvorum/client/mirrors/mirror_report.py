@@ -8,10 +8,10 @@ import msgspec
 from msgspec.structs import replace
 
 from kvorum.client.errors import ClientError
-from kvorum.client.fields import Checked, Fields
-from kvorum.client.mirror_cache import SavedKeys
-from kvorum.client.mirror_record import Version
+from kvorum.client.mirrors.mirror_cache import SavedKeys
+from kvorum.client.mirrors.mirror_record import Version
 from kvorum.client.model import MISSING, KeyValue
+from kvorum.client.typed_settings.fields import Checked, Fields
 from kvorum.schemas.verdicts import Remark, StoredVerdict
 
 VERDICT_BYTES_MAX = 16 << 10

@@ -65,8 +65,15 @@ from contextvars import Context, ContextVar, copy_context
 from dataclasses import dataclass
 from typing import Any, Generic, TypeVar, cast
 
-from kvorum.client.callers import Caller, CallSite, TaskOrThread, acquirer, mark_context, releaser
-from kvorum.client.leasing import Holder
+from kvorum.client.coordination.callers import (
+    Caller,
+    CallSite,
+    TaskOrThread,
+    acquirer,
+    mark_context,
+    releaser,
+)
+from kvorum.client.coordination.leasing import Holder
 from kvorum.client.txn import Comparison
 
 _notified: ContextVar["Acquisition | None"] = ContextVar("kvorum_notified", default=None)

@@ -28,8 +28,8 @@ from typing import Literal, NamedTuple, assert_never
 from msgspec import Struct
 from msgspec.structs import replace
 
-from kvorum.client.mirror_cache import SavedKeys
-from kvorum.client.mirror_record import (
+from kvorum.client.mirrors.mirror_cache import SavedKeys
+from kvorum.client.mirrors.mirror_record import (
     Batch,
     MirrorRecord,
     StoredCopy,
@@ -37,7 +37,7 @@ from kvorum.client.mirror_record import (
     covers,
     decode_verdict,
 )
-from kvorum.client.mirror_report import ValidationReport, bounded, version_of
+from kvorum.client.mirrors.mirror_report import ValidationReport, bounded, version_of
 from kvorum.client.model import KeyValue
 from kvorum.schemas.verdicts import StoredVerdict
 

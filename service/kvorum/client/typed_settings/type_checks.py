@@ -23,7 +23,7 @@ from typing import Any
 from pydantic_core import SchemaValidator
 from pydantic_core.core_schema import with_default_schema
 
-from kvorum.client.validation import SourceChecks
+from kvorum.client.typed_settings.validation import SourceChecks
 
 _VALIDATORS = ("function-before", "function-after", "function-wrap", "function-plain")
 _NOT_NEEDED = ("metadata", "serialization", "computed_fields", "json_schema_input_schema")

@@ -26,9 +26,9 @@ from difflib import get_close_matches
 from enum import Enum
 from typing import Any, NamedTuple
 
-from kvorum.client import exact_json
-from kvorum.client.exact_json import Number
-from kvorum.client.type_hints import (
+from kvorum.client.typed_settings import exact_json
+from kvorum.client.typed_settings.exact_json import Number
+from kvorum.client.typed_settings.type_hints import (
     Converted,
     Field,
     Variant,

@@ -3,10 +3,9 @@
 from collections.abc import Callable
 from typing import Any, ClassVar, Generic, Self
 
-from kvorum.client import calls, errors
-from kvorum.client.callers import TaskOrThread
-from kvorum.client.calls import Kind
-from kvorum.client.leasing import (
+from kvorum.client import errors
+from kvorum.client.coordination.callers import TaskOrThread
+from kvorum.client.coordination.leasing import (
     ClaimPlan,
     Flag,
     Holder,
@@ -15,18 +14,20 @@ from kvorum.client.leasing import (
     lease_clock,
     warn_of_wait,
 )
+from kvorum.client.coordination.sharing import A, Acquisitions
 from kvorum.client.model import Duration, Json
 from kvorum.client.old_names import KeepsOldNames
 from kvorum.client.request import to_seconds
-from kvorum.client.sharing import A, Acquisitions
 from kvorum.client.txn import AllOf, Comparison
+from kvorum.client.wire import calls
+from kvorum.client.wire.calls import Kind
 
 
 class Holding(KeepsOldNames, Generic[A]):
     """The local state of a lock or leadership, whether or not it is currently held.
 
     The objects that ``acquire()`` returns share all attributes with the original one, except for
-    their table of acquisitions (:mod:`kvorum.client.sharing`).
+    their table of acquisitions (:mod:`kvorum.client.coordination.sharing`).
     """
 
     __slots__ = ("_acquisitions",)

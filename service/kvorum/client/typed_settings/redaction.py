@@ -8,7 +8,7 @@ import re
 from collections.abc import Iterable
 from functools import lru_cache
 
-from kvorum.client.exact_json import Number
+from kvorum.client.typed_settings.exact_json import Number
 
 MESSAGE_CHARACTERS_MAX = 200
 

@@ -7,13 +7,13 @@ from dataclasses import dataclass, field
 from types import MappingProxyType
 from typing import Any, NamedTuple, Protocol
 
-from kvorum.client import exact_json
-from kvorum.client.construction import build_settings
 from kvorum.client.errors import ClientError, TypeMismatch
-from kvorum.client.field_matching import FieldPath, Matcher
 from kvorum.client.model import MISSING, KeyValue
 from kvorum.client.request import to_text
-from kvorum.client.validation import (
+from kvorum.client.typed_settings import exact_json
+from kvorum.client.typed_settings.construction import build_settings
+from kvorum.client.typed_settings.field_matching import FieldPath, Matcher
+from kvorum.client.typed_settings.validation import (
     SourceChecks,
     as_arguments,
     drop_invalid,
@@ -21,7 +21,7 @@ from kvorum.client.validation import (
     is_at,
     validate,
 )
-from kvorum.client.wording import Wording, dotted
+from kvorum.client.typed_settings.wording import Wording, dotted
 from kvorum.schemas.verdicts import Remark
 from kvorum.util.text import printable
 

@@ -17,7 +17,7 @@ anything else            another cluster, or a new one       skip
 A restore at other addresses may be a copy that runs beside the original, such as staging. It is
 followed only at an endpoint that used to lead to the original. Data without a UID passes its
 cluster ID on as the UID. No restore is followed at an address that DNS has not just returned
-(:mod:`kvorum.client.dialing`).
+(:mod:`kvorum.client.wire.dialing`).
 
 Earlier releases neither send nor check tags. A cluster that has a UID has no such member, so an
 endpoint is probed before its first request, and skipped if it responds without a tag.

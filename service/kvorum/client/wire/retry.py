@@ -13,8 +13,8 @@ learns the URL when an endpoint reports that it is the leader. Until then, calls
 the leader go to endpoints that have not been ruled out. This finds the leader without extra
 requests.
 
-Each attempt names the cluster that it is meant for (:mod:`kvorum.client.cluster_tag`). A write also
-carries a log index from before its first attempt, so that the cluster can reject an abandoned
+Each attempt names the cluster that it is meant for (:mod:`kvorum.client.wire.cluster_tag`). A write
+also carries a log index from before its first attempt, so that the cluster can reject an abandoned
 attempt that arrives after the outcome was evicted. The client learns a newer index only from such a
 rejection, and then retries at once.
 """
@@ -35,9 +35,9 @@ from msgspec import Struct, field
 from msgspec.structs import replace
 
 from kvorum.client import errors
-from kvorum.client.cluster_tag import KnownCluster, cluster_id_of
 from kvorum.client.errors import ClientError, InvalidRequest, OutcomeUnknown, Problem
 from kvorum.client.request import Call, Query, Response, also_dataclass, from_json
+from kvorum.client.wire.cluster_tag import KnownCluster, cluster_id_of
 
 # --- Endpoint selection ----------------------------------------------------------------------
 

@@ -29,7 +29,7 @@ from typing import Annotated, Any, NamedTuple, get_args, get_origin
 
 from msgspec import ValidationError
 
-from kvorum.client.type_hints import (
+from kvorum.client.typed_settings.type_hints import (
     Attribute,
     Converted,
     Variant,

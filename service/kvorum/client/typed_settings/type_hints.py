@@ -39,7 +39,7 @@ from typing import (
 
 from msgspec import Struct, inspect, structs
 
-from kvorum.client import exact_json
+from kvorum.client.typed_settings import exact_json
 
 if sys.version_info >= (3, 14):
     from annotationlib import Format

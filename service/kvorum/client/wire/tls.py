@@ -11,7 +11,7 @@ from pathlib import Path
 from typing import Any, Self
 
 from kvorum.client.errors import InvalidRequest
-from kvorum.client.http import FileName
+from kvorum.client.wire.http import FileName
 
 _log = logging.getLogger("kvorum.client")
 

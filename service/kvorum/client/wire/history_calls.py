@@ -5,8 +5,6 @@ from datetime import UTC, datetime, timedelta
 
 from msgspec import UNSET, Struct, UnsetType
 
-from kvorum.client.calls import read_call, reader, write_call
-from kvorum.client.feeds import Pager
 from kvorum.client.model import (
     Author,
     Duration,
@@ -17,6 +15,8 @@ from kvorum.client.model import (
     RetentionResult,
 )
 from kvorum.client.request import Call, Query, Response, WireKeyValue, decoded, flag, to_seconds
+from kvorum.client.wire.calls import read_call, reader, write_call
+from kvorum.client.wire.feeds import Pager
 
 _EPOCH = datetime.fromtimestamp(0, UTC)
 

@@ -13,20 +13,20 @@ from typing import Any, Generic, TypeVar
 
 from msgspec.structs import replace
 
+from kvorum.client.coordination.leasing import lease_clock
 from kvorum.client.errors import (
     ClientError,
     InvalidRequest,
     TypeMismatch,
     Unavailable,
 )
-from kvorum.client.feeds import WatchFeed, WatchOptions, silence_limit_s
-from kvorum.client.fields import Checked, Fields, StandIn
-from kvorum.client.leasing import lease_clock
-from kvorum.client.mirror_cache import CacheFile, Reader, SavedKeys
-from kvorum.client.mirror_record import MirrorRecord
-from kvorum.client.mirror_report import ValidationReport, changed_keys, report_of
+from kvorum.client.mirrors.mirror_cache import CacheFile, Reader, SavedKeys
+from kvorum.client.mirrors.mirror_record import MirrorRecord
+from kvorum.client.mirrors.mirror_report import ValidationReport, changed_keys, report_of
 from kvorum.client.model import MISSING, Change, KeyValue
 from kvorum.client.request import Response, whole_seconds
+from kvorum.client.typed_settings.fields import Checked, Fields, StandIn
+from kvorum.client.wire.feeds import WatchFeed, WatchOptions, silence_limit_s
 from kvorum.schemas.verdicts import Remark, is_record
 from kvorum.util.text import printable
 

@@ -8,8 +8,8 @@ is replaced with its position, as in ``quotas.<member 2>``.
 from collections.abc import Collection, Iterator
 from functools import cached_property
 
-from kvorum.client.field_matching import FieldPath, Matcher
-from kvorum.client.validation import Failure
+from kvorum.client.typed_settings.field_matching import FieldPath, Matcher
+from kvorum.client.typed_settings.validation import Failure
 from kvorum.schemas.verdicts import Remark
 from kvorum.util.text import printable
 

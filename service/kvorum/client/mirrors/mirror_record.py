@@ -29,10 +29,10 @@ import msgspec
 from msgspec.structs import replace
 
 from kvorum.client import txn
-from kvorum.client.calls import Range
 from kvorum.client.errors import InvalidRequest
-from kvorum.client.mirror_cache import SavedKeys
+from kvorum.client.mirrors.mirror_cache import SavedKeys
 from kvorum.client.model import KeyValue
+from kvorum.client.wire.calls import Range
 from kvorum.schemas.verdicts import COPY, VERDICT, StoredVerdict, record_folder
 from kvorum.util.text import printable
 

@@ -7,9 +7,9 @@ commands take to run.
 import httpx
 
 from kvorum.client.errors import InvalidRequest
-from kvorum.client.http import NO_REST_PORT, base_url, connection_failure, context_headers
 from kvorum.client.request import Query, Response
-from kvorum.client.retry import NoResponse, Send
+from kvorum.client.wire.http import NO_REST_PORT, base_url, connection_failure, context_headers
+from kvorum.client.wire.retry import NoResponse, Send
 
 POOL = httpx.Limits(max_connections=1000, max_keepalive_connections=0)
 """No keep-alive: each stream has its own connection. The next stream may go to another node, and

@@ -1,0 +1,688 @@
+"""The logic of keeping leases alive and of acquiring locks and leaderships. No I/O.
+
+The cluster decides when a lease expires. The client measures the TTL from the moment it *sent* the
+grant or keep-alive, on a clock that keeps running during suspend. It therefore always considers a
+lease lost before the cluster expires it.
+
+Locks and elections are queues with one entry (a claim) per lease. :class:`ClaimPlan` acquires one
+by repeated long polls, renewing its lease between them. Like ``retry.attempts``, it is a generator:
+it yields steps, and the executor performs them.
+
+The cluster cannot distinguish two holders that share a lease, so :class:`EntryOwners` makes them
+exclude each other within one client.
+"""
+
+import logging
+import math
+import os
+import platform
+import time
+from collections.abc import Callable, Generator, Iterable, Iterator
+from contextlib import contextmanager, suppress
+from functools import partial
+from threading import RLock
+from typing import Any, Generic, NamedTuple, Protocol, TypeVar
+from uuid import uuid4
+from weakref import WeakValueDictionary
+
+from msgspec import Struct
+from msgspec.structs import replace
+
+from kvorum.client import errors
+from kvorum.client.errors import ClientError, LeaseNotFound, Refused, Taken, Unavailable
+from kvorum.client.model import Claim, Json, KeyValue, LeaseInfo
+from kvorum.client.request import Call
+from kvorum.client.txn import key, put
+from kvorum.client.wire import calls
+from kvorum.client.wire.calls import Kind
+from kvorum.client.wire.feeds import Pager, WatchFeed, WatchOptions
+from kvorum.client.wire.retry import Pause
+
+# --- Keep-alives and acquisition -------------------------------------------------------------
+
+T = TypeVar("T")
+
+_WAIT_S = 10.0
+"""The longest single long poll. It bounds the time lost if the node dies during the poll."""
+
+_CALL_S_MIN = 1.0
+"""The minimum time for an acquisition, and for one of its polls in addition to the wait."""
+
+RESPONSE_S = 0.5
+"""The time for a request that is due at the caller's deadline, by which it can overrun that."""
+
+_TRY_S = 3.0
+"""The time for an acquisition that does not wait for the holder. It outlasts a leader election."""
+
+_BRIEF_S = 0.1
+"""The timeout for a cleanup call if the cluster has just failed to respond."""
+
+_WITHDRAW_S = 5.0
+"""The timeout for leaving the queue. If that fails, the entry goes when its lease expires."""
+
+_TOO_SOON_S = 0.2
+"""The delay before the next poll if a node returned early, for example because it is stopping."""
+
+
+class CallStep(Struct, frozen=True):
+    """A step of a flow: make ``call`` and reply with its result.
+
+    ``timeout_s`` applies if it is shorter than the client's.
+    With ``feed``, the call opens a watch, and the reply is whether it delivered a change.
+    """
+
+    call: Call[Any]
+    timeout_s: float = math.inf
+    feed: WatchFeed | None = None
+
+
+Flow = Generator[CallStep | Pause, Any, T]
+"""A sequence of calls as a generator. The executor sends in results and throws in errors."""
+
+
+class Keeper:
+    """The client's conservative estimate of a lease's expiry, and its keep-alive schedule."""
+
+    def __init__(self, lease: str, ttl_s: float, sent_s: float) -> None:
+        self.lease = lease
+        self.ttl_s = ttl_s
+        self.ends_s = sent_s + ttl_s
+
+    def renewed(self, sent_s: float, ttl_s: float) -> None:
+        """Record a successful keep-alive that was sent at ``sent_s``."""
+        self.ttl_s = ttl_s
+        self.ends_s = max(self.ends_s, sent_s + ttl_s)
+
+    def remaining_s(self, now_s: float) -> float:
+        return max(0.0, self.ends_s - now_s)
+
+    def pause_s(self, now_s: float) -> float:
+        """Return the delay until the next keep-alive.
+
+        It is due a third of the TTL after the last success. After that it is retried every
+        twentieth of the TTL.
+        """
+        since_s = self.ttl_s - self.remaining_s(now_s)
+        return max(self.ttl_s / 3 - since_s, min(self.ttl_s / 20, self.remaining_s(now_s)))
+
+    def is_due(self, now_s: float) -> bool:
+        """Return whether it is time to send a keep-alive."""
+        return self.pause_s(now_s) <= self.ttl_s / 20
+
+    def has_ended(self, now_s: float) -> bool:
+        return now_s >= self.ends_s
+
+
+def is_transient(error: BaseException) -> bool:
+    """Return whether a retry may succeed. That includes a 401, since the token may be renewed."""
+    return isinstance(error, errors.NotSignedIn) or not isinstance(error, Refused)
+
+
+def process_name() -> str:
+    """Return ``HOST:PID``, by which operators recognise a holder that gave no value."""
+    return f"{platform.node()}:{os.getpid()}"
+
+
+class RecentOutage:
+    """Whether a client has just waited for the cluster in vain, while starting or stopping.
+
+    An application does both for several recipes in a row, and only the first should wait in full.
+    """
+
+    _REMEMBERED_S = 5.0
+
+    def __init__(self) -> None:
+        self._until_s = -math.inf
+
+    def timeout_s(self, full_s: float) -> float:
+        return min(full_s, _BRIEF_S) if lease_clock() < self._until_s else full_s
+
+    def timed_out(self) -> None:
+        if (now_s := lease_clock()) >= self._until_s:
+            self._until_s = now_s + self._REMEMBERED_S
+
+    def succeeded(self) -> None:
+        self._until_s = -math.inf
+
+
+def new_lease_id() -> str:
+    """Generate a lease ID locally, so that a grant with no response can still be revoked."""
+    return uuid4().hex
+
+
+class QueueEntry(NamedTuple):
+    """The identity of a lease's entry in the queue of a lock, semaphore or election."""
+
+    kind: Kind
+    name: str
+    lease: str
+
+
+class ClaimPlan:
+    """The steps for acquiring a lock or leadership, and for withdrawing from its queue.
+
+    If ``lease`` is empty, the plan grants a lease of ``ttl_s`` and renews it while waiting.
+    Otherwise the caller keeps the lease alive. The plan gives up once ``is_abandoned()`` is true,
+    which means that another thread or task is revoking the lease.
+    """
+
+    def __init__(
+        self,
+        kind: Kind,
+        name: str,
+        *,
+        ttl_s: float,
+        lease: str,
+        clock: Callable[[], float],
+        is_abandoned: Callable[[], bool] = lambda: False,
+    ) -> None:
+        self.kind = kind
+        self.name = name
+        self.ttl_s = ttl_s
+        self.owns_lease = not lease
+        self.lease = lease or new_lease_id()
+        self.release = calls.release(kind, name, self.lease)
+        """The release for a caller's lease. Retries share its ID, as one may arrive late."""
+        self.keeper: Keeper | None = None
+        self.is_granting = False
+        """Whether the last grant has had no response, so that its lease may exist."""
+        self._is_abandoned = is_abandoned
+        self._pid = os.getpid()
+        self._clock = clock
+        self._write_s = 0.0  # how long the last grant or keepalive took
+        self._over_s = math.inf
+        # Since when errors other than timeouts have occurred; inf after a successful poll.
+        self._failing_s = -math.inf
+        self._unsettled: list[str] = []  # IDs of acquire requests that may still be applied.
+
+    @property
+    def key(self) -> str:
+        """The key of the queue entry."""
+        return f"{calls.queue_key(self.kind, self.name)}/{self.lease}"
+
+    @property
+    def entry(self) -> QueueEntry:
+        return QueueEntry(self.kind, self.name, self.lease)
+
+    @property
+    def has_queued(self) -> bool:
+        """Whether the cluster has accepted an acquire request."""
+        return self._failing_s > -math.inf
+
+    def __str__(self) -> str:
+        return f"the {self.kind.noun} {self.name!r}"
+
+    def acquire(self, value: Json, wait_s: float | None) -> Flow[Claim]:
+        """Yield the calls that acquire the lock or leadership, and return the held queue entry.
+
+        If ``wait_s`` is None, this waits indefinitely. If it is 0, it does not join the queue.
+
+        Raises ``Taken`` after ``wait_s``; the caller must then run :meth:`withdrawal`. If the
+        plan's own lease expires during an outage, it is replaced and the queue position is lost.
+        Outages are waited out until ``wait_s``. After a successful poll, 401s and server errors are
+        too, for up to one TTL.
+        """
+        give_up_s = None if wait_s is None else self._clock() + wait_s
+        if wait_s is not None:
+            self._over_s = self._clock() + (max(wait_s, _CALL_S_MIN) if wait_s else _TRY_S)
+        while True:
+            tried_s = self._clock()
+            try:
+                self._check_wanted()
+                yield from self._ready_lease()
+                self._check_wanted()
+                claim = yield from self._claim(value, give_up_s, queue=wait_s != 0)
+            except (LeaseNotFound, Taken) as error:
+                if not (self.owns_lease and (isinstance(error, LeaseNotFound) or self._is_late())):
+                    raise
+                self.keeper = None
+            except ClientError as error:
+                until_s = math.inf if give_up_s is None else give_up_s
+                yield from self._pause_or_raise(error, tried_s, until_s)
+            else:
+                if claim.held:
+                    return claim
+                if give_up_s is not None and self._clock() >= give_up_s:
+                    raise self._taken(claim)
+
+    def _check_wanted(self) -> None:
+        if self._is_abandoned():
+            raise errors.ClientClosed(f"stopped waiting for {self}")
+
+    def withdrawal(self, *, is_brief: bool = False) -> Flow[None]:
+        """Yield the calls that undo an acquisition by removing its queue entry or its own lease.
+
+        If the cluster rejects one, nothing is left to remove.
+        """
+        if self._is_abandoned() or self._pid != os.getpid():  # A greenlet survives a fork.
+            return
+        for call in self.undo_calls():
+            timeout_s = min(max(self._timeout_s(), _CALL_S_MIN), _WITHDRAW_S)
+            yield CallStep(call, _BRIEF_S if is_brief else timeout_s)
+
+    def undo_calls(self) -> Iterator[Call[Any]]:
+        """Yield the calls that remove the queue entry, in order. They are safe to repeat."""
+        if self.owns_lease:
+            yield calls.revoke_lease(self.lease)
+            return
+        for request_id in self._unsettled:  # Using up the ID makes a late acquire a no-op.
+            yield replace(self.release, request_id=request_id)
+        yield self.release
+
+    def created_nothing(self, error: BaseException) -> bool:
+        """Return whether acquiring the lock failed before any lease or queue entry was created."""
+        return self.owns_lease and self.keeper is None and isinstance(error, Unavailable)
+
+    def _pause_or_raise(self, error: ClientError, tried_s: float, give_up_s: float) -> Flow[None]:
+        """Pause before a retry, or raise ``error`` if it is permanent or time is up."""
+        is_outage = isinstance(error, errors.DeadlineExceeded)
+        if not is_outage:
+            self._failing_s = min(self._failing_s, self._clock())
+            give_up_s = min(give_up_s, self._failing_s + self.ttl_s)
+        left_s = give_up_s - self._clock()
+        if left_s <= 0 or isinstance(error, errors.ClientClosed) or not is_transient(error):
+            raise error
+        pause_s = self.ttl_s / 20
+        if is_outage:  # The call has waited, unless its timeout was shorter than the backoff.
+            pause_s = min(pause_s, _CALL_S_MIN) - (self._clock() - tried_s)
+        if pause_s > 0:
+            yield Pause(min(pause_s, left_s))
+
+    def _timeout_s(self, poll_s: float = 0.0) -> float:
+        """Return the time that is left for a request, in addition to its long poll."""
+        return max(self._over_s - self._clock() - poll_s, RESPONSE_S + 2 * self._write_s)
+
+    def _ready_lease(self) -> Flow[None]:
+        if not self.owns_lease:
+            return
+        sent_s = self._clock()
+        if self.keeper is None:
+            self.lease = new_lease_id()  # A grant with a lost response may have used the last ID.
+            call, self.is_granting = calls.grant_lease(self.ttl_s, self.lease), True
+        elif self.keeper.is_due(sent_s):
+            call = calls.keep_alive(self.lease)
+        else:
+            return
+        info: LeaseInfo = yield CallStep(call, self._timeout_s())
+        self.keeper = Keeper(self.lease, info.ttl_s, sent_s)
+        self._write_s = self._clock() - sent_s
+        is_new, self.is_granting = self.is_granting, False
+        if is_new and self._is_abandoned():  # The other revocation may have overtaken the grant.
+            yield CallStep(calls.revoke_lease(self.lease), _WITHDRAW_S)
+
+    def _claim(self, value: Json, give_up_s: float | None, *, queue: bool) -> Flow[Claim]:
+        wait_s, timeout_s = _WAIT_S, math.inf
+        if self.keeper is not None:  # Leave time for the next keep-alive even if this call fails.
+            wait_s = min(wait_s, self.keeper.pause_s(self._clock()))
+            timeout_s = max(self.ttl_s / 3, _CALL_S_MIN, min(2 * self._write_s, self.ttl_s / 2))
+        if give_up_s is not None:
+            wait_s = min(wait_s, max(0.0, give_up_s - self._clock()))
+        try:
+            claim = yield from self._poll(value, wait_s, timeout_s, queue)
+        except Taken:
+            if queue and self.owns_lease:
+                # Either the lease expired, and the keep-alive raises, or the entry was released.
+                # The local clock cannot decide this: it stops while a virtual machine is paused.
+                yield CallStep(calls.keep_alive(self.lease), self._timeout_s())
+            raise
+        self._failing_s = math.inf
+        if claim.held and self._is_late():
+            yield CallStep(calls.revoke_lease(self.lease), self._timeout_s())
+            raise LeaseNotFound(f"the lease {self.lease} has expired")
+        return claim
+
+    def _poll(self, value: Json, wait_s: float, timeout_s: float, queue: bool, /) -> Flow[Claim]:
+        """Join the queue, wait up to ``wait_s`` to be the holder, and return the entry."""
+        call = calls.acquire(
+            self.kind, self.name, self.lease, value=value, wait_s=wait_s, queue=queue
+        )
+        self._unsettled.append(call.request_id)
+        asked_s = self._clock()
+        try:
+            claim: Claim = yield CallStep(call, min(timeout_s, self._timeout_s(wait_s)))
+        except (Refused, Unavailable):
+            self._unsettled.pop()
+            raise
+        self._unsettled.pop()
+        if not claim.held and self._clock() - asked_s < wait_s / 2:
+            yield Pause(min(_TOO_SOON_S, wait_s / 2))
+        return claim
+
+    def _is_late(self) -> bool:
+        """Return whether the lease granted for this acquisition may have expired."""
+        return self.keeper is not None and self.keeper.has_ended(self._clock())
+
+    def _taken(self, claim: Claim) -> ClientError:
+        return Taken(
+            f"{self} is still held by another lease; "
+            f"this client was at position {claim.position} in the queue"
+        )
+
+
+class SemaphorePlan(ClaimPlan):
+    """The steps for acquiring a permit, with a lease of its own.
+
+    The client runs this queue itself. An entry holds a permit once fewer than ``limit`` older
+    entries exist, and their number can only fall. So that a release does not wake every waiter,
+    only the first one watches for deletions. Each other one watches its predecessor, which rewrites
+    its entry when it gets a permit. If that process is paused, the next poll finds a free permit.
+    """
+
+    def __init__(self, name: str, limit: int, *, ttl_s: float, clock: Callable[[], float]) -> None:
+        super().__init__(Kind.SEMAPHORE, name, ttl_s=ttl_s, lease="", clock=clock)
+        self._limit = limit
+        self._queued_lease = ""
+
+    def _poll(self, value: Json, wait_s: float, timeout_s: float, _queue: bool, /) -> Flow[Claim]:
+        until_s, prefix = self._clock() + wait_s, self.key.removesuffix(self.lease)
+        entry = put(self.key, {"holder": value, "limit": self._limit}, lease=self.lease)
+
+        def step(call: Call[Any], feed: WatchFeed | None = None) -> CallStep:
+            return CallStep(call, min(timeout_s, self._timeout_s()), feed)
+
+        if self._queued_lease != self.lease:
+            yield step(calls.txn(key(self.key).is_missing, entry, ()))
+            self._queued_lease = self.lease
+        tokens, revision = yield from self._read_tokens(step)
+        if self.key not in tokens:
+            raise Taken(f"this client was removed from the queue of the semaphore {self.name!r}")
+        order = sorted(tokens, key=tokens.__getitem__)
+        position = order.index(self.key)
+        first = revision + 1
+        if position < min(self._limit, len(order) - 1):  # It has a permit, and a successor.
+            yield step(calls.txn(key(self.key).exists, entry, ()))
+        elif position >= self._limit and (left_s := until_s - self._clock()) > 0:
+            feed = WatchFeed(
+                WatchOptions(prefix=prefix, from_revision=first, puts=False)
+                if position == self._limit
+                else WatchOptions(key=order[position - 1], from_revision=first)
+            )
+            # After these errors, the next poll reads the entries again.
+            with suppress(errors.Compacted, errors.FutureRevision):
+                if not (yield step(replace(feed.call(), read_timeout_s=left_s), feed)):
+                    yield Pause(max(0.0, min(_TOO_SOON_S, until_s - self._clock())))
+        return Claim(self.lease, tokens[self.key], position=position, held=position < self._limit)
+
+    def queued_keys(self) -> Flow[set[str]]:
+        """Yield the calls that read the keys of all holders and waiters, and return those."""
+        tokens, _ = yield from self._read_tokens(partial(CallStep, timeout_s=_CALL_S_MIN))
+        return set(tokens)
+
+    def _read_tokens(
+        self, step: Callable[[Call[Any]], CallStep]
+    ) -> Flow[tuple[dict[str, int], int]]:
+        """Return the token of each entry by its key, and the revision of the read."""
+        prefix = self.key.removesuffix(self.lease)
+        pager = Pager(calls.Range(prefix=prefix, keys_only=True).page)
+        while call := pager.next_call():
+            pager.accept((yield step(call)))
+        tokens = {item.key: item.create_revision for item in pager.items if item.lease}
+        return tokens, pager.revision or 0
+
+    def _taken(self, claim: Claim) -> ClientError:
+        return Taken(
+            f"all {self._limit} permits of the semaphore {self.name!r} are held; "
+            f"{claim.position - self._limit} other clients were waiting ahead of this one"
+        )
+
+
+def semaphore_queue(items: Iterable[KeyValue]) -> list[Claim]:
+    """Return the entries of a semaphore in order, from its keys.
+
+    An entry of release 0.5 records neither its holder nor the limit, and counts as held.
+    """
+    claims = []
+    entries = sorted((item for item in items if item.lease), key=lambda item: item.create_revision)
+    for position, item in enumerate(entries):
+        fields = item.value if isinstance(item.value, dict) else {}
+        limit = fields.get("limit")
+        is_held = not isinstance(limit, int) or position < limit
+        claims.append(
+            Claim(item.lease, item.create_revision, fields.get("holder"), position, is_held)
+        )
+    return claims
+
+
+# --- Local validity of a lease ---------------------------------------------------------------
+
+
+def lease_clock() -> float:
+    """Return monotonic seconds that, like the cluster's time, include time spent suspended."""
+    return _CLOCK()
+
+
+_CLOCK: Callable[[], float] = time.monotonic
+if hasattr(time, "clock_gettime"):  # On macOS, CLOCK_MONOTONIC includes suspend.
+    _CLOCK = partial(time.clock_gettime, getattr(time, "CLOCK_BOOTTIME", time.CLOCK_MONOTONIC))
+
+_CLOCK_POLL_S = 1.0
+"""How often waiters check the lease clock. Timers of events stop while the machine is suspended."""
+
+
+def sleep_intervals(seconds: float) -> Iterator[float]:
+    """Yield sleep durations until ``seconds`` have passed on the lease clock.
+
+    It yields about ten at most, because a process may keep thousands of leases alive.
+    """
+    over_s, interval_s = lease_clock() + seconds, max(_CLOCK_POLL_S, seconds / 10)
+    while (left_s := over_s - lease_clock()) > 0:
+        yield min(left_s, interval_s)
+
+
+class LeaseValidity:
+    """The local knowledge of whether a lease is still valid, without asking the cluster.
+
+    In a forked child the lease is invalid at once, because only the parent keeps it alive.
+    A lease shares this object with the locks that use it.
+    """
+
+    def __init__(self) -> None:
+        self._pid: int | None = None
+        self._remaining_s: Callable[[], float] = lambda: math.inf
+        self.is_released = False
+        """Whether the owner revoked the lease, which does not count as losing it."""
+        self.entries: dict[str, HeldEntry] = {}
+        """The locks that are held with this lease, by the key of their queue entry."""
+        self.pending_releases: list[Callable[[float], Any]] = []
+        """Failed releases of such locks.
+
+        Each is called with a deadline after every keep-alive, until it returns True. Those of the
+        async client are coroutine functions.
+        """
+
+    def start(self, remaining_s: Callable[[], float] = lambda: math.inf) -> None:
+        """Mark the lease as valid in this process while ``remaining_s()`` is positive."""
+        self._pid, self._remaining_s = os.getpid(), remaining_s
+        self.is_released = False
+
+    @property
+    def is_inherited(self) -> bool:
+        return self._pid not in (None, os.getpid())
+
+    @property
+    def is_over(self) -> bool:
+        return self.is_inherited or self._remaining_s() <= 0
+
+    @property
+    def is_lost(self) -> bool:
+        return self.is_over and not self.is_released
+
+    @property
+    def poll_s(self) -> float:
+        """The seconds to sleep before checking again whether the lease is lost."""
+        return _CLOCK_POLL_S if self.is_released else min(self._remaining_s(), _CLOCK_POLL_S)
+
+
+# --- Held locks and leaderships --------------------------------------------------------------
+
+QUEUE_POLL_S = 0.05
+"""How often the next waiter checks for a local holder that has ended without a release."""
+
+_POLLS_BEFORE_WARNING = 100
+"""A warning is logged after this many polls, since the caller may be waiting for itself."""
+
+_log = logging.getLogger("kvorum.client")
+
+
+class Flag(Protocol):
+    """The part of the ``lost`` event that the sync and async clients share."""
+
+    validity: LeaseValidity
+    refusal: Refused | None
+
+    def set(self) -> None: ...
+
+    def is_set(self) -> bool: ...
+
+
+F = TypeVar("F", bound=Flag)
+
+
+class Holder(Generic[F]):
+    """The part of one acquisition that decides whether it still owns its queue entry locally.
+
+    Attributes:
+        lost: The event of the holder's lease.
+        claim: The queue entry while the lock is held, and otherwise None.
+    """
+
+    def __init__(self, lost: F) -> None:
+        self.lost = lost
+        self.claim: Claim | None = None
+
+    @property
+    def is_held(self) -> bool:
+        lost = self.lost
+        return self.claim is not None and not (lost.is_set() or lost.validity.is_released)
+
+    @property
+    def has_lost_lease(self) -> bool:
+        """Whether the holder's lease has or may have expired.
+
+        False in a forked child, which may reuse the parent's lease.
+        """
+        return self.lost.is_set() and not self.lost.validity.is_inherited
+
+    @property
+    def is_over(self) -> bool:
+        """Whether the lease expired or was revoked while the lock was still held."""
+        return self.claim is not None and (self.lost.validity.is_released or self.has_lost_lease)
+
+
+class EntryRemoved(errors.Conflict):
+    """The reason for the loss of a lock whose lease is still alive. It is never raised."""
+
+
+class HeldEntry:
+    """The queue entry of a holder, which has to learn of the entry's removal or its lease's end."""
+
+    def __init__(self, plan: ClaimPlan, lost: Flag, on_lost: Callable[[], object] | None) -> None:
+        self.key = plan.key
+        self.lost = lost
+        self.since_s = lease_clock()
+        self.has_callback = on_lost is not None
+        self._name = str(plan)
+        self._callbacks = [] if on_lost is None else [on_lost]
+
+    def lose(self, reason: Refused | None) -> list[Callable[[], object]]:
+        """Set ``lost``, and return the callbacks to run. Only the first caller gets them."""
+        self.lost.refusal = self.lost.refusal or reason
+        self.lost.set()
+        with suppress(IndexError):
+            return [self._callbacks.pop()]
+        return []
+
+    def mark_removed(self) -> None:
+        """Report that the entry is gone. The callbacks are left to the lease's keep-alives."""
+        reason = EntryRemoved("another client has released it or revoked its lease")
+        level = logging.INFO if self.has_callback else logging.WARNING
+        _log.log(level, "lost %s: %s", self._name, reason)
+        self.lost.refusal = self.lost.refusal or reason
+        self.lost.set()
+
+    def removed(self) -> list[Callable[[], object]]:
+        """Report that the entry is gone, and return the callbacks to run."""
+        self.mark_removed()
+        return self.lose(None)
+
+
+def warn_of_wait(entry: QueueEntry, polls: int) -> None:
+    """Warn that this client is waiting for a lock that it already holds with the same lease.
+
+    ``polls`` is the number of polls so far. The warning is logged once, after a fixed number.
+    """
+    if polls == _POLLS_BEFORE_WARNING:
+        _log.warning(
+            "waiting for the %s %r, which this client holds under the same lease: "
+            "it has to be released first",
+            entry.kind.noun,
+            entry.name,
+        )
+
+
+class EntryOwners:
+    """The local owner of each queue entry, so that holders that share a lease exclude each other.
+
+    Waiters get the entry in the order of their arrival. Thread-safe. A holder that is
+    garbage-collected gives up its entry.
+    """
+
+    def __init__(self) -> None:
+        self._holders: WeakValueDictionary[QueueEntry, Holder[Any]] = WeakValueDictionary()
+        self._waiters: dict[QueueEntry, dict[Holder[Any], Callable[[], None]]] = {}
+        self._lock = RLock()  # Reentrant, because a signal handler may release a lock.
+
+    @contextmanager
+    def queued(
+        self, entry: QueueEntry, holder: Holder[Any], wake: Callable[[], None]
+    ) -> Iterator[None]:
+        """Queue ``holder`` for ``entry``. Call ``wake`` whenever :meth:`take` may succeed."""
+        try:
+            with self._lock:
+                self._waiters.setdefault(entry, {})[holder] = wake
+            yield
+        finally:
+            with self._lock:
+                waiters = self._waiters.get(entry, {})
+                waiters.pop(holder, None)
+                if not waiters:
+                    self._waiters.pop(entry, None)
+                self._wake_next(entry)
+
+    def is_next(self, entry: QueueEntry, holder: Holder[Any]) -> bool:
+        """Return whether no other holder has waited longer for ``entry``."""
+        with self._lock:
+            return next(iter(self._waiters.get(entry, ())), holder) is holder
+
+    def _wake_next(self, entry: QueueEntry) -> None:
+        if waiters := self._waiters.get(entry):
+            wake = next(iter(waiters.values()))
+            wake()
+
+    def take(self, entry: QueueEntry, holder: Holder[Any]) -> bool:
+        """Make ``holder`` the local owner of ``entry``, if it is next and the entry is free.
+
+        Return True if ``holder`` can stop waiting: it owns the entry, or its lease is lost.
+        """
+        with self._lock:
+            owner = self._holders.get(entry)
+            # If the owner is over, its lease is gone, and a new one reuses the ID.
+            if (owner is None or owner.is_over) and self.is_next(entry, holder):
+                owner = self._holders[entry] = holder
+        return owner is holder or (owner is not None and holder.has_lost_lease)
+
+    def is_displaced(self, entry: QueueEntry, holder: Holder[Any]) -> bool:
+        """Return whether another holder in this client owns ``entry``."""
+        with self._lock:
+            return self._holders.get(entry, holder) is not holder
+
+    def leave(
+        self, entry: QueueEntry, holder: Holder[Any], successor: Holder[Any] | None = None
+    ) -> None:
+        """End ``holder``'s ownership of ``entry``, passing it to ``successor`` if given."""
+        with self._lock:
+            if self._holders.get(entry, holder) is holder:
+                self._holders.pop(entry, None)
+                if successor is not None:
+                    self._holders[entry] = successor
+                self._wake_next(entry)
