@@ -6,7 +6,7 @@ from contextlib import contextmanager
 from pathlib import Path
 
 from bench.clusters.etcd_cluster import TlsFiles
-from kvorum.cli.certs import make_node
+from kvorum.cli.auth.certs import make_node
 
 
 @contextmanager

@@ -8,8 +8,8 @@ from pathlib import Path
 from hypothesis import given, settings
 from hypothesis import strategies as st
 
-from kvorum.cli.console import Console
-from kvorum.cli.wal_dump import dump
+from kvorum.cli.node.wal_dump import dump
+from kvorum.cli.stdio import Console
 from kvorum.errors import KvorumError
 from kvorum.testing.memory_fs import MemoryFileSystem
 from tests.support.storage.opening import WAL_PATH, opened, segments, with_entries

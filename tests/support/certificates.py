@@ -10,7 +10,7 @@ from cryptography import x509
 from cryptography.hazmat.primitives import hashes
 from cryptography.x509.oid import ExtendedKeyUsageOID
 
-from kvorum.cli.certs import Pair, _issue, _signed, for_node, for_user, new_ca
+from kvorum.cli.auth.certs import Pair, _issue, _signed, for_node, for_user, new_ca
 
 LOCAL = ("localhost", "127.0.0.1", "::1")
 

@@ -6,7 +6,7 @@ from functools import cache
 from importlib import import_module
 
 from kvorum.cli import arguments
-from kvorum.cli.serve import GRPC_ENVIRONMENT
+from kvorum.cli.node.serve import GRPC_ENVIRONMENT
 
 os.environ.update(GRPC_ENVIRONMENT)  # before gRPC is imported
 for name in ("app.process", "cli.errors", "cli.node_setup"):

@@ -10,7 +10,6 @@ from argparse import (
 )
 from collections.abc import Iterator, Mapping, Sequence
 
-from kvorum.cli.console import EXIT_CODES, Console, Exit
 from kvorum.cli.credentials import add_credentials, admin_socket, use_admin_socket
 from kvorum.cli.output import json_line
 from kvorum.cli.parsers import keys
@@ -22,6 +21,7 @@ from kvorum.cli.parsers.common import (
     overridden_options,
     parser_class,
 )
+from kvorum.cli.stdio import EXIT_CODES, Console, Exit
 from kvorum.client.environment import Environment
 from kvorum.client.errors import InvalidRequest
 from kvorum.util.shell import option

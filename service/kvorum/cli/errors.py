@@ -2,7 +2,7 @@
 
 import msgspec
 
-from kvorum.cli.console import Console, Exit
+from kvorum.cli.stdio import Console, Exit
 from kvorum.client import errors
 from kvorum.client.errors import (
     ClientError,

@@ -14,25 +14,25 @@ from typing import TYPE_CHECKING
 if TYPE_CHECKING:
     from argparse import Namespace
 
-    from kvorum.cli.console import Console
+    from kvorum.cli.stdio import Console
 
 
 def main(argv: Sequence[str] | None = None) -> int:
-    """Run the command line and return its exit code (see :class:`kvorum.cli.console.Exit`).
+    """Run the command line and return its exit code (see :class:`kvorum.cli.stdio.Exit`).
 
     A command that is stopped by a signal exits with 128 plus the signal number.
     """
     try:
         return _reported(argv)
     except KeyboardInterrupt as interrupt:
-        from kvorum.cli.console import Exit
+        from kvorum.cli.stdio import Exit
 
         return getattr(interrupt, "code", Exit.INTERRUPTED)
 
 
 def _reported(argv: Sequence[str] | None) -> int:
     """Run the command, and report output errors and missing dependencies."""
-    from kvorum.cli.console import Exit, Unprintable, process_console, report_unprintable
+    from kvorum.cli.stdio import Exit, Unprintable, process_console, report_unprintable
 
     console = process_console()
     try:
@@ -100,7 +100,7 @@ def _exempt_from_gc() -> Iterator[None]:
 
 
 def run_version(_arguments: "Namespace", console: "Console") -> int:
-    from kvorum.cli.console import Exit
+    from kvorum.cli.stdio import Exit
     from kvorum.version import full_version
 
     console.say(f"kvorum {full_version()}")

@@ -10,7 +10,7 @@ from typing import TextIO
 
 import google_crc32c
 
-from kvorum.cli.console import Exit
+from kvorum.cli.stdio import Exit
 from kvorum.errors import ConfigurationError, DataDirectoryError, StartError
 from kvorum.settings import Settings, load_settings
 from kvorum.storage.fs import OsFileSystem

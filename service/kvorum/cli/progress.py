@@ -6,7 +6,7 @@ from dataclasses import dataclass
 from importlib.util import find_spec
 from time import monotonic
 
-from kvorum.cli.console import Console
+from kvorum.cli.stdio import Console
 from kvorum.util.reporting import Progress
 from kvorum.util.text import json_line, printable, shortened
 

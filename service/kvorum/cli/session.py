@@ -5,9 +5,9 @@ from argparse import Namespace
 from collections.abc import Callable
 from functools import wraps
 
-from kvorum.cli.console import Console, Exit
 from kvorum.cli.credentials import credentials_of, token_file_of
 from kvorum.cli.errors import report
+from kvorum.cli.stdio import Console, Exit
 from kvorum.client.environment import ClientOptions
 from kvorum.client.errors import ClientError
 from kvorum.client.model import RangeDeleted, TxnResult, Written

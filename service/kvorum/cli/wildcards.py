@@ -4,7 +4,7 @@ from collections.abc import Iterable, Iterator
 from contextlib import contextmanager
 from typing import TypeVar
 
-from kvorum.cli.console import Console
+from kvorum.cli.stdio import Console
 from kvorum.client.errors import ClientError
 from kvorum.util.shell import option_text, shell_line
 from kvorum.util.text import printable

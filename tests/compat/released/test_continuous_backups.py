@@ -7,7 +7,7 @@ from typing import Any
 import pytest
 
 from kvorum.backup.files import time_text
-from kvorum.cli.console import Exit
+from kvorum.cli.stdio import Exit
 from kvorum.client import Client
 from kvorum.mvcc.format_level import RETENTION_LEVEL
 from tests.compat.released.answers import all_keys, ask

@@ -43,7 +43,7 @@ def release(unpacked: Unpacker) -> Released:
 @pytest.fixture
 def node(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Iterator[NodeProcess]:
     monkeypatch.setattr("kvorum.client.sync.recorder.FLUSH_S", 60)
-    monkeypatch.setattr("kvorum.cli.verdicts.WAIT_S", 60)
+    monkeypatch.setattr("kvorum.cli.keys.verdicts.WAIT_S", 60)
     one = NodeProcess(tmp_path)
     try:
         yield one

@@ -6,7 +6,7 @@ from pathlib import Path
 
 import pytest
 
-from kvorum.cli.console import Exit
+from kvorum.cli.stdio import Exit
 from tests.compat.released.answers import all_keys, ask
 from tests.compat.released.kept import AFTER_0_7, COMMITS, PEERS, V_0_6, Released
 from tests.support.cli.command_line import CommandLine
@@ -89,7 +89,9 @@ def test_a_rolling_upgrade_stalls_and_one_with_all_nodes_stopped_works(
     assert (all_keys(pods[2]).keys(), members(pods)) == ({"before", "stalled"}, founders)
 
     monkeypatch.setenv("KVORUM_ROLLOUT_WANTED", "the chart's hook")
-    monkeypatch.setattr("kvorum.cli.rollout.may_exist", lambda address: address == pods.peer(0))
+    monkeypatch.setattr(
+        "kvorum.cli.rollouts.before_and_after.may_exist", lambda address: address == pods.peer(0)
+    )
     place = ("--replicas", "3", "--members", pods.pattern, "--rest-port", str(pods.rest_port))
     hook = CommandLine(pods.url(0))("rollout", "before", *place, code=Exit.FAILED)
     assert UPGRADE_PATH in hook.err

@@ -5,7 +5,7 @@ from pathlib import Path
 
 import pytest
 
-from kvorum.cli.applications import Application, parse_applications
+from kvorum.cli.auth.applications import Application, parse_applications
 from tests.deploy.chart.helm import ROOT, Manifest, Refused, environment, manifests, one, render
 from tests.deploy.chart.kubernetes import Kubernetes
 from tests.deploy.chart.live_releases import live

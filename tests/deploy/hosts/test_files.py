@@ -9,7 +9,7 @@ import pytest
 import yaml
 
 from kvorum.cli.arguments import parse
-from kvorum.cli.console import Exit
+from kvorum.cli.stdio import Exit
 from kvorum.settings import load_settings
 from tests.deploy.rules.rule_file import promtool
 

@@ -14,7 +14,7 @@ from typing import NamedTuple
 from msgspec.structs import replace
 
 from kvorum.cli.arguments import parse
-from kvorum.cli.restore import restore_options
+from kvorum.cli.rollouts.restore import restore_options
 from kvorum.raft.types import EntryId
 from kvorum.restore.coordinator import SETTLE_S, Coordinator
 from kvorum.restore.job import RestoreOptions

@@ -12,8 +12,8 @@ from types import SimpleNamespace
 import pytest
 
 from kvorum.cli.arguments import parse
-from kvorum.cli.console import Console
 from kvorum.cli.parsers.common import load
+from kvorum.cli.stdio import Console
 from kvorum.errors import NoLeader
 from tests.integration.rest.server import serving
 from tests.support.cli.command_line import Ran, Terminal

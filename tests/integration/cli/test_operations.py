@@ -9,8 +9,8 @@ from typing import Any
 
 import pytest
 
-from kvorum.cli.check import Plan, check_cluster
-from kvorum.cli.node_metrics import Metrics, NodeSample
+from kvorum.cli.cluster.check import Plan, check_cluster
+from kvorum.cli.cluster.node_metrics import Metrics, NodeSample
 from kvorum.client import AsyncClient
 from tests.support.cli.command_line import kvorum
 from tests.support.nodes import NodeProcess

@@ -392,7 +392,7 @@ def test_an_undo_does_not_lower_a_revision_that_is_ahead_of_the_clock(
     single: Jobs, *, is_damaged: bool
 ) -> None:
     release, backup = single.release, start_with_backup(single)
-    with patch("kvorum.cli.restore.BUMP", 7 * 10**15):
+    with patch("kvorum.cli.rollouts.restore.BUMP", 7 * 10**15):
         single.restore(0, "--from", backup)
     with release.client(0) as client:
         before = client.put("colour", "blue").revision
@@ -432,7 +432,9 @@ def test_a_repeated_upgrade_adds_the_members_that_a_restore_dropped(
 
     monkeypatch.setenv("KVORUM_ROLLOUT_WANTED", "the same")
     monkeypatch.setenv("KVORUM_ROLLOUT_APPLIED", "the same")
-    monkeypatch.setattr("kvorum.cli.rollout.may_exist", lambda address: address != pods.peer(3))
+    monkeypatch.setattr(
+        "kvorum.cli.rollouts.before_and_after.may_exist", lambda address: address != pods.peer(3)
+    )
     kvorum("rollout", "before", *options)
 
     assert [colour(single, number) for number in (1, 2)] == ["green"] * 2

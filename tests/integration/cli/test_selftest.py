@@ -6,7 +6,7 @@ from pathlib import Path
 
 import pytest
 
-from kvorum.cli.selftest import SmokeTest
+from kvorum.cli.cluster.selftest import SmokeTest
 from kvorum.client import AsyncClient
 from tests.support.cli.command_line import CommandLine, line_of
 from tests.support.dead_endpoint import dead_endpoint

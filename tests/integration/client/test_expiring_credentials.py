@@ -8,7 +8,7 @@ from pathlib import Path
 import httpx
 import pytest
 
-from kvorum.cli.certs import for_user
+from kvorum.cli.auth.certs import for_user
 from kvorum.client import Client
 from tests.support.certificates import Authority
 from tests.support.nodes import NodeProcess
@@ -58,7 +58,7 @@ def test_a_certificate_is_monitored_without_authentication(
     """The certificate is used on the etcd port, and has one of its 30 days left."""
     authority, etcd = Authority(tmp_path), f"localhost:{free_port()}"
     certificate, key = authority.node()
-    monkeypatch.setattr("kvorum.cli.certs._BACKDATED", timedelta(days=29))
+    monkeypatch.setattr("kvorum.cli.auth.certs._BACKDATED", timedelta(days=29))
     pair = for_user(authority.pair, "ann", 1)
     node.tls, as_ann = (ssl.create_default_context(cafile=authority.ca) for _ in range(2))
     as_ann.load_cert_chain(*authority.write("ann", pair))

@@ -14,7 +14,7 @@ import httpx
 import pytest
 from pydantic_settings import BaseSettings
 
-from kvorum.cli import verdicts
+from kvorum.cli.keys import verdicts
 from kvorum.client import (
     AsyncClient,
     Client,

@@ -9,7 +9,7 @@ from uuid import uuid4
 
 import pytest
 
-from kvorum.cli import verdicts
+from kvorum.cli.keys import verdicts
 from kvorum.client import Client, Mirror, txn
 from tests.support.cli.command_line import CommandLine
 

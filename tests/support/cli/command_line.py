@@ -12,8 +12,8 @@ from typing import Any
 from msgspec import Struct
 
 from kvorum.cli.arguments import parse
-from kvorum.cli.console import Console
 from kvorum.cli.parsers.common import load
+from kvorum.cli.stdio import Console
 
 TIMEOUT_S = 60
 

@@ -13,7 +13,7 @@ OLD_PATH, NEW_PATH = "tests/test_old.py", "tests/folder/test_new.py"
 RELEASED = """\
 import pytest
 
-import kvorum.cli.status as status
+import kvorum.cli.cluster.status as status
 from kvorum.client import claims, sharing
 from tests.support.nodes import start
 

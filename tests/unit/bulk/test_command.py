@@ -6,8 +6,8 @@ import httpx
 import pytest
 
 from kvorum.bulk.batching import OPERATIONS_MAX
-from kvorum.cli import importing
-from kvorum.cli.console import Exit
+from kvorum.cli.changes import importing
+from kvorum.cli.stdio import Exit
 from tests.support.cli.command_line import CommandLine
 from tests.support.client.scripted import make_client, ok, problem_response
 

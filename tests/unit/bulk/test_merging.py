@@ -7,7 +7,7 @@ import pytest
 from kvorum.bulk.change_set import is_same
 from kvorum.bulk.lost_writes import select
 from kvorum.bulk.merging import RESTORE_GAP
-from kvorum.cli.lost_writes import merge_notes
+from kvorum.cli.changes.lost_writes import merge_notes
 from kvorum.cli.parsers.node import BUMP
 from tests.support.forks import ModelStore, merged, names
 

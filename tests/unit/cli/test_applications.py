@@ -4,7 +4,7 @@ from pathlib import Path
 
 import pytest
 
-from kvorum.cli.applications import Application, parse_applications
+from kvorum.cli.auth.applications import Application, parse_applications
 from kvorum.util.reporting import InvalidOption
 
 FILE = Path("apps.yaml")

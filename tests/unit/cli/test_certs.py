@@ -10,7 +10,7 @@ import pytest
 from cryptography import x509
 from cryptography.hazmat.primitives import hashes
 
-from kvorum.cli.certs import Pair, read_pair
+from kvorum.cli.auth.certs import Pair, read_pair
 from kvorum.net.tls.certificates import Certificates, Files
 from tests.support.cli.command_line import CommandLine, Ran
 

@@ -51,7 +51,7 @@ def test_unencodable_characters_are_printed_as_json_escapes() -> None:
     """A value meant for programs causes an error instead."""
     text = "printed \U0001f600 \xfc"
     program = (
-        "from kvorum.cli.console import Unprintable, process_console\n"
+        "from kvorum.cli.stdio import Unprintable, process_console\n"
         f"console = process_console(); console.say({text!a})\n"
         f"try: console.print_verbatim({text!a})\n"
         "except Unprintable as error: console.say(str(error))"
@@ -67,7 +67,7 @@ def test_unencodable_characters_are_printed_as_json_escapes() -> None:
 
 def test_the_c_locale_escapes_text_and_keeps_the_bytes_of_a_file_name() -> None:
     program = (
-        "from kvorum.cli.console import process_console\nprocess_console().say('caf\\xe9 \\udcff')"
+        "from kvorum.cli.stdio import process_console\nprocess_console().say('caf\\xe9 \\udcff')"
     )
     environ = {**os.environ, "PYTHONIOENCODING": "ascii:surrogateescape"}
     command = [sys.executable, "-c", program]

@@ -8,8 +8,9 @@ from pathlib import Path
 import httpx
 import pytest
 
-from kvorum.cli import auth, credentials
+from kvorum.cli import credentials
 from kvorum.cli.arguments import parse
+from kvorum.cli.auth import auth
 from kvorum.cli.credentials import Logins, credentials_of
 from kvorum.cli.session import connection_of
 from kvorum.client import Client, ClientOptions

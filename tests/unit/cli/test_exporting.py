@@ -6,7 +6,7 @@ import httpx
 import pytest
 
 from kvorum.cli import session
-from kvorum.cli.console import Exit
+from kvorum.cli.stdio import Exit
 from kvorum.client.tool_client import ToolClient
 from tests.support.cli.command_line import CommandLine, Ran
 from tests.support.client.scripted import ok, problem_response

@@ -4,7 +4,7 @@ import os
 import subprocess
 import sys
 
-from kvorum.cli.serve import GRPC_ENVIRONMENT
+from kvorum.cli.node.serve import GRPC_ENVIRONMENT
 
 START_A_SERVER = """
 import asyncio

@@ -10,8 +10,8 @@ import pytest
 
 from kvorum.cli import session
 from kvorum.cli.arguments import parse
-from kvorum.cli.console import Console, Exit
-from kvorum.cli.keys import run_del
+from kvorum.cli.keys.keys import run_del
+from kvorum.cli.stdio import Console, Exit
 from kvorum.client.tool_client import ToolClient
 from tests.support.cli.command_line import CommandLine
 from tests.support.client.scripted import Handler, ok, problem_response, written

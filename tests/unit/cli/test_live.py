@@ -1,6 +1,6 @@
 """The wait for a key between two refreshes of a live view."""
 
-from kvorum.cli import live
+from kvorum.cli.cluster import live
 from kvorum.cli.waiting import SIGNAL_POLL_S
 
 

@@ -11,10 +11,10 @@ import pytest
 from hypothesis import given
 from hypothesis import strategies as st
 
-from kvorum.cli.console import Console, Exit
 from kvorum.cli.errors import CommandFailed, classify, report
 from kvorum.cli.output import as_fields, columns, json_line, printable, shortened, value_text
 from kvorum.cli.progress import progress
+from kvorum.cli.stdio import Console, Exit
 from kvorum.cli.waiting import InterruptibleEvent
 from kvorum.client import errors
 from kvorum.client.errors import (

@@ -8,11 +8,11 @@ from pathlib import Path
 import pytest
 
 from kvorum.cli.arguments import NEEDS_SERVER_PACKAGE, make_parser, parse
-from kvorum.cli.console import EXIT_CODES, Exit
 from kvorum.cli.main import main
 from kvorum.cli.parsers.common import duration_s, load
 from kvorum.cli.parsers.retention import age_s
 from kvorum.cli.parsers.times import time_ms
+from kvorum.cli.stdio import EXIT_CODES, Exit
 
 # --- Commands and options --------------------------------------------------------------------
 

@@ -5,8 +5,8 @@ import shlex
 
 import pytest
 
-from kvorum.cli import keys
 from kvorum.cli.arguments import parse
+from kvorum.cli.keys import keys
 from kvorum.cli.main import main
 from kvorum.cli.parsers.common import overridden_options
 

@@ -4,9 +4,9 @@ from io import StringIO
 
 import pytest
 
-from kvorum.cli import restore
 from kvorum.cli.arguments import parse
-from kvorum.cli.console import Console
+from kvorum.cli.rollouts import restore
+from kvorum.cli.stdio import Console
 from kvorum.util.reporting import ToolError
 
 

@@ -15,7 +15,7 @@ def add_commands(commands: Commands) -> None:
     _add_rollout_commands(commands)
     _add_health_commands(commands)
     summary = "run a smoke test against a cluster"
-    commands.client("selftest", summary, SELFTEST, ".selftest:run_selftest")
+    commands.client("selftest", summary, SELFTEST, ".cluster.selftest:run_selftest")
 
 
 # --- Authentication --------------------------------------------------------------------------
@@ -108,20 +108,22 @@ _ROLE_NAME, _TOKEN_ID = "role name", "token ID, from `kvorum token list`"
 
 def _add_auth_commands(commands: Commands) -> None:
     summary = "log in and save a token for later commands"
-    commands.client("login", summary, LOGIN, ".auth:run_login").add("[NAME]", "user name")
-    commands.client("logout", "log out and delete the saved token", LOGOUT, ".auth:run_logout")
-    commands.client("whoami", "show your user, roles and permissions", WHOAMI, ".auth:run_whoami")
+    commands.client("login", summary, LOGIN, ".auth.auth:run_login").add("[NAME]", "user name")
+    commands.client("logout", "log out and delete the saved token", LOGOUT, ".auth.auth:run_logout")
+    commands.client(
+        "whoami", "show your user, roles and permissions", WHOAMI, ".auth.auth:run_whoami"
+    )
     auth = commands.group("auth", "enable or disable authentication, and set up applications", AUTH)
     command = partial(_command, auth)
     summary = "enable authentication (requires root's password)"
-    enable = command("auth enable --optional", summary, ".auth:run_enable")
+    enable = command("auth enable --optional", summary, ".auth.auth:run_enable")
     enable.flag("--optional", "allow all requests, but record the clients that would be rejected")
     enable.flag("--open-peers", "enable it even though the peer port is not authenticated")
-    command("auth disable", "disable authentication", ".auth:run_disable")
+    command("auth disable", "disable authentication", ".auth.auth:run_disable")
     summary = "show the authentication mode and the clients that would be rejected"
-    command("auth status", summary, ".auth:run_status")
+    command("auth status", summary, ".auth.auth:run_status")
     apply = auth.client(
-        "apply", "make users and roles match a file", APPLY, ".auth_apply:run_apply"
+        "apply", "make users and roles match a file", APPLY, ".auth.auth_apply:run_apply"
     )
     apply.add("FILE", "YAML file with the applications, or - for standard input")
     apply.flag("--dry-run", "print the changes without making them")
@@ -133,39 +135,53 @@ def _add_auth_commands(commands: Commands) -> None:
 
 def _add_user(of: Commands) -> None:
     named = partial(_command, of, named="user name")
-    new = named("user add ann --role jobs", "add a user", ".auth:run_add_user")
+    new = named("user add ann --role jobs", "add a user", ".auth.auth:run_add_user")
     new.repeated("--role ROLE", "grant this role (repeatable)")
     new.flag("--no-password", "add a user that authenticates only by token or certificate")
-    named("user delete ann", "delete a user and the user's tokens", ".auth:run_delete_user")
-    passwd = _command(of, "user passwd ann", "change a user's password", ".auth:run_set_password")
-    _command(
-        of, "user list", "list users (all for root, otherwise yourself)", ".auth:run_list_users"
+    named("user delete ann", "delete a user and the user's tokens", ".auth.auth:run_delete_user")
+    passwd = _command(
+        of, "user passwd ann", "change a user's password", ".auth.auth:run_set_password"
     )
-    for own in (passwd, _command(of, "user get ann", "show a user", ".auth:run_show_user")):
+    _command(
+        of,
+        "user list",
+        "list users (all for root, otherwise yourself)",
+        ".auth.auth:run_list_users",
+    )
+    for own in (passwd, _command(of, "user get ann", "show a user", ".auth.auth:run_show_user")):
         own.add("[NAME]", "user name (default: you)")
     grant = named(
-        "user grant ann kvorum:operator", "grant a role to a user", ".auth:run_grant_role"
+        "user grant ann kvorum:operator", "grant a role to a user", ".auth.auth:run_grant_role"
     )
     grant.add("ROLE", _ROLE_NAME)
-    revoke = named("user revoke ann jobs", "revoke a role from a user", ".auth:run_revoke_role")
+    revoke = named(
+        "user revoke ann jobs", "revoke a role from a user", ".auth.auth:run_revoke_role"
+    )
     revoke.add("ROLE", _ROLE_NAME)
 
 
 def _add_role(of: Commands) -> None:
     named = partial(_command, of, named=_ROLE_NAME)
-    named("role add jobs", "add a role", ".auth:run_add_role")
-    named("role delete jobs", "delete a role and revoke it from all users", ".auth:run_delete_role")
-    _command(
-        of, "role list", "list roles (all for root, otherwise your own)", ".auth:run_list_roles"
+    named("role add jobs", "add a role", ".auth.auth:run_add_role")
+    named(
+        "role delete jobs",
+        "delete a role and revoke it from all users",
+        ".auth.auth:run_delete_role",
     )
-    named("role get jobs", "show a role", ".auth:run_show_role")
+    _command(
+        of,
+        "role list",
+        "list roles (all for root, otherwise your own)",
+        ".auth.auth:run_list_roles",
+    )
+    named("role get jobs", "show a role", ".auth.auth:run_show_role")
     example = "role grant jobs both --prefix jobs/ --with-locks"
-    grant = named(example, "grant a permission to a role", ".auth:run_grant_permission")
+    grant = named(example, "grant a permission to a role", ".auth.auth:run_grant_permission")
     grant.parser.add_argument("access", choices=("read", "write", "both"), help="type of access")
     example = "role revoke jobs --prefix jobs/"
     for change in (
         grant,
-        named(example, "revoke a permission from a role", ".auth:run_revoke_permission"),
+        named(example, "revoke a permission from a role", ".auth.auth:run_revoke_permission"),
     ):
         keys = change.one_of(required=True)
         keys.add("[KEY]", "a single key")
@@ -181,23 +197,26 @@ def _add_token(of: Commands) -> None:
         command.add("--for USER", summary, dest="owner", type=non_empty)
 
     example = "token create nightly --for ann --lasts 30d"
-    create = _command(of, example, "create a token and print it", ".auth:run_create_token")
+    create = _command(of, example, "create a token and print it", ".auth.auth:run_create_token")
     create.add("NAME", "label that describes the token's purpose")
     add_owner(create, "owner of the token (default: you)")
     create.duration("--lasts TIME", "lifetime of the token (default: 90d)")
     show = _command(
-        of, "token list --for ann", "list tokens, without their secrets", ".auth:run_list_tokens"
+        of,
+        "token list --for ann",
+        "list tokens, without their secrets",
+        ".auth.auth:run_list_tokens",
     )
     add_owner(show, "list only this user's tokens (default: all for root, otherwise your own)")
     revoke = _command(
-        of, "token revoke 9f86d081884c7d65", "revoke tokens", ".auth:run_revoke_token"
+        of, "token revoke 9f86d081884c7d65", "revoke tokens", ".auth.auth:run_revoke_token"
     )
     revoke.add("[ID]", _TOKEN_ID)
     add_owner(revoke, "revoke all tokens of this user")
     revoke.flag("--all", "revoke all tokens of all users")
     example = "token rotate 9f86d081884c7d65 --overlap 1d"
     rotate = _command(
-        of, example, "replace a token's secret and print the new one", ".auth:run_rotate_token"
+        of, example, "replace a token's secret and print the new one", ".auth.auth:run_rotate_token"
     )
     rotate.add("ID", _TOKEN_ID)
     rotate.duration(
@@ -281,16 +300,18 @@ _ANY_NAME = "ID, address or name (SELF_ID) of the member"
 
 def _add_member_commands(commands: Commands) -> None:
     of = commands.group("member", "list, add, promote and remove members", MEMBER)
-    of.client("list", "list the members", LIST, ".members:run_list")
-    add = of.client("add", "add a node as a learner", ADD, ".members:run_add")
+    of.client("list", "list the members", LIST, ".cluster.members:run_list")
+    add = of.client("add", "add a node as a learner", ADD, ".cluster.members:run_add")
     add.add("ADDRESS", "SELF_ADDRESS of the new node: host:port")
-    promote = of.client("promote", "promote a learner to a voter", PROMOTE, ".members:run_promote")
+    promote = of.client(
+        "promote", "promote a learner to a voter", PROMOTE, ".cluster.members:run_promote"
+    )
     promote.add("ID", _ANY_NAME)
-    remove = of.client("remove", "remove a member", REMOVE, ".members:run_remove")
+    remove = of.client("remove", "remove a member", REMOVE, ".cluster.members:run_remove")
     remove.add("ID", _ANY_NAME)
     remove.flag("--yes", "do not ask for confirmation")
     transfer = commands.client(
-        "transfer", "transfer leadership to another node", TRANSFER, ".members:run_transfer"
+        "transfer", "transfer leadership to another node", TRANSFER, ".cluster.members:run_transfer"
     )
     transfer.add("[ID]", _ANY_NAME)
 
@@ -376,7 +397,7 @@ def _add_rollout_commands(commands: Commands) -> None:
     rollout = commands.group("rollout", summary, ROLLOUT)
     step = partial(rollout.client, epilog="")
     summary = "prepare the cluster for a change of pods"
-    before = step("before", summary, BEFORE, ".rollout:run_before", timeout="60s")
+    before = step("before", summary, BEFORE, ".rollouts.before_and_after:run_before", timeout="60s")
     _add_options(before)
     before.flag("--no-lead", "do not transfer leadership unless the leader is being removed")
     before.flag("--force", "continue even if a remaining voter is unhealthy or has a broken link")
@@ -388,12 +409,16 @@ def _add_rollout_commands(commands: Commands) -> None:
         default=_DRAIN_S,
     )
     summary = "wait for the nodes and promote them to voters"
-    _add_options(step("after", summary, AFTER, ".rollout:run_after", timeout="240s"))
+    _add_options(
+        step("after", summary, AFTER, ".rollouts.before_and_after:run_after", timeout="240s")
+    )
     summary = "print a Job that restores a backup, recovers from one pod, or undoes a restore"
-    run = ".restore_job:run_restore_job"
+    run = ".rollouts.restore_job:run_restore_job"
     _add_restore_job_options(rollout.local("restore-job", summary, RESTORE_JOB, run))
     summary = "restore all nodes, inside such a Job"
-    _add_restore_options(rollout.local("restore", summary, RESTORE, ".restore:run_restore"))
+    _add_restore_options(
+        rollout.local("restore", summary, RESTORE, ".rollouts.restore:run_restore")
+    )
 
 
 def _add_restore_job_options(parser: Arguments) -> None:
@@ -508,11 +533,11 @@ examples:
 
 def _add_health_commands(commands: Commands) -> None:
     status = commands.client(
-        "status", "show cluster health", STATUS, ".status:run_status", epilog=""
+        "status", "show cluster health", STATUS, ".cluster.status:run_status", epilog=""
     )
     status.flag("--once", "print the status once and exit")
     status.duration("--interval TIME", "refresh interval (default: 1s)", default=1.0)
-    top = commands.client("top", "show who causes the load", TOP, ".top:run_top")
+    top = commands.client("top", "show who causes the load", TOP, ".cluster.top:run_top")
     top.add("--by TABLE", "show only client, prefix or key", choices=("client", "prefix", "key"))
     orders = ("share", "requests", "writes", "bytes", "time", "errors", "watches", "leases")
     summary = f"{', '.join(orders)} (default: share)"
@@ -522,7 +547,7 @@ def _add_health_commands(commands: Commands) -> None:
     top.flag("--once", "print the tables once and exit")
     top.duration("--interval TIME", "refresh interval (default: 2s)", default=2.0)
     check = commands.client(
-        "check", "benchmark a cluster or a disk", CHECK, ".check:run_check", epilog=""
+        "check", "benchmark a cluster or a disk", CHECK, ".cluster.check:run_check", epilog=""
     )
     check.add("--disk DIR", "benchmark this directory instead of a cluster", type=Path)
     check.duration("--seconds TIME", "duration of each step (default: 3s)", default=3.0)

@@ -25,8 +25,8 @@ from itertools import islice
 from pathlib import Path
 from typing import Any, NamedTuple, NoReturn, cast
 
-from kvorum.cli.console import EXIT_CODES, Console
 from kvorum.cli.errors import report_failure
+from kvorum.cli.stdio import EXIT_CODES, Console
 from kvorum.cli.suggestions import suggestion
 from kvorum.client.environment import DEFAULT_ENDPOINT, endpoints_with_ports
 from kvorum.client.errors import InvalidRequest

@@ -121,26 +121,26 @@ examples:
 
 def _add_lease(commands: Commands) -> None:
     of = commands.group("lease", "manage leases, which delete their keys when they expire", LEASE)
-    grant = of.client("grant", "create a lease", GRANT, ".leases:run_grant")
+    grant = of.client("grant", "create a lease", GRANT, ".keys.leases:run_grant")
     grant.duration("TTL", "time to live, such as 30s or 5m")
     grant.add("--id ID", "lease ID (default: generated)", default="")
     add_request_id(grant)
-    keepalive = of.client("keepalive", "renew a lease", KEEPALIVE, ".leases:run_keepalive")
+    keepalive = of.client("keepalive", "renew a lease", KEEPALIVE, ".keys.leases:run_keepalive")
     keepalive.add("ID")
     keepalive.flag("--forever", "keep renewing until Ctrl-C")
     keepalive.flag("--revoke", "with --forever: revoke the lease on exit")
-    revoke = of.client("revoke", "revoke a lease", REVOKE, ".leases:run_revoke")
+    revoke = of.client("revoke", "revoke a lease", REVOKE, ".keys.leases:run_revoke")
     revoke.add("ID")
     add_request_id(revoke)
-    of.client("list", "list leases", LEASES, ".leases:run_list")
-    of.client("show", "show a lease and its keys", SHOW, ".leases:run_show").add("ID")
+    of.client("list", "list leases", LEASES, ".keys.leases:run_list")
+    of.client("show", "show a lease and its keys", SHOW, ".keys.leases:run_show").add("ID")
 
 
 def _add_lock(commands: Commands) -> None:
     summary = "run a command while holding a lock"
     usage = "kvorum lock [options] NAME [-- COMMAND …]"
     lock = commands.client(
-        "lock", summary, LOCK, ".leases:run_lock", usage=usage, takes_command_line=True
+        "lock", summary, LOCK, ".keys.leases:run_lock", usage=usage, takes_command_line=True
     )
     lock.add("NAME")
     _add_ttl(lock)
@@ -154,7 +154,7 @@ def _add_lock(commands: Commands) -> None:
 
 def _add_elect(commands: Commands) -> None:
     elect = commands.client(
-        "elect", "campaign in an election, or show its leader", ELECT, ".leases:run_elect"
+        "elect", "campaign in an election, or show its leader", ELECT, ".keys.leases:run_elect"
     )
     elect.add("NAME")
     elect.add("[VALUE]", "value to publish as leader (default: host name and PID)")
@@ -211,7 +211,7 @@ _ROUNDING_MS = 1000
 
 def _add_history(commands: Commands) -> None:
     summary = "list the changes of a key or prefix"
-    history = commands.client("history", summary, HISTORY, ".history_command:run_history")
+    history = commands.client("history", summary, HISTORY, ".changes.history:run_history")
     history.add("[KEY]", type=non_empty)
     history.add("--prefix PREFIX", "select all keys that start with PREFIX")
     summary = "list only the changes from TIME on, such as '2h ago' or 'yesterday 14:30'"
@@ -222,7 +222,7 @@ def _add_history(commands: Commands) -> None:
 
 def _add_rollback(commands: Commands) -> None:
     summary = "restore the earlier values of a key or prefix"
-    rollback = commands.client("rollback", summary, ROLLBACK, ".rollback:run_rollback")
+    rollback = commands.client("rollback", summary, ROLLBACK, ".changes.rollback:run_rollback")
     rollback.add("[KEY]", type=non_empty)
     rollback.add("--prefix PREFIX", "select all keys that start with PREFIX", type=non_empty)
     summary = "a revision, or a time such as '20m ago', 'yesterday 14:30' or 2026-11-23T14:30:00Z"
@@ -367,7 +367,7 @@ examples:
 
 def _add_import(commands: Commands) -> None:
     load = commands.client(
-        "import", "import keys from a file or from etcd", IMPORT, ".importing:run_import"
+        "import", "import keys from a file or from etcd", IMPORT, ".changes.importing:run_import"
     )
     load.add("[FILE]", "file to import, or `-` for standard input", type=_named)
     load.add("--format", _FORMAT, choices=IMPORT_FORMATS)
@@ -399,7 +399,7 @@ def _add_import(commands: Commands) -> None:
 
 def _add_export(commands: Commands) -> None:
     save = commands.client(
-        "export", "export keys to a file or to etcd", EXPORT, ".exporting:run_export"
+        "export", "export keys to a file or to etcd", EXPORT, ".changes.exporting:run_export"
     )
     save.add("[FILE]", "output file (default or `-`: standard output)", type=_target, default="-")
     save.add("--format", _FORMAT, choices=EXPORT_FORMATS)

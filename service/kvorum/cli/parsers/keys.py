@@ -152,14 +152,14 @@ COUNT = number("number")
 
 
 def _add_get(commands: Commands) -> None:
-    get = commands.client("get", "print the value of a key", GET, ".keys:run_get")
+    get = commands.client("get", "print the value of a key", GET, ".keys.keys:run_get")
     get.add("[KEY]")
     get.add("--prefix PREFIX", "print all keys that start with PREFIX, with their values")
     _add_reading(get)
 
 
 def _add_ls(commands: Commands) -> None:
-    listing = commands.client("ls", "list keys", LS, ".keys:run_ls")
+    listing = commands.client("ls", "list keys", LS, ".keys.keys:run_ls")
     listing.add("[PREFIX]", "key prefix (default: all keys that you may read)")
     listing.add("--prefix PREFIX", "same as the PREFIX argument", dest="same_prefix")
     listing.add("--start KEY", "first key of the range")
@@ -174,7 +174,7 @@ def _add_ls(commands: Commands) -> None:
 
 
 def _add_du(commands: Commands) -> None:
-    du = commands.client("du", "show storage use by folder", DU, ".usage:run_du")
+    du = commands.client("du", "show storage use by folder", DU, ".keys.du:run_du")
     du.add("[PREFIX]", "key prefix (default: all keys that you may read)", default="")
     rows = number("limit", high=1000)
     du.add("--limit N", "show the N largest (default: 20)", type=rows, default=20)
@@ -182,7 +182,7 @@ def _add_du(commands: Commands) -> None:
 
 
 def _add_watch(commands: Commands) -> None:
-    watch = commands.client("watch", "print changes as they happen", WATCH, ".keys:run_watch")
+    watch = commands.client("watch", "print changes as they happen", WATCH, ".keys.keys:run_watch")
     watch.add("[KEY]")
     _add_range(watch)
     watch.add("--from-revision N", "start at revision N (default: the next change)", type=REVISION)
@@ -192,7 +192,7 @@ def _add_watch(commands: Commands) -> None:
 
 
 def _add_put(commands: Commands) -> None:
-    put = commands.client("put", "set a key", PUT, ".keys:run_put")
+    put = commands.client("put", "set a key", PUT, ".keys.keys:run_put")
     put.add("KEY")
     put.add("[VALUE]", "the value, or `-` for standard input")
     put.add("--file FILE", "read the value from a file", type=named_path)
@@ -211,7 +211,7 @@ def _add_put(commands: Commands) -> None:
 
 
 def _add_del(commands: Commands) -> None:
-    delete = commands.client("del", "delete keys", DELETE, ".keys:run_del")
+    delete = commands.client("del", "delete keys", DELETE, ".keys.keys:run_del")
     delete.add("KEY", dest="keys", nargs="*")
     _add_range(delete, bound=non_empty)
     delete.flag("--all", "delete all keys")
@@ -221,7 +221,9 @@ def _add_del(commands: Commands) -> None:
 
 
 def _add_cas(commands: Commands) -> None:
-    cas = commands.client("cas", "set a key if it has the expected value", CAS, ".keys:run_cas")
+    cas = commands.client(
+        "cas", "set a key if it has the expected value", CAS, ".keys.keys:run_cas"
+    )
     cas.add("KEY")
     cas.add("EXPECTED", "the value that the key must have")
     cas.add("[NEW]", "the value to set", dest="value")
@@ -231,7 +233,9 @@ def _add_cas(commands: Commands) -> None:
 
 
 def _add_increment(commands: Commands) -> None:
-    increment = commands.client("increment", "add to a counter", INCREMENT, ".keys:run_increment")
+    increment = commands.client(
+        "increment", "add to a counter", INCREMENT, ".keys.keys:run_increment"
+    )
     increment.add("KEY")
     increment.add("--by N", "the integer to add (default: 1)", type=int, default=1)
     increment.duration("--ttl TIME", "delete the key after this time, unless it has a TTL or lease")
@@ -239,13 +243,13 @@ def _add_increment(commands: Commands) -> None:
 
 
 def _add_txn(commands: Commands) -> None:
-    txn = commands.client("txn", "run several operations atomically", TXN, ".txn:run_txn")
+    txn = commands.client("txn", "run several operations atomically", TXN, ".keys.txn:run_txn")
     txn.add("[FILE]", "file with the transaction (default or `-`: standard input)", type=named_path)
     add_request_id(txn)
 
 
 def _add_compact(commands: Commands) -> None:
-    compact = commands.client("compact", "delete old revisions", COMPACT, ".keys:run_compact")
+    compact = commands.client("compact", "delete old revisions", COMPACT, ".keys.keys:run_compact")
     until = compact.one_of(required=True)
     until.add("[REVISION]", "oldest revision to keep", type=REVISION)
     until.add("--keep N", "keep the current revision and the N before it", type=COUNT)

@@ -88,10 +88,10 @@ examples:
 
 
 def _add_node_commands(commands: Commands) -> None:
-    serve = commands.local("serve", "start a node", SERVE, ".serve:run_serve")
+    serve = commands.local("serve", "start a node", SERVE, ".node.serve:run_serve")
     serve.add("--env-file FILE", "file with the node's settings", type=Path)
 
-    dev = commands.local("dev", "start a local development cluster", DEV, ".dev:run_dev")
+    dev = commands.local("dev", "start a local development cluster", DEV, ".node.dev:run_dev")
     summary = "settings of one node (repeatable; default: 1.env, 2.env, ... in this directory)"
     dev.add("--env-file FILE", summary, type=Path, action="append")
     dev.add("[N]", "create N nodes, 1 to 9", dest="size", type=number("number of nodes", 1, 9))
@@ -99,15 +99,17 @@ def _add_node_commands(commands: Commands) -> None:
     dev.flag("--tls", "create certificates and enable TLS")
     dev.flag("--users", "enable authentication, with a generated root password")
 
-    commands.local("variables", "list node settings", VARIABLES, ".serve:run_variables")
+    commands.local("variables", "list node settings", VARIABLES, ".node.serve:run_variables")
 
     summary = "UNSAFE: recover from quorum loss using one node's data"
-    recover = commands.local("recover", summary, RECOVER, ".recovery:run_recover")
+    recover = commands.local(
+        "recover", summary, RECOVER, ".backups.restore_and_recover:run_recover"
+    )
     recover.add("--data-dir DIR", "DATA_DIR of the surviving node", type=Path, required=True)
     recover.flag("--yes", "do not ask for confirmation")
 
     summary = "inspect the log and snapshots in a data directory"
-    dump = commands.local("wal-dump", summary, WAL_DUMP, ".wal_dump:run_wal_dump")
+    dump = commands.local("wal-dump", summary, WAL_DUMP, ".node.wal_dump:run_wal_dump")
     dump.add("DATA_DIR", "data directory of a running or stopped node", type=Path)
     dump.add("--from INDEX", "first entry to show", type=number("log index"), default=1)
     dump.add("--to INDEX", "last entry to show", type=number("log index"))
@@ -196,14 +198,16 @@ BUMP_MAX = 10**15
 
 def _add_snapshot_commands(commands: Commands) -> None:
     ones = commands.group("snapshot", "save, verify and restore backups", SNAPSHOT)
-    save = ones.client("save", "download a backup", SAVE, ".snapshot:run_save", timeout="10m")
+    save = ones.client(
+        "save", "download a backup", SAVE, ".backups.snapshot:run_save", timeout="10m"
+    )
     save.add("FILE", "destination file or directory", type=_target)
     save.flag("--force", "replace FILE if it exists")
     _add_recipients(save)
     save.add("--from DIR", "save the data in this data directory", dest="source", type=named_path)
     save.flag("--allow-incomplete", "with --from, save the data up to the damage in its log")
     status = ones.local(
-        "status", "verify a backup and show a summary", STATUS, ".point_in_time:run_status"
+        "status", "verify a backup and show a summary", STATUS, ".backups.point_in_time:run_status"
     )
     status.add("FILE", _FILE, dest="source", type=backup_source)
     summary = "read and replay all of a continuous backup (default); otherwise only list it"
@@ -229,7 +233,7 @@ def _target(text: str) -> str:
 
 def _add_restore(ones: Commands) -> None:
     summary = "restore one node of a new cluster from a backup"
-    restore = ones.local("restore", summary, RESTORE, ".recovery:run_restore")
+    restore = ones.local("restore", summary, RESTORE, ".backups.restore_and_recover:run_restore")
     restore.add("FILE", _FILE, dest="source", type=backup_source)
     restore.add("--env-file FILE", "file with the node's settings", type=named_path)
     restore.add("--data-dir DIR", "DATA_DIR of the node", type=named_path)
@@ -347,7 +351,7 @@ _PREFIX = re.compile(r"[A-Za-z0-9][A-Za-z0-9._-]{0,63}")
 
 def _add_backup(commands: Commands) -> None:
     summary = "back up to a directory or S3, with retention"
-    backup = commands.client("backup", summary, BACKUP, ".backup:run_backup", timeout="10m")
+    backup = commands.client("backup", summary, BACKUP, ".backups.backup:run_backup", timeout="10m")
     backup.add("DEST", "a directory, or s3://bucket/path", dest="destination", type=_destination)
     summary = "keep the N newest backups with this --prefix and delete the rest (default: keep all)"
     backup.add("--keep N", summary, type=number("number of backups", 1, KEEP_MAX))
@@ -366,8 +370,8 @@ def _add_backup(commands: Commands) -> None:
         "keep running, and store all changes for point-in-time restores",
         action="store_const",
         dest="run",
-        const=".backup:run_follow",
-        default=".backup:run_backup",
+        const=".backups.backup:run_follow",
+        default=".backups.backup:run_backup",
     )
     summary = f"with --follow, store each write within this time (default: {MAX_LAG_S:.0f}s)"
     backup.duration("--max-lag DURATION", summary)
@@ -419,7 +423,7 @@ examples:
 
 
 def _add_certs(commands: Commands) -> None:
-    certs = commands.local("certs", "create TLS certificates", CERTS, ".certs:run_certs")
+    certs = commands.local("certs", "create TLS certificates", CERTS, ".auth.certs:run_certs")
     summary = "output directory (default: certs)"
     certs.add("[DIR]", summary, dest="directory", type=named_path, default="certs")
     certs.repeated(

@@ -100,17 +100,21 @@ def budget_bytes(text: str) -> int:
 def add_commands(commands: Commands) -> None:
     of = commands.group("retention", "keep the history of a prefix, or erase a secret's", RETENTION)
     declare = of.client(
-        "set", "keep a prefix's history, or change its limits", SET, ".retention:run_set"
+        "set", "keep a prefix's history, or change its limits", SET, ".changes.retention:run_set"
     )
     declare.add("PREFIX", type=non_empty)
     declare.add("--age TIME", f"drop older changes, such as 90d or 1y, or {UNLIMITED}", type=age_s)
     declare.add("--bytes SIZE", "drop the oldest changes beyond this budget", type=budget_bytes)
     _add_confirmation(declare)
-    of.client("list", "list the retained prefixes", LIST, ".retention:run_list")
-    remove = of.client("remove", "discard a prefix's history", REMOVE, ".retention:run_remove")
+    of.client("list", "list the retained prefixes", LIST, ".changes.retention:run_list")
+    remove = of.client(
+        "remove", "discard a prefix's history", REMOVE, ".changes.retention:run_remove"
+    )
     remove.add("PREFIX", type=non_empty)
     _add_confirmation(remove)
-    forget = of.client("forget", "erase a key's past values", FORGET, ".retention:run_forget")
+    forget = of.client(
+        "forget", "erase a key's past values", FORGET, ".changes.retention:run_forget"
+    )
     forget.add("KEY", type=non_empty)
     forget.flag("--force", "compact the store even if it has no trace of KEY")
     _add_confirmation(forget)

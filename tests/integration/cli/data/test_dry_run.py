@@ -8,9 +8,9 @@ from pathlib import Path
 import pytest
 
 from kvorum.cli.arguments import parse
-from kvorum.cli.console import Console
-from kvorum.cli.importing import run_import
+from kvorum.cli.changes.importing import run_import
 from kvorum.cli.output import json_block
+from kvorum.cli.stdio import Console
 from tests.support.cli.command_line import CommandLine
 
 

@@ -8,7 +8,7 @@ from random import Random
 
 import pytest
 
-from kvorum.cli.console import Console
+from kvorum.cli.stdio import Console
 from kvorum.client import Client
 from kvorum.client.request import Response
 from kvorum.client.tool_client import ToolClient

@@ -5,7 +5,8 @@ from collections.abc import Collection
 
 import pytest
 
-from kvorum.cli import importing, keys, rollback, txn
+from kvorum.cli.changes import importing, rollback
+from kvorum.cli.keys import keys, txn
 from tests.support.cli.command_line import CommandLine
 
 

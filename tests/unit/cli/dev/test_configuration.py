@@ -8,7 +8,7 @@ from pathlib import Path
 
 import pytest
 
-from kvorum.cli.dev import find_env_files, generated_files, plan_nodes, ports_of, with_etcd_api
+from kvorum.cli.node.dev import find_env_files, generated_files, plan_nodes, ports_of, with_etcd_api
 from kvorum.errors import ConfigurationError
 from kvorum.util.addresses import rest_url
 from tests.support.cli.command_line import CommandLine

@@ -8,7 +8,7 @@ from pathlib import Path
 
 import pytest
 
-from kvorum.cli.check import (
+from kvorum.cli.cluster.check import (
     DISK,
     LOOP,
     READS_LINEARIZABLE,
@@ -31,7 +31,7 @@ from kvorum.cli.check import (
     ratings_of,
     repeat,
 )
-from kvorum.cli.node_metrics import FSYNC, Histogram, parse_metrics
+from kvorum.cli.cluster.node_metrics import FSYNC, Histogram, parse_metrics
 from kvorum.cli.output import json_block
 from kvorum.client.errors import Full
 from kvorum.client.request import Response

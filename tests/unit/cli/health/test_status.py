@@ -6,13 +6,13 @@ from time import time
 import pytest
 from msgspec.structs import replace
 
-from kvorum.cli import status
 from kvorum.cli.arguments import parse
-from kvorum.cli.cluster_view import Endpoint
-from kvorum.cli.console import Console, Exit
-from kvorum.cli.live import RED
+from kvorum.cli.cluster import status
+from kvorum.cli.cluster.cluster_view import Endpoint
+from kvorum.cli.cluster.live import RED
+from kvorum.cli.cluster.status import Overview, exit_of, fields, plain, screen
 from kvorum.cli.parsers.common import load
-from kvorum.cli.status import Overview, exit_of, fields, plain, screen
+from kvorum.cli.stdio import Console, Exit
 from kvorum.client.model import RetainedPrefix
 from kvorum.client.wire.retry import Cause
 from kvorum.schemas.health_issues import Health, HealthIssue, Kind

@@ -1,6 +1,6 @@
 """`kvorum status` mentions the format level only while the cluster lacks features."""
 
-from kvorum.cli.status import Overview, plain
+from kvorum.cli.cluster.status import Overview, plain
 from tests.support.cli.statuses import STORE, node
 
 

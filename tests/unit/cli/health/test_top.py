@@ -3,8 +3,8 @@
 import pytest
 from msgspec.structs import replace
 
+from kvorum.cli.cluster.top import render
 from kvorum.cli.output import width_of
-from kvorum.cli.top import render
 from kvorum.schemas.load_report import ClusterLoad, LoadItem, LoadMemberItem
 
 

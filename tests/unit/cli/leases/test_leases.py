@@ -5,7 +5,7 @@ from collections.abc import Iterator
 import httpx
 import pytest
 
-from kvorum.cli import leases
+from kvorum.cli.keys import leases
 from kvorum.client.coordination import leasing
 from tests.support.cli.command_line import CommandLine
 from tests.support.client.scripted import ok, problem_response

@@ -7,8 +7,8 @@ from pathlib import Path
 
 import pytest
 
-from kvorum.cli.console import Console
-from kvorum.cli.recovery import recover
+from kvorum.cli.backups.restore_and_recover import recover
+from kvorum.cli.stdio import Console
 from kvorum.storage.datadir import DataDirectory
 from kvorum.storage.fs import write_file
 from kvorum.storage.layout import Identity, read_identity

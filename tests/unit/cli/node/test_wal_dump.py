@@ -11,8 +11,8 @@ from typing import Any
 import pytest
 from msgspec import Struct
 
-from kvorum.cli.console import Console
-from kvorum.cli.wal_dump import command_fields, command_line, dump, entry_line
+from kvorum.cli.node.wal_dump import command_fields, command_line, dump, entry_line
+from kvorum.cli.stdio import Console
 from kvorum.mvcc.commands import (
     Compare,
     CompareAndSet,

@@ -15,9 +15,9 @@ import msgspec
 import pytest
 from msgspec.structs import replace
 
-from kvorum.cli import members
-from kvorum.cli.console import Console
-from kvorum.cli.rollout import LeaderView, ProgressLines
+from kvorum.cli.cluster import members
+from kvorum.cli.rollouts.before_and_after import LeaderView, ProgressLines
+from kvorum.cli.stdio import Console
 from kvorum.client.model import Members
 from kvorum.client.request import Call, Response
 from kvorum.client.tool_client import ToolClient

@@ -196,7 +196,7 @@ async def test_a_valid_certificate_is_not_replaced_by_an_invalid_one(
     context = found.context(0)
     authority.node(days=0)
     await found.reload()
-    monkeypatch.setattr("kvorum.cli.certs._BACKDATED", -timedelta(days=1))
+    monkeypatch.setattr("kvorum.cli.auth.certs._BACKDATED", -timedelta(days=1))
     authority.node(days=2)
     await found.reload()
     assert found.context(0) is context

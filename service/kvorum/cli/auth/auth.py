@@ -1,0 +1,481 @@
+"""The `auth`, `user`, `role`, `token`, `login`, `logout` and `whoami` commands."""
+
+from argparse import Namespace
+from collections.abc import Sequence
+from contextlib import suppress
+from math import inf
+from typing import Any
+
+from kvorum.cli.auth.applications import lock_prefixes
+from kvorum.cli.credentials import (
+    Logins,
+    first_line,
+    password_file_of,
+    password_of,
+    prompt_password,
+)
+from kvorum.cli.errors import CommandFailed
+from kvorum.cli.output import columns, counted, json_block, printable
+from kvorum.cli.session import connection_of, reports_errors, with_client
+from kvorum.cli.stdio import Console, Exit
+from kvorum.cli.wildcards import key_warning, prefix_warning, warning_if_missing
+from kvorum.client import Client
+from kvorum.client.errors import Refused
+from kvorum.client.model import Me, NewToken, Permission, Role, Token, User, UsersMode
+from kvorum.util.reporting import InvalidOption, ToolError
+
+# --- Text output -----------------------------------------------------------------------------
+
+_MODES = {
+    "off": "authentication is disabled: all clients have full access",
+    "optional": "authentication is optional: all requests are allowed, and violations are listed "
+    "here",
+    "on": "authentication is enabled",
+}
+UNENFORCED = {"off": _MODES["off"], "optional": "authentication is optional: nothing is denied"}
+_DAY_S = 86_400
+
+
+def status_text(found: UsersMode) -> str:
+    """Describe the authentication mode, and list the clients that would be rejected."""
+    lines = [f"{_MODES[found.mode]} ({counted(found.users, 'user')})"]
+    if found.has_open_peers and found.mode != "off":
+        lines.append(
+            "warning: the peer port is not authenticated, so it can be used to bypass permissions"
+        )
+    if found.visitors:
+        rows = [("USER", "ADDRESS", "REQUESTS", "LAST", "REASON")]
+        for visitor in found.visitors:
+            seen = "-" if visitor.last_seen_s is None else f"{_time(visitor.last_seen_s)} ago"
+            rows.append(
+                (
+                    visitor.user or "-",
+                    visitor.address or "-",
+                    str(visitor.requests),
+                    seen,
+                    visitor.reason,
+                )
+            )
+        lines += ["", *columns(rows)]
+    return "\n".join(lines)
+
+
+def user_table(users: Sequence[User]) -> str:
+    rows = [
+        (user.name, "yes" if user.has_password else "no", ", ".join(user.roles)) for user in users
+    ]
+    return "\n".join(columns([("NAME", "PASSWORD", "ROLES"), *rows]))
+
+
+def role_table(roles: Sequence[Role]) -> str:
+    rows = [(role.name, "; ".join(_permissions(role))) for role in roles]
+    return "\n".join(columns([("NAME", "PERMISSIONS"), *rows]))
+
+
+def role_text(role: Role) -> str:
+    return "\n".join((printable(role.name), *(f"  {line}" for line in _permissions(role))))
+
+
+def _permissions(role: Role) -> list[str]:
+    return ["built-in role"] if role.is_fixed else _permission_lines(role.permissions)
+
+
+def _permission_lines(permissions: Sequence[Permission]) -> list[str]:
+    return [*map(permission_text, permissions)] or ["no permissions"]
+
+
+def permission_text(permission: Permission) -> str:
+    return printable(f"{_VERBS[permission.access]} {_describe_keys(permission)}")
+
+
+def caller_text(me: Me) -> str:
+    rows = [("user", me.user or "anonymous"), ("roles", ", ".join(me.roles) or "none")]
+    lines = _permission_lines(me.permissions)
+    rows += [("" if at else "permissions", line) for at, line in enumerate(lines)]
+    return "\n".join([*columns(rows), *([] if me.mode == "on" else [UNENFORCED[me.mode]])])
+
+
+_VERBS = {"read": "read", "write": "write", "both": "read and write"}
+
+
+def _describe_keys(permission: Permission) -> str:
+    if permission.key is not None:
+        return permission.key
+    if permission.prefix is not None:
+        return f"{permission.prefix}*" if permission.prefix else "all keys"
+    end = "" if permission.end is None else f" up to {permission.end}"
+    return f"from {permission.start}{end}"
+
+
+def token_table(tokens: Sequence[Token]) -> str:
+    rows = [("ID", "USER", "NAME", "EXPIRES IN", "LAST USED")]
+    for token in tokens:
+        ends = "never" if token.ends_in_s is None else _time(token.ends_in_s)
+        used = "never" if token.unused_s is None else f"{_time(token.unused_s)} ago"
+        rows.append((token.id, token.user, token.name, ends, used))
+    return "\n".join(columns(rows))
+
+
+def _time(seconds: float) -> str:
+    for unit, size in (("d", _DAY_S), ("h", 3600), ("m", 60)):
+        if seconds >= size:
+            return f"{seconds // size:.0f}{unit}"
+    return f"{seconds:.0f}s"
+
+
+_OPEN_PEERS = (
+    "authentication was not enabled: the peer port is not authenticated, so it could be used to "
+    "bypass permissions. On all nodes, set PEER_TLS_MODE=required, or a CLUSTER_SECRET_FILE "
+    "without a `-` line. If only the nodes can reach that port, pass --open-peers"
+)
+_ONE_FORMER = (
+    "an older secret was still valid and has now been revoked, because a token keeps only one "
+    "previous secret. Give the new secret to applications that still use the older one"
+)
+_LASTS_S = 90 * 86_400
+"""The default lifetime of a token."""
+_SPARE_S = 60
+"""How much earlier than requested a token may expire without a warning, to allow for latency."""
+_CURRENT_FIRST = (
+    ": when you authenticate by token or certificate, give two lines, the current password first"
+)
+
+
+# --- auth ------------------------------------------------------------------------------------
+
+
+@with_client
+def run_enable(client: Client, arguments: Namespace, console: Console) -> None:
+    if arguments.optional:
+        text = (
+            "authentication is optional; `kvorum auth status` lists the clients that would "
+            "be rejected"
+        )
+        _show(client.users.set_mode("optional"), arguments, console, text)
+        return
+    if not arguments.open_peers and client.users.mode().has_open_peers:
+        raise ToolError(_OPEN_PEERS)
+    password = arguments.password if arguments.as_user == "root" else None
+    password = password or _password(arguments, console, "root")
+    done = client.users.set_mode("on", root_password=password)
+    _show(done, arguments, console, "authentication enabled")
+
+
+@with_client
+def run_disable(client: Client, arguments: Namespace, console: Console) -> None:
+    text = "authentication disabled: all clients have full access"
+    _show(client.users.set_mode("off"), arguments, console, text)
+
+
+@with_client
+def run_status(client: Client, arguments: Namespace, console: Console) -> None:
+    found = client.users.mode()
+    _show(found, arguments, console, status_text(found), raw=found.mode)
+
+
+@with_client
+def run_whoami(client: Client, arguments: Namespace, console: Console) -> None:
+    me = client.users.me()
+    _show(me, arguments, console, caller_text(me), raw=me.user)
+
+
+# --- user ------------------------------------------------------------------------------------
+
+
+@with_client
+def run_add_user(client: Client, arguments: Namespace, console: Console) -> None:
+    password = None if arguments.no_password else _new_password(arguments, console)
+    added = client.users.add(arguments.name, password, roles=arguments.role)
+    _show(added, arguments, console, f"added user {arguments.name}")
+
+
+@with_client
+def run_delete_user(client: Client, arguments: Namespace, console: Console) -> None:
+    deleted = client.users.delete(arguments.name)
+    _show(deleted, arguments, console, f"deleted user {arguments.name}")
+
+
+@with_client
+def run_set_password(client: Client, arguments: Namespace, console: Console) -> None:
+    name = arguments.name = _named_user(client, arguments)
+    current = None
+    if _needs_current_password(client, arguments):
+        current = _password(arguments, console, name)
+    password = _new_password(arguments, console, _CURRENT_FIRST if current else "")
+    done = client.users.set_password(name, password, current_password=current)
+    _show(done, arguments, console, f"changed the password of {name}, who must log in again")
+
+
+@with_client
+def run_list_users(client: Client, arguments: Namespace, console: Console) -> None:
+    me = _restricted(client)
+    users = [client.users.show(me.user)] if me else client.users.list()
+    names = "\n".join(user.name for user in users)
+    _show({"users": users}, arguments, console, user_table(users), raw=names)
+
+
+@with_client
+def run_show_user(client: Client, arguments: Namespace, console: Console) -> None:
+    user = client.users.show(_named_user(client, arguments))
+    _show(user, arguments, console, user_table([user]), raw="\n".join(user.roles))
+
+
+@with_client
+def run_grant_role(client: Client, arguments: Namespace, console: Console) -> None:
+    done = client.users.grant(arguments.name, arguments.role)
+    _show(done, arguments, console, f"granted role {arguments.role} to {arguments.name}")
+
+
+@with_client
+def run_revoke_role(client: Client, arguments: Namespace, console: Console) -> None:
+    done = client.users.revoke(arguments.name, arguments.role)
+    _show(done, arguments, console, f"revoked role {arguments.role} from {arguments.name}")
+
+
+# --- role ------------------------------------------------------------------------------------
+
+
+@with_client
+def run_add_role(client: Client, arguments: Namespace, console: Console) -> None:
+    added = client.users.roles.add(arguments.name)
+    _show(added, arguments, console, f"added role {arguments.name}")
+
+
+@with_client
+def run_delete_role(client: Client, arguments: Namespace, console: Console) -> None:
+    deleted = client.users.roles.delete(arguments.name)
+    _show(deleted, arguments, console, f"deleted role {arguments.name}")
+
+
+@with_client
+def run_list_roles(client: Client, arguments: Namespace, console: Console) -> None:
+    me = _restricted(client)
+    roles = [*map(client.users.roles.show, me.roles)] if me else client.users.roles.list()
+    names = "\n".join(role.name for role in roles)
+    _show({"roles": roles}, arguments, console, role_table(roles), raw=names)
+
+
+@with_client
+def run_show_role(client: Client, arguments: Namespace, console: Console) -> None:
+    role = client.users.roles.show(arguments.name)
+    _show(role, arguments, console, role_text(role))
+
+
+@with_client
+def run_grant_permission(client: Client, arguments: Namespace, console: Console) -> None:
+    prefixes = _lock_prefixes(arguments)
+    role = client.users.roles.grant(arguments.name, arguments.access, **_keys(arguments))
+    for prefix in prefixes:
+        role = client.users.roles.grant(arguments.name, arguments.access, prefix=prefix)
+    if warning := prefix_warning(arguments.prefix) or key_warning(arguments.key):
+        console.warn(f"warning: {warning}")
+    _show(role, arguments, console, role_text(role))
+
+
+@with_client
+def run_revoke_permission(client: Client, arguments: Namespace, console: Console) -> None:
+    for prefix in _lock_prefixes(arguments):  # first, so that a failed command can be repeated
+        held = client.users.roles.show(arguments.name).permissions
+        if any(permission.prefix == prefix for permission in held):
+            client.users.roles.revoke(arguments.name, prefix=prefix)
+    with warning_if_missing(arguments.prefix, console, as_json=arguments.output == "json"):
+        role = client.users.roles.revoke(arguments.name, **_keys(arguments))
+    _show(role, arguments, console, role_text(role))
+
+
+def _lock_prefixes(arguments: Namespace) -> list[str]:
+    """Return the key prefixes of the locks and elections that --with-locks selects."""
+    if not arguments.with_locks:
+        return []
+    if arguments.prefix is None:
+        raise InvalidOption("--with-locks requires --prefix")
+    return lock_prefixes(arguments.prefix)
+
+
+def _keys(arguments: Namespace) -> dict[str, Any]:
+    """Return the keyword arguments that select the keys of a permission."""
+    if arguments.end is not None and arguments.start is None:
+        raise InvalidOption("--end requires --start")
+    return {name: getattr(arguments, name) for name in ("key", "prefix", "start", "end")}
+
+
+# --- token -----------------------------------------------------------------------------------
+
+
+@with_client
+def run_create_token(client: Client, arguments: Namespace, console: Console) -> None:
+    lasts_s = _whole_seconds(arguments.lasts)
+    made = client.users.tokens.create(arguments.name, user=arguments.owner or "", lasts_s=lasts_s)
+    _warn_of_early_expiry(made, lasts_s or _LASTS_S, console)
+    _show(made, arguments, console, made.text)
+
+
+@with_client
+def run_rotate_token(client: Client, arguments: Namespace, console: Console) -> None:
+    former = next((token for token in _tokens(client) if token.id == arguments.id), None)
+    lasts_s = _whole_seconds(arguments.lasts)
+    overlap_s = round(arguments.overlap or 0)
+    made = client.users.tokens.rotate(arguments.id, overlap_s=overlap_s, lasts_s=lasts_s or 0)
+    if former is not None:
+        if former.has_two_secrets and overlap_s:
+            console.warn(f"kvorum: {_ONE_FORMER}")
+        _warn_of_early_expiry(made, lasts_s or former.ends_in_s or inf, console)
+    _show(made, arguments, console, made.text)
+
+
+@with_client
+def run_list_tokens(client: Client, arguments: Namespace, console: Console) -> None:
+    tokens = _tokens(client, arguments.owner)
+    ids = "\n".join(token.id for token in tokens)
+    _show({"tokens": tokens}, arguments, console, token_table(tokens), raw=ids)
+
+
+@with_client
+def run_revoke_token(client: Client, arguments: Namespace, console: Console) -> None:
+    if sum(map(bool, (arguments.id, arguments.owner, arguments.all))) != 1:
+        raise InvalidOption("give exactly one of: a token ID, --for USER, or --all")
+    tokens = client.users.tokens
+    if not arguments.id:
+        done = tokens.revoke_all(arguments.owner or "", everybody=arguments.all)
+        _show(done, arguments, console, "revoked")
+        return
+    done = tokens.revoke(arguments.id)
+    if done.ended == 0:
+        hint = "Run `kvorum token list` to see the existing tokens."
+        raise CommandFailed(Exit.NOT_FOUND, f"token not found: {arguments.id}", hint=hint)
+    text = "revoked" if done.ended else "the token no longer exists"
+    _show(done, arguments, console, text)
+
+
+def _whole_seconds(seconds: float | None) -> int | None:
+    return max(1, round(seconds)) if seconds else None
+
+
+def _tokens(client: Client, owner: str | None = None) -> Sequence[Token]:
+    """Return the tokens of ``owner``, or else all that the caller may list."""
+    me = None if owner else _restricted(client)
+    return client.users.tokens.list(me.user if me else owner or "")
+
+
+def _warn_of_early_expiry(made: NewToken, asked_s: float, console: Console) -> None:
+    """Warn if a token expires earlier than requested. ``asked_s`` is infinite for no expiry."""
+    if made.ends_in_s is not None and made.ends_in_s < asked_s - _SPARE_S:
+        asked = "never" if asked_s == inf else f"in {_time(asked_s)}"
+        console.warn(
+            f"kvorum: the token expires in {_time(made.ends_in_s)}, not {asked}: it cannot outlive "
+            "the token or certificate that was used to create or rotate it"
+        )
+
+
+# --- Helpers ---------------------------------------------------------------------------------
+
+
+def _show(
+    result: object, arguments: Namespace, console: Console, text: str, *, raw: str | None = None
+) -> None:
+    """Print a command's result in the format that ``-o`` selects."""
+    raw = text if raw is None else raw
+    console.print_result(arguments.output, json=json_block(result), raw=raw, text=text)
+
+
+def _restricted(client: Client) -> Me | None:
+    """Return the caller if it may see only its own user, roles and tokens."""
+    me = client.users.me()
+    return me if me.user and "root" not in me.roles else None
+
+
+def _named_user(client: Client, arguments: Namespace) -> str:
+    name: str | None = client.users.me().user or None if arguments.name is None else arguments.name
+    if name is None:
+        raise InvalidOption("give a user NAME: this command is not authenticated as a user")
+    return name
+
+
+def _needs_current_password(client: Client, arguments: Namespace) -> bool:
+    """Return whether a password change needs the current password.
+
+    It does when a non-root user who authenticated by token or certificate changes their own.
+    """
+    if not arguments.token_file and (arguments.as_user or arguments.socket_file):
+        return False
+    own = client.users.me()
+    if own.user != arguments.name or "root" in own.roles:
+        return False
+    if not client.users.show(own.user).has_password:
+        raise ToolError(f"{own.user} has no password yet; only root can set the first one")
+    return True
+
+
+def _password(arguments: Namespace, console: Console, user: str) -> str:
+    """Read an existing user's password from the password file, a prompt or standard input."""
+    if not arguments.as_user and (file := password_file_of(user, arguments)):
+        return first_line(file)
+    if console.stdin.isatty():
+        return prompt_password(f"Password for {user}: ")
+    return _line(console)
+
+
+def _new_password(arguments: Namespace, console: Console, advice: str = "") -> str:
+    """Prompt twice for a new password, or read it from stdin if that is not a terminal.
+
+    ``advice`` is appended to the error message if stdin has no password.
+    """
+    if not console.stdin.isatty():
+        return _line(console, advice)
+    password = prompt_password(f"New password for {arguments.name}: ")
+    if prompt_password("Repeat the password: ") != password:
+        raise InvalidOption("the passwords do not match; nothing was changed")
+    return password
+
+
+def _line(console: Console, advice: str = "") -> str:
+    if not (password := _first_line(console)):
+        raise InvalidOption(f"no password on standard input{advice}; nothing was changed")
+    return password
+
+
+def _first_line(console: Console) -> str:
+    """Read a password from stdin, decoded like a password file so that one file serves for both."""
+    try:
+        return console.stdin.buffer.readline().decode("utf-8-sig").rstrip("\r\n")
+    except UnicodeDecodeError as error:
+        raise InvalidOption("the password is not UTF-8; nothing was changed") from error
+
+
+# --- login and logout ------------------------------------------------------------------------
+
+
+@reports_errors
+def run_login(arguments: Namespace, console: Console) -> None:
+    """Exchange a password for a token, and save the token for later commands."""
+    user = arguments.name or arguments.as_user
+    if not user:
+        raise InvalidOption("a user name is required: kvorum login NAME")
+    password = _login_password(user, arguments, console)
+    with Client(**connection_of(arguments)) as client:
+        token = client.users.tokens.login(user, password, name="kvorum login")
+    Logins().keep(arguments.endpoint, token.text, arguments.cert_file)
+    console.say(f"logged in as {user}")
+    other = arguments.password_owner
+    if other not in (None, "", user) and not arguments.token_file:
+        console.warn(f"kvorum: commands will run as {other} until you unset KVORUM_USER")
+
+
+def _login_password(user: str, arguments: Namespace, console: Console) -> str:
+    """Read the password from the password file, from redirected standard input, or a prompt."""
+    if password_file_of(user, arguments) or console.stdin.isatty():
+        return password_of(user, arguments)
+    return _first_line(console) or password_of(user, arguments)
+
+
+@reports_errors
+def run_logout(arguments: Namespace, console: Console) -> None:
+    """Revoke and delete the saved token. Succeed even if it has already expired."""
+    logins = Logins()
+    token = logins.token(arguments.endpoint)
+    if token:
+        options = connection_of(arguments) | {"token": token}
+        with Client(**options) as client, suppress(Refused):
+            client.users.tokens.logout()
+        logins.keep(arguments.endpoint, "")
+    console.say("logged out" if token else "not logged in")

@@ -1,0 +1,202 @@
+"""Loading the backup that a command's options select, and the `snapshot status` command."""
+
+import os
+from argparse import Namespace
+from collections.abc import Sequence
+from pathlib import Path
+
+from msgspec import Struct
+
+from kvorum.backup.age import identities_of
+from kvorum.backup.archive import Archive, Users
+from kvorum.backup.choice import (
+    TOLERANCE_MS,
+    OutOfRange,
+    Range,
+    Request,
+    missing_files,
+    ranges_of,
+    selected,
+)
+from kvorum.backup.files import time_text
+from kvorum.backup.keys import BackupKeys
+from kvorum.backup.location import S3Location, newest_backups
+from kvorum.backup.source import is_target, open_target
+from kvorum.cli.backups.snapshot import load_single, show_status
+from kvorum.cli.output import columns, counted, json_block
+from kvorum.cli.progress import ConsoleReporter
+from kvorum.cli.session import reports_errors
+from kvorum.cli.stdio import Console, Exit
+from kvorum.mvcc.changes import UNKNOWN_TTL_MS
+from kvorum.restore.load import Backup
+from kvorum.util.reporting import InvalidOption, ToolError
+from kvorum.util.shell import shell_line
+
+_OUTDATED_COPY = (
+    "The first node restored revision {revision}. Copy the backup from its machine again, and "
+    "repeat the command that it printed."
+)
+
+
+class Loaded(Struct, frozen=True):
+    """A backup. The other fields describe the point that was chosen from a continuous one."""
+
+    backup: Backup
+    fields: dict[str, str] = {}  # for JSON output
+    options: Sequence[str] = ()  # the arguments that select it again
+    revisions: tuple[int, int] | None = None  # its own, and the highest in the target
+
+
+def _archive(arguments: Namespace, console: Console, hint: str = "") -> Archive:
+    where, chain = arguments.source, arguments.chain or ""
+    identities = identities_of(arguments.identity)
+    target = open_target(where, os.environ)
+    archive = Archive(target, identities, ConsoleReporter(console))
+    if any(timeline.fulls for timeline in selected(archive.timelines, chain)):
+        return archive
+    names = target.names("")
+    if isinstance(where, S3Location) and not names:
+        raise ToolError(f"object not found: {where}")
+    advice = ["To use a single backup, give the path of its file."]
+    advice += [f"Newest: {shell_line([target.shown(name)])}" for name in newest_backups(names)]
+    which = f" whose name starts with {chain}" if chain else ""
+    raise ToolError(
+        f"{where} has no full backup of `kvorum backup --follow`{which}",
+        hint=hint or "\n  ".join(advice),
+    )
+
+
+def load(
+    arguments: Namespace,
+    console: Console,
+    users: Users,
+    *,
+    scratch: Path | None = None,
+    default_revision: int | None = None,
+    allow_incomplete: bool = False,
+) -> Loaded:
+    """Load a backup file, a data directory or a point of a continuous backup. Raises ToolError."""
+    where = arguments.source
+    revision, time_ms = _chosen_point(arguments)
+    if is_target(where, os.environ):
+        if time_ms is None and revision is None:
+            revision = default_revision
+        request = Request(revision, time_ms, arguments.chain or "")
+        return _load_point(arguments, console, request, users, default_revision)
+    if (revision, time_ms) != (None, None) or arguments.chain or users is Users.LATEST:
+        if isinstance(where, Path) and not where.exists():
+            raise ToolError(f"{where} does not exist")
+        if _uses_to(arguments):
+            raise InvalidOption(f"{where} is not a continuous backup. To use its state, omit --to")
+        raise InvalidOption(
+            f"{where} is not a continuous backup (`kvorum backup --follow`), which --until, "
+            "--until-revision, --chain and --latest-users require"
+        )
+    backup = load_single(arguments, console, scratch)
+    if backup.damage and not allow_incomplete:
+        raise ToolError(
+            f"{where} is damaged, and may lack acknowledged writes. Nothing was restored",
+            hint="Use another node's directory or a backup if one is newer than revision "
+            f"{backup.machine.revision}. Otherwise, run `kvorum snapshot restore` with "
+            "--allow-incomplete.",
+        )
+    return Loaded(backup, options=["--allow-incomplete"] if backup.damage else [])
+
+
+def _chosen_point(arguments: Namespace) -> tuple[int | None, int | None]:
+    """Return the revision and the time that the options select. Each is None unless given."""
+    if _uses_to(arguments):
+        revision, time_ms = arguments.to
+        return revision, time_ms
+    return arguments.until_revision, arguments.until
+
+
+def _uses_to(arguments: Namespace) -> bool:
+    """Return whether the point was chosen with `rollback --to`, which errors must then name."""
+    return arguments.command == "rollback" and arguments.to is not None
+
+
+def _load_point(
+    arguments: Namespace, console: Console, request: Request, users: Users, pinned: int | None
+) -> Loaded:
+    """Load a point of a continuous backup. ``pinned`` is the revision in the restore ID."""
+    outdated_copy = "" if pinned is None else _OUTDATED_COPY.format(revision=pinned)
+    archive = _archive(arguments, console, hint=outdated_copy)
+    try:
+        point = archive.restore(request, users)
+    except OutOfRange as error:
+        timelines = selected(archive.timelines, request.chain)
+        lines = _table(ranges_of(timelines)) + (missing := missing_files(timelines))
+        if outdated_copy:
+            lines.append(outdated_copy)
+        elif error.is_later and not missing:
+            given = "--to" if _uses_to(arguments) else "--until and --until-revision"
+            lines.append(f"For the newest state, omit {given}.")
+        text = f"{error} from {arguments.source}, which has:"
+        raise ToolError(text, hint="\n  ".join(lines)) from error
+    revision, time = point.backup.machine.revision, time_text(point.time_ms)
+    options = ["--chain", point.full.name, *["--latest-users"] * (users is Users.LATEST)]
+    if request.time_ms is None:
+        options += ["--until-revision", str(revision)]
+    else:
+        options += ["--until", time_text(request.time_ms)]
+    takes_only_keys = arguments.command in ("export", "rollback")  # These omit leased keys.
+    if arguments.output != "json":
+        is_exact = point.time_ms - point.earliest_ms <= 5 * TOLERANCE_MS
+        when = f"at {time}" if is_exact else f"between {time_text(point.earliest_ms)} and {time}"
+        say = console.warn if takes_only_keys else console.say
+        say(f"Chose revision {revision}, written {when}.")
+    if point.guessed_leases and not takes_only_keys:
+        console.warn(
+            f"kvorum: the backup lacks the TTL of {counted(len(point.guessed_leases), 'lease')}, "
+            f"such as {point.guessed_leases[0]}, which ended before it could be recorded. Their "
+            f"keys expire {UNKNOWN_TTL_MS // 60_000} minutes after the cluster starts, unless you "
+            "write them again"
+        )
+    fields = {"chain": point.full.name, "time": time, "earliestTime": time_text(point.earliest_ms)}
+    return Loaded(point.backup, fields, options, (revision, archive.highest_revision))
+
+
+def keys_of(arguments: Namespace, console: Console, *, prefix: str | None = None) -> BackupKeys:
+    """Load the keys of the backup in --from that start with ``prefix``, by default --prefix."""
+    backup = load(arguments, console, Users.NONE, allow_incomplete=True).backup
+    return BackupKeys(backup, arguments.prefix if prefix is None else prefix)
+
+
+# --- snapshot status -------------------------------------------------------------------------
+
+
+@reports_errors
+def run_status(arguments: Namespace, console: Console) -> int:
+    if not is_target(arguments.source, os.environ):
+        return show_status(arguments, console)
+    archive, chain = _archive(arguments, console), arguments.chain or ""
+    ranges, is_json = ranges_of(selected(archive.timelines, chain)), arguments.output == "json"
+    if not is_json:
+        console.log("\n".join(_table(ranges)))
+    is_locked = not arguments.identity and any(file.is_encrypted for file in archive.files)
+    verifies = arguments.verify and not is_locked
+    problems = archive.problems(chain, reads_files=verifies)
+    if is_json:
+        console.say(json_block({"ranges": ranges, "verified": verifies, "problems": problems}))
+    elif problems:
+        console.warn("\n".join(f"kvorum: {problem}" for problem in problems))
+    elif verifies:
+        console.say("verified: every file was read, and all changes replayed")
+    else:
+        console.say(
+            "not verified: that requires --identity" if arguments.verify else "not verified"
+        )
+    return Exit.FAILED if problems else Exit.DONE
+
+
+def _table(ranges: Sequence[Range]) -> list[str]:
+    rows, notes = [("FROM", "TO", "REVISIONS", "TIMELINE", "FULL BACKUPS")], {}
+    for before, span in zip((None, *ranges), ranges, strict=False):
+        if before is not None and before.timeline == span.timeline:
+            rows.append((before.to_time, span.from_time, "none: a gap", "", ""))
+        revisions, fulls = f"{span.from_revision} to {span.to_revision}", len(span.full_backups)
+        rows.append((span.from_time, span.to_time, revisions, span.timeline, str(fulls)))
+        if span.restored_from:
+            notes[span.timeline] = f"{span.timeline} was restored from {span.restored_from}"
+    return [*columns(rows), *notes.values()]

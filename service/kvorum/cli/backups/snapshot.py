@@ -1,0 +1,311 @@
+"""The `snapshot save` and `snapshot status` commands for single backups."""
+
+import os
+from argparse import Namespace
+from collections.abc import Iterable, Iterator, Mapping
+from contextlib import ExitStack, closing, contextmanager
+from pathlib import Path
+
+from msgspec import Struct
+from msgspec.structs import astuple, replace
+
+from kvorum.backup.age import identities_of, recipients_of
+from kvorum.backup.files import SUFFIX
+from kvorum.backup.source import is_data_directory, load_data_directory, load_file
+from kvorum.backup.targets import Directory, store_download
+from kvorum.cli.errors import CommandFailed, is_unreachable
+from kvorum.cli.output import columns, json_block
+from kvorum.cli.progress import ConsoleReporter, progress
+from kvorum.cli.session import reports_errors, with_client
+from kvorum.cli.signals import graceful_termination
+from kvorum.cli.stdio import Console, Exit
+from kvorum.client.errors import ClientError, DeadlineExceeded
+from kvorum.client.sync.backup import Backup as SavedBackup
+from kvorum.client.tool_client import ToolClient
+from kvorum.client.wire import calls
+from kvorum.client.wire.feeds import BACKUP_START_TIMEOUT_S
+from kvorum.client.wire.retry import Cause, causes_of, single_endpoint_router
+from kvorum.errors import SnapshotDamaged
+from kvorum.mvcc.snapshot import decode_head
+from kvorum.restore.load import Backup, reporting, write_snapshot
+from kvorum.storage.fs import FileSystem, OsFileSystem
+from kvorum.storage.new_file import resolve_links, write_advice, written
+from kvorum.storage.snapshot_file import SnapshotScan
+from kvorum.util.reporting import InvalidOption, Progress, ToolError
+from kvorum.util.sizes import size_text
+
+# --- snapshot save ---------------------------------------------------------------------------
+
+_PROBE_S = 2.0
+"""The timeout of the liveness probe before a download. A shorter --timeout overrides it."""
+
+
+class SaveResult(Struct, frozen=True, rename="camel"):
+    """The summary of a saved and verified backup file."""
+
+    file: str
+    size_bytes: int
+    cluster_id: str
+    index: int
+    revision: int
+    keys: int
+    leases: int
+
+
+@reports_errors
+def run_save(arguments: Namespace, console: Console) -> int | None:
+    given = Path(arguments.file)
+    if arguments.file.endswith("/") and not given.is_dir():
+        raise ToolError(f"{given} is not a directory: create it, or mount a volume there")
+    _check_destination(given, force=arguments.force)
+    if arguments.source is not None:
+        _save_directory(arguments, console)
+        return Exit.DONE
+    if arguments.allow_incomplete:
+        raise InvalidOption("--allow-incomplete requires --from")
+    return _save_cluster(arguments, console)
+
+
+def _save_directory(arguments: Namespace, console: Console) -> None:
+    path, source = Path(arguments.file), arguments.source
+    if arguments.encrypt_to:
+        raise InvalidOption("--from cannot be used with --encrypt-to; encrypt the file with `age`")
+    if not is_data_directory(source):
+        raise ToolError(f"{source} is not a data directory")
+    backup = load_data_directory(source, ConsoleReporter(console))
+    revision = backup.machine.revision
+    if backup.damage and not arguments.allow_incomplete:
+        raise ToolError(
+            f"{source} is damaged, and may lack acknowledged writes. Nothing was saved",
+            hint=f"Use another node's directory if one is newer than revision {revision}. "
+            "Otherwise, add --allow-incomplete.",
+        )
+    if path.is_dir():
+        path /= f"kvorum-{backup.head.cluster_id}-r{revision}.snapshot"
+        _check_destination(path, force=arguments.force)
+    with graceful_termination(), _explaining_errors(path, source):
+        fs, file = OsFileSystem(), resolve_links(path)
+        with progress(console, "writing", None), written(fs, file, ()) as unfinished:
+            write_snapshot(fs, unfinished, backup.head, backup.machine, with_past=True)
+            saved = _verify(fs, unfinished, file)
+    _report_saved(path, saved, arguments, console)
+
+
+@with_client
+def _save_cluster(client: ToolClient, arguments: Namespace, console: Console) -> None:
+    given, recipients = Path(arguments.file), recipients_of(arguments.encrypt_to)
+    with graceful_termination(), _download(client, arguments.timeout, console) as backup:
+        proposed = (backup.head.name or "kvorum.snapshot") + (SUFFIX if recipients else "")
+        path = given
+        if given.is_dir():
+            path = given / (Path(proposed).name or "kvorum.snapshot")
+            _check_destination(path, force=arguments.force)
+        with _explaining_errors(path, backup.head.endpoint):
+            file = resolve_links(path)
+            if recipients:  # It cannot be verified afterwards, so it is loaded on its way.
+                directory = Directory(OsFileSystem(), file.parent)
+                reporter = ConsoleReporter(console)
+                _, got = store_download(
+                    backup, directory, lambda _: file.name, recipients, reporter
+                )
+                saved = SaveResult(str(file), got.size_bytes, *astuple(got)[2:])
+            else:
+                with progress(console, "downloading", backup.head.size_bytes) as on_progress:
+                    saved = save(OsFileSystem(), file, backup, on_progress)
+    _report_saved(path, saved, arguments, console)
+
+
+@contextmanager
+def _explaining_errors(path: Path, source: Path | str) -> Iterator[None]:
+    try:
+        yield
+    except OSError as error:
+        text = f"{path} cannot be written: {error.strerror or error}"
+        raise ToolError(text, hint=write_advice(path, error)) from error
+    except SnapshotDamaged as damage:
+        raise ToolError(f"the backup from {source} is damaged: {damage}") from damage
+
+
+def _report_saved(path: Path, saved: SaveResult, arguments: Namespace, console: Console) -> None:
+    console.say(
+        json_block(saved)
+        if arguments.output == "json"
+        else f"{path}: {size_text(saved.size_bytes)}, {saved.keys} keys at revision "
+        f"{saved.revision} of cluster {saved.cluster_id}; verified"
+    )
+
+
+@contextmanager
+def _download(
+    client: ToolClient, timeout_s: float | None, console: Console
+) -> Iterator[SavedBackup]:
+    """Open a backup download. Without a leader, fall back to a node's possibly stale state."""
+    _avoid_unresponsive(client, timeout_s or BACKUP_START_TIMEOUT_S)
+    with ExitStack() as stack:
+
+        def start(*, stale: bool) -> SavedBackup:
+            with progress(console, "taking a snapshot", None):
+                return stack.enter_context(
+                    client.cluster.snapshot(timeout_s=timeout_s, stale=stale)
+                )
+
+        try:
+            backup = start(stale=False)
+        except DeadlineExceeded as error:
+            if is_unreachable(error):
+                raise
+            backup = start(stale=True)
+            console.warn(
+                f"kvorum: could not confirm the latest revision ({error}). Saving the local state "
+                f"of {backup.head.endpoint}; other nodes may have later changes"
+            )
+        yield backup
+
+
+def _avoid_unresponsive(client: ToolClient, timeout_s: float) -> None:
+    """Probe all endpoints, and make the client avoid those that do not respond.
+
+    A backup can take minutes to start, so a frozen node would otherwise block for that long. If
+    none responds, wait for one as long as for the backup.
+    """
+    executor, probe_s = client.executor, min(timeout_s, _PROBE_S)
+
+    def is_silent(endpoint: str) -> bool:
+        try:
+            executor.run(calls.node_status(), probe_s, router=single_endpoint_router(endpoint))
+        except DeadlineExceeded as error:
+            return Cause.BUSY not in causes_of(error).values()
+        except ClientError:
+            pass  # an error response also shows that the node is alive
+        return False
+
+    usual, endpoints = executor.limits, executor.router.endpoints
+    executor.limits = replace(usual, one_round=True)
+    probes = zip(endpoints, executor.query_each(is_silent, endpoints), strict=True)
+    executor.limits = usual
+    silent = [endpoint for endpoint, timed_out in probes if timed_out]
+    if len(silent) == len(endpoints):
+        try:
+            executor.run(replace(calls.node_status(), first_byte_s=timeout_s))
+        except DeadlineExceeded as error:
+            if Cause.BUSY not in causes_of(error).values():
+                raise
+        return
+    for endpoint in silent:
+        executor.router.failed(endpoint, executor.clock(), BACKUP_START_TIMEOUT_S)
+
+
+def _check_destination(path: Path, *, force: bool) -> None:
+    """Reject an unusable destination before anything is downloaded."""
+    if path.is_file() and not force:
+        raise CommandFailed(Exit.CONFLICT, f"{path} already exists; use --force to replace it")
+    if path.is_dir():
+        return
+    if path.exists() and not path.is_file():
+        raise ToolError(f"{path} is not a regular file: the backup could not be read back from it")
+    if not path.parent.is_dir():
+        raise ToolError(f"{path.parent} is not a directory")
+
+
+def save(fs: FileSystem, path: Path, parts: Iterable[bytes], on_progress: Progress) -> SaveResult:
+    """Write, sync and verify a backup, then rename it. Raises OSError or SnapshotDamaged."""
+    with written(fs, path, reporting(parts, on_progress)) as unfinished:
+        return _verify(fs, unfinished, path)
+
+
+def _verify(fs: FileSystem, unfinished: Path, path: Path) -> SaveResult:
+    """Read a new backup back from the disk, and summarize it under its final name."""
+    with closing(SnapshotScan(fs, unfinished, None)) as scan:
+        first = scan.next_block()
+        if first is None:
+            raise SnapshotDamaged(f"{scan.path}: it contains no state")
+        try:
+            head = decode_head(first)
+        except ValueError as error:
+            raise SnapshotDamaged(f"{scan.path}: {error}") from error
+        while scan.next_block() is not None:  # verifies each block's checksum, as a node does
+            pass
+    counts = head.revision, head.key_count, head.lease_count
+    return SaveResult(
+        str(path), scan.size_bytes, scan.head.cluster_id, scan.head.last.index, *counts
+    )
+
+
+# --- snapshot status -------------------------------------------------------------------------
+
+
+def load_single(arguments: Namespace, console: Console, scratch: Path | None = None) -> Backup:
+    identities, reporter = identities_of(arguments.identity), ConsoleReporter(console)
+    if is_data_directory(arguments.source):
+        return load_data_directory(arguments.source, reporter)
+    check_hash = not arguments.skip_hash_check
+    return load_file(
+        arguments.source, os.environ, identities, reporter, scratch=scratch, check_hash=check_hash
+    )
+
+
+def show_status(arguments: Namespace, console: Console) -> int:
+    backup = load_single(arguments, console)
+    fields = contents(str(arguments.source), backup)
+    if arguments.output == "json":
+        console.say(json_block(fields))
+    else:
+        console.say(
+            "\n".join(columns((_label(name), _text(name, fields[name])) for name in fields))
+        )
+        console.say(_verdict(backup))
+    return Exit.FAILED if backup.damage else Exit.DONE
+
+
+def _verdict(backup: Backup) -> str:
+    if backup.log_end is None:
+        return "verified: every block was read and loaded"
+    if backup.damage:
+        return f"incomplete: the log can be read only up to entry {backup.head.last.index}"
+    return "verified: the log was replayed to its end"
+
+
+def contents(file: str, backup: Backup) -> Mapping[str, object]:
+    """Return the JSON fields that summarize a backup."""
+    head, machine = backup.head, backup.machine
+    origin = {
+        "clusterId": head.cluster_id,
+        "index": head.last.index,
+        "term": head.last.term,
+        "voters": list(head.membership.voters),
+        "learners": list(head.membership.learners),
+    }
+    form = "etcd" if backup.is_from_etcd else "kvorum"
+    if (end := backup.log_end) is not None:
+        form = "data directory"
+        origin |= {"committedIndex": end.committed_index, "damage": end.damage or None}
+    return {
+        "file": file,
+        "format": form,
+        "sizeBytes": backup.size_bytes,
+        "fingerprint": backup.digest,
+        **({} if backup.is_from_etcd else origin),
+        "revision": machine.revision,
+        "compactedRevision": machine.compacted_revision,
+        "keys": machine.key_count,
+        "storeBytes": machine.size_bytes,
+        "historyRevisions": machine.history_revisions,
+        "historyBytes": machine.history_bytes,
+        "leases": machine.lease_count,
+        "users": len(machine.users.users),
+        "roles": len(machine.users.roles),
+        "authentication": machine.users.mode.name.lower(),
+        "isFull": machine.is_full,
+    }
+
+
+def _label(name: str) -> str:
+    return "".join(f" {char.lower()}" if char.isupper() else char for char in name)
+
+
+def _text(name: str, value: object) -> str:
+    if value is None or isinstance(value, list):
+        return ", ".join(value or ()) or "none"
+    if name.endswith("Bytes") and isinstance(value, int):
+        return size_text(value)
+    return {True: "yes", False: "no"}[value] if isinstance(value, bool) else str(value)

@@ -1,0 +1,241 @@
+"""The `kvorum export` command."""
+
+from argparse import Namespace
+from collections.abc import Iterable, Iterator
+from functools import partial
+from pathlib import Path
+
+from msgspec import to_builtins
+
+from kvorum.bulk.exporting import FileExport, Listing, list_prefix, list_ranges, write_file
+from kvorum.bulk.lost_writes import KeysToReview, cluster_side, keys_to_review, select, source_side
+from kvorum.bulk.merging import Merge
+from kvorum.bulk.past_states import Scope
+from kvorum.bulk.readers import UNSUPPORTED, format_of
+from kvorum.cli.changes.lost_writes import merge_fields, merge_lines, merge_notes, other_copies_note
+from kvorum.cli.keys.change_set import change_counts, shows_values
+from kvorum.cli.keys.keys import own_ranges
+from kvorum.cli.output import counted, json_block, printable
+from kvorum.cli.parsers.common import load
+from kvorum.cli.parsers.data import Everything
+from kvorum.cli.progress import ConsoleReporter
+from kvorum.cli.session import connect, options_of, reports_errors
+from kvorum.cli.signals import graceful_termination
+from kvorum.cli.stdio import Console, Exit
+from kvorum.cli.wildcards import warn_of_wildcard
+from kvorum.client.errors import PermissionDenied
+from kvorum.client.tool_client import ToolClient
+from kvorum.storage.new_file import gathered
+from kvorum.util.reporting import InvalidOption
+
+_OTHERS = {*UNSUPPORTED, ".yaml", ".yml", ".toml", ".gz", ".bz2", ".xz", ".zst", ".lz4", ".zip"}
+"""File extensions of unsupported formats, which cause a warning."""
+STANDARD_OUTPUTS = ("-", "/dev/stdout", "/dev/fd/1")
+"""Names for stdout. The shell may have opened it for appending, so it is never replaced."""
+PAGE_S = 60.0
+"""The default timeout per page. It is long enough for a node restart and an election."""
+
+
+@reports_errors
+def run_export(arguments: Namespace, console: Console) -> int:
+    """Export keys. Exit with code 1 if some are not valid UTF-8, or the source is incomplete."""
+    chosen = arguments.until, arguments.until_revision, arguments.chain, *arguments.identity
+    if arguments.source is None and any(option is not None for option in chosen):
+        raise InvalidOption("--until, --until-revision, --chain and --identity require --from")
+    form = arguments.format or format_of(arguments.file)
+    _check_comparison(arguments, form)
+    if arguments.source is not None and (arguments.etcd or arguments.revision):
+        raise InvalidOption("--from takes --until-revision instead of --revision, and no --to-etcd")
+    if arguments.etcd:
+        if not (arguments.prefix or isinstance(arguments.prefix, Everything)):
+            raise InvalidOption("--prefix is empty; omit it to copy all keys")
+        return load(".changes.migration:run_to_etcd")(arguments, console)
+    if arguments.once or arguments.replace:
+        raise InvalidOption("--once and --replace require --to-etcd")
+    if arguments.strip and not arguments.prefix:
+        raise InvalidOption("--strip requires --prefix")
+    if not arguments.format and Path(arguments.file).suffix.lower() in _OTHERS:
+        console.warn(
+            f"kvorum: writing JSON Lines to {printable(arguments.file)} despite its extension; "
+            "use --format json or env for another format"
+        )
+    reporter = ConsoleReporter(console, as_json=arguments.output == "json")
+    export = FileExport(
+        reporter, form, arguments.prefix, strip=arguments.strip, leased=arguments.leased
+    )
+    if arguments.source is None:
+        with connect(arguments, options_of(arguments)) as client:
+            return _export(export, _listing(client, arguments, console), arguments, console)
+    return _export_backup(export, arguments, console)
+
+
+def _check_comparison(arguments: Namespace, form: str) -> None:
+    if arguments.diff and arguments.changes:
+        raise InvalidOption("pass either --changes or --diff; --changes gets lost writes back")
+    if arguments.source is None and (arguments.diff or arguments.changes):
+        raise InvalidOption(f"{'--diff' if arguments.diff else '--changes'} requires --from")
+    if (arguments.take or arguments.take_all) and not arguments.changes:
+        raise InvalidOption("--take and --take-all require --changes")
+    if arguments.changes and form != "jsonl":
+        raise InvalidOption(
+            f"the {form} format cannot hold the deletes of --changes; export to a .jsonl file"
+        )
+
+
+def _export_backup(export: FileExport, arguments: Namespace, console: Console) -> int:
+    from kvorum.cli.backups.point_in_time import keys_of  # noqa: PLC0415  # not in kvorum-client
+
+    if not (arguments.diff or arguments.changes):
+        keys = keys_of(arguments, console)
+        items = list(keys)
+        code = _export(export, Listing(keys.revision, len(items), items), arguments, console)
+    else:
+        scope = Scope(arguments.prefix, is_prefix=True)
+        with connect(arguments, options_of(arguments)) as client:
+            client.count(prefix=arguments.prefix)  # Fail now, and not after loading the source.
+            keys = keys_of(arguments, console)
+            cluster = cluster_side(client, scope, export.reporter, _page_timeout_s(arguments))
+        merge = Merge(source_side(keys, scope), cluster)
+        source_notes = []
+        if keys.has_other_copies:
+            last = keys.last_entry
+            source_notes.append(other_copies_note(keys.cluster_id, last.term, last.index))
+        if arguments.changes:
+            code = _export_changes(export, merge, source_notes, arguments, console)
+        else:
+            code = _export_differing(export, merge, source_notes, arguments, console)
+    return code if keys.is_complete else Exit.FAILED
+
+
+def _export_differing(
+    export: FileExport,
+    merge: Merge,
+    source_notes: list[str],
+    arguments: Namespace,
+    console: Console,
+) -> int:
+    if arguments.output != "json":
+        console.warn("warning: --diff includes old values. To get lost writes back, use --changes")
+        for note in source_notes:
+            console.warn(note)
+    items = [step.new for step in merge.differing if step.new is not None]
+    if not items and arguments.output != "json":
+        warn_of_wildcard(export.prefix, console)
+    listing = Listing(merge.source.revision, len(items), items)
+    return _export(export, listing, arguments, console, keys_to_review(merge, export.covers))
+
+
+def _export_changes(
+    export: FileExport,
+    merge: Merge,
+    source_notes: list[str],
+    arguments: Namespace,
+    console: Console,
+) -> int:
+    selection = select(merge, export.covers, set(arguments.take), takes_all=arguments.take_all)
+    with graceful_termination():
+        written = export.run_changes(selection.taken, partial(_write, arguments.file, console))
+    selection = selection._replace(taken=written)
+    notes = [*merge_notes(merge, selection), *source_notes]
+    is_piped = arguments.file in STANDARD_OUTPUTS
+    say = console.warn if is_piped else console.say
+    if arguments.output == "json":
+        counts = {"exported": export.exported, "leftOut": export.skipped.count}
+        fields = merge_fields(merge, selection, values=arguments.values)
+        say(json_block({**counts, "revision": merge.source.revision, **fields, "notes": notes}))
+    else:
+        where = "" if is_piped else f" to {printable(arguments.file)}"
+        kinds = change_counts([step.change for step in written])
+        say(f"exported {counted(len(written), 'change')}{where}: {kinds}{export.skipped.summary}")
+        values = shows_values(arguments, console.stderr if is_piped else console.stdout)
+        say("\n".join([*merge_lines(selection, values=values), *notes]))
+        if not written:
+            warn_of_wildcard(export.prefix, console)
+    return Exit.FAILED if export.skipped.not_utf8 else Exit.DONE
+
+
+def _export(
+    export: FileExport,
+    listing: Listing,
+    arguments: Namespace,
+    console: Console,
+    review: KeysToReview | None = None,
+) -> int:
+    with graceful_termination():
+        revision = export.run(listing, partial(_write, arguments.file, console))
+    if review is None and not export.exported:
+        _warn_of_empty_export(export, arguments, console)
+    _print_result(export, revision, review, arguments, console)
+    return Exit.FAILED if export.skipped.not_utf8 else Exit.DONE
+
+
+def _warn_of_empty_export(export: FileExport, arguments: Namespace, console: Console) -> None:
+    if arguments.output == "json" and arguments.file in STANDARD_OUTPUTS:
+        return  # Programs parse stderr, which has the result.
+    if export.skipped.count:
+        reason = "all keys were skipped"
+    elif export.prefix:
+        reason = f"no key starts with {printable(export.prefix)}"
+    else:
+        reason = "no key was found"
+    console.warn(f"warning: the export is empty, because {reason}")
+    warn_of_wildcard(export.prefix, console)
+
+
+def _page_timeout_s(arguments: Namespace) -> float:
+    return PAGE_S if arguments.timeout is None else float(arguments.timeout)
+
+
+def _listing(client: ToolClient, arguments: Namespace, console: Console) -> Listing:
+    prefix = arguments.prefix
+    revision = arguments.revision or 0
+    timeout_s = _page_timeout_s(arguments)
+    try:
+        return list_prefix(client, prefix, revision, timeout_s)
+    except PermissionDenied as denied:
+        if prefix or arguments.output == "json":  # JSON output has no warning for a partial export.
+            raise
+        ranges = [(start, end) for _, start, end in own_ranges(client, denied, arguments, console)]
+        return list_ranges(client, ranges, revision, timeout_s)
+
+
+def _write(file: str, console: Console, parts: Iterable[bytes]) -> None:
+    if file in STANDARD_OUTPUTS:
+        for part in gathered(parts):
+            console.write(part)
+    else:
+        write_file(Path(file), parts)
+
+
+def _print_result(
+    export: FileExport,
+    revision: int,
+    review: KeysToReview | None,
+    arguments: Namespace,
+    console: Console,
+) -> None:
+    """Print how many keys were exported and skipped, to stderr if the keys went to stdout."""
+    say = console.warn if arguments.file in STANDARD_OUTPUTS else console.say
+    if arguments.output == "json":
+        counts = {"exported": export.exported, "leftOut": export.skipped.count}
+        named = {} if review is None else to_builtins(review)
+        say(json_block({**counts, "revision": revision, **named}))
+        return
+    keys = counted(export.exported, "key" if review is None else "differing key")
+    where = "" if arguments.file in STANDARD_OUTPUTS else f" to {printable(arguments.file)}"
+    say(f"exported {keys} at revision {revision}{where}{export.skipped.summary}")
+    if review is not None:
+        for line in _review_lines(review):
+            say(line)
+
+
+def _review_lines(named: KeysToReview) -> Iterator[str]:
+    for heading, keys in (
+        ("An import overwrites these, whose value in the cluster may be newer:", named.conflicts),
+        ("An import brings these back, which the cluster may have deleted:", named.revived),
+        ("The source has deleted these. An import does not delete them:", named.deleted),
+        ("Only the cluster has these. The source may have deleted them:", named.possibly_deleted),
+    ):
+        if keys:
+            yield heading
+            yield from (f"  {printable(key)}" for key in keys)

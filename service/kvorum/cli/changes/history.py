@@ -1,0 +1,158 @@
+"""The `history` command, and what `rollback` says about a selection and its history too."""
+
+import time
+from argparse import Namespace
+from collections.abc import Iterable, Sequence
+
+from kvorum.bulk.past_states import ChangeHistory, DatedChange, Scope
+from kvorum.cli.keys.change_set import change_fields, describe, describe_unchanged, shows_values
+from kvorum.cli.keys.keys import prefix_hint
+from kvorum.cli.output import columns, json_block, printable
+from kvorum.cli.parsers.retention import DEFAULT_AGE, DEFAULT_BYTES
+from kvorum.cli.session import with_client
+from kvorum.cli.shell_commands import command_line, positional
+from kvorum.cli.stdio import Console
+from kvorum.cli.wildcards import prefix_warning
+from kvorum.client.tool_client import ToolClient
+from kvorum.client.wire.history_calls import utc
+from kvorum.util.local_time import local_time
+from kvorum.util.reporting import InvalidOption
+from kvorum.util.shell import option_text
+
+SHOWN_BY_DEFAULT = 50
+_AUTHORS = {"admin": "(admin socket)", "anonymous": "(anonymous)", "expiry": "(expired)"}
+
+
+def scope_of(arguments: Namespace) -> Scope:
+    if (arguments.key is None) == (arguments.prefix is None):
+        raise InvalidOption("give either a KEY or --prefix PREFIX")
+    is_prefix = arguments.key is None
+    return Scope(arguments.prefix if is_prefix else arguments.key, is_prefix)
+
+
+def scope_warnings(scope: Scope, keys: Iterable[str]) -> list[str]:
+    """Warn if a prefix ends within a name, and selects one of ``keys`` by a longer name."""
+    if not (scope.is_prefix and scope.name[-1:].isalnum()):
+        return []
+    rests = (key.removeprefix(scope.name) for key in keys)
+    rest = next((rest for rest in rests if rest[:1] not in ("", "/")), None)
+    if rest is None:
+        return []
+    name, slash, _ = rest.partition("/")
+    other = printable(scope.name + name + slash)
+    folder = option_text("--prefix", f"{scope.name}/")
+    return [f"--prefix {scope} also selects {other}. For only the folder, use {folder}"]
+
+
+def retention_advice(client: ToolClient, history: ChangeHistory, arguments: Namespace) -> list[str]:
+    """Say how to get a longer history of a selection whose history has been compacted."""
+    page = history.page
+    if page is None or not page.oldest_revision:
+        return []
+    if page.retention is not None:  # It is retained already, or the node's release cannot do that.
+        return []
+    if page.retained_prefixes:
+        names = printable(", ".join(page.retained_prefixes))
+        return [f"These prefixes keep a history of their own; select each separately: {names}"]
+    prefix = _prefix_to_retain(client, history.scope)
+    if not prefix:
+        return []
+    limits = ["--age", DEFAULT_AGE, "--bytes", DEFAULT_BYTES]
+    command = command_line(arguments, "retention set", *positional(prefix, limits))
+    return [f"To keep later changes regardless of compaction, run as root: {command}"]
+
+
+def _prefix_to_retain(client: ToolClient, scope: Scope) -> str:
+    """Return a prefix that contains a selection and can be retained, or ""."""
+    if scope.overlaps_own_keys or "*" in scope.name:  # The latter is probably meant as a pattern.
+        return ""
+    folder = scope.name[: scope.name.rfind("/") + 1]
+    if scope.is_prefix or not folder or Scope(folder, is_prefix=True).overlaps_own_keys:
+        return scope.name
+    is_taken = any(item.prefix.startswith(folder) for item in client.retention.list())
+    return scope.name if is_taken else folder
+
+
+@with_client
+def run_history(client: ToolClient, arguments: Namespace, console: Console) -> None:
+    scope = scope_of(arguments)
+    as_json = arguments.output == "json"
+    values = arguments.values if as_json else shows_values(arguments, console.stdout)
+    history = ChangeHistory(client, scope, time.time, since_ms=arguments.since)
+    limit = arguments.limit or (None if as_json else SHOWN_BY_DEFAULT)
+    changes = list(history.read(limit, values=values, compares=True))
+    more = history.has_more()
+    warnings = scope_warnings(scope, (past.change.key for past in changes))
+    if not changes and (warning := prefix_warning(arguments.prefix)):
+        warnings.append(warning)
+    if not more:
+        warnings += _reach_warnings(history)
+    if as_json:
+        listed = [_past_fields(past, values=values) for past in changes]
+        fields = {"changes": listed, "more": more, **_reach_fields(history), "warnings": warnings}
+        console.say(json_block(fields))
+        return
+    if changes:
+        console.say("\n".join(_table(changes, values=values)))
+    if more:
+        console.say("there are older changes; use --limit N, or -o json for all")
+    if not all(past.is_exact for past in changes):
+        console.say("some times are uncertain because of this node's downtime")
+    since = "" if arguments.since is None else f" since {local_time(arguments.since)}"
+    nothing = f", and has no changes of {scope}{since}"
+    console.say(history.reach if changes else history.reach + nothing)
+    hints = [] if changes else [prefix_hint(arguments.key or "")]
+    for line in filter(None, [*hints, *retention_advice(client, history, arguments)]):
+        console.say(line)
+    console.flush()
+    for warning in warnings:
+        console.warn(f"warning: {warning}")
+
+
+def _reach_warnings(history: ChangeHistory) -> list[str]:
+    """Warn if changes after --since may have been dropped, or were never recorded."""
+    since_ms = history.since_ms
+    if since_ms is None or not history.oldest_revision or since_ms >= history.oldest_ms:
+        return []
+    return [f"changes after --since may be missing: {history.reach}"]
+
+
+def _table(changes: Sequence[DatedChange], *, values: bool) -> list[str]:
+    """Format the changes. The column USER is omitted if no change has an author."""
+    rows = [["REVISION", "TIME", "USER", "CHANGE"]]
+    for past in changes:
+        if past.is_unchanged:
+            lines = [describe_unchanged(past.change, values=values)]
+        else:
+            lines = describe(past.change, values=values)
+        first, *details = lines
+        user = past.user or _AUTHORS.get(past.author or "", "-")
+        rows.append([str(past.revision), past.time_text, user, first])
+        rows += (["", "", "", line] for line in details)
+    if not any(past.author for past in changes):
+        rows = [[revision, when, change] for revision, when, _, change in rows]
+    return columns(rows)
+
+
+def _past_fields(past: DatedChange, *, values: bool) -> dict[str, object]:
+    return {
+        "revision": past.revision,
+        "time": utc(past.latest_ms) if past.is_exact else None,
+        "earliestTime": None if past.earliest_ms is None else utc(past.earliest_ms),
+        "latestTime": utc(past.latest_ms),
+        "author": past.author,
+        "user": past.user,
+        **change_fields(past.change, values=values),
+        "unchanged": past.is_unchanged,
+    }
+
+
+def _reach_fields(history: ChangeHistory) -> dict[str, object]:
+    page = history.page
+    assert page is not None, "the history has been read"
+    return {
+        "oldestRevision": page.oldest_revision,
+        "oldestTime": utc(history.oldest_ms),
+        "retention": page.retention or None,
+        "retainedPrefixes": page.retained_prefixes,
+    }

@@ -1,0 +1,202 @@
+"""The `kvorum import` command."""
+
+from argparse import Namespace
+from collections.abc import Iterable, Iterator
+from contextlib import contextmanager
+from functools import partial
+
+from kvorum.bulk.importing import (
+    DoubledPrefix,
+    FileImport,
+    ImportOptions,
+    ImportResult,
+    SentKeys,
+)
+from kvorum.bulk.reconciling import PartlyApplied
+from kvorum.bulk.source import Source, SourceOptions
+from kvorum.bulk.validating import load_type
+from kvorum.cli.credentials import password_file_of
+from kvorum.cli.errors import CommandFailed, partial_failure
+from kvorum.cli.keys.change_set import change_counts, change_fields, change_lines, shows_values
+from kvorum.cli.keys.verdicts import show_verdicts
+from kvorum.cli.output import counted, json_block, json_block_with_list, printable
+from kvorum.cli.parsers.common import load
+from kvorum.cli.progress import ConsoleReporter
+from kvorum.cli.session import options_of, reports_errors
+from kvorum.cli.shell_commands import rollback_command, shell_line
+from kvorum.cli.signals import graceful_termination
+from kvorum.cli.stdio import Console, Exit
+from kvorum.cli.wildcards import prefix_warning
+from kvorum.client.tool_client import ToolClient
+from kvorum.util import shell
+from kvorum.util.reporting import InvalidOption, ToolError
+
+
+@reports_errors
+def run_import(arguments: Namespace, console: Console) -> int:
+    """Import keys. Exit with code 1 if any entry failed."""
+    if arguments.etcd:
+        for option in ("flatten", "document", "type"):
+            if getattr(arguments, option):
+                raise InvalidOption(f"--{option} requires a FILE")
+        return load(".changes.migration:run_from_etcd")(arguments, console)
+    if not arguments.file:
+        raise InvalidOption("give a FILE, - for standard input, or --from-etcd HOST:PORT")
+    if arguments.once:
+        raise InvalidOption("--once requires --from-etcd")
+    return _import_file(arguments, console)
+
+
+def _import_file(arguments: Namespace, console: Console) -> int:
+    reading = SourceOptions(
+        form=arguments.format,
+        prefix=arguments.prefix,
+        only=arguments.only or "",
+        document=arguments.document,
+        flatten=arguments.flatten,
+        raw=arguments.raw,
+    )
+    options = ImportOptions(
+        batch=arguments.batch,
+        parallel=arguments.parallel,
+        replace=arguments.replace,
+        dry_run=arguments.dry_run,
+        again=arguments.again,
+        settings_types={name: load_type(name) for name in arguments.type or ()},
+    )
+    source = Source(arguments.file, reading, console.stdin)
+    as_json = arguments.output == "json"
+    reporter = ConsoleReporter(console, as_json=as_json)
+    try:
+        result = FileImport(source, options, partial(_connect, arguments), reporter).run()
+    except PartlyApplied as partly:
+        raise partial_failure(partly.error, str(partly), hint=partly.hint) from partly.error
+    except DoubledPrefix as error:
+        command = _without_prepending(arguments)
+        hint = f"To keep their names, run: {command}"
+        raise CommandFailed(Exit.FAILED, str(error), hint=hint, command=command) from error
+    finally:
+        reporter.finish()
+    _print_warnings(source, result, arguments, ConsoleReporter(console, as_json=as_json))
+    undo = _undo_command(result, source.folder, arguments)
+    if as_json:
+        for line in _json_lines(result, undo, arguments):
+            console.say(line)
+    else:
+        if hint := source.format_hint(all_invalid=result.failed > 0 and not result.imported):
+            reporter.warn(hint)
+        _print_result(result, undo, arguments, console)
+    if result.written and result.written.keys:
+        revision = result.replaced.revision if result.replaced else 0
+        _show_verdicts(result.written, revision, arguments, console)
+    return Exit.FAILED if result.failed else Exit.DONE
+
+
+def _show_verdicts(sent: SentKeys, revision: int, arguments: Namespace, console: Console) -> None:
+    with _connect(arguments) as client:
+        show_verdicts(
+            client, arguments, console, keys=sent.keys, prefix=sent.rest_prefix, revision=revision
+        )
+
+
+@contextmanager
+def _connect(arguments: Namespace) -> Iterator[ToolClient]:
+    is_optional = arguments.dry_run and not (arguments.replace or arguments.type)
+    user = arguments.as_user
+    if is_optional and user and not (arguments.token_file or password_file_of(user, arguments)):
+        raise ToolError(
+            "a dry run does not prompt for a password; set KVORUM_PASSWORD_FILE, or run "
+            "`kvorum login` and omit the user"
+        )
+    with (
+        ToolClient(one_round=is_optional, **options_of(arguments)) as client,
+        graceful_termination(),
+    ):
+        yield client
+
+
+def _without_prepending(arguments: Namespace) -> str:
+    """Return the running command with --only in place of --prefix."""
+    only = max(arguments.only or "", arguments.prefix, key=len)  # the narrower one
+    replacement = shell.option("--only", only)
+    words: list[str] = []
+    given = iter(arguments.argv)
+    for word in given:
+        if word == "--":
+            words += [word, *given]
+        elif word.partition("=")[0] in ("--prefix", "--only"):
+            if "=" not in word:
+                next(given)  # its value
+            words += replacement
+            replacement = []  # A second --only would cause a warning.
+        else:
+            words.append(word)
+    return shell_line(["kvorum", *words])
+
+
+def _undo_command(result: ImportResult, prefix: str, arguments: Namespace) -> str | None:
+    if not (result.replaced and result.replaced.writes and result.changes):
+        return None
+    before = result.replaced.writes[0] - 1
+    fits = result.replaced.undo_fits
+    return rollback_command(arguments, prefix, before, is_prefix=True, fits=fits)
+
+
+def _print_warnings(
+    source: Source, result: ImportResult, arguments: Namespace, warnings: ConsoleReporter
+) -> None:
+    if source.doubles_prefix:
+        text = (
+            f"all keys of the file already start with {source.prefix}, so they are stored under "
+            f"{source.prefix * 2}. To keep their names, run: {_without_prepending(arguments)}"
+        )
+        warnings.add({"warning": text}, printable(text))
+    if (prefix := source.prefix) and not prefix.endswith("/"):
+        text = f"--prefix does not end in /, so a key such as port is stored as {prefix}port"
+        warnings.add({"warning": text}, printable(text))
+    unmatched = None if result.imported else arguments.only
+    for text in filter(None, (prefix_warning(source.prefix), prefix_warning(unmatched))):
+        warnings.add({"warning": text}, text)
+    for line, text in sorted(source.warnings):
+        warnings.add({"line": line, "warning": text}, f"line {line}: {printable(text)}")
+    warnings.finish()
+
+
+def _json_lines(result: ImportResult, undo: str | None, arguments: Namespace) -> Iterable[str]:
+    fields = {"imported": result.imported, "failed": result.failed, "failures": result.failures}
+    fields |= {"leftOut": result.skipped.count, "dryRun": arguments.dry_run}
+    if result.replaced or result.deleted:
+        fields["deleted"] = result.deleted
+    if result.replaced:
+        fields |= {"revision": result.replaced.revision, "undo": undo}
+    if result.why_not_compared:
+        fields["notCompared"] = result.why_not_compared
+    if result.changes is None:
+        return [json_block(fields)]
+    changes = (change_fields(change, values=arguments.values) for change in result.changes)
+    return json_block_with_list(fields, "changes", changes)
+
+
+def _print_result(
+    result: ImportResult, undo: str | None, arguments: Namespace, console: Console
+) -> None:
+    for line in change_lines(result.changes or (), values=shows_values(arguments, console.stdout)):
+        console.say(line)
+    verb = "would import" if arguments.dry_run else "imported"
+    done = f"{verb} {counted(result.imported, 'key')} from {printable(arguments.file)}"
+    failed = f"; {result.failed} failed" if result.failed else ""
+    effect = _effect(result, dry_run=arguments.dry_run)
+    console.say(f"{done}{effect}{result.skipped.summary}{failed}")
+    if result.why_not_compared:
+        console.say(f"not compared with the cluster: {printable(result.why_not_compared)}")
+    if undo:
+        console.say(f"To undo it: {undo}")
+
+
+def _effect(result: ImportResult, *, dry_run: bool) -> str:
+    if result.changes is None:
+        return f"; {result.deleted} deleted" if result.deleted else ""
+    if not result.changes:
+        return "; nothing would change" if dry_run else "; nothing changed"
+    revisions = result.replaced.writes if result.replaced else ()
+    return f"; {change_counts(result.changes, revisions)}"

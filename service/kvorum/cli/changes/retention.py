@@ -1,0 +1,318 @@
+"""The `retention` commands."""
+
+import math
+from argparse import Namespace
+from collections.abc import Iterable, Iterator, Sequence
+from contextlib import contextmanager
+from typing import NamedTuple
+
+from kvorum.bulk.mirror_copies import ReleaseCopy, copies_of
+from kvorum.cli.errors import CommandFailed
+from kvorum.cli.output import columns, counted, json_block, printable
+from kvorum.cli.parsers.retention import (
+    DEFAULT_AGE,
+    DEFAULT_BYTES,
+    UNLIMITED,
+    age_s,
+    budget_bytes,
+    short_age_warning,
+)
+from kvorum.cli.session import with_client
+from kvorum.cli.shell_commands import command_line, option, positional
+from kvorum.cli.stdio import Console, Exit
+from kvorum.cli.wildcards import prefix_warning, warning_if_missing
+from kvorum.client import Client, txn
+from kvorum.client.errors import ClientError
+from kvorum.client.model import RetainedPrefix, RetentionResult
+from kvorum.client.tool_client import ToolClient
+from kvorum.client.wire import calls
+from kvorum.schemas.budgets import large_budgets_warning
+from kvorum.util.local_time import local_time
+from kvorum.util.reporting import ToolError
+from kvorum.util.sizes import size_text
+
+_UNITS_S = {"d": 86_400, "h": 3600, "m": 60, "s": 1}
+_NONE_RETAINED = "no retained prefixes; only those that you may read are listed"
+_OUTSIDE_THE_STORE = (
+    "Past values can also remain in:\n"
+    "  - mirrors' cache files. Delete those of stopped workers: a worker that starts from one can\n"
+    "    put the value back into its release's copy.\n"
+    "  - the results of recent reads, which GET /command/ID returns\n"
+    "  - the nodes' logs and snapshots, and GET /cluster/log, which reads the log\n"
+    "  - before-restore-N directories, backups and exports"
+)
+
+
+class Limits(NamedTuple):
+    """The limits of a retained prefix. ``age_s`` is infinite without an age limit."""
+
+    age_s: float
+    bytes_max: int
+
+    @classmethod
+    def of(cls, present: RetainedPrefix | None) -> "Limits":
+        """Return the limits of a prefix, or the defaults if it is not retained."""
+        if present is None:
+            return cls(age_s(DEFAULT_AGE), budget_bytes(DEFAULT_BYTES))
+        return cls(present.age_seconds_max or math.inf, present.bytes_max)
+
+    def with_given(self, age_s: float | None, bytes_max: int | None) -> "Limits":
+        return Limits(age_s or self.age_s, bytes_max or self.bytes_max)
+
+    def write(
+        self, client: Client, prefix: str, *, dry_run: bool = False, only_raise: bool = False
+    ) -> RetentionResult:
+        with _requiring_retention():
+            return client.retention.set(
+                prefix,
+                bytes_max=self.bytes_max,
+                age_s=None if math.isinf(self.age_s) else self.age_s,
+                only_raise=only_raise,
+                dry_run=dry_run,
+            )
+
+    @property
+    def age_text(self) -> str:
+        if math.isinf(self.age_s):
+            return UNLIMITED
+        unit = next(unit for unit, seconds in _UNITS_S.items() if self.age_s % seconds == 0)
+        return f"{self.age_s // _UNITS_S[unit]:.0f}{unit}"
+
+    def __str__(self) -> str:
+        return f"age {self.age_text}, budget {size_text(self.bytes_max)}"
+
+
+@contextmanager
+def _requiring_retention() -> Iterator[None]:
+    try:
+        yield
+    except ClientError as error:
+        if not _is_unknown_route(error):
+            raise
+        hint = "Upgrade all nodes to 0.11 or later, and repeat this command."
+        raise ToolError("this node's release has no retention", hint=hint) from error
+
+
+def _is_unknown_route(error: ClientError) -> bool:
+    return error.problem is not None and error.problem.kind == "unknown-route"
+
+
+def retained_prefixes(client: Client) -> dict[str, RetainedPrefix]:
+    """Return the retained prefixes by name. A node of 0.10 or older has none."""
+    try:
+        return {item.prefix: item for item in client.retention.list()}
+    except ClientError as error:
+        if not _is_unknown_route(error):
+            raise
+        return {}
+
+
+def start_text(item: RetainedPrefix) -> str:
+    """Describe where a retained history starts, as in ``revision 7 (2026-11-23 14:30:00)``."""
+    return _point_text(item.oldest_revision, item.oldest_time_ms)
+
+
+def _point_text(revision: int | None, time_ms: int | None) -> str:
+    return f"revision {revision}" + ("" if time_ms is None else f" ({local_time(time_ms)})")
+
+
+# --- Warnings --------------------------------------------------------------------------------
+
+
+def _declaration_warnings(prefix: str, given_age_s: float | None) -> list[str]:
+    warnings = [prefix_warning(prefix), short_age_warning(given_age_s)]
+    if prefix[-1].isalnum():
+        name = printable(prefix)
+        warnings.append(f"{name} does not end in /, so it also covers {name}-admin/")
+    return [warning for warning in warnings if warning]
+
+
+def budget_warnings(client: ToolClient, planned: Iterable[Limits]) -> list[str]:
+    """Warn if the budgets of all prefixes, ``planned``, exceed half of the quota."""
+    reserved_bytes = sum(limits.bytes_max for limits in planned)
+    quota_bytes = client.executor.run(calls.node_status()).store["quotaBytes"]
+    warning = large_budgets_warning(reserved_bytes, quota_bytes)
+    return [warning] if warning else []
+
+
+def unmatched_warnings(items: Iterable[RetainedPrefix]) -> Iterator[str]:
+    """Warn about each retained prefix that has a ``*`` and no changes."""
+    for item in items:
+        if not item.changes and (warning := prefix_warning(item.prefix)):
+            yield f"the retained history of {printable(item.prefix)} is empty. {warning}"
+
+
+# --- Previews --------------------------------------------------------------------------------
+
+
+def _discarded(preview: RetentionResult) -> list[str]:
+    """Describe the retained changes that a dry run would lose, if there are any."""
+    lost = preview.discards
+    retention = preview.retention
+    if lost is None or retention is None or not lost.changes:
+        return []
+    until = _point_text(lost.until_revision, lost.until_time_ms)
+    changes = f"{lost.changes} of {counted(retention.changes, 'retained change')}"
+    size = size_text(lost.size_bytes)
+    return [f"{changes} of {printable(retention.prefix)} ({size}), up to {until}"]
+
+
+def _confirm(losses: Sequence[str], arguments: Namespace, console: Console) -> None:
+    """Show what will be lost, and ask on a terminal. Raises ``ToolError`` if the reply is no."""
+    if not losses:
+        return
+    asks = console.stdin.isatty() and not (arguments.yes or arguments.dry_run)
+    if asks or arguments.output not in ("json", "raw"):
+        say = console.warn if asks else console.log
+        say("This discards, and cannot be undone:")
+        for loss in losses:
+            say(f"  - {loss}")
+    if asks and not console.confirm("Continue? [y/N]"):
+        raise ToolError("nothing was changed")
+
+
+def _fields(
+    result: RetentionResult, preview: RetentionResult, arguments: Namespace
+) -> dict[str, object]:
+    return {
+        "retention": result.retention,
+        "discards": preview.discards,
+        "revision": result.revision,
+        "dryRun": arguments.dry_run,
+    }
+
+
+# --- Commands --------------------------------------------------------------------------------
+
+
+@with_client
+def run_set(client: ToolClient, arguments: Namespace, console: Console) -> None:
+    prefix = arguments.prefix
+    name = printable(prefix)
+    planned = {item.prefix: Limits.of(item) for item in retained_prefixes(client).values()}
+    limits = planned.get(prefix, Limits.of(None)).with_given(arguments.age, arguments.bytes)
+    planned[prefix] = limits
+    preview = limits.write(client, prefix, dry_run=True)
+    warnings = _declaration_warnings(prefix, arguments.age)
+    warnings += budget_warnings(client, planned.values())
+    if arguments.output != "json":
+        for warning in warnings:
+            console.warn(f"warning: {warning}")
+    _confirm(_discarded(preview), arguments, console)
+    if arguments.dry_run:
+        result = preview
+        text = f"would keep the history of {name}: {limits}"
+    else:
+        result = limits.write(client, prefix)
+        assert result.retention is not None
+        text = f"keeping the history of {name} since {start_text(result.retention)}: {limits}"
+    fields = _fields(result, preview, arguments) | {"warnings": warnings}
+    console.print_result(arguments.output, json=json_block(fields), raw=name, text=text)
+
+
+@with_client
+def run_list(client: Client, arguments: Namespace, console: Console) -> None:
+    with _requiring_retention():
+        items = client.retention.list()
+    rows = [("PREFIX", "AGE", "BUDGET", "USED", "CHANGES", "SINCE", "START"), *map(_row, items)]
+    text = "\n".join(columns(rows)) if items else _NONE_RETAINED
+    raw = "\n".join(printable(item.prefix) for item in items)
+    console.print_result(arguments.output, json=json_block({"items": items}), raw=raw, text=text)
+    for warning in unmatched_warnings(items):
+        console.warn(f"warning: {warning}")
+
+
+def _row(item: RetainedPrefix) -> tuple[str, ...]:
+    sizes = size_text(item.bytes_max), size_text(item.size_bytes), str(item.changes)
+    return item.prefix, Limits.of(item).age_text, *sizes, start_text(item), item.start_reason
+
+
+@with_client
+def run_remove(client: Client, arguments: Namespace, console: Console) -> None:
+    prefix = arguments.prefix
+    name = printable(prefix)
+    as_json = arguments.output == "json"
+    with _requiring_retention(), warning_if_missing(prefix, console, as_json=as_json):
+        preview = client.retention.remove(prefix, dry_run=True)
+    _confirm(_discarded(preview), arguments, console)
+    result = preview if arguments.dry_run else client.retention.remove(prefix)
+    text = f"{'would stop' if arguments.dry_run else 'stopped'} keeping the history of {name}"
+    fields = _fields(result, preview, arguments)
+    console.print_result(arguments.output, json=json_block(fields), raw=name, text=text)
+
+
+@with_client
+def run_forget(client: Client, arguments: Namespace, console: Console) -> None:
+    key = arguments.key
+    name = printable(key)
+    with _requiring_retention():
+        preview = client.retention.forget(key, dry_run=True)
+    exists = client.txn(when=txn.key(key).exists).succeeded
+    if not (exists or arguments.force):
+        _check_is_known(client, key)
+    losses = _discarded(preview)
+    if preview.discarded_revisions:
+        revisions = counted(preview.discarded_revisions, "revision")
+        losses.append(f"the store's history of all keys, apart from retained prefixes: {revisions}")
+    _confirm(losses, arguments, console)
+    # The copies are read first, so that a failure cannot hide them after the history is erased.
+    copies = {
+        copy: _deletion(copy, arguments, key_exists=exists) for copy in copies_of(client, key)
+    }
+    result = preview if arguments.dry_run else client.retention.forget(key)
+    lines = [f"{'would erase' if arguments.dry_run else 'erased'} the past values of {name}"]
+    if exists:
+        lines.append("Its current value is kept. If that has leaked, replace it and repeat this.")
+    for copy, deletion in copies.items():
+        lines += _copy_lines(copy, deletion)
+    fields = _fields(result, preview, arguments) | {
+        "compactedRevision": result.compacted_revision,
+        "discardedRevisions": preview.discarded_revisions,
+        "copies": [_copy_fields(copy, deletion) for copy, deletion in copies.items()],
+    }
+    text = "\n".join([*lines, _OUTSIDE_THE_STORE])
+    console.print_result(arguments.output, json=json_block(fields), raw=name, text=text)
+
+
+def _check_is_known(client: Client, key: str) -> None:
+    """Fail unless the history or a mirror's copy has a key that does not exist.
+
+    With a misspelt name, the command would compact the store, and leave the retained secret.
+    """
+    if any(client.history(key, limit=1, keys_only=True)) or copies_of(client, key):
+        return
+    advice = "Give one key, not a prefix." if key.endswith(("/", "*")) else "Check its name."
+    raise CommandFailed(
+        Exit.NOT_FOUND,
+        f"{printable(key)} does not exist, and has no past values. Nothing was changed",
+        hint=f"{advice} If you have deleted a copy of it, add --force to erase that too.",
+    )
+
+
+def _deletion(copy: ReleaseCopy, arguments: Namespace, *, key_exists: bool) -> str:
+    """Return the commands that delete a copy, and then erase it from the history."""
+    delete = command_line(arguments, "del", *option("--prefix", copy.folder))
+    options = [] if key_exists else ["--force"]  # The copy may be the last trace of the key.
+    forget = command_line(arguments, "retention forget", *positional(arguments.key, options))
+    return f"{delete} && {forget}"
+
+
+def _copy_lines(copy: ReleaseCopy, deletion: str) -> list[str]:
+    owner = printable(f"{copy.application} {copy.release}")
+    if copy.is_current:
+        return [f"The copy of {owner} has the current value."]
+    return [
+        f"The copy of {owner} keeps a past value.",
+        "  If that release still runs, make the settings valid for it, and repeat this.",
+        f"  If it is retired, delete its copy: {deletion}",
+    ]
+
+
+def _copy_fields(copy: ReleaseCopy, deletion: str) -> dict[str, object]:
+    return {
+        "application": copy.application,
+        "release": copy.release,
+        "prefix": copy.folder,
+        "isCurrent": copy.is_current,
+        "delete": None if copy.is_current else deletion,
+    }

@@ -1,0 +1,225 @@
+"""The `rollback` command."""
+
+import time
+from argparse import Namespace
+from typing import NamedTuple
+
+from kvorum.bulk.past_states import BeyondHistory, ChangeHistory, Scope
+from kvorum.bulk.reconciling import DoesNotFit, PartlyApplied, Plan, Reconciler
+from kvorum.cli.changes.history import retention_advice, scope_of, scope_warnings
+from kvorum.cli.errors import CommandFailed, partial_failure
+from kvorum.cli.keys.change_set import change_counts, change_fields, change_lines, shows_values
+from kvorum.cli.keys.keys import key_not_found_error, prefix_hint
+from kvorum.cli.keys.verdicts import show_verdicts
+from kvorum.cli.output import counted, json_block, printable
+from kvorum.cli.session import with_client
+from kvorum.cli.shell_commands import rollback_command, shell_line
+from kvorum.cli.stdio import Console, Exit
+from kvorum.cli.wildcards import prefix_warning
+from kvorum.client.model import KeyValue
+from kvorum.client.tool_client import ToolClient
+from kvorum.util.reporting import InvalidOption, ToolError
+
+_OLDER_STATE_HINT = "For an older state, add --from BACKUP, which needs the full kvorum package."
+
+
+class _State(NamedTuple):
+    """The selected keys at a revision of the cluster or of a backup."""
+
+    revision: int
+    items: list[KeyValue]
+
+
+@with_client
+def run_rollback(client: ToolClient, arguments: Namespace, console: Console) -> None:
+    scope = scope_of(arguments)
+    if arguments.source is None:
+        past = _from_history(client, scope, arguments)
+    else:
+        past = _from_backup(client, scope, arguments, console)
+    wanted = [item for item in past.items if scope.covers(item.key)]
+    reconciler = Reconciler(client, scope, wanted, keeps_leased=True)
+    plan = reconciler.plan()
+    if not (past.items or plan.stored):
+        raise key_not_found_error(scope.name, hint=_not_found_hint(scope))
+    if plan.leased and not scope.is_prefix:
+        raise ToolError(
+            f"{scope} has a lease, or had one at revision {past.revision}, so it cannot be rolled "
+            "back",
+            hint="Find its earlier value with `kvorum history`, and use `kvorum put` or `del`.",
+        )
+    rollback = _Rollback(reconciler, plan, past.revision, arguments, console)
+    revision = rollback.carry_out()
+    rollback.print_result(revision)
+    if revision is not None:
+        written = [change.key for change in plan.changes]
+        show_verdicts(client, arguments, console, keys=written, revision=revision)
+
+
+def _not_found_hint(scope: Scope) -> str:
+    return prefix_warning(scope.name) if scope.is_prefix else prefix_hint(scope.name)
+
+
+def _from_history(client: ToolClient, scope: Scope, arguments: Namespace) -> _State:
+    until = arguments.until, arguments.until_revision
+    if until != (None, None) or arguments.chain or arguments.identity:
+        raise InvalidOption("--until, --until-revision, --chain and --identity require --from")
+    if arguments.to is None:
+        raise InvalidOption("give --to REVISION, --to TIME or --from BACKUP; see `kvorum history`")
+    revision, time_ms = arguments.to
+    history = ChangeHistory(client, scope, time.time)
+    try:
+        if revision is None:
+            revision = history.revision_at(time_ms)
+        return _State(revision, history.keys_at(revision))
+    except BeyondHistory as error:
+        advice = retention_advice(client, history, arguments)
+        error.hint = "\n  ".join([_OLDER_STATE_HINT, *advice])
+        raise
+
+
+def _from_backup(
+    client: ToolClient, scope: Scope, arguments: Namespace, console: Console
+) -> _State:
+    from kvorum.cli.backups.point_in_time import keys_of  # noqa: PLC0415  # not in kvorum-client
+
+    until = arguments.until_revision, arguments.until
+    if arguments.to and until != (None, None):
+        raise InvalidOption("give only one of --to, --until and --until-revision")
+    # Fail now if the cluster cannot be read, and not after loading the backup.
+    Reconciler(client, scope, (), keeps_leased=True).count()
+    keys = keys_of(arguments, console, prefix=scope.name)
+    if not keys.is_complete:
+        raise ToolError(
+            f"{arguments.source} is damaged, and may lack writes. Nothing was changed",
+            hint="Use another backup, or read what is left with `kvorum export --from`.",
+        )
+    items = [item for item in keys if scope.covers(item.key)]
+    if not items:
+        text = f"{arguments.source} does not contain {scope}. Nothing was changed"
+        raise CommandFailed(Exit.NOT_FOUND, text, hint=_not_found_hint(scope))
+    return _State(keys.revision, items)
+
+
+class _Rollback(NamedTuple):
+    """Previews, confirms and writes a plan that returns the keys to the revision ``target``."""
+
+    reconciler: Reconciler
+    plan: Plan
+    target: int
+    arguments: Namespace
+    console: Console
+
+    @property
+    def warnings(self) -> list[str]:
+        return scope_warnings(self.plan.scope, (change.key for change in self.plan.changes))
+
+    def carry_out(self) -> int | None:
+        """Show the plan, ask, and write it. Return its revision, or None if nothing was written."""
+        writes = bool(self.plan.changes) and not self.arguments.dry_run
+        asks = writes and self.console.stdin.isatty() and not self.arguments.yes
+        self._preview(asks=asks)
+        try:
+            if not self.arguments.batched:
+                self.plan.check_fits()
+            if not writes:
+                return None
+            question = f"Roll back {counted(len(self.plan.changes), 'key')}? [y/N]"
+            if asks and not self.console.confirm(question):
+                raise ToolError("nothing was changed")
+            return self._write()
+        except DoesNotFit as error:
+            if self.plan.scope.is_prefix:
+                command = self._batched_command()
+                error.hint = f"Roll back narrower prefixes, or use several transactions: {command}"
+            raise
+
+    def _preview(self, *, asks: bool) -> None:
+        plan = self.plan
+        console = self.console
+        # The preview belongs with the question, also if standard output is redirected.
+        say, stream = (console.warn, console.stderr) if asks else (console.log, console.stdout)
+        if asks or self.arguments.output not in ("json", "raw"):
+            for line in change_lines(plan.changes, values=shows_values(self.arguments, stream)):
+                say(line)
+            if plan.leased:
+                leased = counted(len(plan.leased), "key")
+                say(f"leaving alone {leased} with a lease, such as {printable(plan.leased[0])}")
+        if asks or self.arguments.output != "json":
+            for warning in self.warnings:
+                console.warn(f"warning: {warning}")
+
+    def _write(self) -> int:
+        scope = self.plan.scope
+        is_batched = self.arguments.batched
+        # Batches have no comparisons, so check that the preview is still right.
+        if is_batched and self.reconciler.plan().changes != self.plan.changes:
+            raise _outdated(scope)
+        try:
+            revision = self.reconciler.write(self.plan, may_split=is_batched)
+        except PartlyApplied as partly:
+            raise partial_failure(
+                partly.error, str(partly), hint=self._next_steps()
+            ) from partly.error
+        except KeyboardInterrupt:
+            if self.reconciler.revisions:
+                self.console.warn(f"kvorum: {scope} was partly rolled back\n  {self._next_steps()}")
+            raise
+        if revision is not None:
+            return self.reconciler.revisions[-1]
+        if self.reconciler.revisions:
+            text = f"{scope} was rolled back, but another client has changed it meanwhile"
+            raise CommandFailed(Exit.CONFLICT, text, hint=self._next_steps())
+        raise _outdated(scope)
+
+    def _next_steps(self) -> str:
+        return f"To finish it: {self._batched_command()}\n  To undo it: {self._undo(fits=False)}"
+
+    def _command(self, revision: int, *, fits: bool) -> str | None:
+        name, is_prefix = self.plan.scope
+        return rollback_command(self.arguments, name, revision, is_prefix=is_prefix, fits=fits)
+
+    def _undo(self, *, fits: bool) -> str | None:
+        return self._command(self.reconciler.revisions[0] - 1, fits=fits)
+
+    def _batched_command(self) -> str | None:
+        """Return the running command with --batched, and with the revision that a time selected."""
+        if self.arguments.source is None:
+            return self._command(self.target, fits=False)
+        words = list(self.arguments.argv)
+        if not self.arguments.batched:
+            words.insert(words.index("--") if "--" in words else len(words), "--batched")
+        return shell_line(["kvorum", *words])
+
+    def print_result(self, revision: int | None) -> None:
+        plan = self.plan
+        arguments = self.arguments
+        scope = plan.scope
+        counts = change_counts(plan.changes, self.reconciler.revisions)
+        state = f"revision {self.target}" + ("" if arguments.source is None else " of the backup")
+        undo = None
+        if revision is not None:
+            undo = self._undo(fits=self.reconciler.undo_fits or not scope.is_prefix)
+            text = f"rolled back {scope} to {state}: {counts}\nTo undo it: {undo}"
+        elif plan.changes:
+            text = f"would roll back {scope} to {state}: {counts}"
+        elif plan.leased:
+            text = f"nothing to change: below {scope}, only keys with a lease differ from {state}"
+        else:
+            text = f"nothing to change: {scope} is as it was at {state}"
+        fields = {
+            "changes": [change_fields(change, values=arguments.values) for change in plan.changes],
+            "leased": plan.leased,
+            "toRevision": self.target,
+            "revision": revision,
+            "dryRun": arguments.dry_run,
+            "undo": undo,
+            "warnings": self.warnings,
+        }
+        raw = str(revision or "")
+        self.console.print_result(arguments.output, json=json_block(fields), raw=raw, text=text)
+
+
+def _outdated(scope: Scope) -> CommandFailed:
+    text = f"another client has changed {scope} since the preview. Nothing was rolled back"
+    return CommandFailed(Exit.CONFLICT, text, hint="Repeat the command for a new preview.")

@@ -1,0 +1,1 @@
+"""The commands for keys, transactions, leases and locks, and what they print after a write."""

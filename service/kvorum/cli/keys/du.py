@@ -1,0 +1,100 @@
+"""The `du` command."""
+
+import json
+from argparse import Namespace
+from typing import NoReturn
+
+from msgspec import Struct, to_builtins
+from msgspec.structs import replace
+
+from kvorum.cli.keys.keys import end_of_prefix, own_ranges
+from kvorum.cli.output import columns, printable
+from kvorum.cli.session import with_client
+from kvorum.cli.stdio import Console
+from kvorum.cli.wildcards import warn_of_wildcard
+from kvorum.client.errors import ClientError, PermissionDenied
+from kvorum.client.tool_client import ToolClient
+from kvorum.client.wire.calls import read_call, reader
+from kvorum.util.reporting import ToolError
+from kvorum.util.sizes import size_text
+
+SCAN_S = 300.0
+"""How long a node may take to scan, unless --timeout is given."""
+
+
+class _Item(Struct, rename="camel"):
+    name: str
+    keys: int
+    size_bytes: int
+    history_bytes: int
+
+
+class _Usage(Struct):
+    total: _Item
+    items: list[_Item]
+    more: bool
+
+
+@with_client
+def run_du(client: ToolClient, arguments: Namespace, console: Console) -> None:
+    try:
+        usage = _measure(client, arguments, prefix=arguments.prefix)
+    except PermissionDenied as denied:
+        ranges = own_ranges(client, denied, arguments, console, prefix=arguments.prefix)
+        rows = [_measure_range(client, arguments, start or "", end) for _, start, end in ranges]
+        usage = _combine(rows, arguments.prefix, arguments.limit)
+    if not usage.total.keys:
+        warn_of_wildcard(arguments.prefix, console)
+    folder, names = f"{arguments.prefix}/", [row.name for row in usage.items]
+    if names == [folder] and not usage.more and arguments.output != "json":
+        usage = _measure(client, arguments, prefix=folder)  # As du(1) does, show its contents.
+    elif folder in names and arguments.prefix:
+        console.warn(f"kvorum: to see inside {printable(folder)}, pass it with the final slash")
+    if arguments.output == "json":
+        console.say(json.dumps(to_builtins(usage)))  # Unlike msgspec, it escapes C1 controls.
+        return
+    table = [("SIZE", "HISTORY", "KEYS", "NAME"), *(_cells(row, row.name) for row in usage.items)]
+    if usage.more:
+        table.append(("", "", "", "(smaller ones are not shown; see --limit)"))
+    for line in columns([*table, _cells(usage.total, "(total)")]):
+        console.say(line)
+
+
+def _measure(client: ToolClient, arguments: Namespace, **selection: str | None) -> _Usage:
+    given = ((name, value) for name, value in selection.items() if value is not None)
+    query = (*given, ("limit", str(arguments.limit)))
+    call = read_call("du", "/usage", reader(_Usage), query, stale=arguments.stale)
+    scan_s = SCAN_S if arguments.timeout is None else float(arguments.timeout)
+    call = replace(call, first_byte_s=scan_s, prefers_leader=False, on_error=_explain)
+    return client.executor.run(call)
+
+
+def _explain(error: ClientError) -> NoReturn:
+    if error.status == 404:
+        raise ToolError(
+            "this node's release does not report storage use; upgrade it, or use another"
+        )
+    raise error
+
+
+def _measure_range(client: ToolClient, arguments: Namespace, start: str, end: str | None) -> _Item:
+    """Return one row for a range that the caller may read, named like its permission."""
+    row = _measure(client, arguments, start=start, end=end).total
+    is_key_or_prefix = end in (start + "\0", end_of_prefix(start))
+    row.name = start if is_key_or_prefix else f"{start}..{end or ''}"
+    return row
+
+
+def _combine(rows: list[_Item], prefix: str, limit: int) -> _Usage:
+    total = _Item(
+        prefix,
+        sum(row.keys for row in rows),
+        sum(row.size_bytes for row in rows),
+        sum(row.history_bytes for row in rows),
+    )
+    rows.sort(key=lambda row: row.size_bytes + row.history_bytes, reverse=True)
+    return _Usage(total, rows[:limit], more=len(rows) > limit)
+
+
+def _cells(row: _Item, name: str) -> tuple[str, str, str, str]:
+    return size_text(row.size_bytes), size_text(row.history_bytes), str(row.keys), name

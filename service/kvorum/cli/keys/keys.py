@@ -1,0 +1,607 @@
+"""The `get`, `put`, `del`, `cas`, `ls`, `watch` and `compact` commands."""
+
+import shutil
+import sys
+from argparse import Namespace
+from collections.abc import Iterator
+from heapq import merge
+from itertools import chain, groupby, islice
+from operator import itemgetter
+
+import msgspec
+from msgspec import Raw, Struct
+
+from kvorum.cli.errors import CommandFailed, partial_failure, report
+from kvorum.cli.keys.values import (
+    from_word,
+    given,
+    new_value,
+    read_file,
+    text_of,
+    warn_if_empty,
+    warn_of_file,
+)
+from kvorum.cli.keys.verdicts import show_verdicts
+from kvorum.cli.output import (
+    as_fields,
+    columns,
+    counted,
+    json_block,
+    json_line,
+    printable,
+    printable_lines,
+    shortened,
+    value_text,
+)
+from kvorum.cli.session import warn_of_replay, with_client
+from kvorum.cli.signals import graceful_termination
+from kvorum.cli.stdio import Console, Exit, Unprintable
+from kvorum.cli.wildcards import key_warning, prefix_warning, warn_of_wildcard, warning_if_empty
+from kvorum.client.errors import (
+    ClientError,
+    NotFound,
+    OutcomeUnknown,
+    PermissionDenied,
+    ValueMismatch,
+)
+from kvorum.client.model import Event, KeyValue, Written
+from kvorum.client.request import WireKeyValue
+from kvorum.client.tool_client import ToolClient
+from kvorum.client.wire.calls import read_call, reader
+from kvorum.util.reporting import InvalidOption
+from kvorum.util.shell import option_text
+from kvorum.util.text import prefix_end
+
+# --- put, cas and del ------------------------------------------------------------------------
+
+DELETED_AT_ONCE = 10_000
+"""The largest number of keys that a node deletes in one request."""
+
+
+def key_not_found_error(key: str, *, hint: str = "") -> CommandFailed:
+    return CommandFailed(Exit.NOT_FOUND, f"key not found: {printable(key)}", hint=hint, key=key)
+
+
+def prefix_hint(key: str) -> str:
+    """Return a hint to use --prefix if the key ends in a slash or has a ``*``, else ""."""
+    if not key.endswith("/"):
+        return key_warning(key)
+    return f"To select all keys under it, use {option_text('--prefix', key)}"
+
+
+@with_client
+def run_put(client: ToolClient, arguments: Namespace, console: Console) -> None:
+    value = given(arguments, console)
+    written = client.put(
+        arguments.key,
+        value.raw,
+        content_type=value.content_type,
+        ttl_s=arguments.ttl,
+        lease=arguments.lease or "",
+        if_revision=arguments.if_revision,
+        if_absent=arguments.if_absent,
+        previous=arguments.previous,
+        request_id=arguments.request_id,
+    )
+    _show_written("put", arguments.key, written, arguments, console)
+    show_verdicts(client, arguments, console, keys=[arguments.key], revision=written.revision)
+
+
+@with_client
+def run_cas(client: ToolClient, arguments: Namespace, console: Console) -> None:
+    if (arguments.value is None) == (arguments.file is None):
+        raise InvalidOption("give exactly one of NEW or --file FILE")
+    expected = Raw(from_word(arguments.expected, arguments))
+    if not arguments.string:
+        warn_of_file(arguments.expected, "--string", console.warn)
+    if arguments.file is None:
+        value = Raw(new_value(arguments.value, arguments, console))
+    else:
+        raw = read_file(arguments.file)
+        value = Raw(from_word(text_of(raw), arguments))
+        warn_if_empty(raw, arguments.file, console.warn)
+    try:
+        written = client.cas(arguments.key, expected, value, request_id=arguments.request_id)
+    except NotFound as error:
+        raise key_not_found_error(arguments.key) from error
+    except ValueMismatch as error:
+        text = f"{printable(arguments.key)} does not have the expected value"
+        raise CommandFailed(Exit.CONFLICT, text, key=arguments.key) from error
+    _show_written("put", arguments.key, written, arguments, console)
+    show_verdicts(client, arguments, console, keys=[arguments.key], revision=written.revision)
+
+
+@with_client
+def run_increment(client: ToolClient, arguments: Namespace, console: Console) -> None:
+    value = client.increment(
+        arguments.key, arguments.by, ttl_s=arguments.ttl, request_id=arguments.request_id
+    )
+    is_json = arguments.output == "json"
+    console.say(json_block({"key": arguments.key, "value": value}) if is_json else str(value))
+    show_verdicts(client, arguments, console, keys=[arguments.key])
+
+
+def _show_written(
+    verb: str, key: str, written: Written, arguments: Namespace, console: Console
+) -> None:
+    warn_of_replay(written, arguments, console)
+    before, wants_previous = None, getattr(arguments, "previous", False)
+    try:
+        before = written.previous
+    except ClientError as forgotten:
+        console.warn(f"kvorum: {forgotten}")
+        wants_previous = False
+    match arguments.output:
+        case "json":
+            fields = {"key": key, "revision": written.revision, "requestId": written.request_id}
+            if wants_previous:
+                fields["previous"] = as_fields(before) if before else None
+            console.say(json_block(fields))
+        case "raw":
+            console.say(str(written.revision))
+        case _:
+            console.say(f"{verb} {printable(key)} at revision {written.revision}")
+            if wants_previous:
+                console.say(f"before: {_before(before)}")
+
+
+def _before(item: KeyValue | None) -> str:
+    return printable(value_text(item)) if item else "no such key"
+
+
+@with_client
+def run_del(client: ToolClient, arguments: Namespace, console: Console) -> int:
+    is_range = (arguments.prefix, arguments.start, arguments.end) != (None, None, None)
+    if (bool(arguments.keys) + is_range + arguments.all) != 1:
+        raise InvalidOption(
+            "give exactly one of: KEY arguments, a range (--prefix, or --start and --end), or --all"
+        )
+    if arguments.prefix == "":
+        raise InvalidOption(
+            "an empty --prefix would delete every key; use --all if you intend that"
+        )
+    if arguments.if_revision is not None and len(arguments.keys) > 1:
+        raise InvalidOption("--if-revision requires a single KEY")
+    if arguments.request_id and len(arguments.keys) > 1:
+        raise InvalidOption(
+            "--request-id requires a single KEY, because each key is a separate request"
+        )
+    if arguments.keys:
+        return _delete_each(client, arguments, console)
+    if arguments.if_revision is not None or arguments.previous:
+        raise InvalidOption("--if-revision and --previous cannot be used with a range")
+    return _delete_range(client, arguments, console)
+
+
+def _delete_each(client: ToolClient, arguments: Namespace, console: Console) -> int:
+    """Delete keys one by one, continuing after a missing key or an output error."""
+    code: int = Exit.DONE
+    deleted: list[str] = []
+    revision = 0
+    unprintable: Unprintable | None = None
+    for key in arguments.keys:
+        try:
+            written = client.delete(
+                key,
+                if_revision=arguments.if_revision,
+                previous=arguments.previous,
+                request_id=arguments.request_id,
+            )
+        except NotFound as error:
+            warn_of_replay(error, arguments, console)
+            missing = key_not_found_error(key, hint=prefix_hint(key))
+            code = report(missing, console, as_json=arguments.output == "json")
+        except ClientError as error:
+            is_unknown = isinstance(error, OutcomeUnknown)
+            if len(arguments.keys) == 1 or not (deleted or is_unknown):
+                raise
+            done = f"deleted {counted(len(deleted), 'key')} before {printable(key)}"
+            hint = _retry_hint(key, error)
+            raise partial_failure(error, done, hint=hint, key=key, deleted=len(deleted)) from error
+        else:
+            deleted.append(key)
+            revision = written.revision
+            try:
+                _show_written("deleted", key, written, arguments, console)
+            except BrokenPipeError:
+                continue
+            except Unprintable as error:
+                unprintable = error
+    if unprintable:
+        raise unprintable
+    show_verdicts(client, arguments, console, keys=deleted, revision=revision)
+    return code
+
+
+def _retry_hint(key: str, error: ClientError) -> str:
+    if isinstance(error, OutcomeUnknown):
+        again = f"Retry {printable(key)} alone with {option_text('--request-id', error.request_id)}"
+        return f"{again}, then delete the keys after it."
+    return f"Retry with {printable(key)} and the keys after it."
+
+
+def _delete_range(client: ToolClient, arguments: Namespace, console: Console) -> int:
+    range_ = {
+        "prefix": arguments.prefix,
+        "start": arguments.start,
+        "end": arguments.end,
+        "everything": arguments.all,
+        "limit": DELETED_AT_ONCE,
+    }
+    done = client.delete_range(**range_, request_id=arguments.request_id)
+    if not done.more:  # otherwise the loop below does change something
+        warn_of_replay(done, arguments, console)
+    first, deleted = done.revision, done.deleted
+    while done.more:
+        try:
+            done = client.delete_range(**range_)
+        except ClientError as error:
+            again = "Run the same command again"
+            if isinstance(error, OutcomeUnknown):
+                again += f" with {option_text('--request-id', error.request_id)}"
+            message, hint = _deleted(deleted, first, done.revision), f"{again} to delete the rest."
+            fields = {"deleted": deleted, "firstRevision": first, "revision": done.revision}
+            raise partial_failure(error, message, hint=hint, **fields) from error
+        except KeyboardInterrupt:
+            message = _deleted(deleted, first, done.revision)
+            console.warn(f"kvorum: stopped; {message}, and possibly up to {DELETED_AT_ONCE:,} more")
+            raise
+        deleted += done.deleted
+    console.print_result(
+        arguments.output,
+        json=json_block({"deleted": deleted, "firstRevision": first, "revision": done.revision}),
+        raw=str(deleted),
+        text=_deleted(deleted, first, done.revision),
+    )
+    if deleted:
+        prefix = arguments.prefix or ""
+        show_verdicts(client, arguments, console, prefix=prefix, revision=done.revision)
+    else:
+        warn_of_wildcard(arguments.prefix, console)
+    return Exit.DONE
+
+
+def _deleted(count: int, first: int, last: int) -> str:
+    at = f"revision {last}" if first == last else f"revisions {first} to {last}"
+    return f"deleted {counted(count, 'key')} at {at}"
+
+
+# --- ls --folders ----------------------------------------------------------------------------
+
+Named = tuple[str, dict[str, object]]
+"""A key or folder name (with its trailing slash), and its JSON fields."""
+
+
+class _Folder(Struct):
+    prefix: str
+    keys: int
+
+
+class _Level(Struct):
+    """One page of a directory listing."""
+
+    items: tuple[WireKeyValue, ...]
+    folders: tuple[_Folder, ...]
+    more: bool = False
+    cursor: str = ""
+
+
+def show_level(client: ToolClient, arguments: Namespace, console: Console) -> None:
+    chosen = (arguments.start, arguments.end, arguments.revision)
+    if chosen != (None, None, None) or arguments.reverse:
+        raise InvalidOption("--folders can be combined only with PREFIX, --limit and --stale")
+    names = warning_if_empty(_visible_names(client, arguments, console), arguments.prefix, console)
+    for name, fields in islice(names, arguments.limit):
+        if arguments.output == "json":
+            console.say(json_line(fields))
+        else:
+            say_key(name, arguments, console)
+
+
+def say_key(key: str, arguments: Namespace, console: Console) -> None:
+    """Print a key on one line.
+
+    Keys written to a pipe are not escaped unless they contain a line break, because many scripts
+    use unprintable characters such as zero-width joiners.
+    """
+    is_plain = key.splitlines() == [key] and not console.stdout.isatty()
+    console.say(key if is_plain or arguments.output == "raw" else printable(key))
+
+
+def _visible_names(client: ToolClient, arguments: Namespace, console: Console) -> Iterator[Named]:
+    """List one level. If that is denied, build it from the keys that the caller may read."""
+    prefix, names = arguments.prefix or "", _names(client, arguments)
+    try:
+        yield from islice(names, 1)
+    except PermissionDenied as denied:
+        items = chain.from_iterable(
+            client.range(start=start, end=end, keys_only=True, stale=arguments.stale)
+            for _, start, end in own_ranges(client, denied, arguments, console, prefix=prefix)
+        )
+        for folder, group in groupby(
+            items, lambda item: item.key[: item.key.find("/", len(prefix)) + 1]
+        ):
+            if folder:
+                yield folder, {"prefix": folder, "keys": sum(1 for _ in group)}
+            else:
+                yield from ((item.key, as_fields(item)) for item in group)
+    else:
+        yield from names
+
+
+def _names(client: ToolClient, arguments: Namespace) -> Iterator[Named]:
+    begin = ("prefix", arguments.prefix or "")
+    while True:
+        query = (("delimiter", "/"), ("keysOnly", "true"), begin)
+        call = read_call("range", "/keys", reader(_Level), query, stale=arguments.stale)
+        level = client.executor.run(call)
+        keys = ((item.key, as_fields(item.item())) for item in level.items)
+        folders = (
+            (folder.prefix, {"prefix": folder.prefix, "keys": folder.keys})
+            for folder in level.folders
+        )
+        yield from merge(keys, folders, key=itemgetter(0))
+        if not level.more:
+            return
+        begin = ("cursor", level.cursor)
+
+
+# --- get and ls ------------------------------------------------------------------------------
+#
+# Keys are printed page by page, so memory use does not depend on their number.
+
+KeySpan = tuple[str | None, str | None, str | None]
+"""A prefix, or a start and an end."""
+_AFTER_ALL = chr(sys.maxunicode)
+_CHUNK = 500
+_HEADINGS = ("KEY", "VERSION", "CREATED", "CHANGED", "LEASE", "VALUE")
+
+
+@with_client
+def run_get(client: ToolClient, arguments: Namespace, console: Console) -> None:
+    if (arguments.key is None) == (arguments.prefix is None):
+        raise InvalidOption("give either a KEY or --prefix PREFIX")
+    if arguments.prefix is not None:
+        _get_range(client, arguments, console)
+        return
+    try:
+        item = client.get(arguments.key, revision=arguments.revision or 0, stale=arguments.stale)
+    except NotFound as error:
+        raise key_not_found_error(arguments.key, hint=prefix_hint(arguments.key)) from error
+    match arguments.output:
+        case "json":
+            console.say(json_block(as_fields(item)))
+        case "table":
+            console.say("\n".join(columns([_HEADINGS, _row(item)])))
+        case "raw":
+            console.write(item.raw)
+        case _:
+            _show_value(item, console)
+
+
+def _get_range(client: ToolClient, arguments: Namespace, console: Console) -> None:
+    """Print all keys with a prefix, read at one revision. An empty result is not an error."""
+    if arguments.output == "raw":
+        raise InvalidOption("-o raw requires a single KEY")
+    found = client.range(
+        prefix=arguments.prefix, revision=arguments.revision or 0, stale=arguments.stale
+    )
+    items = warning_if_empty(found, arguments.prefix, console)
+    if arguments.output == "table":
+        _show_table(items, console)
+        return
+    for item in items:
+        if arguments.output == "json":
+            console.say(json_line(as_fields(item)))
+        else:
+            console.say(f"{printable(item.key)} = {printable(value_text(item))}")
+
+
+def _show_value(item: KeyValue, console: Console) -> None:
+    """Print a value. On a terminal, summarize binary data and escape control characters."""
+    is_terminal = console.stdout.isatty()
+    if not item.is_json:
+        if is_terminal:
+            console.say(printable_lines(value_text(item)))
+        else:
+            console.write(item.raw)
+        return
+    text = item.raw.decode()
+    if text.startswith('"'):
+        text = msgspec.json.decode(item.raw, type=str)
+    if is_terminal:
+        console.say(printable_lines(text))
+    else:
+        console.print_verbatim(text)
+
+
+@with_client
+def run_ls(client: ToolClient, arguments: Namespace, console: Console) -> None:
+    if arguments.same_prefix is not None:
+        if arguments.prefix is not None:
+            raise InvalidOption("give PREFIX as an argument or with --prefix, not both")
+        arguments.prefix = arguments.same_prefix
+    if arguments.prefix is not None and (arguments.start, arguments.end) != (None, None):
+        raise InvalidOption("give either a PREFIX or --start and --end, not both")
+    if arguments.folders:
+        show_level(client, arguments, console)
+        return
+    chosen = (arguments.prefix, arguments.start, arguments.end)
+    try:
+        _list(client, [chosen], arguments, console)
+    except PermissionDenied as denied:
+        if chosen != (None, None, None):
+            raise
+        _list(client, own_ranges(client, denied, arguments, console), arguments, console)
+
+
+def own_ranges(
+    client: ToolClient,
+    denied: PermissionDenied,
+    arguments: Namespace,
+    console: Console,
+    *,
+    prefix: str = "",
+) -> list[KeySpan]:
+    """Return the ranges below a prefix that the caller may read, sorted and without overlaps.
+
+    Warn that the result is partial, or raise ``denied`` if there is no such range.
+    """
+    spans = []
+    for permission in client.users.me().permissions:
+        start = permission.key or permission.prefix or permission.start or ""
+        end = (
+            start + "\0"
+            if permission.key
+            else permission.end or end_of_prefix(permission.prefix or "")
+        )
+        if permission.access != "write":
+            spans.append((start, min(end, end_of_prefix(prefix))))
+    found: list[KeySpan] = []
+    reached = prefix
+    for start, end in sorted(spans):
+        if end > max(start, reached):
+            found.append((None, max(start, reached), None if end == _AFTER_ALL else end))
+            reached = end
+    if not found:
+        raise denied
+    if arguments.output != "json":
+        console.warn("kvorum: showing only what you may read; see `kvorum whoami`")
+    return found
+
+
+def end_of_prefix(prefix: str) -> str:
+    return prefix_end(prefix) or _AFTER_ALL
+
+
+def _list(
+    client: ToolClient, ranges: list[KeySpan], arguments: Namespace, console: Console
+) -> None:
+    revision, stale = arguments.revision or 0, arguments.stale
+    if arguments.count:
+        found = sum(
+            client.count(prefix=prefix, start=start, end=end, revision=revision, stale=stale)
+            for prefix, start, end in ranges
+        )
+        console.say(json_line({"count": found}) if arguments.output == "json" else str(found))
+        if not found:
+            warn_of_wildcard(arguments.prefix, console)
+        return
+    parts = (
+        client.range(
+            prefix=prefix,
+            start=start,
+            end=end,
+            limit=arguments.limit,
+            reverse=arguments.reverse,
+            keys_only=arguments.keys_only or arguments.output == "raw",
+            revision=revision,
+            stale=stale,
+        )
+        for prefix, start, end in (reversed(ranges) if arguments.reverse else ranges)
+    )
+    listed = islice(chain.from_iterable(parts), arguments.limit)
+    items = warning_if_empty(listed, arguments.prefix, console)
+    if arguments.output == "json":
+        for item in items:
+            console.say(json_line(as_fields(item)))
+    elif arguments.keys_only or arguments.output == "raw":
+        for item in items:
+            say_key(item.key, arguments, console)
+    else:
+        _show_table(items, console)
+
+
+def _row(item: KeyValue) -> tuple[str, ...]:
+    """Return a key's table cells, in the order of :data:`_HEADINGS`."""
+    numbers = map(str, (item.version, item.create_revision, item.mod_revision))
+    return item.key, *numbers, item.lease or "-", value_text(item)
+
+
+def _show_table(items: Iterator[KeyValue], console: Console) -> None:
+    """Print keys as a table, in chunks. Columns can widen from one chunk to the next."""
+    width = shutil.get_terminal_size().columns if console.stdout.isatty() else 0
+    widths, heading = [0] * len(_HEADINGS), [_HEADINGS]
+    while chunk := list(islice(items, _CHUNK)):
+        for line in columns(heading + [_row(item) for item in chunk], widths):
+            console.say(shortened(line, width) if width else line)
+        heading = []
+
+
+# --- watch -----------------------------------------------------------------------------------
+
+
+@with_client
+def run_watch(client: ToolClient, arguments: Namespace, console: Console) -> None:
+    choices = (arguments.key, arguments.prefix, arguments.start or arguments.end)
+    if sum(choice is not None for choice in choices) != 1:
+        raise InvalidOption("give exactly one of: KEY, --prefix, or --start and --end")
+    with graceful_termination():
+        if hint := prefix_hint(arguments.key or ""):
+            _warn_if_missing(client, arguments.key, hint, console)
+        if prefix_warning(arguments.prefix) and not client.count(
+            prefix=arguments.prefix, stale=True
+        ):
+            warn_of_wildcard(arguments.prefix, console)
+        for revision, event in islice(_events(client, arguments), arguments.changes):
+            _show(revision, event, arguments, console)
+            console.flush()
+
+
+def _warn_if_missing(client: ToolClient, key: str, hint: str, console: Console) -> None:
+    """Warn if a watched key that looks like a prefix does not exist: it may never change."""
+    try:
+        client.get(key, stale=True)
+    except NotFound:
+        console.warn(f"kvorum: key {printable(key)} does not exist yet\n  {hint}")
+
+
+def _events(client: ToolClient, arguments: Namespace) -> Iterator[tuple[int, Event]]:
+    types = arguments.types or ("put", "delete")
+    with client.watch(
+        arguments.key,
+        prefix=arguments.prefix,
+        start=arguments.start,
+        end=arguments.end,
+        from_revision=arguments.from_revision,
+        previous=arguments.previous,
+        puts="put" in types,
+        deletes="delete" in types,
+    ) as changes:
+        for change in changes:
+            for event in change.events:
+                yield change.revision, event
+
+
+def _show(revision: int, event: Event, arguments: Namespace, console: Console) -> None:
+    item = event.item
+    if arguments.output == "json":
+        kind = "delete" if item is None else "put"
+        fields = {"revision": revision, "type": kind, "key": event.key}
+        fields |= {} if item is None else as_fields(item)
+        if arguments.previous:
+            fields["previous"] = as_fields(event.previous) if event.previous else None
+        console.say(json_line(fields))
+    elif arguments.output != "raw":
+        key = printable(event.key)
+        change = f"delete  {key}" if item is None else f"put  {key} = {printable(value_text(item))}"
+        before = f"  (before: {_before(event.previous)})" if arguments.previous else ""
+        console.say(f"{revision}  {change}{before}")
+    elif item is not None:
+        console.write(item.raw + b"\n")
+
+
+# --- compact ---------------------------------------------------------------------------------
+
+
+@with_client
+def run_compact(client: ToolClient, arguments: Namespace, console: Console) -> None:
+    oldest = client.cluster.compact(
+        arguments.revision, keep_revisions=arguments.keep, request_id=arguments.request_id
+    )
+    console.print_result(
+        arguments.output,
+        json=json_block({"compactedRevision": oldest}),
+        raw=str(oldest),
+        text=f"compacted; the oldest available revision is {oldest}",
+    )

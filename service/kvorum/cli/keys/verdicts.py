@@ -1,0 +1,276 @@
+"""Show the applications' verdicts, after a write and in `kvorum status`."""
+
+from argparse import Namespace
+from collections import defaultdict
+from collections.abc import Collection, Iterator
+from contextlib import suppress
+
+from msgspec import Struct
+
+from kvorum.cli.keys.change_set import LISTED_MAX
+from kvorum.cli.shell_commands import rollback_command
+from kvorum.cli.stdio import Console
+from kvorum.client.errors import ClientError
+from kvorum.client.request import Query
+from kvorum.client.tool_client import ToolClient
+from kvorum.client.wire.calls import read_call, reader
+from kvorum.schemas.verdicts import Remark, Remedy, Verdict
+from kvorum.util.text import ELLIPSIS, common_prefix, printable
+
+WAIT_S = 2.0
+_POLL_S = 0.05
+_STATUS_TIMEOUT_S = 1.0
+
+
+class _Verdicts(Struct):
+    verdicts: list[Verdict]
+
+
+class _Write(Struct):
+    keys: Collection[str]
+    prefix: str | None
+    revision: int
+
+    @property
+    def names(self) -> list[str]:
+        return [*self.keys] if self.prefix is None else [*self.keys, self.prefix]
+
+    @property
+    def only_key(self) -> str | None:
+        return self.names[0] if len(self.keys) == 1 and self.prefix is None else None
+
+    @property
+    def selection(self) -> Query:
+        return (("key" if self.only_key else "prefix", common_prefix(self.names)),)
+
+    def affects(self, verdict: Verdict) -> bool:
+        is_inside = self.prefix is not None and verdict.prefix.startswith(self.prefix)
+        return is_inside or any(name.startswith(verdict.prefix) for name in self.names)
+
+    def is_within(self, prefix: str) -> bool:
+        return all(name.startswith(prefix) for name in self.names)
+
+    def is_covered_by(self, verdict: Verdict) -> bool:
+        return verdict.is_current or 0 < self.revision <= verdict.revision
+
+
+def show_verdicts(
+    client: ToolClient,
+    arguments: Namespace,
+    console: Console,
+    *,
+    keys: Collection[str] = (),
+    prefix: str | None = None,
+    revision: int = 0,
+) -> None:
+    """Wait for the verdicts on a write to ``keys`` or below ``prefix``, and print them to stderr.
+
+    ``revision`` is that of the last write, or 0 if it is unknown.
+    """
+    if not keys and prefix is None:
+        return
+    with suppress(BrokenPipeError):  # It must not replace the command's exit code.
+        console.flush()
+    write = _Write(keys, prefix, revision)
+    for release in _by_release(_wait(client, write, console)):
+        for line in _describe_release(release, write, arguments):
+            console.warn(printable(line))
+
+
+def _wait(client: ToolClient, write: _Write, console: Console) -> list[Verdict]:
+    verdicts: list[Verdict] = []
+    deadline_s = client.executor.clock() + WAIT_S - _POLL_S
+    while (left_s := deadline_s - client.executor.clock()) > 0:
+        try:
+            verdicts = list(filter(write.affects, _read(client, write.selection, left_s)))
+        except ClientError as error:
+            if not verdicts and error.status != 404:  # Nodes up to 0.9 lack the route.
+                console.warn(printable(f"warning: cannot read the applications' verdicts: {error}"))
+            break
+        if all(map(write.is_covered_by, verdicts)):
+            break
+        client.executor.pause(_POLL_S)
+    return verdicts
+
+
+def standing_rejections(client: ToolClient, arguments: Namespace) -> list[str]:
+    """Return the notes on each type that rejects its present settings, or that this is unknown."""
+    try:
+        verdicts = _read(client, (), _STATUS_TIMEOUT_S, stale=True)
+    except ClientError as error:
+        if error.status == 404:  # Nodes up to 0.9 lack the route.
+            return []
+        return [printable(f"cannot read the applications' verdicts: {error}")]
+    notes: list[str] = []
+    for release in _by_release(verdicts):
+        for verdict in release:
+            if verdict.is_current and not verdict.is_accepted:
+                notes += _rejection_notes(verdict, _name(verdict, release), arguments)
+    return [printable(note) for note in notes]
+
+
+def _rejection_notes(verdict: Verdict, name: str, arguments: Namespace) -> list[str]:
+    note = (
+        f"{name} rejects the settings below {verdict.prefix}, and ignores changes "
+        f"until they are fixed: {_problems(verdict)}"
+    )
+    remedy = _remedy(verdict, None)
+    command = _command(remedy, verdict.valid_revision, arguments)
+    if command is None:
+        return [note]
+    advice = f"{note}. {_purpose(remedy)}: {command}"
+    if not remedy.kept:
+        return [advice]
+    return [_rest_of_accident(verdict), _kept_changes(remedy, name), advice]
+
+
+def _read(
+    client: ToolClient, query: Query, timeout_s: float, *, stale: bool = False
+) -> list[Verdict]:
+    call = read_call("verdicts", "/verdicts", reader(_Verdicts), query, stale=stale)
+    return client.executor.run(call, timeout_s).verdicts
+
+
+# --- Descriptions ----------------------------------------------------------------------------
+
+
+def _by_release(verdicts: list[Verdict]) -> list[list[Verdict]]:
+    """Group the verdicts of the types that one release has for one prefix."""
+    releases = defaultdict(list)
+    for verdict in verdicts:
+        releases[verdict.prefix, verdict.application, verdict.release].append(verdict)
+    return list(releases.values())
+
+
+def _describe_release(release: list[Verdict], write: _Write, arguments: Namespace) -> Iterator[str]:
+    """Yield the warnings of a release, and then the verdict of each of its types."""
+    covering = list(filter(write.is_covered_by, release))
+    warnings = _shared_warnings(covering)
+    title = f"{release[0].application} {release[0].release}"
+    omitted = min((verdict.omitted_warnings for verdict in covering), default=0)
+    for text in _shortened(warnings, omitted):
+        yield f"warning: {title}: {text}"
+    is_ignored = any(warning.key == printable(write.only_key or "") for warning in warnings)
+    for verdict in release:
+        name = _name(verdict, release)
+        if not write.is_covered_by(verdict):
+            yield f"warning: no verdict from {name} within {WAIT_S:g} s. It may have stopped."
+        elif not verdict.is_accepted:
+            yield from _describe_rejection(verdict, name, write, arguments)
+        elif 0 < write.revision < verdict.revision:
+            yield f"{name} accepts the settings as of revision {verdict.revision}"
+        elif not (write.only_key and is_ignored):
+            yield f"{name} accepts this change"
+
+
+def _shared_warnings(verdicts: list[Verdict]) -> list[Remark]:
+    """Return the warnings about keys that no type uses. The longest may suggest a field."""
+    if not verdicts:
+        return []
+    first, *others = verdicts
+    warnings = first.warnings
+    for verdict in others:
+        by_key = {warning.key: warning for warning in verdict.warnings}
+        warnings = [
+            max(warning, by_key[warning.key], key=lambda each: len(each.text))
+            for warning in warnings
+            if warning.key in by_key
+        ]
+    return warnings
+
+
+def _describe_rejection(
+    verdict: Verdict, name: str, write: _Write, arguments: Namespace
+) -> Iterator[str]:
+    """Yield the lines of a rejection. The write is blamed only if the keys were valid before it."""
+    valid = verdict.valid_revision
+    is_cause = valid == (write.revision or verdict.revision) - 1
+    what = "this change" if is_cause else f"the settings below {verdict.prefix}"
+    ignored = "later changes" if is_cause else "all changes"
+    yield (
+        f"warning: {name} rejects {what}: {_problems(verdict)}. "
+        f"It ignores {ignored} until this is fixed."
+    )
+    remedy = _remedy(verdict, write if is_cause else None)
+    command = _command(remedy, valid, arguments)
+    if command is None:
+        return
+    if remedy.kept:
+        yield f"warning: {_kept_changes(remedy, name)}"
+        yield _rest_of_accident(verdict)
+    if remedy.kept or not (is_cause and _is_last_change(verdict)):
+        yield f"{_purpose(remedy)}: {command}"
+    elif write.is_within(verdict.prefix):
+        yield f"To undo it: {command}"
+    else:
+        # The settings come first, because a wider rollback can undo the writes of other clients.
+        yield f"To undo it below {verdict.prefix}: {command}"
+        whole = Remedy(prefix=write.prefix or "", key_count=remedy.key_count)
+        if not write.keys and (command := _command(whole, valid, arguments)):
+            yield f"To undo all of it, and also every later write below {whole.prefix}: {command}"
+
+
+def _is_last_change(verdict: Verdict) -> bool:
+    """Return whether the stored keys are those of the write that followed the valid revision."""
+    return verdict.is_current and 0 < verdict.valid_revision == verdict.revision - 1
+
+
+def _remedy(verdict: Verdict, cause: _Write | None) -> Remedy:
+    """Return the node's remedy. Nodes up to 0.11 have none, but undoing a single write is safe."""
+    if verdict.remedy is not None:
+        return verdict.remedy
+    if not _is_last_change(verdict):
+        return Remedy()
+    if cause is not None and cause.only_key:
+        return Remedy(keys=[cause.only_key], key_count=1)
+    return Remedy(prefix=verdict.prefix)
+
+
+def _command(remedy: Remedy, revision: int, arguments: Namespace) -> str | None:
+    """Return a remedy as a command line, or None if it is empty or a shell cannot name a key."""
+    if remedy.prefix:
+        from kvorum.bulk.reconciling import CHANGES_MAX  # noqa: PLC0415  # It would slow `get`.
+
+        fits = remedy.key_count <= CHANGES_MAX
+        return rollback_command(arguments, remedy.prefix, revision, is_prefix=True, fits=fits)
+    commands = [rollback_command(arguments, key, revision, is_prefix=False) for key in remedy.keys]
+    if not commands or None in commands:
+        return None
+    return " && ".join(filter(None, commands))
+
+
+def _purpose(remedy: Remedy) -> str:
+    if remedy.prefix:
+        return "To restore the last valid settings"
+    return f"To roll back only the rejected {'key' if len(remedy.keys) == 1 else 'keys'}"
+
+
+def _kept_changes(remedy: Remedy, name: str) -> str:
+    """Name every change that a remedy releases, because it may be a part of the accident."""
+    changes = ", ".join(f"{kept.key} ({kept.change})" for kept in remedy.kept)
+    return f"after the following rollback, {name} also takes these changes: {changes}"
+
+
+def _rest_of_accident(verdict: Verdict) -> str:
+    return (
+        "If one of the listed changes is part of the accident, first roll that key back to "
+        f"revision {verdict.valid_revision}."
+    )
+
+
+def _name(verdict: Verdict, release: list[Verdict]) -> str:
+    """Name a verdict's release, and its type if the release has several."""
+    name = f"{verdict.application} {verdict.release}"
+    return name if len(release) == 1 else f"{name} ({verdict.type or 'kvorum 0.10'})"
+
+
+def _problems(verdict: Verdict) -> str:
+    texts = _shortened(verdict.problems, verdict.omitted_problems)
+    return "; ".join(texts) or "the reason concerns keys that you may not read"
+
+
+def _shortened(remarks: list[Remark], omitted: int) -> list[str]:
+    """Return the first texts, and count the others along with those that a verdict omits."""
+    texts = [remark.for_display().text for remark in remarks[:LISTED_MAX]]
+    more = len(remarks) - len(texts) + omitted
+    return [*texts, f"{ELLIPSIS} {more} more"] if texts and more else texts

@@ -1,0 +1,1 @@
+"""The commands that run nodes or read their files: serve, dev and wal-dump."""

@@ -1,0 +1,1 @@
+"""The subcommands of `kvorum rollout`, which the chart runs on Kubernetes."""

@@ -1,0 +1,166 @@
+"""The `kvorum rollout restore` command, which runs in the pod of a restore Job."""
+
+import os
+import secrets
+import signal
+import time
+from argparse import Namespace
+from collections.abc import Mapping
+from functools import partial
+
+from kvorum.backup.archive import Users
+from kvorum.backup.files import time_text
+from kvorum.cli.backups.point_in_time import load
+from kvorum.cli.errors import CommandFailed
+from kvorum.cli.node_setup import node_settings
+from kvorum.cli.parsers.node import BUMP
+from kvorum.cli.rollouts.before_and_after import ProgressLines, rollout_options
+from kvorum.cli.session import reports_errors
+from kvorum.cli.signals import ENDING, handling
+from kvorum.cli.stdio import Console
+from kvorum.restore.checks import limit_warnings
+from kvorum.restore.job import RestoreOptions, Termination, run_job
+from kvorum.restore.load import Backup
+from kvorum.restore.request import RestoreRequest
+from kvorum.restore.steps import Attempt, Role
+from kvorum.settings import Settings
+from kvorum.util.addresses import short_name
+from kvorum.util.reporting import InvalidOption, ToolError
+
+_USERS = {"backup": Users.AT_POINT, "latest": Users.LATEST, "none": Users.NONE}
+_ETCD_HASH = {"use --skip-hash-check": "start etcd with it, and run `etcdctl snapshot save`"}
+_VALUES = {
+    "Pass --identity once for each key": "Put each key into restore.identitySecret",
+    "--identity FILE": "restore.identitySecret",
+    "--until-revision": "restore.untilRevision",
+    "--until": "restore.until",
+    "--chain": "restore.chain",
+    "--latest-users": "restore.users=latest",
+    "--without-users": "restore.users=none",
+    "with --users none": "with restore.users=none",
+    **_ETCD_HASH,
+}
+"""The chart's values for the options that errors and warnings mention."""
+_BOOTSTRAP_VALUES = {
+    option: value.replace("restore.", "bootstrap.") for option, value in _VALUES.items()
+}
+_JOB_OPTIONS = {
+    "Pass --identity once for each key": "Put each key into the Secret of --identity-secret",
+    "--identity FILE": "--identity-secret NAME",
+    "--latest-users": "--users latest",
+    "--without-users": "--users none",
+    **_ETCD_HASH,
+}
+"""The same for the options of `kvorum rollout restore-job`."""
+
+_OPERATION = "KVORUM_RESTORE_OPERATION"
+"""The name of the install or upgrade that rendered the objects which were applied last."""
+_UPGRADED, _ROLLED_BACK = "KVORUM_RESTORE_UPGRADED", "KVORUM_RESTORE_ROLLED_BACK"
+"""The same name, from hooks that only an install or upgrade creates, or only a rollback."""
+_JOB = "KVORUM_RESTORE_JOB"
+"""The UID of the Job, which lets its next pod continue the attempt."""
+
+
+@reports_errors
+def run_restore(arguments: Namespace, console: Console) -> None:
+    settings = node_settings(None, os.environ)
+    options = restore_options(arguments, os.environ, time.time())
+    request, termination = options.attempt.request, Termination()
+    progress = ProgressLines(console, as_json=False)
+    report = partial(progress.report, "restore")
+    load_backup = partial(_load, arguments, settings, _rewording(console, request))
+    # Other Jobs are ended by Helm, or replace nothing. Their next pod continues after an eviction.
+    signals = ENDING if request.is_command and not request.is_bootstrap else ()
+    try:
+        with handling(signals, lambda _number, _frame: termination.request()):
+            run_job(options, settings, load_backup, report, termination)
+    except ToolError as error:
+        text, hint = _reworded(str(error), request), _reworded(error.hint, request)
+        if termination.is_requested:  # The Job then starts another pod, whose log can be read.
+            raise CommandFailed(128 + signal.SIGTERM, text, hint=hint) from error
+        raise ToolError(text, hint=hint) from error
+    if arguments.identity_dir is not None and options.attempt.role is Role.START:
+        progress.report("note", "the private key is no longer needed, and can be deleted")
+
+
+def _role(arguments: Namespace, environment: Mapping[str, str]) -> Role:
+    if not arguments.standby:
+        return Role.WAIT if arguments.wait else Role.START
+    if arguments.wait:
+        return Role.FOLLOW
+    operation = environment.get(_OPERATION, "")
+    is_upgrade = environment.get(_UPGRADED) == operation != environment.get(_ROLLED_BACK)
+    return Role.START_WITHOUT_LEADER if operation and is_upgrade else Role.FINISH
+
+
+def restore_options(
+    arguments: Namespace, environment: Mapping[str, str], now_s: float
+) -> RestoreOptions:
+    """Validate the options and variables of a Job that starts at ``now_s``. Raises ToolError."""
+    nodes = rollout_options(arguments)
+    voters, replicas = nodes.voters.addresses, nodes.readers.addresses if nodes.readers else ()
+    by_name = {short_name(node): node for node in (*voters, *replicas)}
+    if arguments.from_node and arguments.from_node not in by_name:
+        raise InvalidOption(f"--from-node {arguments.from_node} is none of {', '.join(by_name)}")
+    name = environment.get(_JOB) or secrets.token_hex(8)
+    text = arguments.request
+    attempt = Attempt(
+        request=RestoreRequest.bootstrap(name)
+        if arguments.bootstrap
+        else RestoreRequest.parse(text),
+        role=_role(arguments, environment),
+        name=name,
+        started_s=now_s,
+        survivor=by_name.get(arguments.from_node, ""),
+        undoes=arguments.undo or "",
+    )
+    return RestoreOptions(
+        attempt=attempt,
+        operation=environment.get(_OPERATION, ""),
+        voters=voters,
+        read_replicas=replicas,
+        source=source_text(arguments),
+        with_users=arguments.users != "none",
+        bump_revision=BUMP,
+        timeout_s=arguments.timeout,
+    )
+
+
+def source_text(arguments: Namespace) -> str:
+    """Describe what the options restore, as a phrase."""
+    if arguments.undo:
+        return f"the data that cluster {arguments.undo} had when it was replaced"
+    if arguments.from_node:
+        return f"the data of {arguments.from_node}"
+    if arguments.until_revision is not None:
+        return f"the backup {arguments.source} at revision {arguments.until_revision}"
+    if arguments.until is not None:
+        return f"the backup {arguments.source} as of {time_text(arguments.until)}"
+    return f"the backup {arguments.source}"
+
+
+def _load(arguments: Namespace, settings: Settings, console: Console) -> tuple[Backup, int]:
+    if (directory := arguments.identity_dir) is not None:
+        keys = [file for file in sorted(directory.iterdir()) if not file.name.startswith(".")]
+        arguments.identity = [*arguments.identity, *keys]
+    loaded = load(arguments, console, _USERS[arguments.users], scratch=settings.data_dir)
+    for warning in limit_warnings(loaded.backup, settings):
+        console.warn(f"kvorum: {warning}")
+    return loaded.backup, loaded.revisions[1] if loaded.revisions else 0
+
+
+def _rewording(console: Console, request: RestoreRequest) -> Console:
+    """Return a console whose warnings name what the request's author can set."""
+
+    class Rewording(Console):
+        def warn(self, text: str) -> None:
+            super().warn(_reworded(text, request))
+
+    return Rewording(*console)
+
+
+def _reworded(text: str, request: RestoreRequest) -> str:
+    terms = _JOB_OPTIONS if request.is_command else _VALUES
+    for option, term in (_BOOTSTRAP_VALUES if request.is_bootstrap else terms).items():
+        text = text.replace(option, term)
+    return text
