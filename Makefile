@@ -109,7 +109,7 @@ generated-clients: setup ## generate Python and TypeScript clients from api/swag
 	@$(BIN)/pytest --timeout=900 tests/compat/openapi/try_generated_clients.py $(ARGS)
 
 object-stores: setup ## test backups against MinIO and SeaweedFS, which it downloads (two minutes; needs zstd)
-	@$(BIN)/pytest --timeout=900 tests/integration/cli/backup/try_real_stores.py $(ARGS)
+	@$(BIN)/pytest --timeout=900 tests/integration/cli/backups/try_real_stores.py $(ARGS)
 
 console-scale: setup programs $(SELECTED_PACKAGE) ## test the console with 100,000 keys and nine browser tabs (minutes)
 	@$(SELECTED_ENV) $(BIN)/pytest -s tests/integration/console/try_scale.py

@@ -56,7 +56,7 @@ WAITING_JOBS = (
     ("tests/compat/etcd", "tests/faults/soak"),
     ("tests/integration",),
     ("tests/unit/client",),
-    ("tests/unit/client/steps", "tests/integration/smoke"),
+    ("tests/unit/client/coordination", "tests/integration/smoke"),
 )
 COMPUTE_JOBS = (
     ("tests/deploy",),

@@ -39,7 +39,7 @@ LONG_TESTS = (
     "tests/compat/released/test_mixed_restore.py::test_a_bare_cluster_id_still_names_the_cluster",
     "tests/deploy/runbooks/test_paging.py::test_a_majority_of_the_disks_is_lost",
     "tests/faults/file_errors/test_file_errors.py::test_every_fault[switch]",
-    "tests/integration/cli/test_restore_command.py",
+    "tests/integration/cli/rollouts/test_restore_command.py",
     "tests/integration/client/test_guide.py",
 )
 

@@ -62,7 +62,7 @@ USE_OF_LIBRARIES = (
 
 USE_OF_BACKUP_LIBRARIES = (
     "tests/unit/backup/test_s3.py",
-    "tests/integration/cli/backup/test_object_store.py",
+    "tests/integration/cli/backups/test_object_store.py",
 )
 
 USE_OF_THE_CLIENT = (
@@ -73,10 +73,10 @@ USE_OF_THE_CLIENT = (
     "--ignore=tests/unit/client/test_sync_async_parity.py",  # needs ruff
     "--ignore=tests/unit/client/test_types.py",  # needs mypy and pyright
     "--ignore=tests/unit/client/test_uvloop.py",
-    "--ignore=tests/unit/client/test_tls_context.py",  # makes certificates
-    "--ignore=tests/unit/client/test_certificates.py",  # the same
-    "--ignore=tests/unit/client/test_dns.py",  # the same
-    "--ignore=tests/unit/client/test_token_renewal.py",  # signs tokens
+    "--ignore=tests/unit/client/wire/test_tls_context.py",  # makes certificates
+    "--ignore=tests/unit/client/wire/test_certificates.py",  # the same
+    "--ignore=tests/unit/client/wire/test_dns.py",  # the same
+    "--ignore=tests/unit/client/wire/test_token_renewal.py",  # signs tokens
     "--ignore=tests/unit/client/test_values.py",  # compares with the node's order of JSON values
     "--ignore=tests/unit/client/test_tracing.py",  # needs OpenTelemetry
 )

@@ -4,7 +4,7 @@ import pytest
 
 from tests.support.backup.world import World
 from tests.unit.backup.followers import started
-from tests.unit.cli.backup.conftest import backup
+from tests.unit.cli.backups.conftest import backup
 
 __all__ = ["backup"]
 

@@ -4,7 +4,7 @@ from contextlib import closing
 from datetime import datetime, timedelta
 from pathlib import Path
 
-from tests.integration.cli.backup.conftest import PATIENT
+from tests.integration.cli.backups.conftest import PATIENT
 from tests.support.backup.directories import served, write
 from tests.support.backup.following import await_revision, following
 from tests.support.cli.command_line import CommandLine

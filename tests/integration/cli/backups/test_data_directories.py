@@ -20,7 +20,7 @@ from kvorum.storage.datadir import DataDirectory
 from kvorum.storage.fs import OsFileSystem
 from kvorum.storage.layout import read_identity
 from kvorum.storage.repair import write_outdated
-from tests.integration.cli.backup.conftest import PATIENT
+from tests.integration.cli.backups.conftest import PATIENT
 from tests.support.backup.directories import data_of, fork, restore, served, write
 from tests.support.backup.following import exported, offline
 from tests.support.cli.command_line import CommandLine

@@ -8,7 +8,7 @@ from pathlib import Path
 
 import pytest
 
-from tests.integration.cli.dev.conftest import FAKE_NODE, FakeNodes, Supervised
+from tests.integration.cli.node.dev.conftest import FAKE_NODE, FakeNodes, Supervised
 
 pytestmark = pytest.mark.system
 

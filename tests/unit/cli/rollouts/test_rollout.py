@@ -34,7 +34,7 @@ from kvorum.rollout.phases import (
 from kvorum.rollout.plan import Reported, Step, View, next_after, next_before, next_replica_step
 from kvorum.util.reporting import ClusterUnavailable, ToolError, UnknownOutcome
 from tests.support.cli.documented_status import documented
-from tests.unit.cli.rollout.clusters import (
+from tests.unit.cli.rollouts.clusters import (
     ORDINALS,
     a_learner,
     members_response,

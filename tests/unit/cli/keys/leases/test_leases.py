@@ -9,7 +9,7 @@ from kvorum.cli.keys import leases
 from kvorum.client.coordination import leasing
 from tests.support.cli.command_line import CommandLine
 from tests.support.client.scripted import ok, problem_response
-from tests.unit.cli.leases.conftest import InterceptedCluster
+from tests.unit.cli.keys.leases.conftest import InterceptedCluster
 
 pytestmark = pytest.mark.usefixtures("virtual_clock")
 

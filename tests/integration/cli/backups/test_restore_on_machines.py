@@ -21,7 +21,7 @@ from tests.support.cli.command_line import CommandLine
 from tests.support.nodes import NodeProcess, ProcessCluster
 from tests.support.wait import eventually
 
-GUIDES = Path(__file__).parents[3] / "docs/how-to"
+GUIDES = Path(__file__).parents[4] / "docs/how-to"
 SMALL = {"WAL_SEGMENT_BYTES": "65536"}
 USER = 12_345
 

@@ -33,7 +33,7 @@ from kvorum.rollout.plan import (
     remarks,
 )
 from kvorum.util.addresses import pod_of, short_name
-from tests.unit.cli.rollout.clusters import (
+from tests.unit.cli.rollouts.clusters import (
     ORDINALS,
     PATTERN,
     a_learner,

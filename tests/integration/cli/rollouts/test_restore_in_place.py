@@ -20,7 +20,7 @@ from tests.support.nodes import NodeProcess, PodCluster
 from tests.support.restore_in_place import PASSWORDS, Release, save_backup
 from tests.support.wait import eventually
 
-ETCD_SNAPSHOT = Path(__file__).parents[2] / "compat/etcd/snapshots/3.5.16.db.gz"
+ETCD_SNAPSHOT = Path(__file__).parents[3] / "compat/etcd/snapshots/3.5.16.db.gz"
 
 
 def release_of(size: int, directory: Path) -> Iterator[Release]:

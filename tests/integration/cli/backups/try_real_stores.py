@@ -11,7 +11,7 @@ from minio.versioningconfig import VersioningConfig
 
 from kvorum.backup.s3 import PART_BYTES
 from kvorum.client import Client
-from tests.integration.cli.backup.conftest import PATIENT
+from tests.integration.cli.backups.conftest import PATIENT
 from tests.support.backup.following import await_revision, exported, following, offline
 from tests.support.backup.real_stores import KMS_KEY, RealStore, running_minio, running_seaweedfs
 from tests.support.backup.s3_server import ACCESS_KEY, SECRET_KEY

@@ -12,7 +12,7 @@ from kvorum.client.wire import history_calls
 from kvorum.client.wire.calls import read_call
 from kvorum.restore.load import load_backup
 from kvorum.storage.fs import OsFileSystem
-from tests.integration.cli.backup.conftest import PATIENT
+from tests.integration.cli.backups.conftest import PATIENT
 from tests.support.backup.directories import data_of, fork, restore, served, write
 from tests.support.backup.following import await_revision, following, offline
 from tests.support.cli.command_line import CommandLine

@@ -17,7 +17,7 @@ from msgspec import Struct
 
 from kvorum.backup.files import File, files_of, time_text
 from kvorum.client import Client
-from tests.integration.cli.backup.conftest import PATIENT
+from tests.integration.cli.backups.conftest import PATIENT
 from tests.support.backup.following import Follower, await_revision, exported, following, offline
 from tests.support.backup.s3_server import Fault, TestBucket
 from tests.support.cli.command_line import CommandLine, Ran
