@@ -16,7 +16,7 @@ from pathlib import Path
 from threading import Event
 from typing import Any, TypeVar
 
-from tests.support.nodes import NodeProcess
+from tests.support.processes.nodes import NodeProcess
 
 
 def processor_s(pid: int) -> float:

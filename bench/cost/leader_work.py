@@ -37,7 +37,7 @@ from kvorum.rest.types import RestOptions
 from kvorum.telemetry.metrics.all_metrics import MemberMetrics
 from kvorum.testing.sim_cluster import NODE_OPTIONS
 from kvorum.transport.codec import encode_batch
-from tests.support.memory_snapshots import MemorySnapshots, done
+from tests.support.node.memory_snapshots import MemorySnapshots, done
 
 MEMBERS = tuple(NodeId(f"node-{number}:8001") for number in (1, 2, 3))
 OPTIONS = replace(

@@ -12,8 +12,8 @@ from pathlib import Path
 from tempfile import TemporaryDirectory
 
 from bench.programs import go_program
-from tests.support.nodes import ProcessCluster
-from tests.support.ports import free_port
+from tests.support.processes.nodes import ProcessCluster
+from tests.support.processes.ports import free_port
 
 SLOW_SYNCS = """
 import os, time

@@ -23,8 +23,8 @@ from bench.stalls.state import ROOT_TOKEN_ID, Sizes, key, token, write_backup
 from kvorum.etcd.api import METHODS
 from kvorum.etcd.pb import etcd_pb2 as pb
 from kvorum.restore.load import new_restore_id
-from tests.support.nodes import NodeProcess
-from tests.support.ports import free_port
+from tests.support.processes.nodes import NodeProcess
+from tests.support.processes.ports import free_port
 
 _METADATA = (("token", token(ROOT_TOKEN_ID)),)
 _SEND_S = 0.0005

@@ -11,7 +11,7 @@ from kvorum.mvcc.leases import LeaseRow, Leases, lease_rows
 from kvorum.mvcc.state_machine import StateMachine
 from kvorum.mvcc.thresholds import Thresholds
 from kvorum.mvcc.types import Status
-from tests.support.mvcc_commands import entry
+from tests.support.mvcc.mvcc_commands import entry
 
 KEEP = (100_000,) * 5
 TTLS = {"a": 1_000, "b": 1_500, "c": 4_000}

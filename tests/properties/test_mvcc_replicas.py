@@ -13,8 +13,8 @@ from kvorum.mvcc.commands import DeleteOp, PutOp, Stamp, Txn
 from kvorum.mvcc.snapshot import FrozenState
 from kvorum.mvcc.state_machine import StateMachine
 from kvorum.mvcc.thresholds import THRESHOLDS
-from tests.support.frozen_blocks import blocks_of, restored
-from tests.support.mvcc_commands import LOGS, SMALL, Batch, entry, small_limits
+from tests.support.mvcc.frozen_blocks import blocks_of, restored
+from tests.support.mvcc.mvcc_commands import LOGS, SMALL, Batch, entry, small_limits
 
 
 @pytest.fixture(autouse=True, scope="module")

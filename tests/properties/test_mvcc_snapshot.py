@@ -29,7 +29,7 @@ from kvorum.mvcc.commands import (
 )
 from kvorum.mvcc.state_machine import StateMachine
 from kvorum.mvcc.types import KeyRange
-from tests.support.frozen_blocks import blocks_of, restored
+from tests.support.mvcc.frozen_blocks import blocks_of, restored
 
 KEYS = [b"k%d" % number for number in range(12)]
 

@@ -11,8 +11,8 @@ from kvorum.errors import Compacted, FutureRevision
 from kvorum.mvcc.commands import Command, Compact, CompareAndSet, Delete, DeleteOp, Put, Stamp, Txn
 from kvorum.mvcc.state_machine import StateMachine
 from kvorum.mvcc.types import KeyRange
-from tests.support.mvcc_commands import KEY_NAMES, LIMITS, LOGS, Batch, entry, small_limits
-from tests.support.mvcc_model import Model, without_messages
+from tests.support.mvcc.mvcc_commands import KEY_NAMES, LIMITS, LOGS, Batch, entry, small_limits
+from tests.support.mvcc.mvcc_model import Model, without_messages
 
 ALL = KeyRange(b"", None)
 

@@ -16,7 +16,7 @@ from kvorum.mvcc.event_history import EVENT_BYTES
 from kvorum.mvcc.hashing import PRIME, combine, event_factor, record_digest
 from kvorum.mvcc.store import ALL, Store, charge_of
 from kvorum.mvcc.types import Change, Event, KeyRange, Record
-from tests.support.store_steps import Compact, Evict, Rebase, Step, Tick, Write, run, steps
+from tests.support.mvcc.store_steps import Compact, Evict, Rebase, Step, Tick, Write, run, steps
 
 KEYS = [b"", b"a", b"a\0", b"b", b"ba", b"\xfe", b"\xff", b"\xff\xff"]
 STEPS = steps(KEYS)

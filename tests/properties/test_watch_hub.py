@@ -18,7 +18,7 @@ from kvorum.mvcc.types import Event, KeyRange, prefix_range, single_key
 from kvorum.node.kv.watches import fanout, feed
 from kvorum.node.kv.watches import feed as watch_feed
 from kvorum.node.kv.watches.feed import Selector
-from tests.support.fake_history import HubKit
+from tests.support.node.fake_history import HubKit
 
 BUFFER_EVENTS = 12
 BUFFER_BYTES = 40_000

@@ -29,7 +29,7 @@ from pytest_timeout import is_debugging
 
 from kvorum.errors import KvorumError
 from kvorum.testing.cluster import LocalCluster
-from tests.support.tracebacks import node_logs
+from tests.support.processes.tracebacks import node_logs
 
 _REPEAT_TIMEOUT_S = 30.0
 _SHOWN_MAX = 3

@@ -13,7 +13,7 @@ from typing import Any
 import jwt
 from cryptography.hazmat.primitives.asymmetric import ec, rsa
 
-from tests.support.certificates import Authority
+from tests.support.net.certificates import Authority
 
 ISSUER = "https://issuer.invalid"
 SUBJECT = "system:serviceaccount:shop:web"

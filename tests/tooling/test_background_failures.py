@@ -13,7 +13,7 @@ from tools.run_tests import ROOT
 PROBES = """
 import asyncio, contextlib, logging, shutil, sys, threading, time
 import pytest, uvloop
-from tests.support.nodes import NodeProcess
+from tests.support.processes.nodes import NodeProcess
 from tests.support.virtual_time import VirtualTimeLoop
 from tests.support.wait import turns
 

@@ -13,7 +13,7 @@ import pytest
 
 from tests.faults.chaos.client_proxy import Proxy as HttpProxy
 from tests.integration.transport.proxy import Proxy as TcpProxy
-from tests.support.ports import free_port
+from tests.support.processes.ports import free_port
 
 HOST = "127.0.0.1"
 DEADLINE_S = 30

@@ -20,7 +20,7 @@ from tests.compat.etcd.case_files import Exchange
 from tests.compat.etcd.commands import run_command
 from tests.compat.etcd.requests import Request, Scope, parse, split
 from tests.compat.etcd.watching import LAST_KEY, LAST_WATCH, Watches
-from tests.support.plain_http import NO_TLS
+from tests.support.net.plain_http import NO_TLS
 
 TIMEOUT_S = 10.0
 _RECORDING_S = 4.0

@@ -24,8 +24,8 @@ from kvorum.etcd.remote import (
 )
 from kvorum.util.addresses import split_address
 from tests.support.cli.command_line import CommandLine, ended
-from tests.support.nodes import NodeProcess
-from tests.support.plain_http import NO_TLS
+from tests.support.net.plain_http import NO_TLS
+from tests.support.processes.nodes import NodeProcess
 from tests.support.wait import eventually
 
 KEYS = 1200

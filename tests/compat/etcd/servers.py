@@ -7,9 +7,9 @@ from pathlib import Path
 
 import httpx
 
-from tests.support.nodes import NodeProcess
-from tests.support.plain_http import NO_TLS
-from tests.support.ports import free_port
+from tests.support.net.plain_http import NO_TLS
+from tests.support.processes.nodes import NodeProcess
+from tests.support.processes.ports import free_port
 from tests.support.wait import eventually
 
 

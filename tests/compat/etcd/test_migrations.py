@@ -10,8 +10,8 @@ from kvorum.client import AsyncClient
 from kvorum.migration.kvorum_store import KvorumStore
 from tests.compat.etcd import moves, servers
 from tests.support.cli.command_line import CommandLine, ended
-from tests.support.nodes import NodeProcess
-from tests.support.ports import free_port
+from tests.support.processes.nodes import NodeProcess
+from tests.support.processes.ports import free_port
 from tests.support.wait import eventually
 
 

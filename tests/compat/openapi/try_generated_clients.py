@@ -12,7 +12,7 @@ from pathlib import Path
 import pytest
 
 from tests.compat.etcd.programs.environments import node_modules_with, python_with
-from tests.support.nodes import NodeProcess
+from tests.support.processes.nodes import NodeProcess
 from tools.generated_files import ROOT
 
 DOCUMENT = ROOT / "api" / "swagger.yaml"

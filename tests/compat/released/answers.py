@@ -2,7 +2,7 @@
 
 from typing import Any
 
-from tests.support.nodes import NodeProcess
+from tests.support.processes.nodes import NodeProcess
 
 
 def answers(node: NodeProcess) -> dict[str, Any]:

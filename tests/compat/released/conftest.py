@@ -16,7 +16,7 @@ from tests.compat.released.kept import (
     with_bytecode,
 )
 from tests.compat.released.mixed import PODS, MixedCluster
-from tests.support.nodes import PodCluster
+from tests.support.processes.nodes import PodCluster
 
 
 @pytest.fixture(scope="session")

@@ -20,7 +20,15 @@ from kvorum.mvcc.commands import (
 )
 from kvorum.mvcc.state_machine import StateMachine
 from kvorum.mvcc.types import EVERYTHING, prefix_range
-from tests.support.dated_log import ADMIN_SOCKET, ANN, ROOT, DatedLog, blocks_of, changes_of, loaded
+from tests.support.mvcc.dated_log import (
+    ADMIN_SOCKET,
+    ANN,
+    ROOT,
+    DatedLog,
+    blocks_of,
+    changes_of,
+    loaded,
+)
 
 
 def write_log() -> DatedLog:

@@ -10,8 +10,8 @@ from kvorum.mvcc.format_level import PROGRESS_LEVEL
 from tests.compat.released.answers import all_keys, level
 from tests.compat.released.kept import Released
 from tests.support.cli.command_line import CommandLine
-from tests.support.nodes import PodCluster
-from tests.support.restore_in_place import Release
+from tests.support.processes.nodes import PodCluster
+from tests.support.processes.restore_in_place import Release
 from tests.support.wait import eventually
 
 PODS = (0, 1, 2)

@@ -25,8 +25,8 @@ from tests.compat.released.kept import (
 )
 from tests.compat.released.tiers import in_tiers
 from tests.support.backup.following import await_revision, exported, following, offline
-from tests.support.nodes import NodeProcess, ProcessCluster
-from tests.support.ports import shipped_ports
+from tests.support.processes.nodes import NodeProcess, ProcessCluster
+from tests.support.processes.ports import shipped_ports
 
 WITH_A_BACKUP = (AFTER_0_5, V_0_6, AFTER_0_7, V_0_8, V_0_9, V_0_10, V_0_11)
 

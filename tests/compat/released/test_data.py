@@ -21,8 +21,8 @@ from tests.compat.released.tiers import marks_of
 from tests.compat.released.users_in_log import TOKEN_ID
 from tests.support.backup.following import offline
 from tests.support.cli.command_line import CommandLine
-from tests.support.nodes import NodeProcess, ProcessCluster
-from tests.support.ports import shipped_ports
+from tests.support.processes.nodes import NodeProcess, ProcessCluster
+from tests.support.processes.ports import shipped_ports
 from tests.support.wait import eventually
 
 MEMBERS = {

@@ -15,8 +15,8 @@ import pytest
 from kvorum.client import Client
 from kvorum.client.errors import NotSignedIn
 from tests.compat.released.kept import Released
-from tests.support.certificates import Authority
-from tests.support.nodes import PodCluster
+from tests.support.net.certificates import Authority
+from tests.support.processes.nodes import PodCluster
 from tests.support.wait import eventually
 
 NODES = range(3)

@@ -23,8 +23,8 @@ from tests.compat.released.kept import (
     V_0_8,
     Released,
 )
-from tests.support.nodes import SERVE, NodeProcess
-from tests.support.ports import free_port
+from tests.support.processes.nodes import SERVE, NodeProcess
+from tests.support.processes.ports import free_port
 
 
 class Step(NamedTuple):

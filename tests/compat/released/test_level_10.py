@@ -18,8 +18,8 @@ from tests.compat.released.kept import HERE, V_0_10, Released, read
 from tests.compat.released.lasting_log import describe, restored_from
 from tests.support.backup.following import Follower, await_revision, following, offline
 from tests.support.cli.command_line import CommandLine
-from tests.support.dated_log import blocks_of, loaded
-from tests.support.nodes import NodeProcess
+from tests.support.mvcc.dated_log import blocks_of, loaded
+from tests.support.processes.nodes import NodeProcess
 
 
 @pytest.fixture(scope="module")

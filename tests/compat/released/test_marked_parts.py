@@ -13,7 +13,7 @@ from kvorum.storage.layout import PARTS, read_identity
 from tests.compat.released.answers import all_keys
 from tests.compat.released.kept import HERE, V_0_9, unpack
 from tests.support.backup.following import offline
-from tests.support.nodes import NodeProcess
+from tests.support.processes.nodes import NodeProcess
 
 FS = OsFileSystem()
 SERVE_AT_LEVEL_9 = """

@@ -12,7 +12,7 @@ import pytest
 from kvorum.client import Client
 from tests.compat.released.kept import V_0_10, Released, Unpacker
 from tests.support.cli.command_line import CommandLine
-from tests.support.nodes import SERVE, NodeProcess
+from tests.support.processes.nodes import SERVE, NodeProcess
 
 OLD_WORKER = """
 from dataclasses import dataclass

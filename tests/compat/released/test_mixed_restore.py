@@ -11,7 +11,7 @@ import pytest
 from kvorum.restore import job
 from kvorum.schemas.replace_token import LIFETIME_S, ReplaceToken
 from tests.compat.released.mixed import PODS, MixedCluster
-from tests.support.restore_in_place import save_backup
+from tests.support.processes.restore_in_place import save_backup
 
 pytestmark = [pytest.mark.long, pytest.mark.timeout(300)]
 

@@ -12,8 +12,8 @@ from pathlib import Path
 import pytest
 
 from tests.compat.released.kept import ACCEPTED, COMMITS, HERE, V_0_1, V_0_3, Released
-from tests.support.nodes import NodeProcess
-from tests.support.ports import free_port
+from tests.support.processes.nodes import NodeProcess
+from tests.support.processes.ports import free_port
 
 PROGRAMS = [file for commit in COMMITS for file in sorted(commit.glob("programs/*.py"))]
 LATEST_PROGRAMS = [file for file in PROGRAMS if file.parent == PROGRAMS[-1].parent]

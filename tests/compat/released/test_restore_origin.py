@@ -14,7 +14,7 @@ from kvorum.storage.layout import read_identity
 from tests.compat.released.kept import HERE, V_0_10, unpack, unpack_program
 from tests.support.backup.directories import data_of, served
 from tests.support.cli.command_line import CommandLine
-from tests.support.nodes import ProcessCluster
+from tests.support.processes.nodes import ProcessCluster
 from tests.support.wait import eventually
 
 FS = OsFileSystem()

@@ -25,7 +25,7 @@ from tests.compat.released.kept import (
     Released,
     Unpacker,
 )
-from tests.support.nodes import NodeProcess
+from tests.support.processes.nodes import NodeProcess
 
 RELEASES = COMMITS[-2:]
 PROGRAMS = sorted(HERE.glob("same_results/*.py"))

@@ -10,8 +10,8 @@ from kvorum.cli.stdio import Exit
 from tests.compat.released.answers import all_keys, ask
 from tests.compat.released.kept import AFTER_0_7, COMMITS, PEERS, V_0_6, Released
 from tests.support.cli.command_line import CommandLine
-from tests.support.nodes import PodCluster
-from tests.support.restore_in_place import Release, save_backup
+from tests.support.processes.nodes import PodCluster
+from tests.support.processes.restore_in_place import Release, save_backup
 from tests.support.wait import eventually
 
 pytestmark = pytest.mark.timeout(300)

@@ -14,7 +14,7 @@ from tests.compat.released.upgrade import NODES, go_back, upgrade
 from tests.faults.chaos.arena import Row, play
 from tests.faults.chaos.places import Loopback
 from tests.faults.chaos.processes import Processes
-from tests.support.ports import free_port
+from tests.support.processes.ports import free_port
 
 
 def test_the_released_package_is_imported_from_the_archive(latest_release: Released) -> None:

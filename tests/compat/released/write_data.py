@@ -30,8 +30,8 @@ from tests.compat.released import lasting_log
 from tests.compat.released.answers import answers, level
 from tests.compat.released.kept import compress
 from tests.compat.released.users_in_log import FIRST, LATER, change_users
-from tests.support.nodes import NodeProcess
-from tests.support.ports import free_port
+from tests.support.processes.nodes import NodeProcess
+from tests.support.processes.ports import free_port
 from tests.support.wait import eventually
 
 ADDRESS = "localhost:8001"  # a member's address is part of its log

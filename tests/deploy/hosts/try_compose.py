@@ -12,7 +12,7 @@ import pytest
 
 from kvorum.client import Client
 from tests.deploy.image.real.engine import run
-from tests.support.plain_http import NO_TLS
+from tests.support.net.plain_http import NO_TLS
 from tests.support.wait import eventually
 
 DEPLOY = Path(__file__).resolve().parents[3] / "deploy"

@@ -12,8 +12,8 @@ from tests.deploy.dashboards.tiles import Shown, shown
 from tests.deploy.live.fixed_disk import SERVE_WITH_FIXED_DISK
 from tests.deploy.live.prometheus import JOB, Prometheus
 from tests.support.cli.command_line import kvorum
-from tests.support.nodes import NodeProcess, ProcessCluster
-from tests.support.ports import free_port
+from tests.support.processes.nodes import NodeProcess, ProcessCluster
+from tests.support.processes.ports import free_port
 from tests.support.wait import eventually_async
 
 OVERVIEW = load(DIRECTORY / "kvorum-overview.json")

@@ -25,8 +25,8 @@ from tests.deploy.pods.objects import Manifest, Refused, name_of
 from tests.deploy.pods.probes import Probe, probe, watch
 from tests.deploy.pods.sandbox import Box, Security
 from tests.deploy.pods.volumes import Claims, mounts, update_config_maps
+from tests.support.processes.tracebacks import node_logs
 from tests.support.tasks import cancel_and_join, join
-from tests.support.tracebacks import node_logs
 
 _BACKOFF_S = 10.0
 

@@ -20,8 +20,8 @@ from pathlib import Path
 from dotenv import dotenv_values
 
 from kvorum.client import Client
-from tests.support.nodes import NodeGroup, NodeProcess
-from tests.support.ports import free_port
+from tests.support.processes.nodes import NodeGroup, NodeProcess
+from tests.support.processes.ports import free_port
 from tests.support.wait import eventually
 
 ROOT = Path(__file__).resolve().parents[3]

@@ -21,7 +21,7 @@ from tests.deploy.rules.rule_file import rules
 from tests.deploy.runbooks.machines import Machine, Page, Site
 from tests.faults.chaos.places import why_no_tmpfs
 from tests.faults.chaos.slow_disk import LAUNCH, SlowDisk, why_no_slow_disk
-from tests.support.nodes import SERVE
+from tests.support.processes.nodes import SERVE
 from tests.support.wait import eventually
 
 pytestmark = pytest.mark.timeout(300)

@@ -30,7 +30,7 @@ from tests.faults.chaos.client_workload import STEADY_TTL_S, Application, change
 from tests.faults.chaos.places import Loopback, Namespaces, why_no_namespaces
 from tests.faults.chaos.processes import SERVICE, Processes
 from tests.support.client.scripted import call, client_of, entered
-from tests.support.fake_dns import FakeDns, Mode, fake_dns
+from tests.support.net.fake_dns import FakeDns, Mode, fake_dns
 from tests.support.wait import eventually_async, soon
 
 NODES = (1, 2, 3)

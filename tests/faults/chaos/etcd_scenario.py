@@ -22,7 +22,7 @@ from tests.faults.chaos.places import Loopback, Namespaces, Places, why_no_names
 from tests.faults.chaos.processes import Processes
 from tests.faults.chaos.rest_client import Broken, NotSent
 from tests.faults.chaos.storm import storm
-from tests.support.ports import free_port
+from tests.support.processes.ports import free_port
 
 SHORT = (network_faults.leader_in_minority, process_faults.pause_leader, process_faults.kill_leader)
 PROCESS_FAULTS = (*process_faults.KILLS.steps, *process_faults.PAUSES.steps, storm(12))

@@ -11,7 +11,7 @@ from pathlib import Path
 from typing import Protocol
 
 from tests.faults.chaos.commands import LINK_PREFIX, NAMESPACE_PREFIX, attempt, missing, run
-from tests.support.ports import free_port
+from tests.support.processes.ports import free_port
 
 NODES = (1, 2, 3, 4, 5)
 """The initial members, which are also the nodes that clients use."""

@@ -18,8 +18,8 @@ from tests.faults.chaos.commands import DIRECTORY_PREFIX, unmount_below
 from tests.faults.chaos.places import MACHINES, Places
 from tests.faults.chaos.rest_client import Broken, NotSent, RestClient
 from tests.faults.chaos.slow_disk import LAUNCH, SlowDisk
-from tests.support.nodes import NodeProcess, kill_together
-from tests.support.tracebacks import tracebacks
+from tests.support.processes.nodes import NodeProcess, kill_together
+from tests.support.processes.tracebacks import tracebacks
 from tests.support.wait import eventually_async
 
 SERVICE = Path(kvorum.__file__).resolve().parents[1]

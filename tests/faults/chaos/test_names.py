@@ -12,9 +12,9 @@ from pathlib import Path
 import httpx
 import pytest
 
-from tests.support.name_server import NameServer, name_server
-from tests.support.nodes import PodCluster
-from tests.support.plain_http import NO_TLS
+from tests.support.net.name_server import NameServer, name_server
+from tests.support.net.plain_http import NO_TLS
+from tests.support.processes.nodes import PodCluster
 from tests.support.wait import eventually
 
 DOMAIN = "kv-headless.db.svc.cluster.test"

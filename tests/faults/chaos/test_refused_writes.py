@@ -20,7 +20,7 @@ from kvorum.storage.inspection import FoundRecord, read_log
 from tests.faults.chaos.commands import DIRECTORY_PREFIX
 from tests.faults.chaos.processes import DISK_FAILURE
 from tests.faults.chaos.volume import BLOCK_BYTES, Volume, why_no_volume
-from tests.support.nodes import ProcessCluster
+from tests.support.processes.nodes import ProcessCluster
 from tests.support.wait import eventually
 
 SEGMENT_BYTES = 4 << 20

@@ -4,8 +4,8 @@ import asyncio
 
 import pytest
 
-from tests.integration.node import test_early_commit as early_nodes
-from tests.integration.node import test_watches
+from tests.integration.node.consensus import test_early_commit as early_nodes
+from tests.integration.node.kv import test_watches
 from tests.support.node.fakes import Bench
 from tests.unit.mvcc import test_snapshot
 from tests.unit.node import test_health

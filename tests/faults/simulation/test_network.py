@@ -14,7 +14,7 @@ from kvorum.testing.sim_network import NetworkOptions, SimulatedNetwork
 from kvorum.testing.sim_network_faults import NetworkFaults
 from kvorum.testing.trace import Trace
 from kvorum.testing.virtual_time import Gate, VirtualTimeLoop
-from tests.support.node_cluster import cluster_of
+from tests.support.node.node_cluster import cluster_of
 from tests.support.virtual_time import in_virtual_time
 
 

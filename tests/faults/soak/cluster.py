@@ -10,9 +10,9 @@ from pathlib import Path
 
 from kvorum.node.status.load.accounts import USERS_MAX
 from tests.faults.soak.clients import Endpoint, Http
-from tests.support.certificates import Authority
-from tests.support.nodes import PYTHON, NodeProcess, ProcessCluster
-from tests.support.ports import free_port
+from tests.support.net.certificates import Authority
+from tests.support.processes.nodes import PYTHON, NodeProcess, ProcessCluster
+from tests.support.processes.ports import free_port
 from tests.support.wait import soon
 
 ROOT = Path(__file__).resolve().parents[3]

@@ -22,7 +22,7 @@ from tests.faults.soak.clients import (
 )
 from tests.faults.soak.cluster import SoakCluster
 from tests.faults.soak.etcd_requests import PATHS, to_json
-from tests.support.nodes import NodeProcess
+from tests.support.processes.nodes import NodeProcess
 from tests.support.wait import eventually
 
 _LEASE = 0xDEAD

@@ -26,8 +26,8 @@ from tests.faults.soak.growth import SAMPLES_MIN, growth, leaks
 from tests.faults.soak.node import BLOCKS
 from tests.faults.soak.outages import abandon_writes, stop_during_requests
 from tests.faults.soak.rest_requests import OPERATIONS, fill_recent_reads, repeat_rest
-from tests.support.otlp_receiver import otlp_receiver
-from tests.support.tracebacks import tracebacks
+from tests.support.processes.tracebacks import tracebacks
+from tests.support.telemetry.otlp_receiver import otlp_receiver
 
 WARM_UP_ROUNDS_MIN = 4
 ROUNDS_PER_OUTAGE = 11

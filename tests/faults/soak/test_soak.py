@@ -10,7 +10,7 @@ from tests.faults.soak.cluster import DESCRIPTORS, USER_SERIES_MAX, count_series
 from tests.faults.soak.growth import leaks
 from tests.faults.soak.node import SNAPSHOT_ROWS
 from tests.faults.soak.run import abandon_requests
-from tests.support.tracebacks import tracebacks
+from tests.support.processes.tracebacks import tracebacks
 
 
 def samples(name: str, values: Iterable[int]) -> list[Counter[str]]:

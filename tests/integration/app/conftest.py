@@ -3,7 +3,7 @@ from pathlib import Path
 
 import pytest
 
-from tests.support.nodes import NodeProcess
+from tests.support.processes.nodes import NodeProcess
 
 
 @pytest.fixture

@@ -10,9 +10,9 @@ from prometheus_client import CollectorRegistry
 from kvorum.app.connected_node import Node
 from kvorum.node.ports import Origin
 from kvorum.telemetry.metrics.all_metrics import ServiceMetrics
-from tests.support.memory_snapshots import MemorySnapshots, done
 from tests.support.node.fakes import ManualLog
-from tests.support.node_cluster import OPTIONS
+from tests.support.node.memory_snapshots import MemorySnapshots, done
+from tests.support.node.node_cluster import OPTIONS
 from tests.support.transport.parties import ONE, options_of
 
 

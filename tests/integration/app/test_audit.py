@@ -9,9 +9,9 @@ from typing import Any
 import httpx
 import pytest
 
-from tests.support.nodes import SERVE, NodeProcess
-from tests.support.otlp_receiver import otlp_receiver
-from tests.support.ports import free_port
+from tests.support.processes.nodes import SERVE, NodeProcess
+from tests.support.processes.ports import free_port
+from tests.support.telemetry.otlp_receiver import otlp_receiver
 
 TRACE = "0af7651916cd43dd8448eb211c80319c"
 TELLING = ("/key/x", "/metrics", "/cluster/log", "/auth/tokens", "/auth/users", "/nowhere")

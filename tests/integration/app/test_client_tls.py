@@ -20,10 +20,10 @@ from kvorum.etcd.api import METHODS
 from kvorum.etcd.pb import etcd_pb2 as pb
 from kvorum.schemas.health_issues import ANONYMOUS_ACCESS
 from kvorum.transport.pb import kvorum_pb2, kvorum_pb2_grpc
-from tests.support.certificates import Authority, PairFiles
 from tests.support.cli.command_line import CommandLine
-from tests.support.nodes import NodeProcess
-from tests.support.ports import free_port
+from tests.support.net.certificates import Authority, PairFiles
+from tests.support.processes.nodes import NodeProcess
+from tests.support.processes.ports import free_port
 from tests.support.wait import eventually
 
 

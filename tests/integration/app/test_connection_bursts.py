@@ -9,8 +9,8 @@ from pathlib import Path
 import pytest
 
 from kvorum.util.addresses import split_address
-from tests.support.nodes import NodeProcess
-from tests.support.ports import free_port
+from tests.support.processes.nodes import NodeProcess
+from tests.support.processes.ports import free_port
 from tests.support.wait import eventually
 
 CLIENTS = 500

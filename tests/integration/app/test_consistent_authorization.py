@@ -14,8 +14,8 @@ from kvorum.mvcc.types import KeyRange, single_key
 from kvorum.transport.pb import kvorum_pb2 as pb
 from kvorum.transport.pb import kvorum_pb2_grpc
 from tests.support.etcd.permission_model import EDGES, Need, is_allowed
-from tests.support.nodes import NodeProcess
-from tests.support.ports import free_port
+from tests.support.processes.nodes import NodeProcess
+from tests.support.processes.ports import free_port
 
 PASSWORD = "correct horse battery"
 USERS, REQUESTS = 8, 12

@@ -10,7 +10,7 @@ import pytest
 from selenium.webdriver import Chrome
 
 from tests.support.browser import open_browser
-from tests.support.nodes import NodeProcess
+from tests.support.processes.nodes import NodeProcess
 
 pytestmark = pytest.mark.deploy
 

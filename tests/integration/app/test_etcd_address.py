@@ -12,8 +12,8 @@ import pytest
 
 from kvorum.etcd.api import METHODS
 from kvorum.etcd.pb import etcd_pb2 as pb
-from tests.support.nodes import NodeProcess, PodCluster
-from tests.support.ports import free_port
+from tests.support.processes.nodes import NodeProcess, PodCluster
+from tests.support.processes.ports import free_port
 from tests.support.wait import eventually
 
 

@@ -12,8 +12,8 @@ from kvorum.etcd.api import METHODS
 from kvorum.etcd.pb import etcd_pb2 as pb
 from kvorum.net.http2.client import connect
 from tests.compat.etcd.conversation import Server
-from tests.support.nodes import PodCluster
-from tests.support.ports import free_port
+from tests.support.processes.nodes import PodCluster
+from tests.support.processes.ports import free_port
 from tests.support.wait import eventually, soon
 
 

@@ -9,8 +9,8 @@ import pytest
 
 from kvorum.etcd.api import METHODS
 from kvorum.etcd.pb import etcd_pb2 as pb
-from tests.support.nodes import NodeProcess
-from tests.support.ports import free_port
+from tests.support.processes.nodes import NodeProcess
+from tests.support.processes.ports import free_port
 from tests.support.wait import eventually
 
 DEADLINE_S = 60

@@ -9,7 +9,7 @@ from typing import Any
 import pytest
 
 from tests.faults.chaos.rest_client import Access, RestClient, RestResponse
-from tests.support.nodes import ProcessCluster
+from tests.support.processes.nodes import ProcessCluster
 
 LOGINS = 1000
 PASSWORD, ANNS = "correct horse battery", "incorrect donkey battery"

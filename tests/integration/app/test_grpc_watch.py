@@ -21,7 +21,7 @@ from kvorum.transport.pb import kvorum_pb2 as pb
 from kvorum.transport.pb import kvorum_pb2_grpc
 from kvorum.transport.watch import WatchRequest
 from tests.integration.app.connected_node import running_node
-from tests.support.nodes import NodeProcess
+from tests.support.processes.nodes import NodeProcess
 from tests.support.transport.parties import ONE
 from tests.support.virtual_time import in_virtual_time
 

@@ -5,7 +5,7 @@ import socket
 import pytest
 
 from kvorum.app.http_protocol import HEAD_BYTES_MAX
-from tests.support.nodes import SLOW, NodeProcess
+from tests.support.processes.nodes import SLOW, NodeProcess
 from tests.support.wait import eventually
 
 

@@ -20,9 +20,9 @@ from kvorum.net.http2.calls import Limits
 from kvorum.net.http2.client import Client
 from kvorum.settings import split_address
 from tests.support.cli.command_line import CommandLine
-from tests.support.nodes import PYTHON, NodeProcess, ProcessCluster
-from tests.support.plain_http import NO_TLS
-from tests.support.ports import free_port
+from tests.support.net.plain_http import NO_TLS
+from tests.support.processes.nodes import PYTHON, NodeProcess, ProcessCluster
+from tests.support.processes.ports import free_port
 from tests.support.wait import eventually
 
 ORDINARY = 20

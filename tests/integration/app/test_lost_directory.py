@@ -9,7 +9,7 @@ import pytest
 
 from kvorum.restore.load import load_backup
 from kvorum.storage.fs import OsFileSystem
-from tests.support.nodes import NodeProcess, ProcessCluster
+from tests.support.processes.nodes import NodeProcess, ProcessCluster
 from tests.support.wait import eventually
 
 

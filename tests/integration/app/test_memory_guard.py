@@ -4,7 +4,7 @@ from pathlib import Path
 
 import pytest
 
-from tests.support.nodes import NodeProcess
+from tests.support.processes.nodes import NodeProcess
 
 FULL_CGROUP = """
 from kvorum.storage import cgroup

@@ -13,8 +13,9 @@ from kvorum.app.oidc import (
 )
 from kvorum.util.dns import AddressBook
 from kvorum.util.dns_async import AsyncResolver
-from tests.support.certificates import Authority
-from tests.support.fake_dns import Mode, fake_dns
+from tests.support.net.certificates import Authority
+from tests.support.net.fake_dns import Mode, fake_dns
+from tests.support.net.proxy import rejecting_proxy, set_proxy_variables
 from tests.support.oidc_issuer import (
     DISCOVERY,
     ISSUER,
@@ -23,7 +24,6 @@ from tests.support.oidc_issuer import (
     SigningKey,
     serving_issuer,
 )
-from tests.support.proxy import rejecting_proxy, set_proxy_variables
 
 OLD, NEW = SigningKey("old"), SigningKey("new")
 

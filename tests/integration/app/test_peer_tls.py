@@ -4,8 +4,8 @@ from functools import partial
 from pathlib import Path
 
 from kvorum.client import Client
-from tests.support.certificates import Authority
-from tests.support.nodes import PodCluster
+from tests.support.net.certificates import Authority
+from tests.support.processes.nodes import PodCluster
 from tests.support.wait import eventually
 
 

@@ -10,9 +10,9 @@ from pathlib import Path
 import httpx
 import pytest
 
-from tests.support.dead_endpoint import dead_endpoint
-from tests.support.nodes import PYTHON, SERVE, SLOW, NodeProcess
-from tests.support.ports import free_port
+from tests.support.net.dead_endpoint import dead_endpoint
+from tests.support.processes.nodes import PYTHON, SERVE, SLOW, NodeProcess
+from tests.support.processes.ports import free_port
 from tests.support.wait import eventually
 
 

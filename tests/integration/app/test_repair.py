@@ -12,8 +12,8 @@ from prometheus_client.parser import text_string_to_metric_families
 
 from kvorum.mvcc.format_level import PROGRESS_LEVEL
 from tests.support.cli.command_line import kvorum
-from tests.support.nodes import NodeProcess, ProcessCluster
-from tests.support.ports import free_port
+from tests.support.processes.nodes import NodeProcess, ProcessCluster
+from tests.support.processes.ports import free_port
 from tests.support.wait import eventually
 
 

@@ -20,10 +20,10 @@ from kvorum.telemetry.metrics.all_metrics import ServiceMetrics
 from kvorum.telemetry.metrics.meters import Family, Label
 from tests.deploy.dashboards.panels import annotations, targets
 from tests.deploy.rules.rule_file import rules
-from tests.support.certificates import Authority
-from tests.support.dead_endpoint import dead_endpoint
-from tests.support.nodes import NodeProcess
-from tests.support.ports import free_port
+from tests.support.net.certificates import Authority
+from tests.support.net.dead_endpoint import dead_endpoint
+from tests.support.processes.nodes import NodeProcess
+from tests.support.processes.ports import free_port
 from tools.generate_metrics import ETCD_REQUEST_SERIES, REQUEST_SERIES
 
 Series = tuple[str, frozenset[tuple[str, str]]]

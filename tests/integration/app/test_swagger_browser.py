@@ -15,8 +15,8 @@ from selenium.webdriver.support import expected_conditions as until
 from selenium.webdriver.support.ui import WebDriverWait
 
 from tests.support.browser import errors, hosts, open_browser, requested
-from tests.support.nodes import NodeProcess
-from tests.support.tls_proxy import make_certificate, tls_proxy
+from tests.support.net.tls_proxy import make_certificate, tls_proxy
+from tests.support.processes.nodes import NodeProcess
 
 pytestmark = pytest.mark.deploy
 

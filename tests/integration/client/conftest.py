@@ -4,7 +4,7 @@ from collections.abc import Iterator
 
 import pytest
 
-from tests.support.nodes import NodeProcess, ProcessCluster
+from tests.support.processes.nodes import NodeProcess, ProcessCluster
 
 
 @pytest.fixture(scope="session")

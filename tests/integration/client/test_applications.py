@@ -29,7 +29,7 @@ from tests.support.client.scripted import (
     make_client,
     problem_response,
 )
-from tests.support.nodes import NodeProcess
+from tests.support.processes.nodes import NodeProcess
 from tests.support.wait import eventually
 
 

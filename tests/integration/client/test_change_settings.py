@@ -15,7 +15,7 @@ from prometheus_client import REGISTRY
 from kvorum.client import Client, PermissionDenied, TypeMismatch
 from tests.support.cli.command_line import CommandLine
 from tests.support.examples import commands, fits
-from tests.support.nodes import NodeProcess
+from tests.support.processes.nodes import NodeProcess
 
 GUIDE = Path(__file__).resolve().parents[3] / "docs/how-to/change-settings.md"
 FIRST_GUIDE = GUIDE.with_name("connect-an-application.md")

@@ -10,9 +10,9 @@ import pytest
 
 from kvorum.cli.auth.certs import for_user
 from kvorum.client import Client
-from tests.support.certificates import Authority
-from tests.support.nodes import NodeProcess
-from tests.support.ports import free_port
+from tests.support.net.certificates import Authority
+from tests.support.processes.nodes import NodeProcess
+from tests.support.processes.ports import free_port
 from tests.support.wait import eventually
 
 HEADER = "Kvorum-Credential-Expires-In"

@@ -7,8 +7,8 @@ from pathlib import Path
 
 import pytest
 
-from tests.support.certificates import Authority
 from tests.support.client.http_node import running_node
+from tests.support.net.certificates import Authority
 
 pytestmark = pytest.mark.system
 

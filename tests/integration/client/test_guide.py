@@ -20,8 +20,8 @@ from kvorum.client import Client
 from kvorum.client.errors import Full
 from tests.support.cli.command_line import CommandLine
 from tests.support.examples import COMMAND_S, commands, fits, run_in_shell
-from tests.support.nodes import NodeProcess
-from tests.support.ports import free_port
+from tests.support.processes.nodes import NodeProcess
+from tests.support.processes.ports import free_port
 from tests.support.wait import eventually
 
 DOCS = Path(__file__).resolve().parents[3] / "docs"

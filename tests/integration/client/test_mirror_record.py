@@ -35,7 +35,7 @@ from kvorum.client.wire import calls
 from kvorum.schemas.verdicts import StoredVerdict
 from tests.support.cli.command_line import CommandLine
 from tests.support.client.scripted import call, client_of, entered, problem_response
-from tests.support.nodes import NodeProcess
+from tests.support.processes.nodes import NodeProcess
 from tests.support.wait import eventually, soon
 
 V1 = ("shop", "v1")

@@ -19,8 +19,8 @@ import pytest
 
 from tests.support.cli.command_line import CommandLine
 from tests.support.examples import COMMAND_S, commands, fits, run_in_shell
-from tests.support.nodes import ProcessCluster, three_of_five
-from tests.support.ports import free_port
+from tests.support.processes.nodes import ProcessCluster, three_of_five
+from tests.support.processes.ports import free_port
 from tests.support.wait import eventually
 
 pytestmark = pytest.mark.deploy  # The examples run curl.

@@ -21,7 +21,7 @@ from kvorum.client import AsyncClient, Client, PermissionDenied
 from kvorum.client.txn import put
 from tests.support.cli.command_line import CommandLine
 from tests.support.client.scripted import KINDS
-from tests.support.nodes import NodeProcess, ProcessCluster
+from tests.support.processes.nodes import NodeProcess, ProcessCluster
 from tests.support.wait import eventually
 
 ROOT = Path(__file__).resolve().parents[3]

@@ -6,7 +6,7 @@ from typing import Any
 
 from kvorum.client import AsyncClient, Client
 from tests.support.client.scripted import entered, first_of, is_set, settled
-from tests.support.nodes import NodeProcess, ProcessCluster
+from tests.support.processes.nodes import NodeProcess, ProcessCluster
 from tests.support.wait import eventually
 
 SECOND_HALF = 300  # writes under two nodes

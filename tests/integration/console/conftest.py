@@ -8,8 +8,8 @@ from selenium.webdriver import Chrome
 
 from tests.integration.console.console_page import ConsolePage
 from tests.support.browser import errors, open_browser
-from tests.support.nodes import PodCluster
-from tests.support.plain_http import NO_TLS
+from tests.support.net.plain_http import NO_TLS
+from tests.support.processes.nodes import PodCluster
 
 FOUNDERS = range(3)
 

@@ -11,8 +11,8 @@ import pytest
 from tests.integration.console.conftest import FOUNDERS
 from tests.integration.console.console_page import ConsolePage
 from tests.integration.console.editing import put, raw, replace
-from tests.support.nodes import PodCluster
-from tests.support.plain_http import NO_TLS
+from tests.support.net.plain_http import NO_TLS
+from tests.support.processes.nodes import PodCluster
 
 _NOTE_NONE = """
 window.saidNone = false;

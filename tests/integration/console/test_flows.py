@@ -11,8 +11,8 @@ from kvorum.client.coordination.leasing import process_name
 from tests.integration.console.console_page import ConsolePage
 from tests.integration.console.editing import EXACT, put, raw
 from tests.support.browser import requested
-from tests.support.nodes import NodeProcess
-from tests.support.ports import free_port
+from tests.support.processes.nodes import NodeProcess
+from tests.support.processes.ports import free_port
 
 
 def test_a_folder_survives_export_and_import(

@@ -5,8 +5,8 @@ from pathlib import Path
 from tests.integration.console.console_page import ConsolePage
 from tests.integration.console.signing_in import PASSWORDS, sign_in
 from tests.support.browser import open_browser
-from tests.support.certificates import Authority
-from tests.support.nodes import NodeProcess
+from tests.support.net.certificates import Authority
+from tests.support.processes.nodes import NodeProcess
 
 SCHEMES = ("https", "http")
 NAME = "kvorum.example"

@@ -4,7 +4,7 @@ import httpx
 
 from tests.integration.console.conftest import FOUNDERS
 from tests.integration.console.console_page import ConsolePage
-from tests.support.nodes import PodCluster
+from tests.support.processes.nodes import PodCluster
 from tests.support.wait import eventually
 
 NEW = 3

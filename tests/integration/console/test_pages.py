@@ -7,8 +7,8 @@ import pytest
 
 from tests.integration.console.console_page import ConsolePage
 from tests.support.browser import hosts, requested
-from tests.support.nodes import PodCluster
-from tests.support.plain_http import NO_TLS
+from tests.support.net.plain_http import NO_TLS
+from tests.support.processes.nodes import PodCluster
 
 HOSTILE = "look/<img src=x onerror=alert(1)>"
 

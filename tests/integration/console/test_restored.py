@@ -10,7 +10,7 @@ from kvorum.client import Client
 from tests.integration.console.console_page import ConsolePage
 from tests.support.browser import errors, requested
 from tests.support.cli.command_line import CommandLine
-from tests.support.nodes import NodeProcess
+from tests.support.processes.nodes import NodeProcess
 
 KEY = {"key": "shop/rate"}
 PAGES = {

@@ -10,7 +10,7 @@ from selenium.webdriver.common.keys import Keys
 
 from tests.integration.console.console_page import ConsolePage
 from tests.integration.console.editing import put
-from tests.support.nodes import PodCluster
+from tests.support.processes.nodes import PodCluster
 from tests.support.wait import eventually
 
 

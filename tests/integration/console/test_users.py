@@ -10,7 +10,7 @@ from selenium.webdriver.common.keys import Keys
 from tests.integration.console.conftest import FOUNDERS
 from tests.integration.console.console_page import ConsolePage
 from tests.integration.console.signing_in import PASSWORDS, sign_in
-from tests.support.nodes import PodCluster
+from tests.support.processes.nodes import PodCluster
 
 
 @pytest.fixture(scope="module")

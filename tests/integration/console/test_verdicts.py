@@ -14,7 +14,7 @@ from tests.integration.console.console_page import ConsolePage
 from tests.integration.console.editing import choose_file, put, raw, roll_back_before
 from tests.integration.console.signing_in import PASSWORDS, sign_in
 from tests.support.browser import errors, requested
-from tests.support.nodes import PodCluster
+from tests.support.processes.nodes import PodCluster
 from tests.support.wait import eventually
 
 FOLDER = "shop/settings/"

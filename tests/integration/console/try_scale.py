@@ -8,7 +8,7 @@ from selenium.webdriver.common.keys import Keys
 
 from tests.integration.console.console_page import ConsolePage
 from tests.support.browser import requested
-from tests.support.nodes import PodCluster
+from tests.support.processes.nodes import PodCluster
 from tests.support.wait import eventually
 
 SIBLINGS = 100_000

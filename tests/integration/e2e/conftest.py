@@ -5,7 +5,7 @@ from collections.abc import Iterator
 import pytest
 
 from tests.integration.e2e.shipped_cluster import NODES, ShippedCluster
-from tests.support.ports import shipped_ports
+from tests.support.processes.ports import shipped_ports
 
 
 @pytest.fixture(scope="module")

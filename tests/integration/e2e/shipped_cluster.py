@@ -8,8 +8,8 @@ from urllib.parse import quote
 
 import httpx
 
-from tests.support.nodes import NodeGroup, kill_together
-from tests.support.plain_http import NO_TLS
+from tests.support.net.plain_http import NO_TLS
+from tests.support.processes.nodes import NodeGroup, kill_together
 from tests.support.wait import eventually
 
 ROOT = Path(__file__).resolve().parents[3]

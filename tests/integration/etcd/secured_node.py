@@ -22,7 +22,7 @@ from kvorum.node.authenticator import Authenticator
 from kvorum.node.kv.audit import Audit
 from tests.support.etcd.fake_calls import FakeStreamCall, FakeUnaryCall
 from tests.support.etcd.node_services import authenticated_services
-from tests.support.node_cluster import cluster_of
+from tests.support.node.node_cluster import cluster_of
 
 LEASE = 7
 

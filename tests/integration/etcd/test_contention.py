@@ -5,7 +5,7 @@ import asyncio
 from kvorum.etcd.pb import etcd_pb2 as pb
 from tests.support.etcd.fake_calls import ask
 from tests.support.etcd.node_services import node_services
-from tests.support.node_cluster import cluster_of
+from tests.support.node.node_cluster import cluster_of
 from tests.support.virtual_time import in_virtual_time
 
 CLIENTS = 150

@@ -12,10 +12,10 @@ import pytest
 from wsproto.events import AcceptConnection, RejectConnection
 
 from tests.compat.etcd import websocket
-from tests.support.certificates import Authority
-from tests.support.nodes import NodeProcess
-from tests.support.plain_http import NO_TLS
-from tests.support.ports import free_port
+from tests.support.net.certificates import Authority
+from tests.support.net.plain_http import NO_TLS
+from tests.support.processes.nodes import NodeProcess
+from tests.support.processes.ports import free_port
 from tests.support.wait import eventually
 
 ORIGIN = "https://console.example"

@@ -10,7 +10,7 @@ from kvorum.mvcc.format_level import NEWEST_LEVEL
 from tests.integration.etcd.secured_node import LEASE, SecuredNode, secured_node
 from tests.integration.node.users_bench import JOBS
 from tests.support.etcd.fake_calls import FakeStreamCall
-from tests.support.node_cluster import cluster_of
+from tests.support.node.node_cluster import cluster_of
 from tests.support.virtual_time import in_virtual_time
 
 LEVELS = [8, NEWEST_LEVEL]

@@ -13,8 +13,8 @@ import pytest
 from kvorum.client import Client, LeaseNotFound, OutcomeUnknown
 from kvorum.client.txn import put
 from kvorum.etcd.pb import etcd_pb2 as pb
-from tests.support.nodes import ProcessCluster
-from tests.support.ports import free_port
+from tests.support.processes.nodes import ProcessCluster
+from tests.support.processes.ports import free_port
 from tests.support.wait import eventually
 
 KEYS, BATCH = 1_000_000, 2000

@@ -7,10 +7,10 @@ import httpx
 
 from kvorum.mvcc.format_level import MOVES_LEVEL
 from tests.compat.released.answers import level
-from tests.support.certificates import Authority
-from tests.support.nodes import NodeProcess, ProcessCluster
-from tests.support.plain_http import NO_TLS
-from tests.support.ports import free_port
+from tests.support.net.certificates import Authority
+from tests.support.net.plain_http import NO_TLS
+from tests.support.processes.nodes import NodeProcess, ProcessCluster
+from tests.support.processes.ports import free_port
 from tests.support.wait import eventually
 
 

@@ -17,7 +17,7 @@ from kvorum.net.http2.calls import CallFailed
 from tests.support.etcd.asgi_client import Client
 from tests.support.etcd.fake_calls import FakeStreamCall, FakeUnaryCall
 from tests.support.etcd.node_services import WAIT_LIMITS, authenticated_services
-from tests.support.node_cluster import DEFAULT_TIMING, NodeCluster, cluster_of
+from tests.support.node.node_cluster import DEFAULT_TIMING, NodeCluster, cluster_of
 from tests.support.virtual_time import in_virtual_time
 
 PATIENT = {"grpc-timeout": "100S"}

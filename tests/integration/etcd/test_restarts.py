@@ -16,7 +16,7 @@ from kvorum.raft.types import NodeId
 from tests.integration.node.clients import write
 from tests.support.etcd.fake_calls import FakeStreamCall, ask
 from tests.support.etcd.node_services import authenticated_services
-from tests.support.node_cluster import NodeCluster, cluster_of
+from tests.support.node.node_cluster import NodeCluster, cluster_of
 from tests.support.virtual_time import in_virtual_time
 
 KEY = b"leader"

@@ -11,7 +11,7 @@ import pytest
 from kvorum.net.http2.calls import CallFailed, Status
 from kvorum.net.http2.client import Client, connect
 from tests.integration.http2.conftest import Running, running
-from tests.support.tls_proxy import make_certificate
+from tests.support.net.tls_proxy import make_certificate
 from tests.support.wait import soon
 
 

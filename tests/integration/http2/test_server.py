@@ -17,7 +17,7 @@ from kvorum.net.http2.server import HTTP1_STARTS_MAX
 from tests.integration.http2.conftest import Running, running
 from tests.integration.http2.grpc_calls import unary
 from tests.support.net.http2_wire import data, headers, split
-from tests.support.tls_proxy import make_certificate
+from tests.support.net.tls_proxy import make_certificate
 from tests.support.wait import soon
 
 

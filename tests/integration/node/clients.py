@@ -8,7 +8,7 @@ import asyncio
 from kvorum.errors import OutcomeUnknown, Rejected
 from kvorum.mvcc.types import Outcome
 from kvorum.raft.types import NodeId
-from tests.support.node_cluster import NodeCluster
+from tests.support.node.node_cluster import NodeCluster
 
 
 async def value(cluster: NodeCluster, node: NodeId, key: bytes) -> bytes | None:

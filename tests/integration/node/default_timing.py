@@ -4,7 +4,7 @@ import asyncio
 from collections.abc import AsyncIterator
 from contextlib import asynccontextmanager
 
-from tests.support.node_cluster import DEFAULT_TIMING, NodeCluster, cluster_of
+from tests.support.node.node_cluster import DEFAULT_TIMING, NodeCluster, cluster_of
 
 
 @asynccontextmanager

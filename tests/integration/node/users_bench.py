@@ -22,7 +22,7 @@ from kvorum.node.service import KvService
 from kvorum.raft.messages import Message, ProposeResponse, ReadIndexResponse
 from kvorum.raft.types import NodeId
 from tests.integration.node.clients import assert_same_state
-from tests.support.node_cluster import NodeCluster, cluster_of
+from tests.support.node.node_cluster import NodeCluster, cluster_of
 
 ROOT = Caller(certificate=PeerCertificate("root"))
 ANN = Caller(certificate=PeerCertificate("ann"), address="10.0.0.7")

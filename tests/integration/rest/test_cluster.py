@@ -10,7 +10,7 @@ from prometheus_client import CollectorRegistry
 from kvorum.raft.types import NodeId
 from kvorum.rest.app import create_app
 from kvorum.rest.types import RestOptions
-from tests.support.node_cluster import NodeCluster, cluster_of
+from tests.support.node.node_cluster import NodeCluster, cluster_of
 from tests.support.rest.asgi import JSON, call
 from tests.support.rest.stream_client import StreamClient, streaming
 from tests.support.virtual_time import in_virtual_time

@@ -11,7 +11,7 @@ from msgspec import convert
 
 from kvorum.cli.cluster.cluster_view import ClusterStatus, Endpoint
 from kvorum.cli.cluster.status import Overview, plain
-from tests.support.nodes import NodeProcess, ProcessCluster
+from tests.support.processes.nodes import NodeProcess, ProcessCluster
 from tests.support.wait import eventually
 
 

@@ -6,7 +6,7 @@ from collections.abc import Iterator
 import httpx
 import pytest
 
-from tests.support.plain_http import NO_TLS
+from tests.support.net.plain_http import NO_TLS
 from tests.support.rest.fake_service import FakeService
 
 

@@ -13,7 +13,7 @@ from httpx_sse import EventSource, ServerSentEvent, connect_sse
 
 from kvorum.restore.load import load_backup
 from kvorum.storage.fs import OsFileSystem
-from tests.support.nodes import NodeProcess
+from tests.support.processes.nodes import NodeProcess
 from tests.support.wait import eventually
 
 

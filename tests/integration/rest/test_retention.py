@@ -24,7 +24,7 @@ from kvorum.node.kv.audit import Audit
 from kvorum.rest.app import create_app
 from kvorum.rest.types import RestOptions
 from kvorum.telemetry.audit import Event
-from tests.support.node_cluster import NodeCluster, cluster_of
+from tests.support.node.node_cluster import NodeCluster, cluster_of
 from tests.support.rest.asgi import JSON, Reply, call
 from tests.support.virtual_time import in_virtual_time
 

@@ -36,7 +36,7 @@ from schemathesis.specs.openapi.checks import (
 )
 
 from kvorum.rest.api import openapi_document
-from tests.support.nodes import NodeProcess
+from tests.support.processes.nodes import NodeProcess
 
 pytest_plugins = ["schemathesis.pytest.plugin"]
 

@@ -21,7 +21,7 @@ from kvorum.node.auth.login import Caller
 from kvorum.rest.app import create_app
 from kvorum.rest.controllers import auth
 from kvorum.rest.types import RestOptions
-from tests.support.node_cluster import NodeCluster, cluster_of
+from tests.support.node.node_cluster import NodeCluster, cluster_of
 from tests.support.rest.asgi import JSON, Reply, call
 from tests.support.virtual_time import in_virtual_time
 

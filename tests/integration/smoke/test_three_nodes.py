@@ -3,7 +3,7 @@
 from pathlib import Path
 
 from kvorum.client import Client
-from tests.support.nodes import SERVE, ProcessCluster
+from tests.support.processes.nodes import SERVE, ProcessCluster
 
 
 def test_writes_survive_a_leader_failure_and_a_full_restart(tmp_path: Path) -> None:

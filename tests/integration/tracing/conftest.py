@@ -4,9 +4,9 @@ from collections.abc import Iterator
 
 import pytest
 
-from tests.support.nodes import NodeProcess, ProcessCluster
-from tests.support.otlp_receiver import OtlpReceiver, otlp_receiver
-from tests.support.ports import free_port
+from tests.support.processes.nodes import NodeProcess, ProcessCluster
+from tests.support.processes.ports import free_port
+from tests.support.telemetry.otlp_receiver import OtlpReceiver, otlp_receiver
 
 
 @pytest.fixture(scope="session")

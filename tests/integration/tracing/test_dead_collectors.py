@@ -9,9 +9,9 @@ from pathlib import Path
 
 import pytest
 
-from tests.support.nodes import NodeProcess
-from tests.support.otlp_receiver import PROTOCOLS
-from tests.support.ports import free_port
+from tests.support.processes.nodes import NodeProcess
+from tests.support.processes.ports import free_port
+from tests.support.telemetry.otlp_receiver import PROTOCOLS
 
 
 @contextmanager

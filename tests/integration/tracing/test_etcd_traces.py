@@ -18,8 +18,8 @@ from tests.integration.tracing.trees import (
     name_of,
     new_trace,
 )
-from tests.support.nodes import NodeProcess
-from tests.support.otlp_receiver import OtlpReceiver, Received
+from tests.support.processes.nodes import NodeProcess
+from tests.support.telemetry.otlp_receiver import OtlpReceiver, Received
 
 PUT = pb.PutRequest(key=b"secret", value=b"secret")
 UPDATE = pb.TxnRequest(

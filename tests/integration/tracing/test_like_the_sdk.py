@@ -22,9 +22,9 @@ from kvorum.telemetry.metrics.process import SpanMetrics
 from kvorum.telemetry.otel import SpanEncoder, SpanRecord
 from kvorum.telemetry.spans import Kind, SpanContext
 from kvorum.version import VERSION
-from tests.support.certificates import Authority
-from tests.support.nodes import NodeProcess
-from tests.support.otlp_receiver import PROTOCOLS, OtlpReceiver, ServerTls, otlp_receiver
+from tests.support.net.certificates import Authority
+from tests.support.processes.nodes import NodeProcess
+from tests.support.telemetry.otlp_receiver import PROTOCOLS, OtlpReceiver, ServerTls, otlp_receiver
 from tests.support.wait import eventually
 
 HTTP = "http/protobuf"

@@ -15,9 +15,10 @@ from opentelemetry.proto.collector.trace.v1.trace_service_pb2 import ExportTrace
 
 from kvorum.telemetry.otlp import ATTEMPTS_MAX, RESPONSE_BYTES_MAX, ExportFailed, OtlpClient
 from kvorum.telemetry.spans import CollectorOptions
-from tests.support.certificates import Authority
-from tests.support.dead_endpoint import dead_endpoint
-from tests.support.otlp_receiver import (
+from tests.support.net.certificates import Authority
+from tests.support.net.dead_endpoint import dead_endpoint
+from tests.support.net.proxy import set_proxy_variables
+from tests.support.telemetry.otlp_receiver import (
     DISCONNECT,
     PROTOCOLS,
     OtlpReceiver,
@@ -25,7 +26,6 @@ from tests.support.otlp_receiver import (
     ServerTls,
     otlp_receiver,
 )
-from tests.support.proxy import set_proxy_variables
 
 HTTP = "http/protobuf"
 

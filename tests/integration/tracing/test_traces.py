@@ -16,8 +16,8 @@ from tests.integration.tracing.trees import (
     name_of,
     new_trace,
 )
-from tests.support.nodes import NodeProcess
-from tests.support.otlp_receiver import OtlpReceiver, Received
+from tests.support.processes.nodes import NodeProcess
+from tests.support.telemetry.otlp_receiver import OtlpReceiver, Received
 from tests.support.wait import eventually
 
 

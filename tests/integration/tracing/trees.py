@@ -3,8 +3,8 @@
 import secrets
 from collections.abc import Sequence
 
-from tests.support.nodes import NodeProcess
-from tests.support.otlp_receiver import Received
+from tests.support.processes.nodes import NodeProcess
+from tests.support.telemetry.otlp_receiver import Received
 
 SERVER, CLIENT = 2, 3  # SpanKind of OTLP
 

@@ -11,7 +11,7 @@ from kvorum.net.tls.certificates import Certificates, Files
 from kvorum.net.tls.connection import Gate, Handshakes, Rules
 from kvorum.transport.connections import PeerTls
 from tests.integration.transport.harness import MakeTls, PeerGroup
-from tests.support.certificates import Authority
+from tests.support.net.certificates import Authority
 
 
 @pytest.fixture

@@ -17,8 +17,8 @@ from kvorum.transport.hello import PeerAuthenticator
 from kvorum.transport.options import DropReason, TransportOptions
 from kvorum.transport.transport import Transport
 from kvorum.transport.watch import WatchRequest
-from tests.support.fake_history import HubKit
-from tests.support.ports import free_port
+from tests.support.node.fake_history import HubKit
+from tests.support.processes.ports import free_port
 from tests.support.transport.fakes import FakeOwnFacts
 from tests.support.wait import soon
 

@@ -32,9 +32,9 @@ from kvorum.storage.worker import ThreadWorker
 from kvorum.telemetry.metrics.all_metrics import MemberMetrics
 from kvorum.transport.transport import Transport
 from tests.integration.transport.harness import Recorder, free_addresses, node_options
-from tests.support.memory_snapshots import MemorySnapshots
 from tests.support.node.fakes import FakeClock
-from tests.support.node_cluster import OPTIONS
+from tests.support.node.memory_snapshots import MemorySnapshots
+from tests.support.node.node_cluster import OPTIONS
 from tests.support.transport.fakes import FakeOwnFacts
 from tests.support.wait import soon
 

@@ -12,7 +12,7 @@ from tests.integration.transport.harness import (
     ack,
     node_options,
 )
-from tests.support.ports import free_port
+from tests.support.processes.ports import free_port
 from tests.support.transport.fakes import FakeOwnFacts
 from tests.support.wait import soon
 

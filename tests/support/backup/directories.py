@@ -6,7 +6,7 @@ from pathlib import Path
 from kvorum.client import Client
 from tests.support.backup.following import offline
 from tests.support.cli.command_line import CommandLine
-from tests.support.nodes import NodeProcess
+from tests.support.processes.nodes import NodeProcess
 
 
 def data_of(node: NodeProcess) -> Path:

@@ -16,7 +16,7 @@ from urllib3.exceptions import HTTPError
 
 from bench.programs import pinned_program
 from tests.support.backup.s3_server import ACCESS_KEY, SECRET_KEY
-from tests.support.ports import free_port
+from tests.support.processes.ports import free_port
 from tests.support.wait import eventually
 from tools.pinned_programs import MINIO, SEAWEEDFS
 

@@ -2,7 +2,7 @@
 
 from pathlib import Path
 
-from tests.support.ports import free_port
+from tests.support.processes.ports import free_port
 
 
 class Directory:

@@ -7,7 +7,7 @@ from collections.abc import Iterator
 from contextlib import contextmanager
 from http.server import BaseHTTPRequestHandler, ThreadingHTTPServer
 
-from tests.support.certificates import PairFiles
+from tests.support.net.certificates import PairFiles
 
 
 class TaggedNode(ThreadingHTTPServer):

@@ -48,8 +48,8 @@ from kvorum.rest.types import RestOptions
 from kvorum.schemas.health_issues import HealthIssue
 from kvorum.schemas.member_status import MemberStatusItem, RoleChangeItem
 from kvorum.telemetry.metrics.all_metrics import MemberMetrics
-from tests.support.memory_snapshots import MemorySnapshots
 from tests.support.node.fakes import FakeClock, RecordingPeers, options
+from tests.support.node.memory_snapshots import MemorySnapshots
 
 OPTIONS = RestOptions(version="0.1.0", key_bytes_max=64, value_bytes_max=1000, log_bytes_max=2000)
 

@@ -33,7 +33,7 @@ from kvorum.storage.datadir import DataDirectory, open_storage
 from kvorum.storage.fs import OsFileSystem
 from kvorum.telemetry.metrics.all_metrics import ServiceMetrics
 from tests.support.compiled import skip_if_compiled
-from tests.support.ports import free_port
+from tests.support.processes.ports import free_port
 
 pytestmark = pytest.mark.system
 

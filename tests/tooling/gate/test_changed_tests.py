@@ -15,7 +15,7 @@ import pytest
 
 import kvorum.cli.cluster.status as status
 from kvorum.client import claims, sharing
-from tests.support.nodes import start
+from tests.support.processes.nodes import start
 
 
 @pytest.mark.long

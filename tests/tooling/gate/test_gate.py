@@ -126,7 +126,7 @@ def test_a_run_of_other_steps_still_reports_a_failure(repository):
         ("CONTRIBUTING.md", ["first"]),
         ("tests/deploy/test_chart.py", ["first"]),
         ("deploy/values.yaml", ["first", "second"]),
-        ("tests/support/nodes.py", ["first", "second"]),
+        ("tests/support/processes/nodes.py", ["first", "second"]),
         ("service/kvorum/page.md", ["first", "second"]),
         ("Makefile", ["first", "second"]),
     ],

@@ -11,7 +11,7 @@ from kvorum.mvcc.commands import Mode, SetMode
 from kvorum.mvcc.format_level import USERS_LEVEL
 from kvorum.node.auth.admin import NewUser
 from kvorum.settings.credentials import read_users
-from tests.support.node_cluster import cluster_of
+from tests.support.node.node_cluster import cluster_of
 from tests.support.virtual_time import in_virtual_time
 
 

@@ -15,7 +15,7 @@ from kvorum.backup.location import Keys, S3Location, access_of, parse_location
 from kvorum.backup.source import open_bucket
 from kvorum.util.reporting import InvalidOption, ToolError
 from tests.support.backup.fake_node import FakeNode, serving
-from tests.support.proxy import rejecting_proxy, set_proxy_variables
+from tests.support.net.proxy import rejecting_proxy, set_proxy_variables
 
 # --- Settings from the environment -----------------------------------------------------------
 

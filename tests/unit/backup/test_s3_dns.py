@@ -10,10 +10,10 @@ from urllib3.util import Retry
 from kvorum.backup import s3
 from kvorum.backup.location import S3Location
 from kvorum.backup.s3 import Bucket, ObjectStoreError
-from tests.support.certificates import Authority
-from tests.support.fake_dns import FakeDns, Mode, fake_dns
+from tests.support.net.certificates import Authority
+from tests.support.net.fake_dns import FakeDns, Mode, fake_dns
+from tests.support.net.proxy import set_proxy_variables
 from tests.support.oidc_issuer import serving_issuer
-from tests.support.proxy import set_proxy_variables
 from tests.unit.client.byte_node import ByteNode
 
 pytestmark = [

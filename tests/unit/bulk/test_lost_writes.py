@@ -5,7 +5,7 @@ from msgspec.structs import replace
 
 from kvorum.bulk.lost_writes import KeysToReview, keys_to_review
 from kvorum.bulk.readers import LOCK_PREFIXES
-from tests.support.forks import ModelStore, merged
+from tests.support.mvcc.forks import ModelStore, merged
 
 
 @pytest.mark.parametrize(

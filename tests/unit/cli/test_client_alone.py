@@ -9,7 +9,7 @@ from typing import Any
 import pytest
 
 from kvorum.cli.arguments import NEEDS_SERVER_PACKAGE, TOPICS
-from tests.support.ports import free_port
+from tests.support.processes.ports import free_port
 
 ROOT = Path(__file__).resolve().parents[3]
 

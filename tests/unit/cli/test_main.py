@@ -10,7 +10,7 @@ import pytest
 
 from kvorum.cli.main import main
 from kvorum.cli.suggestions import _OTHER_NAMES
-from tests.support.dead_endpoint import dead_endpoint
+from tests.support.net.dead_endpoint import dead_endpoint
 
 Exits = Callable[[str, int], str]
 

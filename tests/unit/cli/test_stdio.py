@@ -6,7 +6,7 @@ import sys
 
 import pytest
 
-from tests.support.dead_endpoint import dead_endpoint
+from tests.support.net.dead_endpoint import dead_endpoint
 
 KVORUM = f"{sys.executable} -m kvorum.cli.main"
 

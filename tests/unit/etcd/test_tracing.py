@@ -10,7 +10,7 @@ import pytest
 from kvorum.etcd.gateway import GatewayMemory, JsonStreamCall, JsonUnaryCall
 from kvorum.etcd.tracing import traced
 from kvorum.net.http2.calls import CallFailed, Handlers, Status, StreamCall, UnaryCall
-from tests.support.recorded_spans import RecordedSpans
+from tests.support.telemetry.recorded_spans import RecordedSpans
 
 PATH = "/etcdserverpb.KV/Put"
 ENDINGS = pytest.mark.parametrize(

@@ -20,7 +20,7 @@ from kvorum.mvcc.commands import (
     stamped,
 )
 from kvorum.mvcc.types import ADMIN, ANONYMOUS, EVERYTHING, EXPIRY, Author, AuthorKind
-from tests.support.dated_log import (
+from tests.support.mvcc.dated_log import (
     ADMIN_SOCKET,
     ANN,
     ROOT,

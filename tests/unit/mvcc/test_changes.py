@@ -39,7 +39,7 @@ from kvorum.mvcc.commands import encode_batch as encode_entry
 from kvorum.mvcc.event_history import NOT_HELD
 from kvorum.mvcc.snapshot import BLOCK_ITEMS
 from kvorum.mvcc.state_machine import StateMachine
-from tests.support.frozen_blocks import copy_of
+from tests.support.mvcc.frozen_blocks import copy_of
 
 UNLIMITED = 1 << 64
 EPOCH_MS = 1_800_000_000_000

@@ -28,7 +28,7 @@ from kvorum.mvcc.results import branches_of, incremented_value
 from kvorum.mvcc.state_machine import StateMachine
 from kvorum.mvcc.thresholds import Thresholds
 from kvorum.mvcc.types import EVERYTHING, Record, Status
-from tests.support.frozen_blocks import copy_of, restored
+from tests.support.mvcc.frozen_blocks import copy_of, restored
 from tests.unit.mvcc.etcd_txns import batch, run
 
 KEYS = 300

@@ -22,7 +22,7 @@ from kvorum.mvcc.commands import (
 from kvorum.mvcc.format_level import NEWEST_LEVEL, USERS_LEVEL
 from kvorum.mvcc.state_machine import StateMachine
 from kvorum.mvcc.types import Outcome, Status
-from tests.support.frozen_blocks import blocks_of, restored
+from tests.support.mvcc.frozen_blocks import blocks_of, restored
 
 HOUR_MS = 3_600_000
 DELETE = Delete("gone", b"k")

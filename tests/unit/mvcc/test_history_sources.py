@@ -10,7 +10,7 @@ from kvorum.mvcc.history_sources import HistorySource, PageLimits, PastEvent
 from kvorum.mvcc.state_machine import StateMachine
 from kvorum.mvcc.thresholds import Thresholds
 from kvorum.mvcc.types import KeyRange, prefix_range, single_key
-from tests.support.dated_log import NO_LIMITS, DatedLog, blocks_of, loaded
+from tests.support.mvcc.dated_log import NO_LIMITS, DatedLog, blocks_of, loaded
 
 NAMES = (b"s/a/1", b"s/a/2", b"s/a/10", b"s/b", b"s/c", b"t")
 

@@ -22,7 +22,7 @@ from kvorum.mvcc.store import Store, StoreReads
 from kvorum.mvcc.thresholds import Thresholds
 from kvorum.mvcc.types import EVERYTHING, KeyRange
 from kvorum.util.compiling import is_compiled
-from tests.support.frozen_blocks import copy_of
+from tests.support.mvcc.frozen_blocks import copy_of
 from tests.unit.mvcc.etcd_txns import batch, run
 
 NAMES = [b"%c/%02d" % (folder, number) for folder in b"abc" for number in range(20)]

@@ -9,7 +9,7 @@ from kvorum.mvcc.commands import Introduce, RecordProgress, Stamp, encode_batch,
 from kvorum.mvcc.format_level import PROGRESS_LEVEL
 from kvorum.mvcc.member_progress import MemberProgress, Position, find_lost_progress, merge_progress
 from kvorum.mvcc.state_machine import StateMachine
-from tests.support.frozen_blocks import copy_of
+from tests.support.mvcc.frozen_blocks import copy_of
 
 
 def record(incarnation, term, index, uid="disk"):

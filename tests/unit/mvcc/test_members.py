@@ -16,7 +16,7 @@ from kvorum.mvcc.member_records import CLUSTER
 from kvorum.mvcc.members import Introductions
 from kvorum.mvcc.state_machine import StateMachine
 from kvorum.mvcc.types import MEMBER_TAKEN_MESSAGE, Introduction, Outcome, Status
-from tests.support.frozen_blocks import copy_of
+from tests.support.mvcc.frozen_blocks import copy_of
 
 STAMP = Stamp(5_000, 100, 60)
 

@@ -12,7 +12,7 @@ from kvorum.mvcc.restore import Restore
 from kvorum.mvcc.results import branches_of, incremented_value
 from kvorum.mvcc.state_machine import StateMachine
 from kvorum.mvcc.types import Branches, Incremented, Outcome, Status, missing_key_message
-from tests.support.frozen_blocks import copy_of
+from tests.support.mvcc.frozen_blocks import copy_of
 from tests.unit.mvcc.etcd_txns import run
 
 FAILS = Compare(b"none", Field.VERSION, Relation.EQUAL, 1)

@@ -36,7 +36,7 @@ from kvorum.mvcc.types import (
     prefix_range,
     single_key,
 )
-from tests.support.dated_log import NO_LIMITS, DatedLog, blocks_of, changes_of, loaded
+from tests.support.mvcc.dated_log import NO_LIMITS, DatedLog, blocks_of, changes_of, loaded
 
 KEYS = prefix_range(b"s/")
 SMALL_STEPS = Thresholds(delete_keys_max=4, step_keys=2)

@@ -33,7 +33,7 @@ from kvorum.mvcc.snapshot import (
 )
 from kvorum.mvcc.state_machine import StateMachine
 from kvorum.mvcc.store import SHARDS
-from tests.support.frozen_blocks import blocks_of, restored
+from tests.support.mvcc.frozen_blocks import blocks_of, restored
 
 STAMP = Stamp(5_000, 10_000, 60, 10_000, 60, 1 << 30)
 STAMP_WITHOUT_HISTORY = Stamp(5_000, 10_000, 60, 1, 60, 1 << 30)

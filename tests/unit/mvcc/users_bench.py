@@ -20,7 +20,7 @@ from kvorum.mvcc.commands import (
 from kvorum.mvcc.format_level import USERS_LEVEL
 from kvorum.mvcc.state_machine import StateMachine
 from kvorum.mvcc.types import KeyRange, Outcome, Status, single_key
-from tests.support import frozen_blocks
+from tests.support.mvcc import frozen_blocks
 
 ALL = KeyRange(b"", None)
 READ_A = Permission(Access.READ, single_key(b"a"))

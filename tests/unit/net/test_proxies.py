@@ -3,7 +3,7 @@
 import pytest
 
 from kvorum.net.proxies import proxy_for
-from tests.support.proxy import set_proxy_variables
+from tests.support.net.proxy import set_proxy_variables
 
 PROXY = "http://proxy.invalid:3128"
 

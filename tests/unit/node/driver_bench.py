@@ -23,7 +23,6 @@ from kvorum.raft.messages import (
 )
 from kvorum.raft.types import ORIGIN, Entry, EntryId, HardState, Index, NodeId, Term
 from kvorum.telemetry.metrics.all_metrics import MemberMetrics
-from tests.support.memory_snapshots import MemorySnapshots
 from tests.support.node.fakes import (
     OPTIONS,
     OTHER,
@@ -35,6 +34,7 @@ from tests.support.node.fakes import (
     introduced,
     settle,
 )
+from tests.support.node.memory_snapshots import MemorySnapshots
 
 M = TypeVar("M", bound=Message)
 

@@ -12,8 +12,8 @@ from kvorum.raft.membership import Membership
 from kvorum.raft.messages import ReadState
 from kvorum.raft.types import Entry, HardState, Index, Term
 from kvorum.telemetry.metrics.all_metrics import MemberMetrics
-from tests.support.memory_snapshots import MemorySnapshots
 from tests.support.node.fakes import OTHER, SELF, STAMP, THIRD, Bench, ManualLog, RecordingPeers
+from tests.support.node.memory_snapshots import MemorySnapshots
 
 NAMES: dict[str, str] = {SELF: "Node-1", OTHER: "Node-2"}
 

@@ -15,7 +15,6 @@ from kvorum.raft.membership import Membership
 from kvorum.raft.messages import InstallSnapshot, ReadState, Snapshot, StateHash
 from kvorum.raft.types import CoreOptions, EntryId, HardState, Index, NodeId, Term
 from kvorum.schemas.health_issues import LAG_MAX
-from tests.support.memory_snapshots import done
 from tests.support.node.fakes import (
     OTHER,
     SELF,
@@ -26,6 +25,7 @@ from tests.support.node.fakes import (
     options,
     settle,
 )
+from tests.support.node.memory_snapshots import done
 from tests.unit.node.service_bench import ServiceBench
 
 # --- Readiness ------------------------------------------------------------------------

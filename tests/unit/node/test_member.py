@@ -10,7 +10,7 @@ from kvorum.mvcc.state_machine import StateMachine
 from kvorum.node.kv.wiring import backup_record
 from kvorum.telemetry.metrics.store import BackupSample
 from tests.support.node.fakes import STAMP
-from tests.support.node_cluster import cluster_of
+from tests.support.node.node_cluster import cluster_of
 from tests.support.virtual_time import in_virtual_time
 
 NOTE = {"time": 1_800_000_000, "revision": 60, "bytes": 4096, "name": "x.snapshot"}

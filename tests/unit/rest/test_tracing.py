@@ -4,9 +4,9 @@ import pytest
 from litestar.types import ASGIApp, Receive, Scope, Send
 
 from kvorum.rest.middleware import TracingMiddleware
-from tests.support.recorded_spans import Recorded, RecordedSpans
 from tests.support.rest.asgi import call, scope_with_context
 from tests.support.rest.routes import find_route
+from tests.support.telemetry.recorded_spans import Recorded, RecordedSpans
 
 
 class App:

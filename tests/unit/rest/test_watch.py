@@ -13,7 +13,7 @@ from kvorum.mvcc.types import Event, Record
 from kvorum.node.kv.watches.feed import Change, Changes, FrameCache, ProgressNotifier
 from kvorum.node.kv.watches.watch import Watch
 from kvorum.rest.controllers.watch import EventFormat, WatchStream
-from tests.support.quiet_watch import QuietWatch, Value
+from tests.support.node.quiet_watch import QuietWatch, Value
 from tests.support.rest.asgi import call
 from tests.support.rest.connections import Requests, framework_app
 from tests.support.rest.fake_service import FakeService

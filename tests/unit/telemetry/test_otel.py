@@ -28,7 +28,7 @@ from kvorum.telemetry.spans import (
     parse_traceparent,
 )
 from kvorum.version import VERSION
-from tests.support.otlp_receiver import otlp_receiver
+from tests.support.telemetry.otlp_receiver import otlp_receiver
 from tests.support.wait import eventually
 from tests.unit.telemetry.tracers import OPTIONS, Collector, Traced, traced
 

@@ -11,7 +11,7 @@ from kvorum.node.kv.watches.feed import Change
 from kvorum.node.kv.watches.watch import Watch
 from kvorum.transport.pb import kvorum_pb2 as pb
 from kvorum.transport.watch import PART_BYTES, ChangeEncoder, WatchService, encode_change
-from tests.support.quiet_watch import QuietWatch, Value
+from tests.support.node.quiet_watch import QuietWatch, Value
 
 
 def record(value: bytes, revision: int = 7) -> Record:

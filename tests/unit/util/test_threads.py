@@ -7,7 +7,7 @@ import pytest
 
 from kvorum.util.dns import AddressBook, Resolver
 from kvorum.util.threads import start_thread
-from tests.support.fake_dns import fake_dns
+from tests.support.net.fake_dns import fake_dns
 
 
 @pytest.fixture(autouse=True)

@@ -7,9 +7,9 @@ from pathlib import Path
 
 import httpx
 
-from tests.support.certificates import Authority
-from tests.support.nodes import PodCluster
-from tests.support.ports import free_port
+from tests.support.net.certificates import Authority
+from tests.support.processes.nodes import PodCluster
+from tests.support.processes.ports import free_port
 from tests.support.wait import eventually
 
 NODES = range(3)

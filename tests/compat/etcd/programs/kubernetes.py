@@ -8,8 +8,8 @@ from pathlib import Path
 import httpx
 
 from bench.programs import pinned_program
-from tests.support.certificates import Authority
-from tests.support.ports import free_port
+from tests.support.net.certificates import Authority
+from tests.support.processes.ports import free_port
 from tests.support.wait import eventually
 from tools.pinned_programs import KUBERNETES
 

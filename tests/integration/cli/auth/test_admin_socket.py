@@ -9,7 +9,7 @@ import pytest
 
 from kvorum.client import AsyncClient, Unavailable
 from tests.support.cli.command_line import CommandLine
-from tests.support.nodes import NodeProcess
+from tests.support.processes.nodes import NodeProcess
 
 
 @pytest.fixture

@@ -11,7 +11,6 @@ from kvorum.cli.auth.applications import Application
 from kvorum.cli.auth.auth_apply import Planner
 from kvorum.client import Client, NotSignedIn, PermissionDenied
 from tests.support.cli.command_line import CommandLine, Ran
-from tests.support.nodes import NodeProcess
 from tests.support.oidc_issuer import (
     DISCOVERY,
     JWKS,
@@ -20,6 +19,7 @@ from tests.support.oidc_issuer import (
     SigningKey,
     serving_issuer,
 )
+from tests.support.processes.nodes import NodeProcess
 from tests.support.wait import eventually
 
 PASSWORD = "correct horse battery"

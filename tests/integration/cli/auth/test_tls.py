@@ -5,10 +5,10 @@ from pathlib import Path
 
 import pytest
 
-from tests.support.certificates import Authority
 from tests.support.cli.command_line import CommandLine
-from tests.support.nodes import NodeProcess
-from tests.support.ports import free_port
+from tests.support.net.certificates import Authority
+from tests.support.processes.nodes import NodeProcess
+from tests.support.processes.ports import free_port
 
 
 @pytest.fixture

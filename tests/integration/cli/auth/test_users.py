@@ -10,9 +10,9 @@ import pytest
 
 from kvorum.cli.parsers.cluster import AUTH
 from kvorum.client import Client, PermissionDenied
-from tests.support.certificates import Authority
 from tests.support.cli.command_line import CommandLine, ended, line_of, pasted
-from tests.support.nodes import NodeProcess
+from tests.support.net.certificates import Authority
+from tests.support.processes.nodes import NodeProcess
 from tests.support.wait import eventually
 
 ROOT, ANN = "correct horse battery", "incorrect donkey battery"

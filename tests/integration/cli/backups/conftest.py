@@ -10,7 +10,7 @@ from urllib3.util import Retry
 from kvorum.client import Client
 from tests.support.backup.s3_server import S3Server, TestBucket, s3_server
 from tests.support.cli.command_line import CommandLine
-from tests.support.nodes import NodeProcess
+from tests.support.processes.nodes import NodeProcess
 
 PATIENT = {
     "BROADCAST_TIME_MS": "50",

@@ -21,8 +21,8 @@ from tests.integration.cli.backups.conftest import PATIENT
 from tests.support.backup.following import Follower, await_revision, exported, following, offline
 from tests.support.backup.s3_server import Fault, TestBucket
 from tests.support.cli.command_line import CommandLine, Ran
-from tests.support.nodes import NodeProcess, ProcessCluster
-from tests.support.ports import free_port
+from tests.support.processes.nodes import NodeProcess, ProcessCluster
+from tests.support.processes.ports import free_port
 from tests.support.storage.logs import flipped
 from tests.support.wait import eventually
 

@@ -6,7 +6,7 @@ import time
 from pathlib import Path
 
 from tests.support.cli.command_line import CommandLine
-from tests.support.nodes import NodeProcess
+from tests.support.processes.nodes import NodeProcess
 
 SHAPE = re.compile(r"kvorum-\d{8}T\d{6}Z-r\d+\.snapshot")
 

@@ -30,8 +30,8 @@ from tests.support.backup.packings import PACKINGS
 from tests.support.backup.s3_server import TestBucket
 from tests.support.cli.command_line import CommandLine
 from tests.support.etcd.recorded_snapshots import RECORDED
-from tests.support.nodes import NodeProcess, ProcessCluster
-from tests.support.ports import free_port
+from tests.support.processes.nodes import NodeProcess, ProcessCluster
+from tests.support.processes.ports import free_port
 from tests.support.wait import eventually
 
 SMALL_LOG = {"WAL_SEGMENT_BYTES": "65536"}

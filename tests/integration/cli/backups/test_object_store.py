@@ -15,7 +15,7 @@ from werkzeug.wrappers import Request
 from tests.support.backup.fake_node import FakeNode, serving
 from tests.support.backup.s3_server import SECRET_KEY, Fault, S3Server, TestBucket
 from tests.support.cli.command_line import CommandLine, ended
-from tests.support.nodes import NodeProcess
+from tests.support.processes.nodes import NodeProcess
 from tests.support.storage.logs import flipped
 
 TOKEN = "a-token-of-kubernetes"

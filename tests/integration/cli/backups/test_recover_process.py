@@ -8,8 +8,8 @@ from pathlib import Path
 import pytest
 
 from tests.support.cli.command_line import kvorum
-from tests.support.nodes import NodeProcess
-from tests.support.ports import free_port
+from tests.support.processes.nodes import NodeProcess
+from tests.support.processes.ports import free_port
 
 
 @pytest.fixture

@@ -18,7 +18,7 @@ from tests.faults.chaos.places import why_no_tmpfs
 from tests.support.backup.directories import served, write
 from tests.support.backup.following import offline
 from tests.support.cli.command_line import CommandLine
-from tests.support.nodes import NodeProcess, ProcessCluster
+from tests.support.processes.nodes import NodeProcess, ProcessCluster
 from tests.support.wait import eventually
 
 GUIDES = Path(__file__).parents[4] / "docs/how-to"

@@ -8,7 +8,7 @@ from tests.integration.cli.backups.conftest import PATIENT
 from tests.support.backup.directories import served, write
 from tests.support.backup.following import await_revision, following
 from tests.support.cli.command_line import CommandLine
-from tests.support.nodes import NodeProcess
+from tests.support.processes.nodes import NodeProcess
 from tests.support.wait import eventually
 
 MARGIN = timedelta(seconds=3)

@@ -16,7 +16,7 @@ from tests.support.backup.following import await_revision, exported, following, 
 from tests.support.backup.real_stores import KMS_KEY, RealStore, running_minio, running_seaweedfs
 from tests.support.backup.s3_server import ACCESS_KEY, SECRET_KEY
 from tests.support.cli.command_line import CommandLine
-from tests.support.nodes import NodeProcess
+from tests.support.processes.nodes import NodeProcess
 
 BUCKETS = [
     ("minio", "plain"),

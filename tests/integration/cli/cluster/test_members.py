@@ -17,7 +17,7 @@ from kvorum.cli.stdio import Console
 from kvorum.errors import NoLeader
 from tests.integration.rest.server import serving
 from tests.support.cli.command_line import Ran, Terminal
-from tests.support.dead_endpoint import dead_endpoint
+from tests.support.net.dead_endpoint import dead_endpoint
 from tests.support.rest.fake_service import FakeService
 
 

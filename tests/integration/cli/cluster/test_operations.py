@@ -13,8 +13,8 @@ from kvorum.cli.cluster.check import Plan, check_cluster
 from kvorum.cli.cluster.node_metrics import Metrics, NodeSample
 from kvorum.client import AsyncClient
 from tests.support.cli.command_line import kvorum
-from tests.support.nodes import NodeProcess
-from tests.support.ports import free_port
+from tests.support.processes.nodes import NodeProcess
+from tests.support.processes.ports import free_port
 from tests.support.wait import eventually
 
 

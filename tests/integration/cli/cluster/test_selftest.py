@@ -9,8 +9,8 @@ import pytest
 from kvorum.cli.cluster.selftest import SmokeTest
 from kvorum.client import AsyncClient
 from tests.support.cli.command_line import CommandLine, line_of
-from tests.support.dead_endpoint import dead_endpoint
-from tests.support.nodes import NodeProcess
+from tests.support.net.dead_endpoint import dead_endpoint
+from tests.support.processes.nodes import NodeProcess
 from tests.support.wait import eventually
 
 

@@ -7,7 +7,7 @@ from uuid import uuid4
 import pytest
 
 from tests.support.cli.command_line import CommandLine
-from tests.support.nodes import NodeProcess
+from tests.support.processes.nodes import NodeProcess
 
 
 @pytest.fixture(scope="session")

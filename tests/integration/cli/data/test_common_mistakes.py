@@ -6,8 +6,8 @@ from pathlib import Path
 import pytest
 
 from tests.support.cli.command_line import CommandLine, ended
-from tests.support.nodes import NodeProcess
-from tests.support.tls_proxy import make_certificate, tls_proxy
+from tests.support.net.tls_proxy import make_certificate, tls_proxy
+from tests.support.processes.nodes import NodeProcess
 
 
 class TestGetPrefix:

@@ -16,8 +16,8 @@ import pytest
 
 from kvorum.bulk.import_batches import SUFFIX, Failure, ImportState, job_of, save_state
 from tests.support.cli.command_line import CommandLine, ended
-from tests.support.nodes import NodeProcess
-from tests.support.ports import free_port
+from tests.support.processes.nodes import NodeProcess
+from tests.support.processes.ports import free_port
 from tests.support.wait import eventually
 
 

@@ -12,7 +12,7 @@ from kvorum.client.request import Response
 from kvorum.client.wire import calls
 from kvorum.client.wire.history_calls import ChangesPage
 from tests.support.cli.command_line import CommandLine
-from tests.support.nodes import NodeProcess
+from tests.support.processes.nodes import NodeProcess
 from tests.support.wait import eventually
 
 

@@ -10,7 +10,7 @@ from pathlib import Path
 import pytest
 
 from tests.support.cli.command_line import CommandLine
-from tests.support.nodes import NodeProcess
+from tests.support.processes.nodes import NodeProcess
 
 
 def json_error(text: str) -> tuple[str, int]:

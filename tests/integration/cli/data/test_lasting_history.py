@@ -12,9 +12,9 @@ import pytest
 
 from kvorum.client import Client
 from tests.support.cli.command_line import CommandLine
-from tests.support.nodes import NodeProcess, ProcessCluster
-from tests.support.plain_http import NO_TLS
-from tests.support.ports import free_port
+from tests.support.net.plain_http import NO_TLS
+from tests.support.processes.nodes import NodeProcess, ProcessCluster
+from tests.support.processes.ports import free_port
 from tests.support.wait import eventually
 
 PASSWORD = "correct horse battery"

@@ -10,9 +10,9 @@ import pytest
 from kvorum.client import Client
 from kvorum.client.txn import put
 from tests.support.cli.command_line import CommandLine
-from tests.support.nodes import NodeProcess
-from tests.support.plain_http import NO_TLS
-from tests.support.ports import free_port
+from tests.support.net.plain_http import NO_TLS
+from tests.support.processes.nodes import NodeProcess
+from tests.support.processes.ports import free_port
 
 PREFIX = "я" * 2047
 """In a URL, each of its bytes takes three."""

@@ -13,7 +13,7 @@ import pytest
 from kvorum.client import AsyncClient, Client
 from kvorum.client.txn import put
 from tests.support.cli.command_line import CommandLine, pasted
-from tests.support.nodes import NodeProcess
+from tests.support.processes.nodes import NodeProcess
 from tests.support.wait import eventually
 
 SECRET = "the-leaked-password"

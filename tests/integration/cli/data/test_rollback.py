@@ -15,7 +15,7 @@ from kvorum.client.tool_client import ToolClient
 from kvorum.client.txn import delete, put
 from kvorum.client.wire import calls
 from tests.support.cli.command_line import CommandLine
-from tests.support.nodes import NodeProcess
+from tests.support.processes.nodes import NodeProcess
 
 VALUES = (
     (b"1.10", "application/json"),

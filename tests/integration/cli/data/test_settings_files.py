@@ -13,7 +13,7 @@ from kvorum.bulk.replacing import replace
 from kvorum.client import Client
 from kvorum.util.reporting import ToolError
 from tests.support.cli.command_line import CommandLine
-from tests.support.nodes import NodeProcess
+from tests.support.processes.nodes import NodeProcess
 
 Load = Callable[..., Any]
 

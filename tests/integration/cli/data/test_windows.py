@@ -5,7 +5,7 @@ import subprocess
 import sys
 from pathlib import Path
 
-from tests.support.nodes import NodeProcess
+from tests.support.processes.nodes import NodeProcess
 
 # The libraries are imported first, because they must use this system's real interfaces.
 AS_ON_WINDOWS = """

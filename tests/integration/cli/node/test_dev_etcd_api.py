@@ -8,8 +8,8 @@ from pathlib import Path
 
 import httpx
 
-from tests.support.nodes import EXIT_S_MAX, NodeProcess
-from tests.support.plain_http import NO_TLS
+from tests.support.net.plain_http import NO_TLS
+from tests.support.processes.nodes import EXIT_S_MAX, NodeProcess
 from tests.support.wait import eventually
 
 

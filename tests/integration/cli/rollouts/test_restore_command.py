@@ -19,10 +19,10 @@ from kvorum.restore import job
 from kvorum.restore.advice import GUIDE
 from kvorum.restore.participant import LEASE_S
 from tests.support.cli.command_line import CommandLine, ended
-from tests.support.nodes import PodCluster
-from tests.support.ports import free_port
-from tests.support.restore_in_place import PASSWORDS, Release, save_backup
-from tests.support.restore_jobs import Jobs, arguments_of
+from tests.support.processes.nodes import PodCluster
+from tests.support.processes.ports import free_port
+from tests.support.processes.restore_in_place import PASSWORDS, Release, save_backup
+from tests.support.processes.restore_jobs import Jobs, arguments_of
 from tests.support.wait import eventually
 from tools.generated_files import ROOT
 

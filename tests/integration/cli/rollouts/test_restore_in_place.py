@@ -16,8 +16,8 @@ from kvorum.client import Client
 from kvorum.restore import job
 from kvorum.storage.layout import MISMATCH
 from tests.support.cli.command_line import CommandLine
-from tests.support.nodes import NodeProcess, PodCluster
-from tests.support.restore_in_place import PASSWORDS, Release, save_backup
+from tests.support.processes.nodes import NodeProcess, PodCluster
+from tests.support.processes.restore_in_place import PASSWORDS, Release, save_backup
 from tests.support.wait import eventually
 
 ETCD_SNAPSHOT = Path(__file__).parents[3] / "compat/etcd/snapshots/3.5.16.db.gz"

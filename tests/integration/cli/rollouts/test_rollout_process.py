@@ -10,8 +10,8 @@ import httpx
 import pytest
 
 from tests.support.cli.command_line import CommandLine, Ran
-from tests.support.nodes import PodCluster
-from tests.support.plain_http import NO_TLS
+from tests.support.net.plain_http import NO_TLS
+from tests.support.processes.nodes import PodCluster
 from tests.support.wait import eventually
 
 

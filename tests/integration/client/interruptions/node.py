@@ -18,7 +18,7 @@ from kvorum.rest.api import create_api
 from kvorum.rest.app import create_app
 from kvorum.rest.types import RestOptions
 from kvorum.testing.virtual_time import VirtualTimeLoop
-from tests.support.node_cluster import RunningNode, cluster_of
+from tests.support.node.node_cluster import RunningNode, cluster_of
 
 _TIMING: dict[str, Any] = {
     "tick_s": 0.25,

@@ -20,7 +20,7 @@ from kvorum.storage.new_file import UNFINISHED
 from tests.support.backup.fake_node import FakeNode, serving
 from tests.support.backup.sample_state import a_machine
 from tests.support.cli.snapshot_commands import kvorum, write_backup
-from tests.support.dead_endpoint import dead_endpoint
+from tests.support.net.dead_endpoint import dead_endpoint
 from tests.support.storage.logs import flipped
 from tests.unit.mvcc.users_bench import UsersBench
 

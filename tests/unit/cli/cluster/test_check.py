@@ -37,7 +37,7 @@ from kvorum.client.errors import Full
 from kvorum.client.request import Response
 from kvorum.testing.memory_fs import MemoryFileSystem
 from tests.support.cli.command_line import CommandLine
-from tests.support.dead_endpoint import dead_endpoint
+from tests.support.net.dead_endpoint import dead_endpoint
 from tests.support.storage.snaps import fails_with
 
 INFINITE = float("inf")

@@ -12,9 +12,9 @@ import pytest
 
 from kvorum.client import AsyncClient
 from kvorum.client.state import tls_context
-from tests.support.certificates import Authority, PairFiles, check_strictly
 from tests.support.client.http_node import EchoServer
 from tests.support.client.scripted import client_of, entered, first_of, settled
+from tests.support.net.certificates import Authority, PairFiles, check_strictly
 
 pytestmark = pytest.mark.usefixtures("virtual_clock")
 

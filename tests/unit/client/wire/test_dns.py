@@ -13,11 +13,11 @@ from kvorum.client.aio import pool as aio_pool
 from kvorum.client.sync import pool as sync_pool
 from kvorum.client.wire.http import CONNECTING_MAX
 from kvorum.util.dns import THREADS_MAX
-from tests.support.certificates import Authority
 from tests.support.client.http_node import EchoServer
 from tests.support.client.scripted import call, client_of, entered, settled
 from tests.support.client.tagged_node import TaggedNode, tagged_node
-from tests.support.fake_dns import FakeDns, Mode, fake_dns
+from tests.support.net.certificates import Authority
+from tests.support.net.fake_dns import FakeDns, Mode, fake_dns
 from tests.support.wait import soon
 
 pytestmark = pytest.mark.usefixtures("virtual_clock")

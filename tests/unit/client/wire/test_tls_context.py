@@ -7,7 +7,7 @@ import pytest
 
 from kvorum.client.errors import InvalidRequest
 from kvorum.client.state import tls_context
-from tests.support.certificates import Authority
+from tests.support.net.certificates import Authority
 
 HTTPS = ("http://a:1", "https://b:2")
 

@@ -11,7 +11,7 @@ from cryptography.x509.oid import ExtensionOID
 
 from kvorum.errors import StartError
 from kvorum.net.tls.certificates import Certificates, Files
-from tests.support.certificates import Authority, PairFiles, check_strictly
+from tests.support.net.certificates import Authority, PairFiles, check_strictly
 
 DAY_S = 86_400
 

@@ -14,7 +14,7 @@ import pytest
 from kvorum.net.tls.certificates import Certificates, Files
 from kvorum.net.tls.connection import EVERY_S, SHARE_S, Gate, Handshakes, Rules, dial
 from kvorum.net.tls.peer_certificate import certificate_of
-from tests.support.certificates import Authority
+from tests.support.net.certificates import Authority
 
 # --- TLS and plain text on one port -----------------------------------------------------
 

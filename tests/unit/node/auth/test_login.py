@@ -45,7 +45,7 @@ from kvorum.node.auth.login_throttle import (
 from kvorum.node.auth.permissions import UserPermissions
 from kvorum.node.auth.security import digest_of, token_text
 from kvorum.node.types import Identity
-from tests.support.fake_history import HubKit
+from tests.support.node.fake_history import HubKit
 from tests.support.node.fakes import STAMP, Bench, FakeClock, node_context
 from tests.unit.mvcc.users_bench import UsersBench
 

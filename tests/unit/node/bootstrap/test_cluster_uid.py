@@ -3,7 +3,7 @@
 from kvorum.mvcc.format_level import CLUSTER_UID_LEVEL
 from kvorum.node.bootstrap.cluster_uid import NO_TAG
 from kvorum.storage.layout import bootstrap_cluster_id
-from tests.support.node_cluster import NodeCluster, cluster_of
+from tests.support.node.node_cluster import NodeCluster, cluster_of
 from tests.support.virtual_time import in_virtual_time
 
 CLUSTER = bootstrap_cluster_id(("n1", "n2", "n3")).encode()

@@ -42,7 +42,6 @@ from kvorum.raft.messages import (
 from kvorum.raft.types import EntryId, HardState, Index, Term
 from kvorum.storage.datadir import Storage, open_storage
 from kvorum.testing.memory_fs import MemoryFileSystem, no_fault
-from tests.support.memory_snapshots import MemorySnapshots, done, failed
 from tests.support.node.fakes import (
     OPTIONS,
     OTHER,
@@ -54,6 +53,7 @@ from tests.support.node.fakes import (
     node_context,
     settle,
 )
+from tests.support.node.memory_snapshots import MemorySnapshots, done, failed
 from tests.support.raft.cores import make_leader
 from tests.support.storage.inline_worker import InlineWorker
 from tests.support.storage.logs import entry, flipped, state

@@ -23,7 +23,7 @@ from kvorum.raft.messages import AppendEntries, AppendResponse, Propose
 from kvorum.raft.types import Entry, EntryId, EntryKind, Index, NodeId, Term, Ticket
 from kvorum.telemetry.spans import LINKS_MAX, Subject, TraceNote
 from tests.support.node.fakes import OTHER, Bench, batch, entry, node_context
-from tests.support.recorded_spans import Recorded, RecordedSpans
+from tests.support.telemetry.recorded_spans import Recorded, RecordedSpans
 from tests.unit.node.driver_bench import DriverBench, append_from
 
 # --- Span tables ----------------------------------------------------------------------

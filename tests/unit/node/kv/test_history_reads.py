@@ -11,7 +11,7 @@ from kvorum.mvcc.history_sources import PageLimits, WindowSource
 from kvorum.mvcc.store import Store
 from kvorum.mvcc.types import EVERYTHING, prefix_range
 from kvorum.node.types import Age, ChangesQuery, ChangesRead
-from tests.support.node_cluster import RunningNode, cluster_of
+from tests.support.node.node_cluster import RunningNode, cluster_of
 
 
 @pytest.mark.parametrize(

@@ -41,8 +41,8 @@ from kvorum.node.status.overview import Overviews
 from kvorum.raft.membership import Membership
 from kvorum.schemas.health_issues import Kind
 from kvorum.telemetry.metrics.all_metrics import MemberMetrics
-from tests.support.memory_snapshots import MemorySnapshots
 from tests.support.node.fakes import OTHER, SELF, FakeClock, ManualLog, RecordingPeers, options
+from tests.support.node.memory_snapshots import MemorySnapshots
 
 LEAKER, NEIGHBOUR = "10.0.0.1:1", "10.0.0.1:2"
 MIB = 1 << 20

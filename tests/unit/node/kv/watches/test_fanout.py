@@ -13,7 +13,7 @@ from kvorum.node.kv.watches import hub as watch_hub
 from kvorum.node.kv.watches.fanout import FeedIndex
 from kvorum.node.kv.watches.feed import Change, Selector
 from kvorum.node.kv.watches.watch import Watch
-from tests.support.fake_history import HubKit
+from tests.support.node.fake_history import HubKit
 
 LONG_S = 30
 ALL = prefix_range(b"")

@@ -14,7 +14,7 @@ from kvorum.node.kv.watches.feed import (
     is_cacheable,
 )
 from kvorum.node.options import WATCH_SLICE_EVENTS
-from tests.support.fake_history import FakeHistory
+from tests.support.node.fake_history import FakeHistory
 
 ALL = Selector(prefix_range(b""))
 

@@ -10,7 +10,7 @@ from kvorum.mvcc.types import KeyRange, prefix_range, single_key
 from kvorum.node.kv.watches.feed import TAKE_CHANGES_MAX
 from kvorum.node.kv.watches.hub import READS_PER_STEP, WAKES_PER_STEP
 from kvorum.node.kv.watches.watch import Watch
-from tests.support.fake_history import HubKit
+from tests.support.node.fake_history import HubKit
 from tests.support.wait import soon
 from tests.unit.node.kv.watches.watch_readers import ALL, LONG_S, ended, revisions, take
 

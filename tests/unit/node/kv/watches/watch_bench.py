@@ -11,7 +11,7 @@ from contextlib import contextmanager
 
 from kvorum.mvcc.types import KeyRange, prefix_range, single_key
 from kvorum.node.kv.watches.watch import Watch
-from tests.support.fake_history import HubKit
+from tests.support.node.fake_history import HubKit
 
 WATCHES = 10_000
 EVENTS = 20_000

@@ -1,0 +1,149 @@
+"""A new cluster has its format level from the first write on, although members are absent.
+
+Time is virtual, so sleeps only order events.
+"""
+
+import asyncio
+from collections.abc import AsyncIterator
+from contextlib import asynccontextmanager
+
+import pytest
+
+from kvorum.mvcc.format_level import NEW_CLUSTER_LEVEL
+from kvorum.raft.messages import AppendEntries, Message
+from kvorum.raft.types import EntryKind, NodeId, Role
+from kvorum.restore.load import load_backup, new_restore_id, restore_backup
+from kvorum.testing.memory_fs import MemoryFileSystem
+from kvorum.testing.sim_backups import read_backup
+from kvorum.testing.sim_boot import DATA, SEGMENT_BYTES
+from tests.integration.node.clients import assert_same_state, write
+from tests.support.node.node_cluster import DEFAULT_TIMING, NodeCluster, cluster_of
+from tests.support.virtual_time import in_virtual_time
+
+LONG_S = 5.0
+OLD_LEVEL = NEW_CLUSTER_LEVEL - 1
+
+
+@asynccontextmanager
+async def three_of_five(**changes: object) -> AsyncIterator[NodeCluster]:
+    async with cluster_of(5, **DEFAULT_TIMING, **changes) as cluster:
+        cluster.crash(*cluster.ids[3:])
+        yield cluster
+
+
+def levels(cluster: NodeCluster) -> set[int]:
+    return {node.machine.level for node in cluster.running.values()}
+
+
+async def assert_writes_have_a_time(cluster: NodeCluster, request_id: str) -> None:
+    """Write through each running node at once, so that the writes wait for the election."""
+    writes = [write(cluster, node, b"k", b"1", f"{request_id} {node}") for node in cluster.running]
+    outcomes = await asyncio.gather(*writes)
+    await cluster.level()
+    for node in cluster.running.values():
+        for outcome in outcomes:
+            assert node.machine._attributions.find(outcome.revision) is not None
+
+
+@in_virtual_time
+async def test_the_first_writes_have_a_time_also_after_a_restart() -> None:
+    async with three_of_five() as cluster:
+        await assert_writes_have_a_time(cluster, "first")
+        await cluster.restart(*cluster.ids[:3])
+        await assert_writes_have_a_time(cluster, "before the log is applied again")
+        await cluster.start(*cluster.ids[3:])
+        await assert_same_state(cluster)
+        assert levels(cluster) == {NEW_CLUSTER_LEVEL}
+
+
+@in_virtual_time
+async def test_a_second_leader_chooses_the_level_if_the_first_could_not_replicate_it() -> None:
+    def has_level(message: Message) -> bool:
+        entries = message.entries if isinstance(message, AppendEntries) else ()
+        return any(entry.kind is EntryKind.LEVEL for entry in entries)
+
+    def leaders() -> list[NodeId]:
+        return [
+            name for name, node in cluster.running.items() if node.core.state.role is Role.LEADER
+        ]
+
+    async with three_of_five(append_bytes_max=0) as cluster:  # One entry per message.
+        await cluster.start(cluster.ids[3])
+        cluster.network.hold(has_level)
+        await cluster.until(lambda: all(n.core.state.log.stable for n in cluster.running.values()))
+        cluster.crash(*leaders())
+        cluster.network.drop_held()
+        assert {node.core.state.log.last_index for node in cluster.running.values()} == {1}
+        await assert_writes_have_a_time(cluster, "first")
+
+
+@in_virtual_time
+async def test_a_connected_older_member_keeps_the_level_down_also_when_it_is_away() -> None:
+    async with three_of_five() as cluster:
+        old = cluster.ids[3]
+        await cluster.start(old, level_max=OLD_LEVEL)
+        await cluster.until(lambda: levels(cluster) == {OLD_LEVEL})
+        cluster.crash(old)
+        await cluster.restart(*cluster.ids[:3])
+        await asyncio.sleep(LONG_S)
+        assert levels(cluster) == {OLD_LEVEL}
+
+
+@pytest.mark.parametrize("snapshot_entries", [3, 1000], ids=["from a snapshot", "from the log"])
+@in_virtual_time
+async def test_an_existing_cluster_waits_for_absent_members(snapshot_entries: int) -> None:
+    options = {"snapshot_entries": snapshot_entries, "snapshot_keep_entries": 0}
+    async with three_of_five(level_max=OLD_LEVEL, **options) as cluster:
+        await asyncio.sleep(LONG_S)
+        await cluster.restart(*cluster.ids[:3], level_max=NEW_CLUSTER_LEVEL)
+        await asyncio.sleep(LONG_S)
+        assert levels(cluster) == {OLD_LEVEL}
+        await cluster.start(*cluster.ids[3:], level_max=NEW_CLUSTER_LEVEL)
+        await cluster.until(lambda: levels(cluster) == {NEW_CLUSTER_LEVEL})
+
+
+@pytest.mark.parametrize("has_restarted", [False, True])
+@in_virtual_time
+async def test_an_older_node_that_comes_later_is_told_to_upgrade(has_restarted: bool) -> None:
+    """Restarted nodes must reject it before they have a leader, and have applied their logs."""
+    async with three_of_five() as cluster:
+        await assert_writes_have_a_time(cluster, "first")
+        if has_restarted:
+            cluster.crash(*cluster.ids[:3])
+            await cluster.start(*cluster.ids[:2])
+        old = cluster.ids[3]
+        await cluster.start(old, level_max=OLD_LEVEL)
+        await asyncio.sleep(LONG_S)
+        assert "upgrade it" in cluster[old].member.leadership.rejection
+        assert cluster[old].core.state.log.last_index == 0
+        if has_restarted:
+            await cluster.start(cluster.ids[2])
+        await cluster.restart(old)
+        await assert_same_state(cluster)
+
+
+@in_virtual_time
+async def test_a_restored_cluster_is_new_too() -> None:
+    async with three_of_five() as cluster:
+        await assert_writes_have_a_time(cluster, "first")
+        files = MemoryFileSystem()
+        files.replace(DATA, await read_backup(cluster[await cluster.leader()].service))
+        cluster.crash(*cluster.ids[:3])
+        restore_id = new_restore_id(1_800_000_000_000_000, 1)
+        for node in cluster.ids[:3]:
+            cluster.machines[node].wipe(node)
+            restore_backup(
+                cluster.disks[node].fs,
+                load_backup(files, DATA, lambda _done, _total: None),
+                DATA,
+                node_id=node,
+                address=node,
+                members=cluster.ids,
+                uid=node,
+                bump_revision=0,
+                restore_id=restore_id,
+                with_users=True,
+                segment_bytes=SEGMENT_BYTES,
+            )
+        await cluster.start(*cluster.ids[:3])
+        await assert_writes_have_a_time(cluster, "restored")

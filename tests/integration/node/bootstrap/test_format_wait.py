@@ -1,0 +1,86 @@
+"""Requests that need a newer format level wait for a raise that is under way."""
+
+import asyncio
+from base64 import b64encode
+from collections.abc import AsyncIterator, Awaitable, Callable
+from contextlib import asynccontextmanager
+
+import pytest
+
+from kvorum.errors import Conflict, Rejected
+from kvorum.etcd.pb import etcd_pb2 as pb
+from kvorum.mvcc.commands import AddUser
+from kvorum.mvcc.format_level import FIRST_LEVEL
+from kvorum.net.http2.calls import CallFailed
+from kvorum.raft.membership import Move
+from tests.integration.etcd.secured_node import SecuredNode
+from tests.integration.node.clients import write
+from tests.support.node.node_cluster import NodeCluster, RunningNode, cluster_of
+from tests.support.virtual_time import in_virtual_time
+
+Request = Callable[[RunningNode], Awaitable[object]]
+BCRYPT_HASH = b64encode(b"$2a$04$" + b"a" * 53).decode()
+
+
+async def set_hashed_password(node: RunningNode) -> None:
+    change = pb.AuthUserChangePasswordRequest(name="ann", hashedPassword=BCRYPT_HASH)
+    with pytest.raises(CallFailed, match="user name not found"):
+        await SecuredNode(node.member.auth).ask("UserChangePassword", "stranger", change)
+
+
+REQUESTS: dict[str, Request] = {
+    "user": lambda node: node.service.users.change(AddUser("ann")),
+    "increment": lambda node: node.service.increment("r", b"n", 1),
+    "increment with a TTL": lambda node: node.service.increment("r", b"n", 1, 5000),
+    "alarm": lambda node: node.service.set_alarm("r", 1, is_on=True),
+    "move": lambda node: node.service.change_members(Move(node.id, "elsewhere:1")),
+}
+
+
+@asynccontextmanager
+async def before_the_raise(third_level: int) -> AsyncIterator[tuple[NodeCluster, RunningNode]]:
+    """Run an upgraded cluster whose third member reports this level, or 0 if it is down."""
+    async with cluster_of(3, request_timeout_s=5.0) as cluster:
+        await cluster.restart(level_max=FIRST_LEVEL)
+        await write(cluster, await cluster.leader(), b"k", b"1", "before the upgrade")
+        await cluster.level()
+        cluster.crash(*cluster.ids)
+        await cluster.start(*cluster.ids[:2])
+        if third_level:
+            await cluster.start(cluster.ids[2], level_max=third_level)
+        follower = cluster[cluster.others(await cluster.leader())[0]]
+        assert follower.machine.level == FIRST_LEVEL
+        yield cluster, follower
+
+
+@pytest.mark.parametrize("send", [*REQUESTS.values(), set_hashed_password])
+@in_virtual_time
+async def test_a_request_waits_while_the_last_member_connects(send: Request) -> None:
+    async with before_the_raise(0) as (cluster, follower):
+        sending = asyncio.ensure_future(send(follower))
+        await asyncio.sleep(0.5)
+        await cluster.start(cluster.ids[2])
+        await sending
+
+
+@pytest.mark.parametrize("name", REQUESTS)
+@pytest.mark.parametrize(
+    ("third_level", "timeout_s", "reason"),
+    [(FIRST_LEVEL, 0.1, "n3 runs a release without"), (0, 2.1, "n3 is not connected")],
+)
+@in_virtual_time
+async def test_a_request_fails_if_a_member_prevents_the_raise(
+    name: str, third_level: int, timeout_s: float, reason: str
+) -> None:
+    async with before_the_raise(third_level) as (_, follower), asyncio.timeout(timeout_s):
+        with pytest.raises(Conflict, match=reason):
+            await REQUESTS[name](follower)
+
+
+@in_virtual_time
+async def test_a_request_can_be_retried_if_the_raise_takes_too_long() -> None:
+    async with before_the_raise(0) as (cluster, follower), asyncio.timeout(5.1):
+        cluster.network.cut([await cluster.leader()], [cluster.ids[2]])
+        await cluster.start(cluster.ids[2])
+        with pytest.raises(Rejected, match="still upgrading"):
+            await REQUESTS["user"](follower)
