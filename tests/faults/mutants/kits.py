@@ -10,7 +10,6 @@ from kvorum.testing.sim_cluster import ClusterOptions
 from kvorum.testing.sim_faults import FaultOptions
 from kvorum.testing.simulate import run_seed
 from kvorum.testing.simulation import Focus, Report
-from kvorum.testing.workloads.late_attempts import LateAttempts
 from tests.faults.accidents import sample
 from tests.faults.exploration.bounds import Bounds
 from tests.faults.exploration.search import Search
@@ -27,6 +26,7 @@ from tests.faults.mutants.twin_kit import compare
 from tests.faults.mutants.workload_kits import WORKLOAD_KITS
 from tests.faults.simulation import correlated_faults
 from tests.faults.simulation.copy_scenarios import play_one
+from tests.faults.simulation.workloads.late_attempts import LateAttempts
 from tests.support.raft.chaos import Chaos, long_schedule
 from tests.support.records.scenarios import play_accidents, play_slow_cluster
 

@@ -14,15 +14,15 @@ from kvorum.node.consensus.proposals import PendingWrites
 from kvorum.testing.sim_faults import FaultOptions
 from kvorum.testing.simulation import Focus, Report, run_seed
 from kvorum.testing.workloads.base import Workload
-from kvorum.testing.workloads.deadlines import (
+from kvorum.testing.workloads.stale_age import DeposedLeader
+from tests.faults.mutants.mutant import Edit, Mutant
+from tests.faults.mutants.workload_kits import CLUSTER
+from tests.faults.simulation.workloads.deadlines import (
     AbandonedLeases,
     BlockedWrites,
     EarlyRequests,
     ManyRenewals,
 )
-from kvorum.testing.workloads.stale_age import DeposedLeader
-from tests.faults.mutants.mutant import Edit, Mutant
-from tests.faults.mutants.workload_kits import CLUSTER
 
 
 def without_faults(workload: type[Workload], seconds: float, nodes: int, seed: int) -> Report:
