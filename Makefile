@@ -76,7 +76,7 @@ test-long: setup programs ## tests that are too slow for CI, then `make accident
 	$(if $(ARGS),,@$(MAKE) --no-print-directory accidents)
 
 # A release is recorded after its gate, so the newest record is that of the last release.
-PRINT_LAST_RELEASE := from tests.compat.released.kept import COMMITS; print(COMMITS[-1].name)
+PRINT_LAST_RELEASE := from tests.compat.released.kept import COMMIT_OF, COMMITS; print(COMMIT_OF[COMMITS[-1].name])
 
 test-changed: setup programs ## the long tests whose files were added or changed since the last release; needs root
 	@$(BIN)/python -m tools.gate.changed_tests "$$($(BIN)/python -c '$(PRINT_LAST_RELEASE)')"

@@ -19,16 +19,31 @@ from kvorum.mvcc.format_level import (
 )
 
 HERE = Path(__file__).parent
-V_0_1, V_0_3, V_0_4 = HERE / "b8f27a7", HERE / "ca64036", HERE / "6bec421e"
-V_0_5, AFTER_0_5 = HERE / "c0d5370", HERE / "f4641ce"
-V_0_6, V_0_7, AFTER_0_7 = HERE / "01887309", HERE / "b2bd5afe", HERE / "1d03bc7f"
-V_0_8, V_0_9, V_0_10 = HERE / "01dfb9ed", HERE / "2939afab", HERE / "6eb12323"
-V_0_11 = HERE / "74d653df"
+V_0_1, V_0_3, V_0_4 = HERE / "0.1.0", HERE / "0.3.0", HERE / "0.4.0"
+V_0_5, AFTER_0_5 = HERE / "0.5.0", HERE / "after-0.5.0"
+V_0_6, V_0_7, AFTER_0_7 = HERE / "0.6.0", HERE / "0.7.0", HERE / "after-0.7.0"
+V_0_8, V_0_9, V_0_10 = HERE / "0.8.0", HERE / "0.9.0", HERE / "0.10.0"
+V_0_11 = HERE / "0.11.0"
 COMMITS = (
     *(V_0_1, V_0_3, V_0_4, V_0_5, AFTER_0_5, V_0_6, V_0_7, AFTER_0_7),
     *(V_0_8, V_0_9, V_0_10, V_0_11),
 )
 """The oldest first."""
+COMMIT_OF = {
+    "0.1.0": "b8f27a7",
+    "0.3.0": "ca64036",
+    "0.4.0": "6bec421e",
+    "0.5.0": "c0d5370",
+    "after-0.5.0": "f4641ce",
+    "0.6.0": "01887309",
+    "0.7.0": "b2bd5afe",
+    "after-0.7.0": "1d03bc7f",
+    "0.8.0": "01dfb9ed",
+    "0.9.0": "2939afab",
+    "0.10.0": "6eb12323",
+    "0.11.0": "74d653df",
+}
+"""The commit of each record, which also names its directory in the shared archives."""
 PEERS = (V_0_8, V_0_9, V_0_10, V_0_11)
 """The releases that can be in one cluster with this code."""
 ACCEPTED = tomllib.loads((HERE / "accepted_differences.toml").read_text())
@@ -77,9 +92,10 @@ def unpack(archive: Path, directory: Path, only: str = "") -> Path:
 
 def unpack_program(name: str, directory: Path) -> Released:
     """Unpack a released package, which runs against the currently installed dependencies."""
-    path = unpack(HERE / "programs.tar.xz", directory, name) / name
+    commit = COMMIT_OF[name]
+    path = unpack(HERE / "programs.tar.xz", directory, commit) / commit
     assert path.is_dir(), "without the release, Python would import today's package"
-    return Released(path, LEVELS[name])
+    return Released(path.rename(directory / name), LEVELS[name])
 
 
 def with_bytecode(released: Released) -> Released:
@@ -90,7 +106,8 @@ def with_bytecode(released: Released) -> Released:
 
 def unpack_documents(commit: Path, directory: Path) -> Path:
     """Unpack a release's OpenAPI document and chart, and return their root directory."""
-    return unpack(HERE / "documents.tar.xz", directory, commit.name) / commit.name
+    name = COMMIT_OF[commit.name]
+    return unpack(HERE / "documents.tar.xz", directory, name) / name
 
 
 def decompress(file: Path, directory: Path) -> Path:

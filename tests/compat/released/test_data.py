@@ -26,21 +26,21 @@ from tests.support.processes.ports import shipped_ports
 from tests.support.wait import eventually
 
 MEMBERS = {
-    "b8f27a7": 4,
+    "0.1.0": 4,
     "level-4": 1,
-    "ca64036": 1,
-    "6bec421e": 1,
-    "c0d5370": 1,
+    "0.3.0": 1,
+    "0.4.0": 1,
+    "0.5.0": 1,
     "level-7": 1,
-    "f4641ce": 1,
-    "01887309": 1,
-    "b2bd5afe": 1,
-    "1d03bc7f": 1,
-    "01dfb9ed": 1,
-    "2939afab": 1,
-    "6eb12323": 1,
+    "after-0.5.0": 1,
+    "0.6.0": 1,
+    "0.7.0": 1,
+    "after-0.7.0": 1,
+    "0.8.0": 1,
+    "0.9.0": 1,
+    "0.10.0": 1,
     "level-10": 1,
-    "74d653df": 1,
+    "0.11.0": 1,
 }
 """The number of data directories in each data set."""
 
