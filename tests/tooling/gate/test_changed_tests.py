@@ -13,9 +13,9 @@ OLD_PATH, NEW_PATH = "tests/test_old.py", "tests/folder/test_new.py"
 RELEASED = """\
 import pytest
 
-import kvorum.cli.cluster.status as status
+import kvorum.cli.status as status
 from kvorum.client import claims, sharing
-from tests.support.processes.nodes import start
+from tests.support.nodes import start
 
 
 @pytest.mark.long
