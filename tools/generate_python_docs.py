@@ -225,6 +225,7 @@ def _table(module: ModuleType) -> str:
 
 def _attributes(node: ast.ClassDef) -> Iterator[str]:
     """Yield the fields, the properties and the attributes that the constructor sets."""
+    methods = {member.name for member in node.body if isinstance(member, ast.FunctionDef)}
     for member in node.body:
         match member:
             case ast.AnnAssign(ast.Name(name), annotation) if _is_public(name):
@@ -235,7 +236,8 @@ def _attributes(node: ast.ClassDef) -> Iterator[str]:
                 for part in ast.walk(member):
                     match part:
                         case ast.Attribute(attr=name, ctx=ast.Store()) if _is_public(name):
-                            yield name
+                            if name not in methods:  # A property with a setter is listed itself.
+                                yield name
 
 
 if __name__ == "__main__":

@@ -99,6 +99,7 @@ async def test_invalid_requests_are_rejected(app: ASGIApp, target: bytes) -> Non
 
 
 async def test_nothing_is_logged_below_format_8(app: ASGIApp, service: FakeService) -> None:
+    service.machine._level = INCREMENT_LEVEL - 1
     reply = await increment(app, b"n")
     assert (reply.status, service.revision) == (503, 0)
     assert "increment requires format level 8" in reply.json["detail"]
