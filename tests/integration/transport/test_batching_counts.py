@@ -105,7 +105,7 @@ class Machine:
 
 @asynccontextmanager
 async def three_machines(directory: Path) -> AsyncIterator[list[Machine]]:
-    """Run three nodes, with the first one as the leader and its no-op committed."""
+    """Run three nodes, with the first one as the leader, and its no-op and level committed."""
     addresses = free_addresses(3)
     async with AsyncExitStack() as stack:
         machines: list[Machine] = []
@@ -128,8 +128,8 @@ async def three_machines(directory: Path) -> AsyncIterator[list[Machine]]:
 async def _elect(machine: Machine, sender: NodeId) -> None:
     machine.member.deliver([TimeoutNow(to=machine.id, sender=sender, term=Term(0))])
     state = machine.member.context.core.state
-    await soon(lambda: machine.member.leadership.is_leader and state.log.commit == 1)
-    await soon(lambda: all(each.match == 1 for each in state.progress.values()))
+    await soon(lambda: machine.member.leadership.is_leader and state.log.commit == 2)
+    await soon(lambda: all(each.match == 2 for each in state.progress.values()))
 
 
 class Clients:

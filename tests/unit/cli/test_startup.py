@@ -9,7 +9,8 @@ from kvorum.cli.arguments import TOPICS, make_parser, parse
 
 GET = """
 import gc, sys
-from kvorum.cli import arguments, keys
+from kvorum.cli import arguments
+from kvorum.cli.keys import keys
 from kvorum.cli.main import main
 del arguments.make_parser
 keys.run_get = lambda _arguments, _console: print(gc.isenabled(), gc.get_freeze_count() > 0) or 0
